@@ -54,13 +54,17 @@ class Case:
     def arrives(self, recipient: str, host: str) -> None:
         wait_until(lambda: self.world.got(host, recipient), SECONDS, f"mail for {recipient} at {host}", poll=0.1)
 
-    def waits(self, recipient: str, number: int = 1) -> str:
-        """Until there was an attempt; the reason that people read. Mail waits some seconds at most for a policy that
-        isn't known yet, and on a busy machine that may be too short: so all nodes are asked for it before."""
+    def send_under_policy(self, recipient: str, number: int = 1) -> str:
+        """Mail waits some seconds at most for a policy that isn't known yet, and on a busy machine that may be too
+        short: so all nodes are asked for it before."""
         for one, node in enumerate(self.cluster.nodes, 1):
             if node in self.cluster.running():
                 wait_until(lambda which=one: self.explained(recipient.partition("@")[2], which), SECONDS, "the policy")
-        queue_id = self.send(recipient, number)
+        return self.send(recipient, number)
+
+    def waits(self, recipient: str, number: int = 1) -> str:
+        """Until there was an attempt; the reason that people read."""
+        queue_id = self.send_under_policy(recipient, number)
         node = self.cluster.running()[0]
 
         def reason() -> str:
@@ -88,7 +92,7 @@ class Case:
 
 def only_a_good_certificate_gets_the_mail(case: Case) -> str:
     """The first MX shows one that ended, so the next host is asked, in the same attempt."""
-    case.send("a@enforce.example")
+    case.send_under_policy("a@enforce.example")
     case.arrives("a@enforce.example", GOOD)
     expect(case.world.got(GOOD, "a@enforce.example")[0].tls, "in plain text")
     expect(not case.world.got(ENDED, "a@enforce.example"), "the first MX got it, too")
@@ -123,13 +127,13 @@ def an_exception_lets_it_out_until_its_end(case: Case) -> None:
 
 def expiry_returns_it_with_the_reason(case: Case) -> None:
     """To the sender's own domain, which has no policy."""
-    case.send("a@brief.example")
+    case.send_under_policy("a@brief.example")
     notice = wait_until(lambda: case.world.got(PLAIN, "sender@back.example"), SECONDS, "a notice", poll=0.1)[0]
     expect(b"brief.example wants a certificate" in notice.content.replace(b"\r\n ", b" "), notice.content.decode())
 
 
 def one_that_is_tested_holds_nothing_up(case: Case) -> None:
-    case.send("a@testing.example")
+    case.send_under_policy("a@testing.example")
     case.arrives("a@testing.example", ENDED)
     event = r"event=mta_sts_testing node=\d destination=testing.example reason=.*expired"
     wait_until(lambda: re.search(event, case.logs()), SECONDS, "an event", poll=0.1)
