@@ -73,6 +73,8 @@ def steps(minutes: int, rounds: int) -> list[Step]:
         Step("overload", ["/usr/bin/python3", "tests/cluster/overload.py"]),
         Step("replays", ["/usr/bin/python3", "tests/cluster/replay.py"]),
         Step("testssl.sh", ["/usr/bin/python3", "tests/interop/testssl.py"]),
+        Step("DKIM rotation", ["/usr/bin/python3", "tests/interop/dkim_rotation.py", "--domains", "2000",
+                               "--wait", "1"]),
         # Shared by some fifteen targets.
         Step("fuzzing", ["ops/dev", "fuzz", str(max(10, minutes * 4))]),
     ]
