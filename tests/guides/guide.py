@@ -13,6 +13,7 @@ import pathlib
 import re
 
 BLOCK = re.compile(r"^([^\n]*)\n\n?^ *```\w*\n(.*?)^ *```", re.M | re.S)
+ANY_BLOCK = re.compile(r"^```\n(.*?)^```", re.M | re.S)
 LABEL = re.compile(r"`(/[^`]+)`(?: on (\w+))?:$")
 COMMAND = re.compile(r"^\s*(?:holdfast|swaks) ", re.M)
 RECORD = re.compile(r"^\s*(\S+)\.\s+MX\s+(\d+)\s+(\S+)\.", re.M)
@@ -68,6 +69,19 @@ def read_promises(text: str) -> list[Promise]:
                 break
             rows.append(read_promise(line))
     return rows
+
+
+def blocks(path: pathlib.Path) -> list[str]:
+    """All of them, for a test that knows which it wants."""
+    return ANY_BLOCK.findall(path.read_text())
+
+
+def block(path: pathlib.Path, words: str) -> str:
+    """The first in which these words stand."""
+    found = [text for text in blocks(path) if words in text]
+    if not found:
+        raise ValueError(f"{path.name}: no block has `{words}`")
+    return found[0]
 
 
 def read(path: pathlib.Path) -> Guide:

@@ -1,5 +1,5 @@
-"""Follows docs/guides/providers.md: each provider's lines and commands as they stand on the page, against a server of
-the same name that behaves like that provider.
+"""Follows the pages of docs/guides/providers: each provider's lines and commands as they stand there, against a server
+of the same name that behaves like that provider.
 
 It wants the login, refuses what the page says that it refuses, and answers "later" to recipients called so, in that
 provider's words. See follow.py for where all of it runs.
@@ -35,10 +35,10 @@ import netns
 logging.getLogger("mail.log").setLevel(logging.ERROR)
 warnings.filterwarnings("ignore", "Requiring AUTH")
 
-PAGE = harness.ROOT / "docs/guides/providers.md"
-SECTION = re.compile(r"^## (.*?)\n(.*?)(?=^## |\Z)", re.M | re.S)
-BLOCK = re.compile(r"^```\n(.*?)^```", re.M | re.S)
-SECRET = re.compile(r"^holdfast secret set (\S+)( < \S+)?$", re.M)
+COMMON_PAGE = harness.ROOT / "docs/guides/providers.md"
+PAGES = harness.ROOT / "docs/guides/providers"
+SCREEN_LINES = 46
+TYPED_SECRET = re.compile(r"^holdfast secret set \S+$", re.M)
 PASSWORD = "Zx9/+w0rd=="
 CLIENT, SENDER = "192.0.2.50", "news@shop.example"
 TOKEN = "eyJ0b2tlbg"
@@ -70,28 +70,29 @@ class Provider:
     asks_for: tuple[str, ...] = ()
 
 
+# By page; one for each block of routes that it has.
 PROVIDERS = {
-    "Amazon SES": Provider("email-smtp.eu-west-1.amazonaws.com", "AKIAEXAMPLE",
-                           "454 Throttling failure: Daily message quota exceeded.", "501 Invalid MAIL FROM address"),
-    "SendGrid": Provider("smtp.sendgrid.net", "apikey",
-                         "550 The from address does not match a verified Sender Identity."),
-    "Mailgun": Provider("smtp.eu.mailgun.org", "postmaster@shop.example",
-                        "421 Domain shop.example is not allowed to send: recipient limit exceeded, try again after "
-                        "Sun, 05 Oct 2025 19:22:44 UTC", takes_notices=False),
-    "Microsoft 365": Provider("shop-example.mail.protection.outlook.com", "",
-                              "550 5.7.64 TenantAttribution; Relay Access Denied", "550 5.7.64 ATTR36"),
-    "Google Workspace": Provider("smtp-relay.gmail.com", "relay@shop.example",
-                                 "550 5.4.5 Daily SMTP relay sending limit exceeded for this user."),
-    "Microsoft 365 mailbox": Provider(
+    "amazon-ses": [Provider("email-smtp.eu-west-1.amazonaws.com", "AKIAEXAMPLE",
+                            "454 Throttling failure: Daily message quota exceeded.", "501 Invalid MAIL FROM address")],
+    "sendgrid": [Provider("smtp.sendgrid.net", "apikey",
+                          "550 The from address does not match a verified Sender Identity.")],
+    "mailgun": [Provider("smtp.eu.mailgun.org", "postmaster@shop.example",
+                         "421 Domain shop.example is not allowed to send: recipient limit exceeded, try again after "
+                         "Sun, 05 Oct 2025 19:22:44 UTC", takes_notices=False)],
+    "microsoft-365": [Provider("shop-example.mail.protection.outlook.com", "",
+                               "550 5.7.64 TenantAttribution; Relay Access Denied", "550 5.7.64 ATTR36")],
+    "microsoft-365-mailbox": [Provider(
         "smtp.office365.com", "relay@shop.example",
         "554 5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException", "550 5.7.60 SMTP; no permission",
         token_url="login.microsoftonline.com/shop.example/oauth2/v2.0/token",
         asks_for=("grant_type=client_credentials", f"client_secret={urllib.parse.quote(PASSWORD, safe='')}",
-                  "scope=https%3A%2F%2Foutlook.office365.com%2F.default")),
-    "Google Workspace by token": Provider(
-        "smtp-relay.gmail.com", "relay@shop.example", "550 5.4.5 Daily SMTP relay sending limit exceeded.",
-        token_url="oauth2.googleapis.com/token",
-        asks_for=("grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer", "assertion=eyJ")),
+                  "scope=https%3A%2F%2Foutlook.office365.com%2F.default"))],
+    "google-workspace": [
+        Provider("smtp-relay.gmail.com", "relay@shop.example",
+                 "550 5.4.5 Daily SMTP relay sending limit exceeded for this user."),
+        Provider("smtp-relay.gmail.com", "relay@shop.example", "550 5.4.5 Daily SMTP relay sending limit exceeded.",
+                 token_url="oauth2.googleapis.com/token",
+                 asks_for=("grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer", "assertion=eyJ"))],
 }
 
 
@@ -195,14 +196,8 @@ def set_up(place: follow.Place, lines: str, commands: str) -> str:
     """What the page wants done; returns what the commands said."""
     machine = place.machines[0]
     (machine.folder / "relay-key.json").write_text(service_account())
-    for name, file in SECRET.findall(commands):
-        source = file or f" <<< '{PASSWORD}'"
-        run = machine.run(f"holdfast secret set {name}{source}")
-        cases.expect(run.returncode == 0, f"secret: {run.stdout}{run.stderr}")
     (machine.folder / "etc" / "policy.textproto").write_text(POLICY + lines)
-    run = machine.run("holdfast policy apply /etc/holdfast/policy.textproto --comment provider")
-    cases.expect(run.returncode == 0, f"policy: {run.stdout}{run.stderr}")
-    run = machine.run(SECRET.sub("", commands))
+    run = machine.run(TYPED_SECRET.sub(rf"\g<0> <<< '{PASSWORD}'", commands))
     cases.expect(run.returncode == 0, f"{commands}: {run.stdout}{run.stderr}")
     return run.stdout
 
@@ -243,6 +238,21 @@ def try_provider(provider: Provider, lines: str, commands: str, links: netns.Lin
             cases.expect_equal(len(place.world.arrivals()), notices, "arrivals: what means later was returned")
 
 
+def ways_of(name: str) -> list[tuple[str, str]]:
+    """Each block of routes on that page, and the commands below it."""
+    blocks = guide_module.blocks(PAGES / f"{name}.md")
+    return [(lines, commands) for lines, commands in zip(blocks, blocks[1:]) if lines.startswith("routes")]
+
+
+def each_page_is_short_linked_and_followed() -> None:
+    cases.expect_equal(sorted(page.stem for page in PAGES.glob("*.md")), sorted(PROVIDERS), "pages")
+    for name, providers in PROVIDERS.items():
+        length = len((PAGES / f"{name}.md").read_text().splitlines())
+        cases.expect(length <= SCREEN_LINES, f"{name}.md has {length} lines, a screen {SCREEN_LINES}")
+        cases.expect(f"](providers/{name}.md)" in COMMON_PAGE.read_text(), f"no link to {name}.md")
+        cases.expect_equal(len(ways_of(name)), len(providers), f"blocks of routes in {name}.md")
+
+
 def main() -> int:
     counter = cases.Cases()
     why = "" if netns.inside() else netns.impossible()
@@ -252,12 +262,13 @@ def main() -> int:
     if not netns.inside():
         netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
     follow.make_room()
-    sections = {title: BLOCK.findall(text) for title, text in SECTION.findall(PAGE.read_text())}
-    for title, provider in PROVIDERS.items():
-        lines, commands = sections[title][:2]
-        with netns.Links() as links:
-            counter.run(f"provider: {title}", try_provider, provider, lines, commands, links)
-        follow.must("ip", "link", "del", "hub")
+    counter.run("each page is short, linked and followed", each_page_is_short_linked_and_followed)
+    for name, providers in PROVIDERS.items():
+        for provider, (lines, commands) in zip(providers, ways_of(name)):
+            with netns.Links() as links:
+                counter.run(f"provider: {name}{' by token' if provider.token_url else ''}", try_provider, provider,
+                            lines, commands, links)
+            follow.must("ip", "link", "del", "hub")
     return counter.finish()
 
 
