@@ -2,18 +2,34 @@
 
 import json
 import pathlib
+import sys
+import tempfile
 from typing import Any
 
 import common
+import harness
 import npm
+
+sys.path.append(str(harness.ROOT / "tests/guides"))
+
+import guide  # noqa: E402
 
 MECHANISMS = ("PLAIN", "LOGIN", "SCRAM-SHA-256")
 
 
+def save_scram(folder: pathlib.Path) -> pathlib.Path:
+    """nodemailer has no SCRAM of its own: this is the one that the guide shows."""
+    file = folder / "scram.js"
+    file.write_text(guide.block(harness.ROOT / "docs/guides/nodemailer.md", "module.exports"))
+    return file
+
+
 def send(transport: dict[str, Any], message: dict[str, Any]) -> dict[str, str]:
     """Both as nodemailer has them. What it says: the last `response`, and `error`, its own word, if it gave up."""
-    said = common.run_client(["node", str(pathlib.Path(__file__).with_name("nodemailer.js"))],
-                             json.dumps({"transport": transport, "message": message}).encode(), npm.environment())
+    program = pathlib.Path(__file__).with_name("nodemailer.js")
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
+        said = common.run_client(["node", str(program), str(save_scram(pathlib.Path(folder)))],
+                                 json.dumps({"transport": transport, "message": message}).encode(), npm.environment())
     return json.loads(said)
 
 
