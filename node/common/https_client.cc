@@ -189,7 +189,10 @@ absl::StatusOr<HttpsAnswer> HttpsClient::Impl::AnswerOf(const Fetching& fetching
   }
   if (code != CURLE_OK) {
     const char* const why = fetching.error[0] == 0 ? curl_easy_strerror(code) : fetching.error;
-    return MakeStatus(absl::StatusCode::kUnavailable, "{}: {}", host, why);
+    const bool distrusted = code == CURLE_PEER_FAILED_VERIFICATION;
+    return MakeStatus(
+        distrusted ? absl::StatusCode::kUnauthenticated : absl::StatusCode::kUnavailable, "{}: {}",
+        host, why);
   }
   HttpsAnswer answer;
   long status = 0;
@@ -274,7 +277,7 @@ void HttpsClient::Fetch(HttpsRequest request, Done done) {
     if (impl_->stopped) {
       refused = absl::CancelledError("the node stops");
     } else if (impl_->count >= kRequestsMax) {
-      refused = absl::ResourceExhaustedError("too many requests over HTTPS at a time");
+      refused = absl::AbortedError("too many requests over HTTPS at a time");
     } else {
       fetching->done = done;  // A copy, for refusals are told to `done`, too.
       ++impl_->count;

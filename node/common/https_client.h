@@ -16,9 +16,10 @@
 // Threads:  thread-safe. `done` runs once, on a thread of the client's, which starts with the first
 //           request, and must be quick. What is refused at once is told on the caller's thread.
 // Errors:   an answer is any reply of HTTP, 404 and 500 too. kInvalidArgument: the URL is none that
-//           may be fetched. kUnavailable: no connection, or a bad certificate. kDeadlineExceeded.
-//           kResourceExhausted: a limit is hit. Messages are for people, and have no part of the
-//           request but the server's name.
+//           may be fetched. kUnavailable: no connection. kUnauthenticated: a bad certificate.
+//           kDeadlineExceeded. kResourceExhausted: the answer is past a limit of the request.
+//           kAborted: too many are under way, and nobody was asked. Messages are for people, and
+//           have no part of the request but the server's name.
 // Limits:   each request's own, and kRequestsMax at a time.
 #pragma once
 

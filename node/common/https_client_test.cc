@@ -121,7 +121,7 @@ TEST(HttpsClient, ACertificateThatNobodyTrustsEndsIt) {
   Trust(other.file());
   HttpsClient client;
   const auto answer = Ask(client, {.url = server.Url()});
-  EXPECT_EQ(answer.status().code(), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(answer.status().code(), absl::StatusCode::kUnauthenticated);
   EXPECT_NE(Message(answer.status()).find("certificate"), std::string::npos) << answer.status();
 }
 
@@ -130,7 +130,7 @@ TEST(HttpsClient, ACertificateForAnotherNameEndsIt) {
   Trust(server.certificate());
   HttpsClient client;
   const auto answer = Ask(client, {.url = server.Url("https", "127.0.0.1")});
-  EXPECT_EQ(answer.status().code(), absl::StatusCode::kUnavailable) << answer.status();
+  EXPECT_EQ(answer.status().code(), absl::StatusCode::kUnauthenticated) << answer.status();
 }
 
 TEST(HttpsClient, WhoBringsTheAddressesAsksNobodyElse) {

@@ -7,7 +7,7 @@
 #include <absl/time/time.h>
 
 #include <cstddef>
-#include <set>
+#include <map>
 #include <string>
 
 namespace holdfast::node {
@@ -15,8 +15,10 @@ namespace holdfast::node {
 class HttpsReach {
  public:
   enum class News { kNone, kClosed, kOpen };
-  // So many servers in a row gave no answer, whoever they are.
+  // So many servers in a row gave no answer within that time. Broken ones are asked again and
+  // again, and good ones seldom: over a longer time they would be all that is heard of.
   static constexpr size_t kServersMin = 4;
+  static constexpr absl::Duration kWithin = absl::Minutes(2);
   static constexpr absl::Duration kTryInterval = absl::Minutes(15);
 
   bool closed() const { return silent_.size() >= kServersMin; }
@@ -35,7 +37,8 @@ class HttpsReach {
     if (answered) {
       silent_.clear();
     } else if (!before) {
-      silent_.insert(server);
+      std::erase_if(silent_, [now](const auto& one) { return now - one.second > kWithin; });
+      silent_[server] = now;
       next_ = now + kTryInterval;
     }
     if (before == closed()) return News::kNone;
@@ -43,7 +46,7 @@ class HttpsReach {
   }
 
  private:
-  std::set<std::string> silent_;
+  std::map<std::string, absl::Time> silent_;  // When each was asked last.
   absl::Time next_ = absl::InfinitePast();
 };
 

@@ -46,7 +46,11 @@ StsStep StsBook::OnRecord(const std::string& domain, const std::string& id, absl
     // Another node has a newer one, or an older: DNS does not tell everybody at once.
     if (last.failures == 0 && known != nullptr && !IsOld(*known, now)) return StsStep::kGoOn;
   }
-  if (reach_.closed()) return reach_.MayTry(now) ? StsStep::kFetchBehind : StsStep::kGoOn;
+  if (reach_.closed()) {
+    // A policy that is known and outdated may hold mail up, so its server is asked in any case.
+    const bool is_outdated = known != nullptr && is_other;
+    return is_outdated || reach_.MayTry(now) ? StsStep::kFetchBehind : StsStep::kGoOn;
+  }
   return is_other ? StsStep::kFetch : StsStep::kFetchBehind;
 }
 

@@ -30,7 +30,7 @@ void AddUsable(const smtp::AddressAnswer& answer, std::vector<std::string>* addr
   }
 }
 
-// It said something, if only that it has no such page.
+// It said something, if only that it has no such page, or showed a certificate.
 bool HasAnswered(const absl::Status& status) {
   return !absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status);
 }
@@ -119,11 +119,15 @@ void StsDesk::Ask(const Wanted& wanted, std::vector<std::string> addresses, Fetc
 }
 
 void StsDesk::TakeAnswer(const Wanted& wanted, const absl::StatusOr<HttpsAnswer>& answer) {
-  if (absl::IsCancelled(answer.status())) return;  // The node stops.
+  // The node stops, or has too many requests: the next mail asks again.
+  if (absl::IsCancelled(answer.status()) || absl::IsAborted(answer.status())) return;
   const absl::Time now = parts_.clock.Now();
   const absl::StatusOr<smtp::MtaStsPolicy> policy = PolicyIn(answer);
+  // A server without an address says nothing about the way out.
   const HttpsReach::News news =
-      parts_.book.OnAnswer(wanted.domain, HasAnswered(answer.status()), now);
+      absl::IsNotFound(answer.status())
+          ? HttpsReach::News::kNone
+          : parts_.book.OnAnswer(wanted.domain, HasAnswered(answer.status()), now);
   const bool tell = parts_.book.OnFetched(wanted.domain, wanted.id, wanted.for_mail, policy, now);
   ++(policy.ok() ? fetched_ : failed_);
   if (news == HttpsReach::News::kClosed) {

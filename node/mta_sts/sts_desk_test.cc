@@ -74,6 +74,21 @@ class StsDeskTest : public ::testing::Test {
     done(HttpsAnswer{200, "text/plain",
                      "version: STSv1\nmax_age: 864000\nmx: mx.big.test\nmode: " + mode + "\n"});
   }
+  // Mail for this domain, whose server is asked in vain. False: it was not asked.
+  bool Fails(const std::string& domain, const absl::Status& why) {
+    desk_->Begin(io_.get_executor(), resolver_, domain);
+    Run();
+    if (requests_.empty()) return false;
+    std::exchange(requests_, {}).front().second(why);
+    Run();
+    return true;
+  }
+  void FourFail(const absl::Status& why, absl::Duration between = absl::ZeroDuration()) {
+    for (const char* const domain : {"a.test", "b.test", "c.test", "d.test"}) {
+      ASSERT_TRUE(Fails(domain, why));
+      clock_.Advance(between);
+    }
+  }
   bool Knows() const { return book_.Find("big.test", clock_.Now()) != nullptr; }
 
   boost::asio::io_context io_;
@@ -101,6 +116,41 @@ TEST_F(StsDeskTest, SeveralWhoWantAPolicyGetItByOneRequest) {
   EXPECT_TRUE(Knows());
   Wait(Begin());
   EXPECT_TRUE(requests_.empty());
+}
+
+const absl::Status kSilence = absl::DeadlineExceededError("no answer");
+
+TEST_F(StsDeskTest, BadCertificatesAreNoFirewall) {
+  FourFail(absl::UnauthenticatedError("the certificate has expired"));
+  EXPECT_TRUE(Fails("big.test", kSilence));
+}
+
+TEST_F(StsDeskTest, SilentServersNowAndThenAreNoFirewall) {
+  FourFail(kSilence, HttpsReach::kWithin);
+  EXPECT_TRUE(Fails("big.test", kSilence));
+}
+
+TEST_F(StsDeskTest, AServerWithoutAnAddressOpensNoFirewall) {
+  FourFail(kSilence);
+  clock_.Advance(HttpsReach::kTryInterval);
+  const std::vector<const char*> addresses = std::exchange(resolver_.addresses, {});
+  EXPECT_FALSE(Fails("nowhere.test", kSilence));
+  resolver_.addresses = addresses;
+  EXPECT_FALSE(Fails("big.test", kSilence));
+}
+
+TEST_F(StsDeskTest, AKnownPolicyThatChangesIsAskedForWhateverOthersDid) {
+  Begin();
+  Run();
+  Answer("enforce");
+  FourFail(kSilence);
+  resolver_.record = "v=STSv1; id=2;";
+  EXPECT_TRUE(Fails("big.test", kSilence));
+}
+
+TEST_F(StsDeskTest, ARequestForWhichThereWasNoRoomIsMadeForTheNextMail) {
+  ASSERT_TRUE(Fails("big.test", absl::AbortedError("too many requests")));
+  EXPECT_TRUE(Fails("big.test", kSilence));
 }
 
 TEST_F(StsDeskTest, ADomainWithoutARecordCostsOneQuestion) {
