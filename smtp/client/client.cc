@@ -193,6 +193,9 @@ SessionFailure Connection::Impl::Failure() const {
   } else if (failure.phase == Phase::kEhlo && answer.from_remote && answer.code >= 500 &&
              failure.outcome == OutcomeClass::kTemporary) {
     fault = "the host refuses EHLO, without which there is no TLS: " + answer.ToString();
+  } else if (failure.outcome == OutcomeClass::kPermanent) {
+    // Anybody on the way could have said it.
+    fault = "before TLS, somebody says: " + answer.ToString();
   } else {
     return failure;  // It never came to what the demand is about.
   }

@@ -157,6 +157,13 @@ TEST_F(HostDemandTest, ThereIsNoPlainTextWhateverTheOptionsAllow) {
   EXPECT_THAT(Refused(Open(authority_, old, tls)), HasSubstr("; the host refuses EHLO, "));
 }
 
+TEST_F(HostDemandTest, NoWordInPlainTextIsFinal) {
+  const Script at_once = {"S: 521 no mail here", "cut"};
+  EXPECT_THAT(Refused(Open(authority_, at_once, ByPolicy())), HasSubstr("no mail here"));
+  const Script to_ehlo = {"S: 220 mx", "C: EHLO client.example", "S: 521 no mail here", "cut"};
+  EXPECT_THAT(Refused(Open(authority_, to_ehlo, ByPolicy())), HasSubstr("no mail here"));
+}
+
 TEST_F(HostDemandTest, AHostThatIsNotWantedIsNotEvenAsked) {
   const HostDemand never{
       kNothingWillDo, "", "", {}, {}, "big.example wants its mail at other hosts (MTA-STS)"};
