@@ -34,6 +34,8 @@ class DnssecWatch {
   static constexpr absl::Duration kTestInterval = absl::Hours(1);
   // Between tests while somebody has doubts: a name looked forged, or nobody answered.
   static constexpr absl::Duration kDoubtInterval = absl::Minutes(1);
+  // After so many tests without any answer, people are told that there is no DANE.
+  static constexpr int kSilencesMax = 3;
 
   // Hears each change, the first test's finding among them, on the thread of whoever tested.
   explicit DnssecWatch(std::function<void(const DnssecFinding&)> on_change)
@@ -41,7 +43,7 @@ class DnssecWatch {
 
   // `now` grows steadily. True: the caller is to test, and to call End(). One does at a time.
   bool Begin(absl::Duration now, bool has_doubts);
-  // kUnknown leaves what was known.
+  // kUnknown leaves what was known; where nothing is, see kSilencesMax.
   void End(absl::Duration now, DnssecFinding finding);
   // Other name servers are asked from now on.
   void TestSoon();
@@ -56,6 +58,7 @@ class DnssecWatch {
   DnssecFinding finding_ ABSL_GUARDED_BY(mutex_);
   bool testing_ ABSL_GUARDED_BY(mutex_) = false;
   bool outdated_ ABSL_GUARDED_BY(mutex_) = false;  // The test under way is of former servers.
+  int silences_ ABSL_GUARDED_BY(mutex_) = 0;       // Tests in a row without an answer.
   absl::Duration last_test_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
 };
 

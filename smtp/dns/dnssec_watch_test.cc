@@ -48,6 +48,18 @@ TEST_F(DnssecWatchTest, ATestWithoutAnswersLeavesWhatWasKnown) {
   EXPECT_EQ(watch_.state(), kWorks);
 }
 
+TEST_F(DnssecWatchTest, ServersThatNeverAnswerTheTestAreToldOfAndAskedOn) {
+  for (int i = 0; i < DnssecWatch::kSilencesMax; ++i, now_ += DnssecWatch::kDoubtInterval) {
+    EXPECT_TRUE(heard_.empty());
+    ASSERT_TRUE(watch_.Begin(now_, false));
+    watch_.End(now_, {});
+  }
+  EXPECT_EQ(heard_, std::vector{kBroken});
+  ASSERT_TRUE(watch_.Begin(now_, false));
+  watch_.End(now_, {kWorks, ""});
+  EXPECT_EQ(heard_, (std::vector{kBroken, kWorks}));
+}
+
 TEST_F(DnssecWatchTest, ChangesAreTold) {
   for (const auto state : {kBroken, kBroken, kWorks, kWorks, kUnknown, kBroken}) {
     watch_.TestSoon();
