@@ -63,6 +63,13 @@ void LogChange(const std::string& domain, const DomainKey& before, const DomainK
   }
 }
 
+// libunbound says an hour at most for how long "there is none" holds, whatever the zone says. Other
+// resolvers keep it for up to three (RFC 2308 section 5).
+absl::Duration RememberedByOthers(const smtp::TextAnswer& answer) {
+  const bool may_be_cut = answer.status != smtp::DnsStatus::kOk && answer.ttl >= absl::Minutes(59);
+  return may_be_cut ? std::max(answer.ttl, absl::Hours(3)) : answer.ttl;
+}
+
 }  // namespace
 
 // A domain's keys, and what was seen of those that were to be looked at.
@@ -77,7 +84,7 @@ DnsSight SightOf(const smtp::TextAnswer& answer, std::string_view public_key) {
   DnsSight sight;
   if (answer.status == smtp::DnsStatus::kNxDomain || answer.status == smtp::DnsStatus::kNoData) {
     sight.kind = DnsSight::kAbsent;
-    sight.remembered = answer.ttl;
+    sight.remembered = RememberedByOthers(answer);
     return sight;
   }
   if (answer.status != smtp::DnsStatus::kOk) {
@@ -110,7 +117,7 @@ absl::Duration RememberedOf(const std::vector<smtp::TextAnswer>& servers,
   const auto take = [&longest](const smtp::TextAnswer& answer) {
     const bool is_answer =
         answer.status != smtp::DnsStatus::kFailed && answer.status != smtp::DnsStatus::kBogus;
-    if (is_answer) longest = std::max({longest, answer.ttl, absl::Seconds(1)});
+    if (is_answer) longest = std::max({longest, RememberedByOthers(answer), absl::Seconds(1)});
   };
   for (const smtp::TextAnswer& answer : servers) take(answer);
   if (longest == absl::ZeroDuration()) take(resolver);

@@ -47,6 +47,8 @@ TEST(DkimWatchTest, HowLongOthersRememberIsAskedBesideTheRecord) {
   EXPECT_EQ(RememberedOf({silent}, none), absl::Minutes(15));
   EXPECT_EQ(RememberedOf({}, answer(smtp::DnsStatus::kNoData, 0)), absl::Seconds(1));
   EXPECT_EQ(RememberedOf({}, silent), absl::ZeroDuration());
+  EXPECT_EQ(RememberedOf({answer(smtp::DnsStatus::kNxDomain, 60)}, none), absl::Hours(3))
+      << "the zone may say more than we are told";
 }
 
 }  // namespace
