@@ -84,7 +84,8 @@ void SetPrivateFileModes() {
   // With 0 the kernel would still give the dump to a collector. 1 is too little for a file, and
   // makes it ask no collector (core(5)).
   const struct rlimit none = {1, 1};
-  setrlimit(RLIMIT_CORE, &none);
+  // A hard limit of 0 can't be raised to that.
+  if (setrlimit(RLIMIT_CORE, &none) != 0) (void)prctl(PR_SET_DUMPABLE, 0);
 }
 
 absl::Status EnsureDataDirectory(const std::string& path) {

@@ -1,6 +1,8 @@
 #include "node/config/process.h"
 
 #include <gtest/gtest.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -52,6 +54,23 @@ TEST(PrivilegesTest, NothingHappensWithoutAUser) { EXPECT_TRUE(DropPrivileges(""
 
 TEST(PrivilegesTest, AnUnknownUserIsAnError) {
   EXPECT_EQ(DropPrivileges("no-such-user-here").code(), absl::StatusCode::kNotFound);
+}
+
+// Exits with 0 if the kernel would neither write a dump nor give one to a collector.
+[[noreturn]] void ForbidDumpsBelow(rlim_t hard_limit) {
+  rlimit limit{hard_limit, hard_limit};
+  (void)setrlimit(RLIMIT_CORE, &limit);
+  // Root could raise any limit. Who changes its user is not dumped any more, unless it says so.
+  if (geteuid() == 0 && !DropPrivileges("nobody").ok()) _exit(2);
+  (void)prctl(PR_SET_DUMPABLE, 1);
+  SetPrivateFileModes();
+  (void)getrlimit(RLIMIT_CORE, &limit);
+  _exit(limit.rlim_cur == 1 || prctl(PR_GET_DUMPABLE) == 0 ? 0 : 1);
+}
+
+TEST(CoreDumpTest, ThereIsNoneWhateverLimitTheProcessWasGiven) {
+  EXPECT_EXIT(ForbidDumpsBelow(1 << 20), testing::ExitedWithCode(0), "");
+  EXPECT_EXIT(ForbidDumpsBelow(0), testing::ExitedWithCode(0), "");
 }
 
 // In a child, for there is no way back.
