@@ -10,6 +10,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kSampleInterval = absl::Seconds(1);
+constexpr int kPingsPerLagMax = 4;
 
 std::string ClockText(absl::Duration ahead) {
   return format("this node's clock is {} s {} the median of all clocks",
@@ -45,6 +46,9 @@ void LoadWatch::Tick() {
     }
     LogChange(before, after);
   }
+  // Each stamp wakes a thread, which is most of what an idle node does.
+  if (now - last_ping_ < options_.load.event_loop_lag_max / kPingsPerLagMax) return;
+  last_ping_ = now;
   for (LagProbe& lag : lags_) lag.Ping();
 }
 

@@ -94,6 +94,7 @@ class LoadWatch {
   const std::shared_ptr<DueMail> due_mail_ = std::make_shared<DueMail>();
   absl::Duration last_tick_;
   absl::Duration last_sample_;
+  absl::Duration last_ping_ = -absl::InfiniteDuration();
   absl::Duration worst_gap_;  // Between two ticks.
   absl::Duration due_since_ = absl::InfiniteDuration();
   raft::StoreCounters counters_;

@@ -17,6 +17,18 @@ constexpr absl::Duration kLookAgain = absl::Seconds(5);
 // the exceptions are found by a sweep of all of it.
 constexpr absl::Duration kRowsLate = absl::Seconds(1);
 constexpr absl::Duration kSweepAllAtLeast = absl::Seconds(5);
+
+// The time of the first wake row from this key on. InfiniteFuture: there is none.
+absl::Time FirstWakeFrom(const std::string& from, const TablesReader& reader) {
+  absl::Time first = absl::InfiniteFuture();
+  const std::string to = PrefixRange(FamilyPrefix(KeyFamily::kWake)).to;
+  reader.Scan(from, to, 1, [&first](std::string_view key, std::string_view) {
+    const std::optional<WakeParts> wake = DecodeWakeKey(key);
+    first = wake ? absl::FromUnixMicros(wake->wake_us) : absl::InfinitePast();
+    return false;
+  });
+  return first;
+}
 // More units for which attempts were asked, and all rests are over.
 constexpr size_t kAskedMax = 1000;
 
@@ -219,6 +231,7 @@ void Scheduler::Core::SweepAfter(absl::Time rest, absl::Time now) {
 // --- events ---
 
 void Scheduler::Core::OnDue(const UnitDue& event, absl::Time now) {
+  first_wake_ = std::min(first_wake_, event.due);
   const ReadyUnit unit{absl::ToUnixMicros(event.due), event.key};
   const auto attempt = in_flight_.find(event.key);
   const bool is_in_flight = attempt != in_flight_.end();
@@ -381,6 +394,7 @@ void Scheduler::Core::EndSweep() {
 
 void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
                                  std::vector<Grant>* grants) {
+  if (now < std::min(first_wake_, sweep_all_) && now >= sweep_began_) return;
   const std::string from = wake_cursor_.empty() ? BeginSweep(now) : wake_cursor_;
   // Wake rows of this very microsecond too: the end of the range is the next one.
   const std::string to = WakeKey(absl::ToUnixMicros(now) + 1, "", 0);
@@ -393,6 +407,8 @@ void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
                                     return true;
                                   });
   wake_cursor_ = end.complete || due.empty() ? std::string() : due.back().first + '\0';
+  const bool none_is_due = end.complete && due.empty() && from == FamilyPrefix(KeyFamily::kWake);
+  first_wake_ = none_is_due ? FirstWakeFrom(to, reader) : absl::InfinitePast();
   for (const auto& [key, name] : due) {
     Destination* destination = Find(name);
     if (destination == nullptr || !destination->active) {

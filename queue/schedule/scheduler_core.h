@@ -194,6 +194,8 @@ class Scheduler::Core {
   std::optional<std::string> sweep_first_;  // The first row of this one that may be of use again.
   absl::Time sweep_began_ = absl::InfinitePast();
   absl::Time sweep_all_ = absl::InfinitePast();  // Then from the beginning.
+  // No row of the index is due before this, so that an idle group reads nothing at most ticks.
+  absl::Time first_wake_ = absl::InfinitePast();
 };
 
 }  // namespace holdfast::queue
