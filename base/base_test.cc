@@ -2,7 +2,11 @@
 
 #include <atomic>
 #include <chrono>
+#include <climits>
+#include <optional>
 #include <set>
+#include <sstream>
+#include <string>
 #include <thread>
 #include <vector>
 
@@ -12,6 +16,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/crc32c.h"
+#include "base/gathered_log.h"
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/random.h"
@@ -139,6 +144,24 @@ TEST(ContextTest, TryPostRefusesAtTheBound) {
   go = true;
   context.Stop();
   EXPECT_FALSE(context.TryPost([] {}));
+}
+
+TEST(LogTest, GatheredLinesGoOutInOrderAtTheEndOrWithAWarning) {
+  const auto written = [](const auto& act) {
+    testing::internal::CaptureStderr();
+    act();
+    std::string events;
+    std::istringstream lines(testing::internal::GetCapturedStderr());
+    for (std::string line; std::getline(lines, line);) events += line.back();
+    return events;
+  };
+  std::optional<GatheredLog> together(std::in_place);
+  EXPECT_EQ(written([] { Log(LogLevel::kInfo, "a"); }), "");
+  EXPECT_EQ(written([] { Log(LogLevel::kWarn, "b"); }), "ab");
+  EXPECT_EQ(written([] { Log(LogLevel::kInfo, "c"); }), "");
+  EXPECT_EQ(written([] { Log(LogLevel::kInfo, std::string(PIPE_BUF, 'd')); }), "c");
+  EXPECT_EQ(written([&] { together.reset(); }), "d");
+  EXPECT_EQ(written([] { Log(LogLevel::kInfo, "e"); }), "e");
 }
 
 TEST(LogTest, EscapesWhatAClientCouldForge) {

@@ -7,11 +7,13 @@
 #include <spdlog/spdlog.h>
 
 #include <atomic>
+#include <climits>
 #include <cstdint>
 #include <limits>
 #include <memory>
 #include <utility>
 
+#include "base/gathered_log.h"
 #include "base/mutex.h"
 
 namespace holdfast {
@@ -74,6 +76,11 @@ struct Stamp {
   }
 };
 thread_local Stamp t_stamp;
+thread_local GatheredLog* t_gathered = nullptr;
+
+void WriteLines(const Setup& setup, std::string_view lines) {
+  setup.logger->log(spdlog::level::info, spdlog::string_view_t(lines.data(), lines.size()));
+}
 
 // Most lines are shorter.
 constexpr size_t kLineBytes = 512;
@@ -178,7 +185,32 @@ void LogSpan(LogLevel level, std::string_view event, const LogField* fields, siz
   const std::shared_ptr<const Setup> setup = CurrentSetup();
   const std::string line =
       FormatLogLine(setup->options, t_stamp.At(absl::Now()), level, event, fields, count);
-  setup->logger->log(spdlog::level::info, "{}", line);
+  if (t_gathered == nullptr) return WriteLines(*setup, line);
+  t_gathered->Add(line);
+  if (level >= LogLevel::kWarn) t_gathered->Write();
+}
+
+GatheredLog::GatheredLog() : outer_(std::exchange(t_gathered, this)) {
+  if (outer_ != nullptr) outer_->Write();
+}
+
+GatheredLog::~GatheredLog() {
+  Write();
+  t_gathered = outer_;
+}
+
+void GatheredLog::Add(std::string_view line) {
+  // Up to PIPE_BUF, with the newlines, no other process's lines get in between.
+  if (lines_.size() + line.size() + 2 > PIPE_BUF) Write();
+  lines_.reserve(PIPE_BUF);
+  if (!lines_.empty()) lines_ += '\n';
+  lines_ += line;
+}
+
+void GatheredLog::Write() {
+  if (lines_.empty()) return;
+  WriteLines(*CurrentSetup(), lines_);
+  lines_.clear();
 }
 
 }  // namespace holdfast

@@ -18,7 +18,7 @@ namespace holdfast::node {
 
 struct AppliedEntry {
   raft::LogIndex index = 0;
-  std::unique_ptr<command::Command> command;  // Null if nobody wants it.
+  std::unique_ptr<command::Command> command;  // Null if nobody wants it, or the events say all.
   size_t events_end = 0;  // Of AppliedBatch::events; they begin where those of the last one end.
 };
 

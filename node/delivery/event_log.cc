@@ -3,6 +3,7 @@
 #include <string>
 #include <variant>
 
+#include "base/gathered_log.h"
 #include "base/text.h"
 #include "node/common/events.h"
 
@@ -104,6 +105,7 @@ void Count(const queue::RecipientFinal& final, NodeMetrics& metrics) {
 }  // namespace
 
 void EventLog::Write(const std::vector<queue::Event>& events) {
+  const GatheredLog together;
   for (const queue::Event& event : events) WriteOne(event);
 }
 

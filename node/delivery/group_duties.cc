@@ -495,7 +495,8 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   MadeOutcome made = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                     *policy, random_.Next());
   // An older build ends at fields that it does not know.
-  if (StateVersion() < 2) FitFirstVersion(&made.outcome);
+  if (state_version_ < 2) state_version_ = StateVersion();
+  if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());

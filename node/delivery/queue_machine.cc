@@ -1,5 +1,6 @@
 #include "node/delivery/queue_machine.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -12,6 +13,18 @@
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
+namespace {
+
+// False for those of every attempt, unless they bring a notice: they are freed here, which costs
+// less than later on another thread.
+bool SaysMoreThanEvents(const command::Command& command) {
+  if (!command.has_outcomes()) return !command.has_intents();
+  const auto& attempts = command.outcomes().attempts();
+  return std::any_of(attempts.begin(), attempts.end(),
+                     [](const command::AttemptOutcome& one) { return one.notices_size() > 0; });
+}
+
+}  // namespace
 
 std::string QueueMachine::Name() const { return format("group {}", group_.value()); }
 
@@ -42,16 +55,19 @@ absl::Status QueueMachine::Apply(const raft::CommittedEntry& entry, raft::StateB
   if (duties_.mutation() == NodeMutation::kEndBodyWithEnqueue && !bodies.empty()) {
     batch.DeleteBody(entry.bodies.front().key);
   }
-  std::move(result.events.begin(), result.events.end(), std::back_inserter(batch_.events));
+  if (batch_.events.empty()) batch_.events.reserve(events_before_);
+  batch_.events.insert(batch_.events.end(), std::make_move_iterator(result.events.begin()),
+                       std::make_move_iterator(result.events.end()));
   if (listener_ != nullptr && !result.events.empty()) {
-    auto kept = listener_->WantsCommands() ? std::make_unique<command::Command>(*std::move(command))
-                                           : nullptr;
+    const bool wanted = listener_->WantsCommands() && SaysMoreThanEvents(*command);
+    auto kept = wanted ? std::make_unique<command::Command>(*std::move(command)) : nullptr;
     batch_.entries.push_back({entry.index, std::move(kept), batch_.events.size()});
   }
   return std::move(result.verdict);
 }
 
 void QueueMachine::OnCommitted(raft::LogIndex last) {
+  events_before_ = batch_.events.size();
   if (duties_.leads()) log_.Write(batch_.events);
   duties_.OnEvents(batch_.events);
   if (listener_ == nullptr) {

@@ -54,7 +54,8 @@ class QueueMachine final : public raft::StateMachine {
   const FeatureLevel& level_;
   EventLog log_;
   AppliedListener* const listener_;
-  AppliedBatch batch_;  // That is being applied. Without a listener it has events alone.
+  AppliedBatch batch_;        // That is being applied. Without a listener it has events alone.
+  size_t events_before_ = 0;  // Of the last batch: the next one has about as many.
 };
 
 }  // namespace holdfast::node

@@ -146,6 +146,7 @@ void SetTime(absl::Time time, google::protobuf::Timestamp* to) {
 std::vector<history::LoggedEvent> MailEventsOf(AppliedBatch batch, uint64_t after,
                                                uint64_t* previous) {
   std::vector<history::LoggedEvent> all;
+  command::Command none;
   size_t next = 0;
   for (AppliedEntry& entry : batch.entries) {
     if (entry.index <= after) {
@@ -153,7 +154,7 @@ std::vector<history::LoggedEvent> MailEventsOf(AppliedBatch batch, uint64_t afte
       continue;
     }
     const size_t first = all.size();
-    Maker maker(*entry.command, all);
+    Maker maker(entry.command == nullptr ? none : *entry.command, all);
     for (; next < entry.events_end; ++next) std::visit(maker, batch.events[next]);
     for (size_t i = first; i < all.size(); ++i) {
       all[i].set_index(entry.index);

@@ -9,6 +9,15 @@
 #include "base/check.h"
 
 namespace holdfast::node {
+namespace {
+
+// With EVP_sha256() OpenSSL would search its providers for each message.
+const EVP_MD* Sha256() {
+  static const EVP_MD* const kSha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  return kSha256;
+}
+
+}  // namespace
 
 struct Fingerprint::Digest {
   EVP_MD_CTX* context = EVP_MD_CTX_new();
@@ -30,7 +39,7 @@ struct Fingerprint::Digest {
 
 Fingerprint::Fingerprint(const smtp::Envelope& envelope) : digest_(std::make_unique<Digest>()) {
   HOLDFAST_CHECK(digest_->context != nullptr &&
-                 EVP_DigestInit_ex(digest_->context, EVP_sha256(), nullptr) == 1)
+                 EVP_DigestInit_ex(digest_->context, Sha256(), nullptr) == 1)
       << "SHA-256";
   digest_->AddField(envelope.reverse_path);
   std::vector<std::string> recipients;

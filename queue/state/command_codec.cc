@@ -1,9 +1,13 @@
 #include "queue/state/command_codec.h"
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/unknown_field_set.h>
+#include <google/protobuf/wire_format.h>
 
+#include <algorithm>
+#include <cstdint>
 #include <limits>
 #include <map>
 #include <string>
@@ -19,6 +23,9 @@ using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
+using google::protobuf::internal::WireFormat;
+using google::protobuf::internal::WireFormatLite;
+using google::protobuf::io::CodedInputStream;
 
 // What has to be looked at in messages of one type. Each command passes here when it is proposed
 // and on each node that applies it: asking the reflection each time which fields are set cost more
@@ -32,6 +39,13 @@ struct Shape {
     const FieldDescriptor* field;
     const Shape* shape;
   };
+  // A field as this build writes it.
+  struct Written {
+    uint32_t tag = 0;             // 0: no field has this number.
+    const Shape* part = nullptr;  // Of a message.
+    uint64_t value_max = std::numeric_limits<uint64_t>::max();
+  };
+  std::vector<Written> by_number;
   std::vector<const FieldDescriptor*> texts;
   std::vector<Choice> choices;
   std::vector<Part> parts;
@@ -45,16 +59,22 @@ const Shape* AddShape(const Descriptor* type, Shapes& shapes) {
   if (!is_new) return &shape;
   for (int i = 0; i < type->field_count(); ++i) {
     const FieldDescriptor* const field = type->field(i);
+    Shape::Written written{WireFormat::MakeTag(field)};
     // Not `bytes`, which are no text.
     if (field->type() == FieldDescriptor::TYPE_STRING) shape.texts.push_back(field);
     if (field->cpp_type() == FieldDescriptor::CPPTYPE_ENUM && !field->is_repeated()) {
       int known_to = 0;
       while (field->enum_type()->FindValueByNumber(known_to + 1) != nullptr) ++known_to;
       shape.choices.push_back({field, known_to});
+      written.value_max = static_cast<uint64_t>(known_to);
     }
     if (field->cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
-      shape.parts.push_back({field, AddShape(field->message_type(), shapes)});
+      written.part = AddShape(field->message_type(), shapes);
+      shape.parts.push_back({field, written.part});
     }
+    const auto number = static_cast<size_t>(field->number());
+    shape.by_number.resize(std::max(shape.by_number.size(), number + 1));
+    shape.by_number[number] = written;
   }
   return &shape;
 }
@@ -102,8 +122,27 @@ absl::Status CheckKnown(const Message& message, const Shape& shape) {
   }
   return ForEachPart(message, shape, CheckKnown);
 }
-absl::Status CheckKnown(const command::Command& command) {
-  return CheckKnown(command, CommandShape());
+
+// The same of a message's bytes, at a fraction of the cost. False: only CheckKnown() can tell.
+bool IsPlainlyKnown(std::string_view bytes, const Shape& shape) {
+  CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
+                      static_cast<int>(bytes.size()));
+  while (!in.ExpectAtEnd()) {
+    const uint32_t tag = in.ReadTag();
+    const auto number = static_cast<size_t>(WireFormatLite::GetTagFieldNumber(tag));
+    if (tag == 0 || number >= shape.by_number.size()) return false;
+    const Shape::Written& field = shape.by_number[number];
+    if (tag != field.tag) return false;
+    const WireFormatLite::WireType type = WireFormatLite::GetTagWireType(tag);
+    uint64_t value = 0;  // Or the length of what follows.
+    if (!in.ReadVarint64(&value)) return false;
+    if (type == WireFormatLite::WIRETYPE_VARINT && value <= field.value_max) continue;
+    if (type != WireFormatLite::WIRETYPE_LENGTH_DELIMITED) return false;
+    const std::string_view rest = bytes.substr(static_cast<size_t>(in.CurrentPosition()));
+    if (value > rest.size() || !in.Skip(static_cast<int>(value))) return false;
+    if (field.part != nullptr && !IsPlainlyKnown(rest.substr(0, value), *field.part)) return false;
+  }
+  return true;
 }
 
 // kInvalidArgument: some text isn't UTF-8.
@@ -171,7 +210,8 @@ absl::Status MendTexts(Message* message) {
   return absl::OkStatus();
 }
 
-absl::Status CheckCommand(const command::Command& command) {
+// `bytes`: its own.
+absl::Status CheckCommand(const command::Command& command, std::string_view bytes) {
   if (command.format() != kCommandFormat) {
     return MakeStatus(absl::StatusCode::kUnimplemented, "command format {} is not known here",
                       command.format());
@@ -179,7 +219,8 @@ absl::Status CheckCommand(const command::Command& command) {
   if (command.kind_case() == command::Command::KIND_NOT_SET) {
     return absl::UnimplementedError("a command of no kind known here");
   }
-  return CheckKnown(command);
+  if (IsPlainlyKnown(bytes, CommandShape())) return absl::OkStatus();
+  return CheckKnown(command, CommandShape());
 }
 
 }  // namespace
@@ -187,12 +228,12 @@ absl::Status CheckCommand(const command::Command& command) {
 absl::StatusOr<std::string> EncodeCommand(command::Command command) {
   command.set_format(kCommandFormat);
   if (!CheckTexts(command, CommandShape()).ok()) HOLDFAST_RETURN_IF_ERROR(MendTexts(&command));
-  if (absl::Status known = CheckCommand(command); !known.ok()) {
-    return absl::Status(absl::StatusCode::kInvalidArgument, known.message());
-  }
   std::string bytes;
   if (!command.SerializeToString(&bytes)) {
     return absl::InvalidArgumentError("command is too large");
+  }
+  if (absl::Status known = CheckCommand(command, bytes); !known.ok()) {
+    return absl::Status(absl::StatusCode::kInvalidArgument, known.message());
   }
   return bytes;
 }
@@ -203,7 +244,7 @@ absl::StatusOr<command::Command> DecodeCommand(std::string_view bytes) {
       !command.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return absl::DataLossError("not a command");
   }
-  HOLDFAST_RETURN_IF_ERROR(CheckCommand(command));
+  HOLDFAST_RETURN_IF_ERROR(CheckCommand(command, bytes));
   return command;
 }
 

@@ -14,6 +14,13 @@ namespace {
 // when it must, and few enough that no command pays for a crowd.
 constexpr int kForgetPerCommand = 4;
 
+// With one recipient for each message. Events are large, and dear to move when their vector grows.
+size_t EventsExpected(const command::Command& command) {
+  if (command.has_intents()) return 2 * static_cast<size_t>(command.intents().intents_size());
+  if (command.has_outcomes()) return 3 * static_cast<size_t>(command.outcomes().attempts_size());
+  return command.has_enqueue() ? 2 : 0;
+}
+
 }  // namespace
 
 ApplyResult QueueState::Apply(uint64_t index, uint64_t term, const command::Command& command,
@@ -30,7 +37,9 @@ ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& comm
       tables_(tables),
       mutation_(mutation),
       ledger_(tables, result_.events),
-      adopted_(bodies.size(), false) {}
+      adopted_(bodies.size(), false) {
+  result_.events.reserve(EventsExpected(command));
+}
 
 using Kind = command::Command::KindCase;
 

@@ -136,6 +136,17 @@ TEST(CommandCodecTest, UnknownFieldsAreUnknownCommandsAtEveryDepth) {
             absl::StatusCode::kUnimplemented);
 }
 
+TEST(CommandCodecTest, AKnownNumberWithAnotherTypeIsAnUnknownField) {
+  command::Command command = testing::MakeEnqueue({});
+  command.set_format(kCommandFormat);
+  command::Envelope* const envelope = command.mutable_enqueue()->mutable_envelope();
+  envelope->GetReflection()->MutableUnknownFields(envelope)->AddVarint(
+      command::Envelope::kRecipientsFieldNumber, 0);
+  EXPECT_EQ(DecodeCommand(command.SerializeAsString()).status().code(),
+            absl::StatusCode::kUnimplemented);
+  EXPECT_EQ(EncodeCommand(command).status().code(), absl::StatusCode::kInvalidArgument);
+}
+
 TEST(CommandCodecTest, UnknownEnumeratorsAndFormatsAreUnknownCommands) {
   command::Command command = testing::MakeOutcome({});
   command.set_format(kCommandFormat);

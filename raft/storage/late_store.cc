@@ -12,9 +12,6 @@ namespace {
 
 // What a change costs beside its bytes: two strings and their place in the map.
 constexpr uint64_t kChangeBytes = 128;
-// Rows that are read again and again though nobody changes them, such as the oldest of a ring.
-constexpr size_t kRecentRowsMax = 64;
-constexpr size_t kRecentBytesMax = 256;  // Of a row's value.
 constexpr uint64_t kPageBytesMax = uint64_t{256} << 10;
 
 uint64_t BytesOf(std::string_view key, const std::optional<std::string>& value) {
@@ -33,17 +30,21 @@ class LateStore::Batch final : public StateBatch {
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
     if (const auto own = rows_.find(key); own != rows_.end()) return own->second.value;
     if (const RowChange* const young = young_.rows.Find(key)) return young->value;
-    if (const auto row = young_.recent.find(key); row != young_.recent.end()) return row->second;
+    if (const auto* const row = young_.recent.Find(key)) return *row;
     absl::StatusOr<std::optional<std::string>> written = young_.reader->Get(key);
     if (!written.ok()) return Heed(Below().Get(key));
-    young_.NoteRecent(key, *written);
+    if (*written) young_.recent.Note(key, **written);
     return written;
   }
 
   absl::StatusOr<ScanEnd> Scan(std::string_view from, std::string_view to, size_t rows_max,
                                const Visitor& visitor) const override {
-    const auto below = [&](const Visitor& visit) {
-      return Below().Scan(from, to, std::numeric_limits<size_t>::max(), visit);
+    const auto below = [&](const Visitor& visit) -> absl::StatusOr<ScanEnd> {
+      if (young_.recent.KnowsNoneIn(from, to)) return ScanEnd{0, /*complete=*/true};
+      absl::StatusOr<ScanEnd> end =
+          Below().Scan(from, to, std::numeric_limits<size_t>::max(), visit);
+      if (end.ok() && end->rows == 0 && end->complete) young_.recent.NoteNoneIn(from, to);
+      return end;
     };
     std::vector<const RowChanges*> layers = young_.rows.MapsFor(from, to);
     layers.insert(layers.begin(), &rows_);
@@ -243,13 +244,6 @@ void LateStore::Young::Take(RowChanges::node_type change) {
   }
 }
 
-void LateStore::Young::NoteRecent(std::string_view key,
-                                  const std::optional<std::string>& value) const {
-  if (!value || value->size() > kRecentBytesMax) return;
-  if (recent.size() >= kRecentRowsMax) recent.clear();
-  recent.emplace(key, *value);
-}
-
 LateStore::Young* LateStore::Find(GroupId group) const {
   MutexLock lock(groups_mutex_);
   const auto found = young_.find(group);
@@ -304,7 +298,7 @@ absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
   for (const LogWrite& write : writes) {
     Young* young = write.install ? Find(write.group) : nullptr;
     if (young == nullptr) continue;
-    young->recent.clear();
+    young->recent = {};
     ++young->installs;
     young->written = write.install->index;
   }
@@ -394,7 +388,7 @@ absl::Status LateStore::WriteYoung(Young& young) const {
     return written;
   }
   young.written = young.applied->index;
-  young.recent.clear();
+  young.recent = {};
   YoungRows rows;  // Freed without the lock.
   MutexLock lock(young.mutex);
   ++young.writes;

@@ -35,6 +35,7 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
+#include "raft/storage/recent_reads.h"
 #include "raft/storage/row_layers.h"
 #include "raft/storage/store.h"
 #include "raft/storage/young_rows.h"
@@ -103,12 +104,11 @@ class LateStore final : public Store {
   // What the store below doesn't have yet of a group.
   struct Young {
     void Take(RowChanges::node_type change);
-    void NoteRecent(std::string_view key, const std::optional<std::string>& value) const;
 
     GroupId group;
     std::unique_ptr<StateReader> reader;  // Of the store below; thread-safe.
-    // Rows that batches have read there since it changed last. Of the apply context.
-    mutable std::map<std::string, std::string, std::less<>> recent;
+    // What batches have read there since it changed last. Of the apply context.
+    mutable RecentReads recent;
     // Held while the rows are written below, by whoever writes them.
     Mutex writing;
     // Of what follows: whoever changes it, and readers of other contexts. The apply context, which

@@ -35,6 +35,16 @@ const Clock& ClockOf(const StoreOptions& options) {
   return options.clock != nullptr ? *options.clock : system;
 }
 
+// About so long is their batch. One that has to grow copies the bodies that it has already.
+size_t BatchBytes(const std::vector<LogWrite>& writes) {
+  constexpr size_t kFramingBytes = 128;
+  size_t bytes = kFramingBytes;
+  for (const LogWrite& write : writes) {
+    bytes += PayloadBytes(write.entries) + kFramingBytes * (write.entries.size() + 1);
+  }
+  return bytes;
+}
+
 class RocksDbStore final : public Store {
  public:
   RocksDbStore(const StoreOptions& options, std::shared_ptr<Engine> engine)
@@ -253,7 +263,7 @@ absl::Status RocksDbStore::AddGroup(const GroupSeed& seed) {
 
 absl::Status RocksDbStore::Write(const std::vector<LogWrite>& writes) {
   if (engine_->latch->failed()) return engine_->Failed();
-  rocksdb::WriteBatch batch;
+  rocksdb::WriteBatch batch(BatchBytes(writes));
   bool must_sync = false;
   bool vote_changed = false;
   for (const LogWrite& write : writes) {

@@ -24,6 +24,9 @@ namespace {
 
 using asio::ip::tcp;
 
+// Who writes more at a time may go on so for long, and must let other connections have their turn.
+constexpr size_t kAtOnceBytesMax = 16 * 1024;
+
 auto NoThrow() { return asio::as_tuple(asio::use_awaitable); }
 
 absl::Status PeerGone(std::string_view what, const boost::system::error_code& error) {
@@ -63,6 +66,8 @@ class TcpTransport final : public Transport {
       absl::Status written = co_await tls_->WriteAll(bytes);
       co_return written;
     }
+    absl::Status sent = SendAtOnce(bytes);
+    if (!sent.ok() || bytes.empty()) co_return sent;
     auto [error, count] =
         co_await asio::async_write(socket_, asio::buffer(bytes.data(), bytes.size()), NoThrow());
     (void)count;  // All of it, or an error.
@@ -123,6 +128,18 @@ class TcpTransport final : public Transport {
   }
 
  private:
+  // Commands, replies and short messages nearly always fit into the kernel's buffer, and then need
+  // no turn of the io context. Leaves in `bytes` what was not taken.
+  absl::Status SendAtOnce(std::string_view& bytes) const {
+    if (bytes.size() > kAtOnceBytesMax) return absl::OkStatus();
+    const ssize_t sent = send(handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent >= 0) {
+      bytes.remove_prefix(static_cast<size_t>(sent));
+    } else if (errno != EAGAIN && errno != EINTR) {
+      return PeerGone("write", {errno, boost::system::system_category()});
+    }
+    return absl::OkStatus();
+  }
   // tcp(7): SIOCOUTQ counts what is not acknowledged, SIOCOUTQNSD what was not sent even once.
   absl::StatusOr<size_t> QueueBytes(unsigned long request) const {
     // After a reset both stay as they were, for ever.

@@ -130,6 +130,23 @@ TEST_F(LateStoreTest, RowsAreReadAtOnceAndWrittenLater) {
   EXPECT_EQ(store_->Counters().unflushed_bytes, 0u);
 }
 
+TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
+  const auto rows_in = [this](std::string_view from, std::string_view to) {
+    return Batch()->Scan(from, to, 10, [](auto, auto) { return true; })->rows;
+  };
+  Log(kGroup, 1);
+  EXPECT_EQ(rows_in("a", "z"), 0u);
+  Put(kGroup, 1, "one");
+  EXPECT_EQ(rows_in("a", "z"), 1u);
+  ASSERT_TRUE(store_->WriteRows(kGroup).ok());
+  EXPECT_EQ(rows_in("a", "z"), 1u);
+  EXPECT_EQ(rows_in("a", "b"), 0u);
+  EXPECT_EQ(rows_in("a", "s"), 1u);
+  EXPECT_EQ(rows_in("a", ""), 1u);
+  EXPECT_EQ(rows_in("s", "z"), 0u);
+  EXPECT_EQ(rows_in("r", "z"), 1u);
+}
+
 TEST_F(LateStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
   Log(kGroup, 2);
   std::unique_ptr<StateBatch> batch = Batch();

@@ -1,0 +1,55 @@
+// raft/storage/recent_reads.h
+// RecentReads remembers what a store said a moment ago, for questions that come again and again
+// while nobody writes there: the oldest row of a ring, or whether a list has rows behind a time.
+// Whoever writes to the store begins a new one.
+// Threads: thread-compatible. Pure.
+// Limits:  kRowsMax rows of at most kValueBytesMax, and kRangesMax ranges; one more, and all go.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace holdfast::raft {
+
+class RecentReads {
+ public:
+  // Null: the store has to be asked.
+  const std::string* Find(std::string_view key) const {
+    const auto row = rows_.find(key);
+    return row == rows_.end() ? nullptr : &row->second;
+  }
+  void Note(std::string_view key, std::string_view value) {
+    if (value.size() > kValueBytesMax) return;
+    if (rows_.size() >= kRowsMax) rows_.clear();
+    rows_.emplace(key, value);
+  }
+
+  // The store has no row from `from` to before `to`. A range without an end is never known.
+  bool KnowsNoneIn(std::string_view from, std::string_view to) const {
+    const auto covers = [&](const Range& range) { return range.from <= from && to <= range.to; };
+    return !to.empty() && std::any_of(empty_.begin(), empty_.end(), covers);
+  }
+  void NoteNoneIn(std::string_view from, std::string_view to) {
+    if (empty_.size() >= kRangesMax) empty_.clear();
+    empty_.push_back({std::string(from), std::string(to)});
+  }
+
+ private:
+  static constexpr size_t kRowsMax = 64;
+  static constexpr size_t kValueBytesMax = 256;
+  static constexpr size_t kRangesMax = 16;
+  struct Range {
+    std::string from;
+    std::string to;
+  };
+
+  std::map<std::string, std::string, std::less<>> rows_;
+  std::vector<Range> empty_;
+};
+
+}  // namespace holdfast::raft
