@@ -21,7 +21,7 @@ std::shared_ptr<smtp::DnssecWatch> MakeDnssecWatch() {
 std::string DnssecWarning(const smtp::DnssecWatch* watch) {
   if (watch == nullptr) return "";
   const smtp::DnssecFinding finding = watch->finding();
-  if (finding.state != State::kBroken) return "";
+  if (finding.why.empty()) return "";
   return format(
       "DANE is off, for this machine's name servers don't deliver what DNSSEC needs: {}. Ask some "
       "that do, or say `resolver {{ trust_anchor_file: \"off\" }}` in the node file",

@@ -1,6 +1,5 @@
 #include "smtp/dns/dnssec_watch.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/text.h"
@@ -11,9 +10,7 @@ namespace holdfast::smtp {
 bool DnssecWatch::Begin(absl::Duration now, bool has_doubts) {
   MutexLock lock(mutex_);
   if (testing_) return false;
-  // Servers that were only away are heard soon after their return.
-  const bool knows = finding_.state == DnssecFinding::State::kWorks ||
-                     (finding_.state == DnssecFinding::State::kBroken && silences_ == 0);
+  const bool knows = finding_.state != DnssecFinding::State::kUnknown;
   const absl::Duration interval = knows && !has_doubts ? kTestInterval : kDoubtInterval;
   if (now - last_test_ < interval) return false;
   testing_ = true;
@@ -26,13 +23,13 @@ void DnssecWatch::End(absl::Duration now, DnssecFinding finding) {
     MutexLock lock(mutex_);
     testing_ = false;
     last_test_ = std::exchange(outdated_, false) ? -absl::InfiniteDuration() : now;
-    const bool is_silence = finding.state == DnssecFinding::State::kUnknown;
-    silences_ = is_silence ? std::min(silences_ + 1, kSilencesMax) : 0;
-    if (is_silence) {
-      if (finding_.state != DnssecFinding::State::kUnknown || silences_ < kSilencesMax) return;
-      finding = {DnssecFinding::State::kBroken, "they don't answer when they are tested"};
-    }
     changed = finding.state != finding_.state;
+    if (finding.state == DnssecFinding::State::kUnknown) {
+      if (changed || silences_ == kSilencesMax || ++silences_ < kSilencesMax) return;
+      // The state stays: mail goes on to wait for each test, since the next may have an answer.
+      finding.why = "they don't answer when they are tested";
+      changed = true;
+    }
     finding_ = finding;
   }
   if (changed && on_change_) on_change_(finding);

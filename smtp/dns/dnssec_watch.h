@@ -26,7 +26,7 @@ struct DnssecFinding {
     kBroken,
   };
   State state = State::kUnknown;
-  std::string why;  // Of kBroken, for people.
+  std::string why;  // For people: of kBroken, and of kUnknown after kSilencesMax tests.
 };
 
 class DnssecWatch {
@@ -58,7 +58,7 @@ class DnssecWatch {
   DnssecFinding finding_ ABSL_GUARDED_BY(mutex_);
   bool testing_ ABSL_GUARDED_BY(mutex_) = false;
   bool outdated_ ABSL_GUARDED_BY(mutex_) = false;  // The test under way is of former servers.
-  int silences_ ABSL_GUARDED_BY(mutex_) = 0;       // Tests in a row without an answer.
+  int silences_ ABSL_GUARDED_BY(mutex_) = 0;       // Of the first tests: without an answer.
   absl::Duration last_test_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
 };
 

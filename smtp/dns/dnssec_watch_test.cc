@@ -54,10 +54,11 @@ TEST_F(DnssecWatchTest, ServersThatNeverAnswerTheTestAreToldOfAndAskedOn) {
     ASSERT_TRUE(watch_.Begin(now_, false));
     watch_.End(now_, {});
   }
-  EXPECT_EQ(heard_, std::vector{kBroken});
+  EXPECT_EQ(heard_, std::vector{kUnknown}) << "so lookups still wait for a test";
+  EXPECT_NE(watch_.finding().why, "");
   ASSERT_TRUE(watch_.Begin(now_, false));
   watch_.End(now_, {kWorks, ""});
-  EXPECT_EQ(heard_, (std::vector{kBroken, kWorks}));
+  EXPECT_EQ(heard_, (std::vector{kUnknown, kWorks}));
 }
 
 TEST_F(DnssecWatchTest, ChangesAreTold) {
