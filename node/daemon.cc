@@ -110,6 +110,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
     if (absl::Status status = DropPrivileges(settings.user); !status.ok()) {
       return Refuse(kBadConfiguration, status);
     }
+    SetPrivateFileModes();  // With the user the kernel has changed whether we may be dumped.
   } else if (geteuid() == 0) {
     Log(LogLevel::kWarn, "running_as_root", {{"advice", "set `user` in the node file"}});
   }
