@@ -67,7 +67,7 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
       keys_->For(domain, also);
   if (!keys.ok()) key_problem_ = std::string(Message(keys.status()));
   if (!keys.ok() || keys->empty()) co_return absl::OkStatus();
-  DkimContent whole(DkimContent::kAll);
+  DkimContent whole(DkimContent::kAll, stamps_);
   read = co_await Read(whole);
   if (!read.ok()) co_return read;
   std::string all;

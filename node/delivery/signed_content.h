@@ -4,7 +4,7 @@
 // It signs what the next hop gets, so it stands behind all conversions
 // (smtp/client/fitted_content.h):
 //
-//   SignedContent content(fitted, keys);
+//   SignedContent content(fitted, keys, StampsAt(next_hop));
 //   status = co_await content.Sign(mail, fitted.converted());
 //   if (!content.key_problem().empty()) it must wait: without a signature it would be refused
 //   transaction.content_bytes += content.field_bytes();
@@ -24,6 +24,7 @@
 #include "base/status.h"
 #include "node/delivery/attempt.h"
 #include "node/trust/dkim_content.h"
+#include "node/trust/dkim_header.h"
 #include "node/trust/dkim_keys.h"
 #include "smtp/client/fitted_content.h"
 
@@ -32,7 +33,8 @@ namespace holdfast::node {
 class SignedContent final : public smtp::BodySource {
  public:
   // `keys` may be null: nothing is signed.
-  SignedContent(smtp::StoredBody& content, DkimKeys* keys) : content_(content), keys_(keys) {}
+  SignedContent(smtp::StoredBody& content, DkimKeys* keys, Stamps stamps)
+      : content_(content), keys_(keys), stamps_(stamps) {}
 
   // `converted`: what was changed in it for this next hop; empty: nothing.
   boost::asio::awaitable<absl::Status> Sign(const AttemptTask& mail, std::string converted,
@@ -53,6 +55,7 @@ class SignedContent final : public smtp::BodySource {
 
   smtp::StoredBody& content_;
   DkimKeys* const keys_;
+  const Stamps stamps_;
   std::shared_ptr<const std::string> field_;  // One for each key. Null: none.
   bool field_given_ = false;
   std::string key_problem_;

@@ -34,7 +34,7 @@ namespace holdfast::node {
 class DkimContent {
  public:
   enum What { kHeader, kAll };
-  explicit DkimContent(What what) : what_(what) {}
+  explicit DkimContent(What what, Stamps stamps = Stamps::kKept) : what_(what), stamps_(stamps) {}
 
   // False: no more is wanted.
   bool Feed(std::string_view piece);
@@ -47,6 +47,7 @@ class DkimContent {
   absl::Status Finish();
 
   const What what_;
+  const Stamps stamps_;
   smtp::ContentScanner lines_{smtp::BareLineEnds::kNormalise};
   std::string normal_;
   DkimHeader header_;

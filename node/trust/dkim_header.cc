@@ -84,10 +84,16 @@ std::string FromDomain(const std::vector<HeaderField>& fields) {
   return key.starts_with('[') ? "" : key;
 }
 
-absl::StatusOr<SignedFields> SelectFields(const std::vector<HeaderField>& fields) {
+Stamps StampsAt(std::string_view host) {
+  const bool is_ses = host.starts_with("email-smtp") && host.ends_with(".amazonaws.com");
+  return is_ses ? Stamps::kReplaced : Stamps::kKept;
+}
+
+absl::StatusOr<SignedFields> SelectFields(const std::vector<HeaderField>& fields, Stamps stamps) {
   SignedFields chosen;
   for (const SignedName& wanted : kSignedNames) {
     const std::string name = smtp::ToLowerAscii(wanted.name);
+    if (stamps == Stamps::kReplaced && (name == "date" || name == "message-id")) continue;
     size_t found = 0;
     // RFC 6376 5.4.2: the last one first.
     for (auto field = fields.rbegin(); field != fields.rend(); ++field) {

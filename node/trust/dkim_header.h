@@ -60,7 +60,13 @@ struct SignedFields {
   std::vector<std::string_view> names;  // For h=, in the order in which they are hashed.
   std::string canonical;                // What is hashed of them.
 };
+// What the next hop does with Message-ID and Date. A signature over replaced ones would break.
+enum class Stamps { kKept, kReplaced };
+// `host`: its name, in lower case. Amazon SES is the one that is known to replace them.
+Stamps StampsAt(std::string_view host);
+
 // kInvalidArgument: there are too many.
-absl::StatusOr<SignedFields> SelectFields(const std::vector<HeaderField>& fields);
+absl::StatusOr<SignedFields> SelectFields(const std::vector<HeaderField>& fields,
+                                          Stamps stamps = Stamps::kKept);
 
 }  // namespace holdfast::node

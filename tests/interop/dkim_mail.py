@@ -23,6 +23,7 @@ from cases import Cases, expect, expect_equal, wait_until
 HEAD = "From: Anna <anna@shop.example>\r\nDate: Tue, 22 Dec 2026 18:00:00 +0000\r\nMessage-ID: <{0}@shop.example>\r\n" \
        "Subject: {0}\r\nX-Holdfast-Id: {0}\r\n"
 MIME = "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n"
+SES = "email-smtp.eu-west-1.amazonaws.com"  # The test's DNS says that it is on loopback.
 BODIES = {
     "8-bit": "Gr\u00fc\u00dfe aus K\u00f6ln, mit  Blanks am Ende \t \r\n".encode() * 3,
     "long-line": b"word " * 700 + b"\r\n",
@@ -78,7 +79,8 @@ def world() -> Iterator[World]:
         policy = 'trusted_networks: "127.0.0.1"\nrelay_domains { domain: "eight.test" }\n' \
                  'outbound { also_sign_as: "relay.example" }\n'
         options = harness.NodeOptions(
-            routes={"*": f"[127.0.0.1]:{eight.port}", "seven.test": f"[127.0.0.1]:{seven.port}"}, policy_extra=policy,
+            routes={"*": f"[127.0.0.1]:{eight.port}", "seven.test": f"[127.0.0.1]:{seven.port}",
+                    "ses.test": f"[{SES}]:{eight.port}"}, policy_extra=policy,
             node_extra=f'hostname: "mx.shop.example"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
         with harness.Node(options) as node:
             path = str(node.directory / "secrets.key")
@@ -88,7 +90,7 @@ def world() -> Iterator[World]:
             # What each group writes down of a message's client begins with the second level.
             wait_until(lambda: {group.get("state_version") for group in node.cli_json("cluster", "status")["groups"]
                                 if int(group.get("group", 0)) != 0} == {2}, 30, "all groups at level 2")
-            yield World(node, {"eight": eight, "seven": seven}, zone)
+            yield World(node, {"eight": eight, "seven": seven, "ses": eight}, zone)
 
 
 def signature_of(content: bytes) -> str:
@@ -116,6 +118,19 @@ def all_verify(at: World) -> str:
                 for name, body in BODIES.items() for host in ("eight", "seven")}
     expect(all(content.isascii() for name, content in messages.items() if name.endswith("seven")), "8-bit at `seven`")
     return dkim_oracles.verify(at.records(), messages)
+
+
+def what_amazon_ses_replaces_is_not_signed(at: World) -> str:
+    def restamped(content: bytes) -> bytes:
+        return content.replace(b"Message-ID: <", b"Message-ID: <theirs-").replace(b"2026 18:00:00", b"2026 18:00:07")
+    at.zone[SES] = dns_responder.Answer(records=((dns_responder.A, "127.0.0.1"),))
+    try:
+        by_ses = at.arrives("by-ses", "ses", b"x\r\n")
+    finally:
+        del at.zone[SES]
+    by_others = at.arrives("by-others", "eight", b"x\r\n")
+    expect(dkim_oracles.complaints_about(at.records(), {"others": restamped(by_others)}), "elsewhere they are signed")
+    return dkim_oracles.verify(at.records(), {"SES": restamped(by_ses)})
 
 
 def strangers_are_not_signed(at: World) -> None:
@@ -253,7 +268,7 @@ def main() -> int:
             at.add("shop.example")  # The others need it.
         for case in (all_verify, strangers_are_not_signed, notices_are_signed, parents_sign,
                      broken_signatures_are_told, rotation, a_record_that_vanishes, import_of_opendkim,
-                     mail_waits_for_its_key, more_than_one_signature):
+                     what_amazon_ses_replaces_is_not_signed, mail_waits_for_its_key, more_than_one_signature):
             counter.run(case.__name__.replace("_", " "), case, at)
     return counter.finish()
 
