@@ -15,8 +15,8 @@
 namespace holdfast::node {
 namespace {
 
-// False for those of every attempt, unless they bring a notice: they are freed here, which costs
-// less than later on another thread.
+// History needs nothing of intents, nor of outcomes without a notice. Freeing these commands here
+// costs less than freeing them later on its thread.
 bool SaysMoreThanEvents(const command::Command& command) {
   if (!command.has_outcomes()) return !command.has_intents();
   const auto& attempts = command.outcomes().attempts();

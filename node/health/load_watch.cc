@@ -46,7 +46,7 @@ void LoadWatch::Tick() {
     }
     LogChange(before, after);
   }
-  // Each stamp wakes a thread, which is most of what an idle node does.
+  // Not at each tick, because every stamp wakes a thread, also on a node that is idle.
   if (now - last_ping_ < options_.load.event_loop_lag_max / kPingsPerLagMax) return;
   last_ping_ = now;
   for (LagProbe& lag : lags_) lag.Ping();

@@ -17,6 +17,8 @@ constexpr absl::Duration kLookAgain = absl::Seconds(5);
 // the exceptions are found by a sweep of all of it.
 constexpr absl::Duration kRowsLate = absl::Seconds(1);
 constexpr absl::Duration kSweepAllAtLeast = absl::Seconds(5);
+// More units for which attempts were asked, and all rests are over.
+constexpr size_t kAskedMax = 1000;
 
 // The time of the first wake row from this key on. InfiniteFuture: there is none.
 absl::Time FirstWakeFrom(const std::string& from, const TablesReader& reader) {
@@ -29,8 +31,6 @@ absl::Time FirstWakeFrom(const std::string& from, const TablesReader& reader) {
   });
   return first;
 }
-// More units for which attempts were asked, and all rests are over.
-constexpr size_t kAskedMax = 1000;
 
 // Small and good enough for jitter (xorshift64*); equal seeds give equal sequences.
 uint64_t NextLuck(uint64_t* state) {

@@ -80,7 +80,7 @@ def world() -> Iterator[World]:
                  'outbound { also_sign_as: "relay.example" }\n'
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{eight.port}", "seven.test": f"[127.0.0.1]:{seven.port}",
-                    "ses.test": f"[{SES}]:{eight.port}"}, policy_extra=policy,
+                    "ses.test": f"[{SES.title()}]:{eight.port}"}, policy_extra=policy,
             node_extra=f'hostname: "mx.shop.example"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
         with harness.Node(options) as node:
             path = str(node.directory / "secrets.key")
