@@ -11,14 +11,19 @@
 
 namespace holdfast::raft {
 
+// The lowest `bytes` of the eight.
 inline void AppendBigEndian(uint64_t value, int bytes, std::string& out) {
-  for (int shift = (bytes - 1) * 8; shift >= 0; shift -= 8) {
-    out.push_back(static_cast<char>(value >> shift));
-  }
+  char all[8];
+#pragma GCC unroll 8
+  for (int i = 0; i < 8; ++i) all[i] = static_cast<char>(value >> ((7 - i) * 8));
+  out.append(all + 8 - bytes, static_cast<size_t>(bytes));
 }
 
 inline void AppendLittleEndian(uint64_t value, int bytes, std::string& out) {
-  for (int i = 0; i < bytes; ++i) out.push_back(static_cast<char>(value >> (i * 8)));
+  char all[8];
+#pragma GCC unroll 8
+  for (int i = 0; i < 8; ++i) all[i] = static_cast<char>(value >> (i * 8));
+  out.append(all, static_cast<size_t>(bytes));
 }
 
 class ByteReader {

@@ -1,39 +1,82 @@
 #include "raft/storage/late_store.h"
 
 #include <algorithm>
-#include <iterator>
 #include <limits>
+#include <set>
 #include <utility>
 
 #include "base/check.h"
+#include "raft/storage/fresh_bodies.h"
+#include "raft/storage/recent_reads.h"
+#include "raft/storage/row_ceilings.h"
+#include "raft/storage/row_changes.h"
+#include "raft/storage/row_layers.h"
 
 namespace holdfast::raft {
 namespace {
 
-// What a change costs beside its bytes: two strings and their place in the map.
-constexpr uint64_t kChangeBytes = 128;
 constexpr uint64_t kPageBytesMax = uint64_t{256} << 10;
+// Of a few messages, as most batches have.
+constexpr size_t kBatchChangesExpected = 56;
+// Bodies get one of so many parts of a group's memory.
+constexpr uint64_t kPartsForBodies = 4;
 
-uint64_t BytesOf(std::string_view key, const std::optional<std::string>& value) {
-  return kChangeBytes + key.size() + (value ? value->size() : 0);
+std::optional<std::string> ValueOf(const RowChange& change) {
+  return change.value() ? std::optional<std::string>(*change.value()) : std::nullopt;
 }
 
 }  // namespace
+
+// What the store below doesn't have yet of a group.
+struct LateStore::Young {
+  uint64_t Bytes() const {
+    return rows->bytes() + ended.size() * (sizeof(BodyKey) + RowChanges::kChangeBytes);
+  }
+
+  GroupId group;
+  std::unique_ptr<StateReader> reader;  // Of the store below; thread-safe.
+  // What batches have learnt of the store below. Of the apply context.
+  mutable RecentReads recent;
+  mutable RowCeilings ceilings;
+  // Held while the rows are written below, by whoever writes them.
+  Mutex writing;
+  // Of what follows: whoever changes it, and readers of other contexts. The apply context, which
+  // alone changes rows while batches are out, reads those without it.
+  mutable Mutex mutex;
+  std::unique_ptr<RowChanges> rows = std::make_unique<RowChanges>();
+  std::set<BodyKey> ended;
+  mutable FreshBodies fresh;
+  std::optional<AppliedMark> applied;  // Nothing: the store below has everything.
+  absl::Duration due;                  // Clock::SinceBoot(): when the rows are to be written.
+  // How often rows have left for the store below.
+  uint64_t writes = 0;
+  // Thread-safe: the rows that the store below has for certain are those after this entry.
+  std::atomic<LogIndex> written{0};
+  std::atomic<uint64_t> installs{0};
+};
 
 // Reads through its own changes, then the young rows, then the store below. Where a read of that
 // fails, a batch of it reads once more, and is committed: it knows how to refuse that.
 class LateStore::Batch final : public StateBatch {
  public:
   Batch(Store& below, const Young& young)
-      : below_(below), young_(young), installs_(young.installs) {}
+      : below_(below), young_(young), installs_(young.installs) {
+    rows_.Reserve(kBatchChangesExpected);
+  }
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    if (const auto own = rows_.find(key); own != rows_.end()) return own->second.value;
-    if (const RowChange* const young = young_.rows.Find(key)) return young->value;
+    const HashedKey hashed(key);
+    if (const RowChange* const own = rows_.Find(hashed)) return ValueOf(*own);
+    if (const RowChange* const young = young_.rows->Find(hashed)) return ValueOf(*young);
+    if (young_.ceilings.IsAbove(key)) return std::optional<std::string>();
     if (const auto* const row = young_.recent.Find(key)) return *row;
     absl::StatusOr<std::optional<std::string>> written = young_.reader->Get(key);
     if (!written.ok()) return Heed(Below().Get(key));
-    if (*written) young_.recent.Note(key, **written);
+    if (*written) {
+      young_.recent.Note(key, **written);
+    } else {
+      young_.ceilings.Learn(key, *young_.reader);
+    }
     return written;
   }
 
@@ -46,25 +89,29 @@ class LateStore::Batch final : public StateBatch {
       if (end.ok() && end->rows == 0 && end->complete) young_.recent.NoteNoneIn(from, to);
       return end;
     };
-    std::vector<const RowChanges*> layers = young_.rows.MapsFor(from, to);
-    layers.insert(layers.begin(), &rows_);
-    return Heed(ScanLayers(layers, below, from, to, rows_max, visitor));
+    RowLayers layers;
+    layers.reserve(2);
+    rows_.Sorted(from, to, layers);
+    {
+      MutexLock lock(young_.mutex);
+      young_.rows->Sorted(from, to, layers);
+    }
+    return Heed(ScanLayers(layers, std::cref(below), from, to, rows_max, visitor));
   }
 
   void Put(std::string_view key, std::string_view value) override {
-    Change(key, std::string(value), /*is_new=*/false);
+    rows_.Change(key, value, /*is_new=*/false);
   }
   void PutNew(std::string_view key, std::string_view value) override {
-    Change(key, std::string(value), /*is_new=*/true);
+    rows_.Change(key, value, /*is_new=*/true);
   }
-  void Delete(std::string_view key) override { Change(key, std::nullopt, /*is_new=*/false); }
+  void Delete(std::string_view key) override { rows_.Change(key, std::nullopt, /*is_new=*/false); }
   void DeleteBody(const BodyKey& key) override {
     HOLDFAST_CHECK(key.group == young_.group) << "a body of group " << key.group;
     ended_.push_back(key);
-    bytes_ += sizeof key;
   }
   GroupId group() const override { return young_.group; }
-  size_t bytes() const override { return bytes_; }
+  size_t bytes() const override { return rows_.bytes() + ended_.size() * sizeof(BodyKey); }
 
   bool failed() const { return failed_; }
   uint64_t installs() const { return installs_; }
@@ -73,17 +120,6 @@ class LateStore::Batch final : public StateBatch {
   const std::vector<BodyKey>& ended() const { return ended_; }
 
  private:
-  void Change(std::string_view key, std::optional<std::string> value, bool is_new) {
-    HOLDFAST_CHECK(key.size() <= kStateKeyBytesMax) << "state key of " << key.size() << " bytes";
-    bytes_ += BytesOf(key, value);
-    const auto own = rows_.lower_bound(key);
-    if (own != rows_.end() && own->first == key) {
-      // What this batch deleted before may still lie below.
-      own->second.value = std::move(value);
-    } else {
-      rows_.emplace_hint(own, std::string(key), RowChange{std::move(value), is_new});
-    }
-  }
   const StateBatch& Below() const {
     if (batch_ == nullptr) batch_ = below_.NewStateBatch(young_.group);
     return *batch_;
@@ -101,7 +137,6 @@ class LateStore::Batch final : public StateBatch {
   mutable bool failed_ = false;
   RowChanges rows_;
   std::vector<BodyKey> ended_;
-  size_t bytes_ = 0;
 };
 
 class LateStore::Reading final : public StateReader {
@@ -112,7 +147,7 @@ class LateStore::Reading final : public StateReader {
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
     {
       MutexLock lock(young_.mutex);
-      if (const RowChange* const young = young_.rows.Find(key)) return young->value;
+      if (const RowChange* const young = young_.rows->Find(HashedKey(key))) return ValueOf(*young);
     }
     return below_->Get(key);
   }
@@ -137,7 +172,7 @@ class LateStore::Reading final : public StateReader {
  private:
   bool NothingYoung() const {
     MutexLock lock(young_.mutex);
-    return young_.rows.empty();
+    return young_.rows->empty();
   }
 
   // Takes rows up to a page's bounds; true: all of them. `next`: where to go on.
@@ -185,13 +220,12 @@ class LateStore::Reading final : public StateReader {
       // Rows that left for the store below meanwhile are in neither.
       if (young_.writes != writes) continue;
       std::string after = end;
-      HOLDFAST_ASSIGN_OR_RETURN(const bool all, Take(
-                                                    [&](const Visitor& take) {
-                                                      return ScanLayers(
-                                                          young_.rows.MapsFor(next, end), below,
-                                                          next, end, page_rows, take);
-                                                    },
-                                                    page, after));
+      RowLayers layers;
+      young_.rows->Sorted(next, end, layers);
+      const auto all_ages = [&](const Visitor& take) {
+        return ScanLayers(layers, below, next, end, page_rows, take);
+      };
+      HOLDFAST_ASSIGN_OR_RETURN(const bool all, Take(all_ages, page, after));
       next = all ? end : after;
       return all && all_written;
     }
@@ -211,6 +245,8 @@ LateStore::LateStore(std::unique_ptr<Store> below, LateStoreOptions options)
   for (const GroupId group : below_->groups()) AddYoung(group);
 }
 
+LateStore::~LateStore() = default;
+
 void LateStore::AddYoung(GroupId group) {
   const auto& at_once = options_.at_once;
   if (options_.bytes_max == 0 || std::count(at_once.begin(), at_once.end(), group) > 0) return;
@@ -220,28 +256,6 @@ void LateStore::AddYoung(GroupId group) {
   young->written = below_->LoadGroup(group)->applied;
   MutexLock lock(groups_mutex_);
   young_.emplace(group, std::move(young));
-}
-
-void LateStore::Young::Take(RowChanges::node_type change) {
-  RowChanges& alike = rows.MapFor(change.key());
-  // Many kinds are numbered, or have the time in front.
-  const bool is_last = !alike.empty() && std::prev(alike.end())->first < change.key();
-  const auto row = is_last ? alike.end() : alike.lower_bound(change.key());
-  const bool is_known = row != alike.end() && row->first == change.key();
-  std::optional<std::string>& value = change.mapped().value;
-  if (is_known) bytes -= BytesOf(row->first, row->second.value);
-  // A deletion of what was never written would cost the store, and every scan over the place, as
-  // much as a row.
-  if (!value && (is_known ? row->second.is_new : change.mapped().is_new)) {
-    if (is_known) alike.erase(row);
-    return;
-  }
-  bytes += BytesOf(change.key(), value);
-  if (is_known) {
-    row->second.value = std::move(value);
-  } else {
-    alike.insert(row, std::move(change));
-  }
 }
 
 LateStore::Young* LateStore::Find(GroupId group) const {
@@ -296,13 +310,26 @@ absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
     return written;
   }
   for (const LogWrite& write : writes) {
+    KeepFresh(write);
     Young* young = write.install ? Find(write.group) : nullptr;
     if (young == nullptr) continue;
     young->recent = {};
+    young->ceilings = {};
     ++young->installs;
     young->written = write.install->index;
   }
   return written;
+}
+
+void LateStore::KeepFresh(const LogWrite& write) const {
+  if (write.entries.empty() && !write.install) return;
+  const Young* const young = Find(write.group);
+  if (young == nullptr) return;
+  const uint64_t bytes_max = BytesMaxOfGroup() / kPartsForBodies;
+  MutexLock lock(young->mutex);
+  if (write.install) young->fresh = {};
+  young->fresh.Replace(write.entries);
+  if (write.bodies_wanted) young->fresh.Add(write.group, write.entries, bytes_max);
 }
 
 LogIndex LateStore::RowsWritten(GroupId group) const {
@@ -317,6 +344,7 @@ absl::StatusOr<Body> LateStore::ReadBody(const BodyKey& key) const {
       return MakeStatus(absl::StatusCode::kNotFound, "body {}/{}/{}/{} has ended",
                         key.group.value(), key.index, key.term, key.ordinal);
     }
+    if (Body fresh = young->fresh.Take(key)) return fresh;
   }
   return below_->ReadBody(key);
 }
@@ -347,15 +375,13 @@ absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const App
   uint64_t bytes = 0;
   {
     MutexLock lock(young->mutex);
-    const uint64_t before = young->bytes;
-    RowChanges& rows = ours.rows();
-    while (!rows.empty()) young->Take(rows.extract(rows.begin()));
+    const uint64_t before = young->Bytes();
+    young->rows->Take(ours.rows());
     young->ended.insert(ours.ended().begin(), ours.ended().end());
-    young->bytes += ours.ended().size() * (sizeof(BodyKey) + kChangeBytes);
     if (!young->applied) young->due = NextTurn(young->group);
     young->applied = mark;
-    bytes = young->bytes;
-    bytes_ += bytes - before;
+    bytes = young->Bytes() + young->fresh.bytes();
+    bytes_ += young->Bytes() - before;
   }
   if (options_.end_bodies_early) {
     std::unique_ptr<StateBatch> early = below_->NewStateBatch(young->group);
@@ -374,12 +400,10 @@ absl::Status LateStore::WriteYoung(Young& young) const {
   // Nobody else changes these: see Young::mutex.
   if (!young.applied) return absl::OkStatus();
   std::unique_ptr<StateBatch> batch = below_->NewStateBatch(young.group);
-  young.rows.ForEach([&batch](const std::string& key, const RowChange& change) {
-    if (change.value) {
-      batch->Put(key, *change.value);
-    } else {
-      batch->Delete(key);
-    }
+  young.rows->ForEach([&](const RowChange& change) {
+    if (!change.value()) return batch->Delete(change.key());
+    batch->Put(change.key(), *change.value());
+    young.ceilings.OnPut(change.key());
   });
   for (const BodyKey& key : young.ended) batch->DeleteBody(key);
   const absl::Status written = below_->CommitState(std::move(batch), *young.applied);
@@ -389,13 +413,15 @@ absl::Status LateStore::WriteYoung(Young& young) const {
   }
   young.written = young.applied->index;
   young.recent = {};
-  YoungRows rows;  // Freed without the lock.
+  auto rows = std::make_unique<RowChanges>();  // The old ones are freed without the lock.
+  rows->Reserve(young.rows->size());
   MutexLock lock(young.mutex);
   ++young.writes;
+  bytes_ -= young.Bytes();
   std::swap(rows, young.rows);
   young.ended.clear();
+  young.fresh = {};  // Some of them have ended.
   young.applied.reset();
-  bytes_ -= std::exchange(young.bytes, 0);
   return absl::OkStatus();
 }
 

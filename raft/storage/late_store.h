@@ -11,14 +11,15 @@
 //               read them any more;
 //   snapshots   are sent of written rows, and installed over written rows.
 // Members (AppliedMark::conf_state) and the rows of the groups in LateStoreOptions::at_once are
-// written without delay.
+// written without delay. Bodies are written at once too, but those that will be wanted soon
+// (LogWrite::bodies_wanted) are read from memory the first time.
 //
 // Threads:  as Store. Rows are written on the apply context, and those of a group that is about to
 //           be replaced by a snapshot on the storage context, when no batch of it is out. A scan by
 //           a reader sees one moment of each kPageRowsMax rows, not of them all.
 // Errors:   as Store; once the store below has failed, no rows are taken any more.
-// Limits:   young rows take about `bytes_max`, and a single batch more. Close() writes them; the
-//           destructor doesn't.
+// Limits:   young rows and bodies take about `bytes_max`, and a single batch more. Close() writes
+//           the rows; the destructor doesn't.
 #pragma once
 
 #include <absl/time/time.h>
@@ -28,23 +29,19 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
-#include "raft/storage/recent_reads.h"
-#include "raft/storage/row_layers.h"
 #include "raft/storage/store.h"
-#include "raft/storage/young_rows.h"
 
 namespace holdfast::raft {
 
 struct LateStoreOptions {
-  // Of the rows of all groups together, with what holding them costs. 0: all rows are written at
-  // once.
+  // Of the rows and bodies of all groups together, with what holding them costs. 0: all rows are
+  // written at once.
   uint64_t bytes_max = uint64_t{32} << 20;
   // Rows wait at most about so long. Groups take turns within it.
   absl::Duration interval = absl::Seconds(5);
@@ -59,6 +56,7 @@ class LateStore final : public Store {
   static constexpr size_t kPageRowsMax = 256;
 
   LateStore(std::unique_ptr<Store> below, LateStoreOptions options);
+  ~LateStore() override;
 
   const StoreIdentity& identity() const override { return below_->identity(); }
   std::vector<GroupId> groups() const override { return below_->groups(); }
@@ -101,30 +99,7 @@ class LateStore final : public Store {
  private:
   class Batch;
   class Reading;
-  // What the store below doesn't have yet of a group.
-  struct Young {
-    void Take(RowChanges::node_type change);
-
-    GroupId group;
-    std::unique_ptr<StateReader> reader;  // Of the store below; thread-safe.
-    // What batches have read there since it changed last. Of the apply context.
-    mutable RecentReads recent;
-    // Held while the rows are written below, by whoever writes them.
-    Mutex writing;
-    // Of what follows: whoever changes it, and readers of other contexts. The apply context, which
-    // alone changes it while batches are out, reads without it.
-    mutable Mutex mutex;
-    YoungRows rows;
-    std::set<BodyKey> ended;
-    std::optional<AppliedMark> applied;  // Nothing: the store below has everything.
-    uint64_t bytes = 0;
-    absl::Duration due;  // Clock::SinceBoot(): when the rows are to be written.
-    // How often rows have left for the store below.
-    uint64_t writes = 0;
-    // Thread-safe: the rows that the store below has for certain are those after this entry.
-    std::atomic<LogIndex> written{0};
-    std::atomic<uint64_t> installs{0};
-  };
+  struct Young;
 
   // Null: the group's rows are written at once.
   Young* Find(GroupId group) const;
@@ -132,6 +107,7 @@ class LateStore final : public Store {
   absl::Duration NextTurn(GroupId group) const;
   absl::Status WriteYoung(GroupId group) const;
   absl::Status WriteYoung(Young& young) const;
+  void KeepFresh(const LogWrite& write) const;
   uint64_t BytesMaxOfGroup() const;
 
   const std::unique_ptr<Store> below_;

@@ -45,15 +45,9 @@ void PutBody(const Engine& engine, uint64_t incarnation, const BodyKey& key,
 
 uint64_t PutEntry(const Engine& engine, const GroupRecord& record, const Entry& entry,
                   rocksdb::WriteBatch& batch) {
-  LogHeader header;
-  header.index = entry.index;
-  header.term = entry.term;
-  header.type = entry.type;
-  header.command = entry.command;
   uint64_t body_bytes = 0;
   uint32_t ordinal = 0;
   for (const Payload& body : entry.bodies) {
-    header.bodies.push_back(BodySum{body.size, body.crc32c});
     const BodyKey place{record.group, entry.index, entry.term, ordinal++};
     if (body.elided_by != 0) continue;
     HOLDFAST_CHECK(body.bytes != nullptr && body.bytes->size() == body.size)
@@ -62,7 +56,7 @@ uint64_t PutEntry(const Engine& engine, const GroupRecord& record, const Entry& 
     body_bytes += body.size;
   }
   rocksdb::Status put = batch.Put(engine.log, ToSlice(LogKey(record.group, entry.index)),
-                                  ToSlice(EncodeLogHeader(header)));
+                                  ToSlice(EncodeHeaderOf(entry)));
   HOLDFAST_CHECK(put.ok()) << put.ToString();
   return body_bytes;
 }

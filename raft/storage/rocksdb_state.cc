@@ -133,7 +133,9 @@ RocksDbBatch::RocksDbBatch(std::shared_ptr<Engine> engine, GroupId group, uint64
 
 std::string RocksDbBatch::RowKey(std::string_view key) const {
   HOLDFAST_CHECK(key.size() <= kStateKeyBytesMax) << "state key of " << key.size() << " bytes";
-  std::string row = prefix_;
+  std::string row;
+  row.reserve(prefix_.size() + key.size());
+  row += prefix_;
   row += key;
   return row;
 }

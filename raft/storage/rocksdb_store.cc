@@ -93,7 +93,8 @@ class RocksDbStore final : public Store {
  private:
   // Absent: kNotFound.
   absl::StatusOr<GroupRecord> RecordOf(GroupId group) const;
-  absl::Status PutLogWrite(const LogWrite& write, rocksdb::WriteBatch& batch);
+  // `record`: a copy of the group's, which is brought up to date.
+  absl::Status PutLogWrite(const LogWrite& write, GroupRecord* record, rocksdb::WriteBatch& batch);
   // How far garbage reaches once it is written.
   LogIndex CheckInstall(GroupId group, const LogWrite::Install& install);
   // Once its rows are written: readers may see them.
@@ -267,14 +268,14 @@ absl::Status RocksDbStore::Write(const std::vector<LogWrite>& writes) {
   bool must_sync = false;
   bool vote_changed = false;
   for (const LogWrite& write : writes) {
-    const absl::StatusOr<GroupRecord> before = RecordOf(write.group);
+    absl::StatusOr<GroupRecord> before = RecordOf(write.group);
     HOLDFAST_CHECK(before.ok()) << "write for group " << write.group;
     if (write.hard_state && (write.hard_state->term != before->hard_state.term ||
                              write.hard_state->vote != before->hard_state.vote)) {
       vote_changed = true;
     }
     must_sync = must_sync || write.must_sync || write.install.has_value();
-    absl::Status put = PutLogWrite(write, batch);
+    absl::Status put = PutLogWrite(write, &*before, batch);
     if (!put.ok()) {  // Only reading what is to be removed can fail: damage, or a broken disk.
       engine_->latch->Fail(holdfast::format("the store failed: {}", holdfast::Message(put)));
       return put;
@@ -299,9 +300,8 @@ absl::Status RocksDbStore::Write(const std::vector<LogWrite>& writes) {
   return vote_changed || is_due ? WriteWitnessNow() : absl::OkStatus();
 }
 
-absl::Status RocksDbStore::PutLogWrite(const LogWrite& write, rocksdb::WriteBatch& batch) {
-  absl::StatusOr<GroupRecord> record = RecordOf(write.group);
-  HOLDFAST_RETURN_IF_ERROR(record.status());
+absl::Status RocksDbStore::PutLogWrite(const LogWrite& write, GroupRecord* record,
+                                       rocksdb::WriteBatch& batch) {
   if (write.install) {
     const LogIndex garbage_to = CheckInstall(write.group, *write.install);
     HOLDFAST_RETURN_IF_ERROR(PutInstall(*engine_, *record, *write.install, garbage_to, batch));

@@ -6,10 +6,9 @@ namespace {
 // Goes through the changes of all layers in the order of their keys.
 class Changes {
  public:
-  Changes(const std::vector<const RowChanges*>& layers, std::string_view from,
-          std::string_view to) {
+  Changes(const RowLayers& layers, std::string_view from, std::string_view to) {
     places_.reserve(layers.size());
-    for (const RowChanges* layer : layers) {
+    for (const RowChanges::InOrder* layer : layers) {
       if (layer->empty()) continue;
       places_.push_back(
           {layer->lower_bound(from), to.empty() ? layer->end() : layer->lower_bound(to)});
@@ -18,13 +17,11 @@ class Changes {
   }
 
   // Null: there is none left.
-  const std::string* key() const { return next_ == nullptr ? nullptr : &next_->at->first; }
-  const std::optional<std::string>& value() const { return next_->at->second.value; }
+  const RowChange* next() const { return next_ == nullptr ? nullptr : &*next_->at; }
   void Pass() {
-    const std::string& passed = *key();
-    // Last the layer that holds the key: `passed` is in it.
+    const std::string_view passed = next()->key();
     for (Place& place : places_) {
-      if (&place != next_ && place.at != place.end && place.at->first == passed) ++place.at;
+      if (&place != next_ && place.at != place.end && place.at->key() == passed) ++place.at;
     }
     ++next_->at;
     FindNext();
@@ -32,15 +29,15 @@ class Changes {
 
  private:
   struct Place {
-    RowChanges::const_iterator at;
-    RowChanges::const_iterator end;
+    RowChanges::InOrder::const_iterator at;
+    RowChanges::InOrder::const_iterator end;
   };
 
   void FindNext() {
     next_ = nullptr;
     for (Place& place : places_) {
       if (place.at == place.end) continue;
-      if (next_ == nullptr || place.at->first < next_->at->first) next_ = &place;
+      if (next_ == nullptr || place.at->key() < next_->at->key()) next_ = &place;
     }
   }
 
@@ -64,8 +61,9 @@ class Shown {
   }
   // The changes in front of `before`; all of them where it is null.
   bool ShowChanges(Changes& changes, const std::string_view* before) {
-    while (changes.key() != nullptr && (before == nullptr || *changes.key() < *before)) {
-      if (changes.value() && !Show(*changes.key(), *changes.value())) return false;
+    while (changes.next() != nullptr && (before == nullptr || changes.next()->key() < *before)) {
+      const RowChange& change = *changes.next();
+      if (change.value() && !Show(change.key(), *change.value())) return false;
       changes.Pass();
     }
     return true;
@@ -81,17 +79,17 @@ class Shown {
 
 }  // namespace
 
-absl::StatusOr<ScanEnd> ScanLayers(const std::vector<const RowChanges*>& layers,
-                                   const ScanBelow& below, std::string_view from,
-                                   std::string_view to, size_t rows_max,
+absl::StatusOr<ScanEnd> ScanLayers(const RowLayers& layers, const ScanBelow& below,
+                                   std::string_view from, std::string_view to, size_t rows_max,
                                    const StateReader::Visitor& visitor) {
   Shown shown(rows_max, visitor);
   if (!to.empty() && to <= from) return shown.end();
   Changes changes(layers, from, to);
   const absl::StatusOr<ScanEnd> scanned = below([&](std::string_view key, std::string_view value) {
     if (!shown.ShowChanges(changes, &key)) return false;
-    if (changes.key() == nullptr || *changes.key() != key) return shown.Show(key, value);
-    if (changes.value() && !shown.Show(key, *changes.value())) return false;
+    const RowChange* const change = changes.next();
+    if (change == nullptr || change->key() != key) return shown.Show(key, value);
+    if (change->value() && !shown.Show(key, *change->value())) return false;
     changes.Pass();
     return true;
   });

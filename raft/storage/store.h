@@ -109,6 +109,8 @@ struct LogWrite {
     LogIndex elided_through{};
   };
   std::optional<Install> install;
+  // The bodies of `entries` will be read soon: a store may keep them at hand.
+  bool bodies_wanted = false;
 };
 
 // How far the state machine is with a batch.

@@ -40,7 +40,10 @@ bool ParseLogKey(std::string_view key, GroupId& group, LogIndex& index) {
 }
 
 std::string BodyDiskKey(uint64_t incarnation, const BodyKey& key) {
-  std::string out{kKeyFormat};
+  constexpr size_t kBytes = 33;
+  std::string out;
+  out.reserve(kBytes);
+  out.push_back(kKeyFormat);
   AppendBigEndian(incarnation, 8, out);
   AppendBigEndian(key.group.value(), 4, out);
   AppendBigEndian(key.index, 8, out);

@@ -54,9 +54,8 @@ std::vector<NodeId> TakeNodes(ByteReader& in) {
   return nodes;
 }
 
-}  // namespace
-
-std::string EncodeLogHeader(const LogHeader& header) {
+template <typename Header, typename BodyBytes>
+std::string EncodeHeader(const Header& header, const BodyBytes& bytes_of) {
   std::string out;
   out.reserve(30 + header.command.size() + header.bodies.size() * 8);
   out.push_back(kRecordFormat);
@@ -66,11 +65,21 @@ std::string EncodeLogHeader(const LogHeader& header) {
   AppendLittleEndian(header.command.size(), 4, out);
   out += header.command;
   AppendLittleEndian(header.bodies.size(), 4, out);
-  for (const BodySum& body : header.bodies) {
-    AppendLittleEndian(body.bytes, 4, out);
+  for (const auto& body : header.bodies) {
+    AppendLittleEndian(bytes_of(body), 4, out);
     AppendLittleEndian(body.crc32c, 4, out);
   }
   return Seal(std::move(out));
+}
+
+}  // namespace
+
+std::string EncodeLogHeader(const LogHeader& header) {
+  return EncodeHeader(header, [](const BodySum& body) { return body.bytes; });
+}
+
+std::string EncodeHeaderOf(const Entry& entry) {
+  return EncodeHeader(entry, [](const Payload& body) { return body.size; });
 }
 
 absl::StatusOr<LogHeader> DecodeLogHeader(std::string_view record) {

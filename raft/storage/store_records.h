@@ -46,6 +46,8 @@ struct LogHeader {
 };
 
 std::string EncodeLogHeader(const LogHeader& header);
+// The same bytes, without a copy of the command before.
+std::string EncodeHeaderOf(const Entry& entry);
 absl::StatusOr<LogHeader> DecodeLogHeader(std::string_view record);
 
 // The bytes before a body's own, which are not copied here.

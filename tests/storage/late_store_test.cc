@@ -71,8 +71,9 @@ class LateStoreTest : public testing::Test {
     Open();
   }
   // Entries up to `last`, each with a body that is its index.
-  void Log(GroupId group, LogIndex last) {
+  void Log(GroupId group, LogIndex last, bool bodies_wanted = false) {
     LogWrite write;
+    write.bodies_wanted = bodies_wanted;
     write.group = group;
     write.hard_state = HardState{1, NodeId(7), 0};
     for (LogIndex index = store_->LoadGroup(group)->last + 1; index <= last; ++index) {
@@ -145,6 +146,61 @@ TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
   EXPECT_EQ(rows_in("a", ""), 1u);
   EXPECT_EQ(rows_in("s", "z"), 0u);
   EXPECT_EQ(rows_in("r", "z"), 1u);
+}
+
+TEST_F(LateStoreTest, RowsAboveAllOthersOfTheirKindAreFoundOnceTheyAreWritten) {
+  const auto found = [this](std::string_view key) { return Batch()->Get(key)->value_or("none"); };
+  Log(kGroup, 2);
+  EXPECT_EQ(found("ra"), "none");
+  Put(kGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kGroup).ok());
+  EXPECT_EQ(found(kRow), "one");
+
+  Log(kGroup, 3);  // Its sync covers the rows.
+  Crash();
+  EXPECT_EQ(found("ra"), "none");
+  EXPECT_EQ(found("rz"), "none");
+  EXPECT_EQ(found(kRow), "one");
+
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kGroup);
+  ASSERT_TRUE(install->PutRows({{"rz", "nine"}}).ok());
+  LogWrite write;
+  write.group = kGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kGroup)->conf_state, 0};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_EQ(found("rz"), "nine");
+}
+
+TEST_F(LateStoreTest, ABodyThatIsWantedIsReadOnceFromMemory) {
+  Entry entry{1, 1, EntryType::kNormal, CommandOf(1, 1), {MakePayload("mail")}};
+  const Body given = entry.bodies[0].bytes;
+  LogWrite write;
+  write.group = kGroup;
+  write.entries = {entry};
+  write.bodies_wanted = true;
+  ASSERT_TRUE(store_->Write({write}).ok());
+  const long holders = given.use_count();
+  EXPECT_EQ(*store_->ReadBody({kGroup, 1, 1, 0}), given);
+  EXPECT_EQ(given.use_count(), holders - 1);
+  EXPECT_EQ(**store_->ReadBody({kGroup, 1, 1, 0}), "mail");
+}
+
+TEST_F(LateStoreTest, AWantedBodyIsGoneWhenItHasEndedOrItsEntryWasReplaced) {
+  Log(kGroup, 3, /*bodies_wanted=*/true);
+  LogWrite write;
+  write.group = kGroup;
+  write.hard_state = HardState{2, NodeId(7), 0};
+  write.entries = {{3, 2, EntryType::kNormal, CommandOf(3, 2), {}}};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kGroup, 3, 1, 0}).status()));
+
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->DeleteBody({kGroup, 1, 1, 0});
+  Commit(std::move(batch), 2);
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kGroup, 1, 1, 0}).status()));
+  ASSERT_TRUE(store_->WriteRows(kGroup).ok());
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kGroup, 1, 1, 0}).status()));
+  EXPECT_EQ(**store_->ReadBody({kGroup, 2, 1, 0}), "2");
 }
 
 TEST_F(LateStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
@@ -306,6 +362,10 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
         changed[key] = std::to_string(luck.Below(1000));
         is_new ? batch->PutNew(key, changed[key]) : batch->Put(key, changed[key]);
       }
+    }
+    for (int look = 0; look < 40; ++look) {
+      const std::string key = any_key();
+      EXPECT_EQ(batch->Get(key)->value_or(""), changed.contains(key) ? changed.at(key) : "");
     }
     for (int scan = 0; scan < 8; ++scan) {
       const std::string from = luck.OneIn(3) ? "" : any_key();

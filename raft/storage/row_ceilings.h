@@ -1,0 +1,56 @@
+// raft/storage/row_ceilings.h
+// RowCeilings knows for each kind of row, which is the first byte of its key, a key from which on
+// a store has none. Keys with a time or a number in front only rise, so that the store need not be
+// asked whether it has the row of a new message.
+// Threads: thread-compatible.
+// Limits:  a key for each kind. Learning passes each row and deletion of the store at most once.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "raft/storage/state_batch.h"
+
+namespace holdfast::raft {
+
+class RowCeilings {
+ public:
+  // False: the store has to be asked.
+  bool IsAbove(std::string_view key) const {
+    if (key.empty()) return false;
+    const auto kind = kinds_.find(key.front());
+    return kind != kinds_.end() && kind->second.is_ceiling && key >= kind->second.key;
+  }
+
+  // The store has no row of this key: perhaps none of its kind behind it either.
+  void Learn(std::string_view key, const StateReader& store) {
+    if (key.empty()) return;
+    Kind& kind = kinds_[key.front()];
+    if (kind.is_ceiling || key < kind.key) return;
+    const auto next = static_cast<char>(key.front() + 1);
+    const std::string end = next == 0 ? "" : std::string(1, next);
+    kind.key = key;
+    const absl::StatusOr<ScanEnd> scanned =
+        store.Scan(key, end, 1, [&kind](std::string_view found, std::string_view) {
+          kind.key = found;
+          return false;
+        });
+    kind.is_ceiling = scanned.ok() && scanned->rows == 0 && scanned->complete;
+  }
+
+  // To be told of every row that the store gets.
+  void OnPut(std::string_view key) {
+    if (IsAbove(key)) kinds_[key.front()].key.assign(key).push_back('\0');
+  }
+
+ private:
+  struct Kind {
+    std::string key;  // Unless it is the ceiling: the highest that is known to be none.
+    bool is_ceiling = false;
+  };
+
+  std::map<char, Kind> kinds_;
+};
+
+}  // namespace holdfast::raft

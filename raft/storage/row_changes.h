@@ -1,0 +1,151 @@
+// raft/storage/row_changes.h
+// RowChanges holds changes of a group's rows that the store below doesn't have yet: those of one
+// batch, or all that are young. Nearly every row is only ever looked up by its key, so they stand
+// in a hash table. A key begins with the kind of its row, and a kind is put in order when somebody
+// first scans it.
+// Threads: thread-compatible; Sorted() counts as a change towards other calls of itself only.
+//          Pure.
+#pragma once
+
+#include <absl/container/flat_hash_set.h>
+
+#include <array>
+#include <boost/intrusive/list.hpp>
+#include <boost/intrusive/set.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace holdfast::raft {
+
+// A key that is looked up in more than one layer is hashed once.
+struct HashedKey {
+  explicit HashedKey(std::string_view key) : text(key), hash(std::hash<std::string_view>()(key)) {}
+
+  std::string_view text;
+  size_t hash;
+};
+
+// What became of one row. Its key and value follow it in the same block of memory.
+class RowChange {
+ public:
+  std::string_view key() const { return {bytes(), key_bytes_}; }
+  // Nothing: the row was deleted.
+  std::optional<std::string_view> value() const {
+    if (is_deleted_) return std::nullopt;
+    return std::string_view(bytes() + key_bytes_, value_bytes_);
+  }
+
+ private:
+  friend class RowChanges;
+  using Unchecked = boost::intrusive::link_mode<boost::intrusive::normal_link>;
+
+  const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
+
+  boost::intrusive::list_member_hook<Unchecked> in_kind_;
+  boost::intrusive::set_member_hook<Unchecked, boost::intrusive::optimize_size<true>> in_order_;
+  size_t hash_ = 0;
+  uint32_t value_bytes_ = 0;
+  uint16_t key_bytes_ = 0;
+  bool is_deleted_ = false;
+  bool is_new_ = false;  // No row of this key lies below.
+};
+
+class RowChanges {
+ public:
+  // What a change costs beside its bytes, with its place in the table.
+  static constexpr uint64_t kChangeBytes = 128;
+
+  struct KeyOf {
+    using type = std::string_view;
+    type operator()(const RowChange& change) const { return change.key(); }
+  };
+  using InOrder =
+      boost::intrusive::set<RowChange,
+                            boost::intrusive::member_hook<RowChange, decltype(RowChange::in_order_),
+                                                          &RowChange::in_order_>,
+                            boost::intrusive::key_of_value<KeyOf>,
+                            boost::intrusive::constant_time_size<false>>;
+
+  RowChanges() = default;
+  ~RowChanges();
+  RowChanges(const RowChanges&) = delete;
+  RowChanges& operator=(const RowChanges&) = delete;
+
+  // Null: nothing changed there.
+  const RowChange* Find(const HashedKey& key) const {
+    const auto found = by_key_.find(key);
+    return found == by_key_.end() ? nullptr : *found;
+  }
+  // Without a value the row is deleted. `is_new`: as StateBatch::PutNew(); such a row leaves no
+  // trace when it is deleted here. The key has at most kStateKeyBytesMax bytes (CHECK).
+  void Change(std::string_view key, std::optional<std::string_view> value, bool is_new);
+  // Lays the changes of `newer` over these, and leaves it empty.
+  void Take(RowChanges& newer);
+
+  // Adds the kinds that may have rows from `from` to `to`. They stay in order from now on.
+  void Sorted(std::string_view from, std::string_view to, std::vector<const InOrder*>& kinds) const;
+  // Kind by kind, each in the order in which its changes came.
+  template <typename Visitor>
+  void ForEach(const Visitor& visit) const {
+    for (const Kind& kind : kinds_) {
+      for (const RowChange& change : kind.all) visit(change);
+    }
+  }
+  bool empty() const { return by_key_.empty(); }
+  size_t size() const { return by_key_.size(); }
+  uint64_t bytes() const { return bytes_; }
+  void Reserve(size_t changes) { by_key_.reserve(changes); }
+
+ private:
+  struct Free {
+    void operator()(RowChange* change) const;
+  };
+  using Owned = std::unique_ptr<RowChange, Free>;
+  struct Kind {
+    // Owns them.
+    boost::intrusive::list<RowChange,
+                           boost::intrusive::member_hook<RowChange, decltype(RowChange::in_kind_),
+                                                         &RowChange::in_kind_>,
+                           boost::intrusive::constant_time_size<false>>
+        all;
+    mutable std::optional<InOrder> in_order;
+  };
+  struct Hash {
+    using is_transparent = void;
+    size_t operator()(const HashedKey& key) const { return key.hash; }
+    size_t operator()(const RowChange* change) const { return change->hash_; }
+  };
+  struct Equal {
+    using is_transparent = void;
+    bool operator()(const RowChange* one, const HashedKey& key) const {
+      return one->key() == key.text;
+    }
+    bool operator()(const RowChange* one, const RowChange* other) const {
+      return one == other || one->key() == other->key();
+    }
+  };
+
+  // Letters have places of their own; others may share one.
+  static constexpr size_t kPlaces = 32;
+  static size_t PlaceOf(std::string_view key) {
+    return key.empty() ? 0 : static_cast<unsigned char>(key.front()) % kPlaces;
+  }
+  static uint64_t BytesOf(const RowChange& change) {
+    return kChangeBytes + change.key_bytes_ + change.value_bytes_;
+  }
+  static const InOrder& Sort(const Kind& kind);
+  void Add(Owned change);
+  // Out of its kind; the table still points to it.
+  Owned Unlink(RowChange& change);
+
+  std::array<Kind, kPlaces> kinds_;
+  absl::flat_hash_set<RowChange*, Hash, Equal> by_key_;
+  uint64_t bytes_ = 0;
+};
+
+}  // namespace holdfast::raft
