@@ -24,6 +24,8 @@ void ThreadContext::Post(Task task) {
     while (!inside && !stopping_ && tasks_.size() >= tasks_max_) room_.Wait(mutex_);
     if (stopping_ && !inside) return;
     tasks_.push_back(std::move(task));
+    // Who posted the first one has woken the thread, which may not have a processor yet.
+    if (tasks_.size() > 1) return;
   }
   changed_.NotifyOne();
 }
@@ -33,6 +35,7 @@ bool ThreadContext::TryPost(Task task) {
     MutexLock lock(mutex_);
     if (stopping_ || tasks_.size() >= tasks_max_) return false;
     tasks_.push_back(std::move(task));
+    if (tasks_.size() > 1) return true;
   }
   changed_.NotifyOne();
   return true;

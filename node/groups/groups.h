@@ -54,6 +54,11 @@ class Groups {
   // Of this node's replica; nullopt: it has none.
   virtual std::optional<raft::GroupStatus> Status(GroupId group) const = 0;
   virtual std::vector<raft::GroupStatus> Statuses() const = 0;
+  // A part of Status(), which may be had for less.
+  virtual raft::Leadership LeadershipOf(GroupId group) const {
+    const raft::GroupStatus status = Status(group).value_or(raft::GroupStatus());
+    return {status.leader, status.leading, status.handing_over};
+  }
   // How far this node's replica has applied; 0: it has none.
   raft::LogIndex Applied(GroupId group) const {
     const std::optional<raft::GroupStatus> status = Status(group);

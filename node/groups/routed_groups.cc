@@ -34,9 +34,13 @@ KnownLeader RoutedGroups::LeaderOf(GroupId group) const {
   if (ended_) return {};
   // Nobody else could lead: the host's own refusal is the answer.
   if (parts_.peers.alone()) return {parts_.self, true};
-  const std::optional<raft::GroupStatus> status = Status(group);
-  if (!status) return {};
-  return {status->leader, status->leading && status->leader == parts_.self};
+  const raft::Leadership known = LeadershipOf(group);
+  return {known.leader, known.leading && known.leader == parts_.self};
+}
+
+raft::Leadership RoutedGroups::LeadershipOf(GroupId group) const {
+  if (ended_) return {};
+  return parts_.host.LeadershipOf(group);
 }
 
 std::optional<raft::GroupStatus> RoutedGroups::Status(GroupId group) const {

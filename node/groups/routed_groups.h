@@ -43,6 +43,7 @@ class RoutedGroups final : public Groups {
   KnownLeader LeaderOf(GroupId group) const override;
   std::optional<raft::GroupStatus> Status(GroupId group) const override;
   std::vector<raft::GroupStatus> Statuses() const override;
+  raft::Leadership LeadershipOf(GroupId group) const override;
   std::unique_ptr<raft::StateReader> Rows(GroupId group) const override;
 
   // Offers again what waits for a leader.

@@ -65,6 +65,7 @@ class RaftCore::Impl {
   std::vector<Message> AppendDone(std::vector<Message> responses);
   void ApplyDone(const ApplyToken& done);
   CoreStatus Status() const;
+  NodeId transfer_target() const { return transfer_target_; }
   absl::StatusOr<ProposedAt> Propose(std::vector<Entry> entries);
   absl::StatusOr<ProposedAt> ProposeConfChange(const ConfChange& change);
 

@@ -574,6 +574,12 @@ NodeId RaftCore::leader() const { return impl_->leader; }
 Term RaftCore::term() const { return impl_->term; }
 LogIndex RaftCore::commit() const { return impl_->log.committed(); }
 CoreStatus RaftCore::Status() const { return impl_->Status(); }
+NodeId RaftCore::transferring_to() const { return impl_->transfer_target(); }
+
+void RaftCore::VisitProgress(const std::function<void(NodeId, const Progress&)>& visit) const {
+  if (impl_->role != Role::kLeader) return;
+  for (const auto& [node, progress] : impl_->members.progress) visit(node, progress);
+}
 
 void RaftCore::SetElectionTicksForTest(int ticks) { impl_->randomized_election_ticks = ticks; }
 

@@ -21,6 +21,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -224,6 +225,9 @@ class RaftCore {
   Term term() const;
   LogIndex commit() const;
   CoreStatus Status() const;
+  // Parts of Status(), for who asks often.
+  NodeId transferring_to() const;
+  void VisitProgress(const std::function<void(NodeId, const Progress&)>& visit) const;
 
   // Tests only: the election timeout until the next change of role or term, instead of the drawn
   // one.

@@ -108,7 +108,7 @@ class GroupHost::Impl final : public ReplicaEffects,
   void TakeStored(std::vector<StorageTask>& tasks);
   // After each task.
   void EndTask();
-  void Publish(const Replica& replica);
+  void Publish(Replica& replica);
   void StopIfIdle(bool force);
   void SendOutbox();
   Replica* Find(GroupId group);
@@ -573,13 +573,13 @@ std::vector<NodeId> GroupHost::Impl::OthersOf(GroupId group) const {
   return others;
 }
 
-void GroupHost::Impl::Publish(const Replica& replica) {
-  GroupStatus status = replica.Status();
+void GroupHost::Impl::Publish(Replica& replica) {
+  GroupStatus& status = replica.Status();
   status.receiving_snapshot = intake_.Receives(status.group);
   for (const auto& [node, member] : status.members) {
     if (node != options_.self) promises_.Note(status.group, node, status.term, member.match);
   }
-  statuses_.Put(std::move(status));
+  statuses_.Put(status);
 }
 
 Replica* GroupHost::Impl::Find(GroupId group) {
@@ -672,6 +672,9 @@ void GroupHost::SetMayCampaign(bool may) {
 
 std::optional<GroupStatus> GroupHost::Status(GroupId group) const {
   return impl_->statuses().Of(group);
+}
+Leadership GroupHost::LeadershipOf(GroupId group) const {
+  return impl_->statuses().LeadershipOf(group);
 }
 std::vector<GroupStatus> GroupHost::Statuses() const { return impl_->statuses().All(); }
 

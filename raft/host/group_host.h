@@ -201,6 +201,13 @@ struct GroupStatus {
   uint64_t undecided_bytes = 0;
 };
 
+// The part of a GroupStatus that is asked for with each message.
+struct Leadership {
+  NodeId leader;
+  bool leading = false;
+  bool handing_over = false;
+};
+
 class GroupHost {
  public:
   // Asked once for each group of the store, during Start().
@@ -280,6 +287,7 @@ class GroupHost {
 
   // nullopt: no such group.
   std::optional<GroupStatus> Status(GroupId group) const;
+  Leadership LeadershipOf(GroupId group) const;
   std::vector<GroupStatus> Statuses() const;
 
  private:

@@ -175,14 +175,18 @@ void GroupLog::ShrinkCache() {
   }
 }
 
+void GroupLog::Passed(LogIndex index) {
+  while (!cache_.empty() && cache_.front().index <= index) {
+    cache_bytes_ -= CachedBytes(cache_.front());
+    cache_.pop_front();
+  }
+}
+
 void GroupLog::Truncated(LogIndex before) {
   HOLDFAST_CHECK(before <= last_ + 1) << "truncation before " << before << " of " << last_;
   if (before <= truncated_ + 1) return;
   truncated_ = before - 1;
-  while (!cache_.empty() && cache_.front().index < before) {
-    cache_bytes_ -= CachedBytes(cache_.front());
-    cache_.pop_front();
-  }
+  Passed(truncated_);
   while (terms_.size() > 1 && terms_[1].first <= truncated_) terms_.erase(terms_.begin());
   while (marks_.size() > 1 && marks_[1].index <= before) marks_.pop_front();
 }

@@ -43,6 +43,8 @@ class GroupLog final : public LogView {
   // `entries` are durable now, and replace what stood there. `keep_bodies`: followers will want
   // their bytes soon.
   void Stored(std::vector<Entry> entries, bool keep_bodies);
+  // Nobody is likely to ask for the entries up to `index` again: they leave the cache.
+  void Passed(LogIndex index);
   // Headers before `before` are being removed.
   void Truncated(LogIndex before);
 

@@ -68,13 +68,13 @@ class PendingReads {
     read.done(status);
   }
 
+  bool empty() const { return asked_.empty() && confirmed_.empty(); }
+
   void FailAll(const absl::Status& status) {
-    if (asked_.empty() && confirmed_.empty()) return;
     for (Read& read : Take([](const Read&) { return true; })) read.done(status);
   }
 
   void Expire(absl::Duration now, const absl::Status& status) {
-    if (asked_.empty() && confirmed_.empty()) return;
     for (Read& read : Take([now](const Read& r) { return r.deadline <= now; })) read.done(status);
   }
 

@@ -34,6 +34,15 @@ bool OnlyVoter(const ConfState& conf, NodeId self) {
   return conf.voters == std::vector<NodeId>{self} && conf.voters_outgoing.empty();
 }
 
+// Nobody waits for such a task. What it tells the core of unstable entries, the task that brought
+// the last of them or began the term tells as well.
+bool OnlyMovesCommit(const AppendTask& task) {
+  return !task.must_sync &&
+         std::all_of(task.responses.begin(), task.responses.end(), [](const Message& response) {
+           return response.type == MessageType::kAppendStored;
+         });
+}
+
 // How long a leader that made way leaves the field to others, if none of them leads before: a few
 // of their elections may fail. Longer is of no use: if they can't do without this node, nobody else
 // can lead, and who has the body may have come back. By default longer than the mender's pause. One
@@ -134,10 +143,11 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
     silent_ticks_.clear();
     offered_since_.clear();
   } else if (role == Role::kLeader) {
-    const CoreStatus status = core_.Status();  // Copies maps: once is enough.
-    CountSilence(status);
-    WatchSnapshots(status, now);
+    CountSilence();
+    WatchSnapshots(now);
   }
+  WriteCommitIndex();
+  ShrinkCache();
   core_.SetHeartbeatPhase(heartbeat_phase);
   core_.Tick();
   // Refused while the next try to hand over lasts, or a configuration waits to be applied: to find
@@ -145,9 +155,11 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
   if (HandedOver() && handed_over_ticks_ == 0 && !core_.RenewTerm().ok()) {
     handed_over_ticks_ = kRenewAgainTicks;
   }
-  reads_.Expire(now, MakeStatus(absl::StatusCode::kDeadlineExceeded,
-                                "group {}: no majority confirmed in time that this node leads",
-                                group_.value()));
+  if (!reads_.empty()) {
+    reads_.Expire(now, MakeStatus(absl::StatusCode::kDeadlineExceeded,
+                                  "group {}: no majority confirmed in time that this node leads",
+                                  group_.value()));
+  }
   undecided_.Expire(now, [&](Undecided<Answer>::Pending& pending) {
     ProposeCallback done = std::move(pending.answer.done);
     pending.answer.done = nullptr;
@@ -319,14 +331,26 @@ void Replica::PayDebts() {
 }
 
 void Replica::StartWrite(AppendTask task) {
+  if (task.hard_state) unwritten_state_ = task.hard_state;
+  if (OnlyMovesCommit(task)) return;
   StorageTask out;
   if (task.snapshot) out.write.install = InstallOf(*task.snapshot);
   out.write.group = group_;
-  out.write.hard_state = task.hard_state;
+  out.write.hard_state = std::exchange(unwritten_state_, std::nullopt);
+  out.write.bodies_wanted = core_.role() == Role::kLeader;
   out.write.entries = std::move(task.entries);
   out.write.must_sync = task.must_sync && options_.mutation != HostMutation::kAcknowledgeBeforeSync;
   out.responses = std::move(task.responses);
   Enqueue(std::move(out));
+}
+
+void Replica::WriteCommitIndex() {
+  if (!unwritten_state_) return;
+  StorageTask task;
+  task.write.group = group_;
+  task.write.hard_state = std::exchange(unwritten_state_, std::nullopt);
+  task.write.must_sync = false;
+  Enqueue(std::move(task));
 }
 
 void Replica::Enqueue(StorageTask task) {
@@ -369,8 +393,10 @@ void Replica::FollowLeadership() {
     announced_term_ = 0;
   }
   if (!leads || term != reads_term_) {
-    reads_.FailAll(MakeStatus(absl::StatusCode::kFailedPrecondition,
-                              "group {}: leadership was lost", group_.value()));
+    if (!reads_.empty()) {
+      reads_.FailAll(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                "group {}: leadership was lost", group_.value()));
+    }
     reads_term_ = term;
     if (options_.mutation == HostMutation::kAbortWhenLeadershipIsLost) {
       AnswerAll(MakeStatus(absl::StatusCode::kAborted, "leadership was lost"));
@@ -531,26 +557,33 @@ void Replica::AnswerAll(const absl::Status& status) {
   reads_.FailAll(status);
 }
 
-void Replica::CountSilence(const CoreStatus& leader) {
-  for (const auto& [node, progress] : leader.progress) {
+void Replica::ShrinkCache() {
+  LogIndex passed = core_applied_;
+  core_.VisitProgress(
+      [&passed](NodeId, const Progress& progress) { passed = std::min(passed, progress.match()); });
+  log_->Passed(passed);
+}
+
+void Replica::CountSilence() {
+  core_.VisitProgress([this](NodeId node, const Progress& progress) {
     int& silent = silent_ticks_.try_emplace(node, options_.election_ticks).first->second;
-    silent = progress.recent_active ? 0 : std::min(silent + 1, options_.election_ticks);
-  }
+    silent = progress.recent_active() ? 0 : std::min(silent + 1, options_.election_ticks);
+  });
 }
 
 void Replica::FillMembers(GroupStatus& status) const {
-  const CoreStatus core = core_.Status();
-  status.handing_over |= core.transferring_to != kNoNode;
-  for (const auto& [node, progress] : core.progress) {
+  std::map<NodeId, GroupStatus::Member> before = std::exchange(status.members, {});
+  core_.VisitProgress([&](NodeId node, const Progress& progress) {
     const auto silent = silent_ticks_.find(node);
-    const bool active = node == core.id || progress.recent_active ||
+    const bool active = node == options_.self || progress.recent_active() ||
                         (silent != silent_ticks_.end() && silent->second < options_.election_ticks);
-    status.members[node] = {progress.match, active, progress.learner};
-  }
+    status.members.insert(before.extract(node));
+    status.members[node] = {progress.match(), active, progress.learner()};
+  });
 }
 
-GroupStatus Replica::Status() const {
-  GroupStatus status;
+GroupStatus& Replica::Status() {
+  GroupStatus& status = status_;
   status.group = group_;
   status.role = core_.role();
   status.leading = announced_term_ != 0;
@@ -562,7 +595,8 @@ GroupStatus Replica::Status() const {
   status.voters = conf_state_.voters;
   status.learners = conf_state_.learners;
   status.voters_outgoing = conf_state_.voters_outgoing;
-  if (status.role == Role::kLeader) FillMembers(status);
+  status.handing_over |= status.role == Role::kLeader && core_.transferring_to() != kNoNode;
+  FillMembers(status);
   status.commit = core_.commit();
   status.applied = applied_;
   status.first = log_->FirstIndex();

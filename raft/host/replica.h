@@ -130,7 +130,8 @@ class Replica {
   // Answers every undecided proposal with `status`.
   void AnswerAll(const absl::Status& status);
 
-  GroupStatus Status() const;
+  // Stands until the next call.
+  GroupStatus& Status();
   GroupId group() const { return group_; }
   StateMachine& machine() { return machine_; }
   ByteBudget& undecided_bytes() { return undecided_bytes_; }  // Thread-safe.
@@ -162,6 +163,7 @@ class Replica {
   void AnswerLeaving();
   bool AwaitsGreetings() const { return ungreeted_ticks_ > 0 && !ungreeted_.empty(); }
   void StartWrite(AppendTask task);
+  void WriteCommitIndex();
   void Enqueue(StorageTask task);
 
   // replica_snapshot.cc
@@ -174,13 +176,15 @@ class Replica {
   LogWrite::Install InstallOf(const Snapshot& snapshot);
   void ReleaseHeld();
   void Installed(const LogWrite::Install& install);
-  void WatchSnapshots(const CoreStatus& leader, absl::Duration now);
+  void WatchSnapshots(absl::Duration now);
   // The peer has what it pulled, but our log begins behind that by now: it needs another one.
   void OfferAgain(NodeId peer);
   void FillMembers(GroupStatus& status) const;
   // The core forgets at each check of its quorum whom it heard from; people and balance want to
   // know who was silent for an election timeout.
-  void CountSilence(const CoreStatus& leader);
+  void CountSilence();
+  // What is applied here, and on a leader what all members have, leaves the log's cache.
+  void ShrinkCache();
   void FollowLeadership();
   void StartApply();
   void MutateChange(ConfChange& change) const;  // Tests only.
@@ -202,6 +206,8 @@ class Replica {
   std::vector<BodyKey> doomed_;  // HostMutation::kTruncateBodies.
   bool applying_ = false;
   uint64_t writes_out_ = 0;
+  // Only its commit index is new, which may lag on disk: it waits for the next write or tick.
+  std::optional<HardState> unwritten_state_;
   ConfState conf_state_;
   bool single_voter_ = false;
   LogIndex applied_ = 0;
@@ -251,6 +257,7 @@ class Replica {
   // Of a leader: since when each member has had a snapshot to pull, and did not say that it has it.
   std::map<NodeId, absl::Duration> offered_since_;
   absl::Duration now_;  // At the last tick.
+  GroupStatus status_;  // Kept for its memory: it is made anew after nearly every task.
 };
 
 // Calls `answer.done` with the result, once, and gives its memory back.

@@ -155,13 +155,13 @@ void Replica::OfferAgain(NodeId peer) {
   offered_since_.erase(peer);
 }
 
-void Replica::WatchSnapshots(const CoreStatus& leader, absl::Duration now) {
-  std::erase_if(offered_since_, [&](const auto& item) {
-    const auto found = leader.progress.find(item.first);
-    return found == leader.progress.end() || found->second.state != ProgressState::kSnapshot;
+void Replica::WatchSnapshots(absl::Duration now) {
+  std::set<NodeId> pulling;
+  core_.VisitProgress([&pulling](NodeId node, const Progress& progress) {
+    if (progress.state() == ProgressState::kSnapshot) pulling.insert(node);
   });
-  for (const auto& [node, progress] : leader.progress) {
-    if (progress.state != ProgressState::kSnapshot) continue;
+  std::erase_if(offered_since_, [&](const auto& item) { return !pulling.contains(item.first); });
+  for (const NodeId node : pulling) {
     const absl::Duration since = offered_since_.try_emplace(node, now).first->second;
     const absl::Duration last = std::max(since, effects_.LastAsked(node, group_));
     if (now - last <= options_.snapshots.patience) continue;

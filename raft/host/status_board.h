@@ -5,7 +5,6 @@
 
 #include <map>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -15,9 +14,9 @@ namespace holdfast::raft {
 
 class StatusBoard {
  public:
-  void Put(GroupStatus status) {
+  void Put(const GroupStatus& status) {
     MutexLock lock(mutex_);
-    statuses_[status.group] = std::move(status);
+    statuses_[status.group] = status;
   }
   std::optional<GroupStatus> Of(GroupId group) const {
     MutexLock lock(mutex_);
@@ -25,9 +24,16 @@ class StatusBoard {
     if (found == statuses_.end()) return std::nullopt;
     return found->second;
   }
+  Leadership LeadershipOf(GroupId group) const {
+    MutexLock lock(mutex_);
+    const auto found = statuses_.find(group);
+    if (found == statuses_.end()) return {};
+    return {found->second.leader, found->second.leading, found->second.handing_over};
+  }
   std::vector<GroupStatus> All() const {
     MutexLock lock(mutex_);
     std::vector<GroupStatus> all;
+    all.reserve(statuses_.size());
     for (const auto& [group, status] : statuses_) all.push_back(status);
     return all;
   }
