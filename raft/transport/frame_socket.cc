@@ -40,39 +40,9 @@ std::string ErrorText(int error) {
   return std::error_code(error, std::generic_category()).message();
 }
 
-int FdOf(BIO* bio) { return static_cast<int>(reinterpret_cast<intptr_t>(BIO_get_data(bio))); }
-
-int BioWrite(BIO* bio, const char* bytes, int size) {
-  while (true) {
-    const ssize_t sent = send(FdOf(bio), bytes, static_cast<size_t>(size), MSG_NOSIGNAL);
-    if (sent >= 0 || errno != EINTR) return static_cast<int>(sent);
-  }
-}
-
-int BioRead(BIO* bio, char* bytes, int size) {
-  while (true) {
-    const ssize_t got = recv(FdOf(bio), bytes, static_cast<size_t>(size), 0);
-    if (got >= 0 || errno != EINTR) return static_cast<int>(got);
-  }
-}
+FrameSocket& SocketOf(BIO* bio) { return *static_cast<FrameSocket*>(BIO_get_data(bio)); }
 
 long BioControl(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
-
-// OpenSSL's own sockets raise SIGPIPE where a peer is gone.
-BIO* NewBio(int fd) {
-  static BIO_METHOD* const method = [] {
-    BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "peer");
-    BIO_meth_set_write(made, &BioWrite);
-    BIO_meth_set_read(made, &BioRead);
-    BIO_meth_set_ctrl(made, &BioControl);
-    return made;
-  }();
-  BIO* bio = BIO_new(method);
-  HOLDFAST_CHECK(bio != nullptr) << "no memory for a connection";
-  BIO_set_data(bio, reinterpret_cast<void*>(static_cast<intptr_t>(fd)));
-  BIO_set_init(bio, 1);
-  return bio;
-}
 
 using Addresses = std::shared_ptr<addrinfo>;
 
@@ -235,6 +205,29 @@ absl::Status FrameSocket::Accept(int fd, SSL_CTX* tls) {
   return BeginTls(tls, /*as_server=*/true);
 }
 
+// OpenSSL's own sockets raise SIGPIPE where a peer is gone.
+BIO* FrameSocket::NewBio() {
+  static BIO_METHOD* const method = [] {
+    BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "peer");
+    BIO_meth_set_write(made, [](BIO* bio, const char* bytes, int size) {
+      return SocketOf(bio).WriteToKernel({bytes, static_cast<size_t>(size)}).ok() ? size : -1;
+    });
+    BIO_meth_set_read(made, [](BIO* bio, char* bytes, int size) {
+      while (true) {
+        const ssize_t got = recv(SocketOf(bio).fd_, bytes, static_cast<size_t>(size), 0);
+        if (got >= 0 || errno != EINTR) return static_cast<int>(got);
+      }
+    });
+    BIO_meth_set_ctrl(made, &BioControl);
+    return made;
+  }();
+  BIO* bio = BIO_new(method);
+  HOLDFAST_CHECK(bio != nullptr) << "no memory for a connection";
+  BIO_set_data(bio, this);
+  BIO_set_init(bio, 1);
+  return bio;
+}
+
 absl::Status FrameSocket::BeginTls(SSL_CTX* tls, bool as_server) {
   if (tls == nullptr) return absl::OkStatus();
   // The server says nothing more before the caller does.
@@ -242,7 +235,7 @@ absl::Status FrameSocket::BeginTls(SSL_CTX* tls, bool as_server) {
   ERR_clear_error();
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl(SSL_new(tls), &SSL_free);
   if (ssl == nullptr) return TlsFailure("beginning TLS");
-  BIO* bio = NewBio(fd_);
+  BIO* bio = NewBio();
   SSL_set_bio(ssl.get(), bio, bio);
   const int done = as_server ? SSL_accept(ssl.get()) : SSL_connect(ssl.get());
   if (done != 1) return TlsFailure("beginning TLS");
@@ -269,16 +262,33 @@ absl::Status FrameSocket::WriteAll(std::string_view bytes) {
     const int done = SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written);
     return done == 1 ? absl::OkStatus() : TlsFailure("sending");
   }
-  while (!bytes.empty()) {
-    const ssize_t sent = send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  return WriteToKernel(bytes);
+}
+
+absl::Status FrameSocket::WriteToKernel(std::string_view bytes) {
+  const int flags = MSG_NOSIGNAL | (at_once_ ? MSG_DONTWAIT : 0);
+  while (!bytes.empty() && rest_.empty()) {
+    const ssize_t sent = send(fd_, bytes.data(), bytes.size(), flags);
     if (sent < 0 && errno == EINTR) continue;
+    if (sent < 0 && errno == EAGAIN && at_once_) break;
     if (sent < 0) return Unavailable("sending: {}", ErrorText(errno));
     bytes.remove_prefix(static_cast<size_t>(sent));
   }
+  rest_.append(bytes);
   return absl::OkStatus();
 }
 
+absl::Status FrameSocket::SendAtOnce(const google::protobuf::MessageLite& frame) {
+  at_once_ = true;
+  absl::Status sent = Send(frame);
+  at_once_ = false;
+  return sent;
+}
+
+absl::Status FrameSocket::SendRest() { return WriteToKernel(std::exchange(rest_, std::string())); }
+
 absl::Status FrameSocket::Send(const google::protobuf::MessageLite& frame) {
+  HOLDFAST_CHECK(rest_.empty()) << "a frame before the rest of the last one";
   const size_t size = frame.ByteSizeLong();
   out_.resize(kLengthBytes + size);
   for (size_t i = 0; i < kLengthBytes; ++i) {

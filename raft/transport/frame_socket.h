@@ -61,6 +61,10 @@ class FrameSocket {
   absl::Status Accept(int fd, SSL_CTX* tls);
 
   absl::Status Send(const google::protobuf::MessageLite& frame);
+  // Never waits: what the kernel doesn't take stays here, and SendRest() has to come next.
+  absl::Status SendAtOnce(const google::protobuf::MessageLite& frame);
+  bool HasRest() const { return !rest_.empty(); }
+  absl::Status SendRest();
   // The next frame; it stands until the next call.
   absl::StatusOr<std::string_view> Receive();
   // Nothing has come that was not received, an end included.
@@ -80,6 +84,9 @@ class FrameSocket {
   absl::Status ConnectTo(const HostAndPort& to);
   absl::Status BeginTls(SSL_CTX* tls, bool as_server);
   absl::Status WriteAll(std::string_view bytes);
+  // Below TLS.
+  absl::Status WriteToKernel(std::string_view bytes);
+  BIO* NewBio();
   // At least one byte more in `in_`.
   absl::Status ReadMore();
   absl::Status TlsFailure(std::string_view what) const;
@@ -95,6 +102,8 @@ class FrameSocket {
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_{nullptr, &SSL_free};
   uint64_t bytes_with_key_ = 0;
   std::string out_;
+  bool at_once_ = false;  // Within SendAtOnce().
+  std::string rest_;
   // Received: what stands before `taken_` was given away.
   std::string in_;
   size_t filled_ = 0;

@@ -64,6 +64,16 @@ bool FrameStream::Write(const peer::Packet& packet) {
   return failure_.ok();
 }
 
+bool FrameStream::WriteAtOnce(const peer::Packet& packet) {
+  failure_ = socket_.SendAtOnce(packet);
+  return failure_.ok() && !socket_.HasRest();
+}
+
+bool FrameStream::Finish() {
+  if (failure_.ok()) failure_ = socket_.SendRest();
+  return failure_.ok();
+}
+
 absl::StatusOr<std::optional<PeerIdentity>> FrameStream::Certified() const {
   const std::optional<std::vector<std::string>> uris = socket_.PeerUris();
   if (!uris) return std::optional<PeerIdentity>();

@@ -32,6 +32,9 @@ class FrameStream final : public OutgoingStream {
     return gone ? absl::OkStatus() : failure_;
   }
   bool Write(const peer::Packet& packet) override;
+  bool CanWriteAtOnce() const override { return true; }
+  bool WriteAtOnce(const peer::Packet& packet) override;
+  bool Finish() override;
   void Cancel() override { socket_.Cancel(); }
   bool IsCancelled() const override { return socket_.IsCancelled(); }
   absl::StatusOr<std::optional<PeerIdentity>> Certified() const override;

@@ -18,6 +18,16 @@ constexpr int kBackoffDoublingsMax = 16;
 constexpr absl::Duration kHurriedAfter = absl::Milliseconds(100);
 // A host that was off answers no packet of a connect that began then, until TCP repeats it.
 constexpr absl::Duration kConnectHangs = absl::Seconds(1);
+// Encoding and encrypting more would hold the sender up for longer than waking a thread does.
+constexpr uint64_t kAtOnceBytesMax = uint64_t{128} << 10;
+// A packet keeps the memory of the largest entry that stood at each of its places. So much may pass
+// through it before it is made anew.
+constexpr uint64_t kPacketBytesMax = uint64_t{1} << 20;
+
+bool HasItsBodies(const Entry& entry) {
+  return std::all_of(entry.bodies.begin(), entry.bodies.end(),
+                     [](const Payload& body) { return body.bytes != nullptr; });
+}
 
 }  // namespace
 
@@ -70,6 +80,63 @@ void GrpcLink::SendAll(std::vector<GroupMessage> messages) {
   // Not under the lock, which the thread wants first of all.
   if (is_news) changed_.NotifyAll();
   if (dropped) environment_.unreachable(peer_.node);
+}
+
+bool GrpcLink::FitsAtOnce(const std::vector<GroupMessage>& messages) const {
+  const GrpcTransportOptions& options = environment_.options;
+  uint64_t bytes = 0;
+  for (const GroupMessage& one : messages) {
+    const std::vector<Entry>& entries = one.message.entries;
+    if (!std::all_of(entries.begin(), entries.end(), HasItsBodies)) return false;
+    bytes += FrameBytes(one.message);
+  }
+  return messages.size() <= std::min<uint64_t>(messages_max_, kFrameMessagesMax) &&
+         bytes <= std::min({kAtOnceBytesMax, bytes_max_, options.frame_bytes_max,
+                            options.message_bytes_max});
+}
+
+bool GrpcLink::Encode(const std::vector<GroupMessage>& messages) {
+  if (packet_bytes_ > kPacketBytesMax) {
+    packet_.Clear();
+    packet_bytes_ = 0;
+  }
+  peer::Frame& frame = *packet_.mutable_frame();
+  frame.clear_messages();
+  frame.set_format(kPeerFormat);
+  return std::all_of(messages.begin(), messages.end(), [&](const GroupMessage& one) {
+    packet_bytes_ += FrameBytes(one.message);
+    return EncodeMessage(one.group, one.message, frame.add_messages()).ok();
+  });
+}
+
+bool GrpcLink::SendAtOnce(const std::vector<GroupMessage>& messages) {
+  if (!FitsAtOnce(messages)) return false;
+  OutgoingStream* stream = nullptr;
+  {
+    MutexLock lock(mutex_);
+    if (idle_ == nullptr || lent_ || stopping_ || !queue_.empty()) return false;
+    stream = idle_;
+    lent_ = true;
+  }
+  const bool encoded = Encode(messages);
+  const bool whole = encoded && stream->WriteAtOnce(packet_);
+  if (encoded && !whole) unfinished_messages_ = messages.size();
+  MutexLock lock(mutex_);
+  lent_ = false;
+  light_ = whole;
+  if (whole) {
+    ++counts_.frames;
+    counts_.messages += messages.size();
+  } else if (encoded) {
+    idle_ = nullptr;
+  }
+  if (idle_ == nullptr) changed_.NotifyAll();
+  return encoded;
+}
+
+bool GrpcLink::IsLight() const {
+  MutexLock lock(mutex_);
+  return light_;
 }
 
 void GrpcLink::PeerCame() {
@@ -262,12 +329,16 @@ absl::Status GrpcLink::CheckGreeting(const OutgoingStream& stream, const peer::P
   return environment_.handler.OnHello(peer_.node, packet.hello().host());
 }
 
-bool GrpcLink::TakeBatch(std::vector<Waiting>* batch) {
+bool GrpcLink::TakeBatch(OutgoingStream& stream, std::vector<Waiting>* batch) {
   const GrpcTransportOptions& options = environment_.options;
   MutexLock lock(mutex_);
   if (queue_.empty() && !stopping_) {
+    if (stream.CanWriteAtOnce()) idle_ = &stream;
     changed_.WaitFor(mutex_, absl::ToChronoNanoseconds(options.idle_check_interval));
+    idle_ = nullptr;
+    while (lent_) changed_.Wait(mutex_);
   }
+  if (!queue_.empty()) light_ = false;
   if (stopping_) return false;
   uint64_t bytes = 0;
   while (!queue_.empty() && bytes < options.frame_bytes_max && batch->size() < kFrameMessagesMax) {
@@ -302,33 +373,51 @@ void GrpcLink::Fill(std::vector<Waiting>* batch, peer::Frame* frame) {
   CountDropped(dropped);
 }
 
-absl::Status GrpcLink::Pump(OutgoingStream& stream) {
+absl::Status GrpcLink::WriteInTime(OutgoingStream& stream, uint64_t messages,
+                                   const std::function<bool()>& write) {
   const GrpcTransportOptions& options = environment_.options;
   const absl::Duration timeout =
       control() ? options.control_write_timeout : options.bulk_write_timeout;
+  Watchdog::Guard guard = environment_.watchdog.Arm(timeout, [&stream] { stream.Cancel(); });
+  const bool written = write();
+  const bool late = guard.Disarm();
+  if (!written || late) {
+    CountDropped(messages);
+    return late ? absl::DeadlineExceededError("a frame was not taken in time")
+                : absl::UnavailableError("connection lost");
+  }
+  MutexLock lock(mutex_);
+  ++counts_.frames;
+  counts_.messages += messages;
+  return absl::OkStatus();
+}
+
+absl::Status GrpcLink::WriteBatch(OutgoingStream& stream, std::vector<Waiting>* batch) {
+  if (const uint64_t messages = std::exchange(unfinished_messages_, 0); messages > 0) {
+    absl::Status finished = WriteInTime(stream, messages, [&stream] { return stream.Finish(); });
+    if (!finished.ok()) {
+      CountDropped(batch->size());
+      return finished;
+    }
+  }
+  peer::Packet packet;
+  packet.mutable_frame()->set_format(kPeerFormat);
+  Fill(batch, packet.mutable_frame());
+  const uint64_t messages = packet.frame().messages_size();
+  if (messages == 0) return absl::OkStatus();
+  return WriteInTime(stream, messages, [&] { return stream.Write(packet); });
+}
+
+absl::Status GrpcLink::Pump(OutgoingStream& stream) {
   std::vector<Waiting> batch;
-  while (TakeBatch(&batch)) {
-    if (batch.empty()) {
+  while (TakeBatch(stream, &batch)) {
+    if (batch.empty() && unfinished_messages_ == 0) {
       if (stream.Stands()) continue;
       stream.Cancel();
       return EndOf(stream, absl::UnavailableError("connection lost"));
     }
-    peer::Packet packet;
-    packet.mutable_frame()->set_format(kPeerFormat);
-    Fill(&batch, packet.mutable_frame());
-    const uint64_t messages = packet.frame().messages_size();
-    if (messages == 0) continue;
-    Watchdog::Guard guard = environment_.watchdog.Arm(timeout, [&stream] { stream.Cancel(); });
-    const bool written = stream.Write(packet);
-    const bool late = guard.Disarm();
-    if (!written || late) {
-      CountDropped(messages);
-      return EndOf(stream, late ? absl::DeadlineExceededError("a frame was not taken in time")
-                                : absl::UnavailableError("connection lost"));
-    }
-    MutexLock lock(mutex_);
-    ++counts_.frames;
-    counts_.messages += messages;
+    const absl::Status written = WriteBatch(stream, &batch);
+    if (!written.ok()) return EndOf(stream, written);
   }
   stream.Cancel();
   return EndOf(stream, absl::CancelledError("stopped"));

@@ -1,8 +1,9 @@
 // raft/transport/grpc_link.h
 // GrpcLink is one outgoing stream to one peer, of one kind: its queue, its connection and its
-// thread, which connects, says hello, writes frames and begins again when that fails. Private to
+// thread, which connects, says hello, writes frames and begins again when that fails. While it has
+// nothing to do, others may write short frames themselves, which spares waking it. Private to
 // raft/transport.
-// Threads:  Send(), RequestStop() and counts() from any, Join() from one. The handler is called on
+// Threads:  sending, RequestStop() and counts() from any, Join() from one. The handler is called on
 //           the link's thread.
 // Lifetime: environment's parts outlive it.
 #pragma once
@@ -46,6 +47,11 @@ class GrpcLink {
   // Queues or drops; never waits.
   void Send(GroupId group, Message message);
   void SendAll(std::vector<GroupMessage> messages);
+  // Writes them on this thread, and never waits. False: it can't be done now, or not with these
+  // messages, and nothing happened.
+  bool SendAtOnce(const std::vector<GroupMessage>& messages);
+  // The last frame went that way, so that little stands in front of the next one.
+  bool IsLight() const;
   // The peer has connected to this node: if the last try to reach it failed, or hangs, the next is
   // made now, though no two tries begin within kHurriedAfter. A stream that broke keeps to its
   // pause.
@@ -78,7 +84,15 @@ class GrpcLink {
   absl::Status CheckGreeting(const OutgoingStream& stream, const peer::Packet& packet);
   absl::Status Pump(OutgoingStream& stream);
   // False: stopped, or nothing came for idle_check_interval (then `batch` is empty and it is true).
-  bool TakeBatch(std::vector<Waiting>* batch);
+  bool TakeBatch(OutgoingStream& stream, std::vector<Waiting>* batch);
+  // Writes what SendAtOnce() has left over, then the batch.
+  absl::Status WriteBatch(OutgoingStream& stream, std::vector<Waiting>* batch);
+  // `write` answers as PeerStream::Write(), and has `messages` of them.
+  absl::Status WriteInTime(OutgoingStream& stream, uint64_t messages,
+                           const std::function<bool()>& write);
+  bool FitsAtOnce(const std::vector<GroupMessage>& messages) const;
+  // Into packet_. False: one of them is malformed.
+  bool Encode(const std::vector<GroupMessage>& messages);
   // The messages of `batch` that can be sent.
   void Fill(std::vector<Waiting>* batch, peer::Frame* frame);
   // What the server said when it ended the stream, or `otherwise`.
@@ -97,6 +111,10 @@ class GrpcLink {
   Random random_;
   int failures_ = 0;
   std::string last_error_;
+  // Of whoever has the stream: the thread, or SendAtOnce() while it is lent.
+  peer::Packet packet_;  // Kept for its memory.
+  uint64_t packet_bytes_ = 0;
+  uint64_t unfinished_messages_ = 0;  // Of a frame that the kernel did not take whole.
 
   mutable Mutex mutex_;
   CondVar changed_;
@@ -111,6 +129,11 @@ class GrpcLink {
   bool opening_ ABSL_GUARDED_BY(mutex_) = false;  // Nothing has come of the connect yet.
   // A connect was given up since the stream stood last: once is enough.
   bool gave_up_ ABSL_GUARDED_BY(mutex_) = false;
+  // While the thread waits for messages, its stream may be lent. It takes that back before it goes
+  // on.
+  OutgoingStream* idle_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  bool lent_ ABSL_GUARDED_BY(mutex_) = false;
+  bool light_ ABSL_GUARDED_BY(mutex_) = false;
   // For RequestStop() to cancel.
   OutgoingStream* open_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::thread thread_;

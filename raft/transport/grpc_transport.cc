@@ -120,17 +120,35 @@ void GrpcTransport::Impl::Send(NodeId to, GroupId group, Message message) {
   link.Send(group, std::move(message));
 }
 
+namespace {
+
+// There are entries among them, and beside those nothing by which a leader is elected or kept.
+bool MayShareFrame(const std::vector<GroupMessage>& messages) {
+  bool any_bulk = false;
+  for (const GroupMessage& one : messages) {
+    const MessageType type = one.message.type;
+    if (type != MessageType::kAppend && type != MessageType::kAppendResponse) return false;
+    any_bulk = any_bulk || IsBulk(one.message);
+  }
+  return any_bulk;
+}
+
+}  // namespace
+
 void GrpcTransport::Impl::SendAll(NodeId to, std::vector<GroupMessage> messages) {
   const std::shared_ptr<Peer> peer = Find(to);
   if (peer == nullptr) return;
+  if (MayShareFrame(messages) && peer->bulk.IsLight() && peer->bulk.SendAtOnce(messages)) return;
   const auto bulk =
       std::stable_partition(messages.begin(), messages.end(),
                             [](const GroupMessage& one) { return !IsBulk(one.message); });
   std::vector<GroupMessage> entries(std::make_move_iterator(bulk),
                                     std::make_move_iterator(messages.end()));
   messages.erase(bulk, messages.end());
-  if (!messages.empty()) peer->control.SendAll(std::move(messages));
-  if (!entries.empty()) peer->bulk.SendAll(std::move(entries));
+  if (!messages.empty() && !peer->control.SendAtOnce(messages)) {
+    peer->control.SendAll(std::move(messages));
+  }
+  if (!entries.empty() && !peer->bulk.SendAtOnce(entries)) peer->bulk.SendAll(std::move(entries));
 }
 
 void GrpcTransport::Impl::Unreachable(NodeId peer) {

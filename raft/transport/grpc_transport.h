@@ -3,8 +3,9 @@
 // peer it opens two streams, over connections of their own, and sends on both; what the peer sends
 // comes on the peer's streams. Streams carry frames (frame_socket.h), or are gRPC's where the peer
 // knows no frames; fetches and calls are gRPC's. *Control* has the messages without entries and
-// snapshots, *bulk* the others, so that a 25 MB mail on its way can't look like a dead leader. Each
-// fetch has a connection of its own, and all calls of a peer share another.
+// snapshots, *bulk* the others, so that a 25 MB mail on its way can't look like a dead leader;
+// while bulk carries short frames only, answers to appends travel in those. Each fetch has a
+// connection of its own, and all calls of a peer share another.
 //
 //   absl::StatusOr<std::unique_ptr<GrpcTransport>> t = GrpcTransport::Start(options, handler);
 //   (*t)->UpdatePeers({{NodeId(2), "10.0.0.2:7000"}, {NodeId(3), "10.0.0.3:7000"}});

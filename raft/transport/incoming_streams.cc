@@ -1,5 +1,7 @@
 #include "raft/transport/incoming_streams.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -8,6 +10,12 @@
 #include "raft/transport/peer_codec.h"
 
 namespace holdfast::raft {
+namespace {
+
+// Holds what is parsed of a frame with some dozens of entries, without their bytes.
+constexpr size_t kPacketMemoryBytes = size_t{16} << 10;
+
+}  // namespace
 
 void IncomingStreams::Register(const StreamKey& key, PeerStream& stream) {
   MutexLock lock(mutex_);
@@ -46,8 +54,11 @@ absl::StatusOr<NodeId> IncomingStreams::Greet(PeerStream& stream, peer::StreamKi
 
 absl::Status IncomingStreams::ReadFrames(PeerStream& stream, NodeId peer) {
   // No deadline here: an idle stream is a good one, and keepalive finds the dead.
-  peer::Packet packet;
-  while (stream.Read(&packet)) {
+  std::vector<char> memory(kPacketMemoryBytes);
+  while (true) {
+    google::protobuf::Arena arena(memory.data(), memory.size());
+    peer::Packet& packet = *google::protobuf::Arena::CreateMessage<peer::Packet>(&arena);
+    if (!stream.Read(&packet)) return stream.Fault();
     if (!packet.has_frame()) return absl::InvalidArgumentError("not a frame");
     absl::StatusOr<std::vector<GroupMessage>> messages = DecodeFrame(packet.mutable_frame());
     if (!messages.ok()) return messages.status();
@@ -55,7 +66,6 @@ absl::Status IncomingStreams::ReadFrames(PeerStream& stream, NodeId peer) {
     if (stream.IsCancelled()) return absl::CancelledError("cancelled");
     handler_.OnMessages(peer, *std::move(messages));
   }
-  return stream.Fault();
 }
 
 absl::Status IncomingStreams::Serve(PeerStream& stream) {

@@ -39,6 +39,11 @@ class OutgoingStream : public PeerStream {
   // Connects and sends `hello`. kUnimplemented: the peer is of a release that doesn't know such
   // streams.
   virtual absl::Status Open(const peer::Packet& hello) = 0;
+  // Whether there is WriteAtOnce(): a Write() that never waits. Where that says false, Finish() has
+  // to be called before anything else. It waits, and answers as Write().
+  virtual bool CanWriteAtOnce() const { return false; }
+  virtual bool WriteAtOnce(const peer::Packet& /*packet*/) { return false; }
+  virtual bool Finish() { return false; }
   // False: the connection is gone, though nothing was written since.
   virtual bool Stands() = 0;
   // After a failure: why the peer ended the stream, or `otherwise` if it didn't say.

@@ -12,11 +12,11 @@
 namespace holdfast::raft {
 namespace {
 
-// Node 2 sends to node 1, in plain text.
+// Node 2 sends to node 1, in plain text unless there is an authority.
 class GrpcFlowTest : public testing::Test {
  protected:
-  void Connect(GrpcTransportOptions options) {
-    receiver_ = StartTransport(LoopbackOptions(1, nullptr), receiving_);
+  void Connect(GrpcTransportOptions options, TestAuthority* authority = nullptr) {
+    receiver_ = StartTransport(LoopbackOptions(1, authority), receiving_);
     options.peers = {{NodeId(1), AddressOf(*receiver_)}};
     sender_ = StartTransport(options, sending_);
     ASSERT_TRUE(AwaitConnected(*sender_));
@@ -87,6 +87,72 @@ TEST_F(GrpcFlowTest, ReceiverThatDoesNotTakeStopsTheSender) {
   EXPECT_EQ(Counts().bulk.dropped, 0u) << "it only waited";
   EXPECT_EQ(Counts().bulk.queued_bytes, 0u);
 }
+
+// As a leader sends a new entry: it has the bytes at hand.
+std::vector<GroupMessage> WithBytes(LogIndex index, uint32_t body_bytes) {
+  Message message = AppendOf(index, body_bytes);
+  EXPECT_TRUE(RecordingPeer().FillBodies(GroupId(1), message).ok());
+  return {{GroupId(1), std::move(message)}};
+}
+
+class AtOnceTest : public GrpcFlowTest, public testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override { Connect(LoopbackOptions(2, Authority()), Authority()); }
+  TestAuthority* Authority() { return GetParam() ? &authority_ : nullptr; }
+
+  TestAuthority authority_;
+};
+
+TEST_P(AtOnceTest, APeerThatTakesNothingHoldsUpNoSenderAndGetsAllInOrder) {
+  receiving_.ShutBulk(true);
+  // Short frames, until the sockets are full and one of them is cut in two. More wait behind it.
+  uint64_t sent = 0;
+  while (Counts().bulk.queued_messages < 100) {
+    sender_->SendAll(NodeId(1), WithBytes(++sent, 50'001));
+  }
+  sender_->SendAll(NodeId(1), {{GroupId(1), Heartbeat(1)}});
+  ASSERT_TRUE(receiving_.AwaitReceived(1));
+  receiving_.ShutBulk(false);
+  ASSERT_TRUE(receiving_.AwaitReceived(sent + 1));
+  const std::vector<Received> received = receiving_.received();
+  for (uint64_t n = 1; n <= sent; ++n) EXPECT_EQ(received[n].message.entries.at(0).index, n);
+  ASSERT_TRUE(AwaitCounts(*sender_,
+                          [sent](const PeerCounts& counts) { return counts.bulk.messages == sent; }));
+  EXPECT_EQ(Counts().bulk.dropped, 0u);
+  EXPECT_EQ(Counts().bulk.connects, 1u);
+}
+
+TEST_P(AtOnceTest, AnswersTravelWithEntriesAndHeartbeatsNever) {
+  Message answer;
+  answer.type = MessageType::kAppendResponse;
+  uint64_t rounds = 0;
+  const auto send_with = [&](const Message& other) {
+    std::vector<GroupMessage> both = WithBytes(++rounds, 100);
+    both.push_back({GroupId(2), other});
+    sender_->SendAll(NodeId(1), std::move(both));
+    return AwaitCounts(*sender_, [&](const PeerCounts& counts) {
+      return counts.bulk.messages + counts.control.messages == 2 * rounds;
+    });
+  };
+  // The link's thread may not be waiting yet.
+  while (Counts().bulk.messages == rounds) {
+    ASSERT_TRUE(send_with(answer));
+    ASSERT_LT(rounds, 1000u);
+  }
+  const uint64_t by_control = Counts().control.messages;
+  ASSERT_TRUE(send_with(Heartbeat(1)));
+  EXPECT_EQ(Counts().control.messages, by_control + 1);
+  ASSERT_TRUE(receiving_.AwaitReceived(2 * rounds));
+}
+
+TEST_P(AtOnceTest, APeerThatIsGoneIsToldOf) {
+  receiver_->Stop();
+  uint64_t sent = 0;
+  while (Counts().bulk.dropped == 0) sender_->SendAll(NodeId(1), WithBytes(++sent, 100));
+  EXPECT_TRUE(sending_.AwaitUnreachable(NodeId(1)));
+}
+
+INSTANTIATE_TEST_SUITE_P(InPlainTextAndTls, AtOnceTest, testing::Bool());
 
 TEST_F(GrpcFlowTest, OverflowIsDroppedCountedAndTold) {
   GrpcTransportOptions options = LoopbackOptions(2, nullptr);
