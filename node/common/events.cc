@@ -16,7 +16,11 @@ std::string Bounded(std::string_view text) {
 }
 
 void AddText(std::vector<LogField>& fields, std::string_view key, const std::string& value) {
-  if (!value.empty()) fields.emplace_back(key, Bounded(value));
+  if (value.size() > kEventFieldBytesMax) {
+    fields.emplace_back(key, Bounded(value));
+  } else if (!value.empty()) {
+    fields.emplace_back(key, value);
+  }
 }
 
 }  // namespace

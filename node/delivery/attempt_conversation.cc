@@ -1,5 +1,7 @@
 #include "node/delivery/attempt_conversation.h"
 
+#include <fmt/compile.h>
+
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -22,9 +24,10 @@ constexpr int kTransactionsMax = 40;
 
 std::string RemoteText(const smtp::RemoteFacts& remote) {
   if (remote.host.empty()) return remote.endpoint.ToString();
-  if (remote.host.front() == '[') return format("{}:{}", remote.host, remote.endpoint.port);
-  return format("{} [{}]:{}", remote.host, remote.endpoint.address.ToString(),
-                remote.endpoint.port);
+  if (remote.host.front() == '[')
+    return fmt::format(FMT_COMPILE("{}:{}"), remote.host, remote.endpoint.port);
+  return fmt::format(FMT_COMPILE("{} [{}]:{}"), remote.host, remote.endpoint.address.ToString(),
+                     remote.endpoint.port);
 }
 
 }  // namespace
@@ -154,7 +157,8 @@ const smtp::NextHop* AttemptConversation::NextUnasked() const {
 }
 
 std::string AttemptConversation::Demands() const {
-  return format("{}{}", TheirWishesCount(route_) ? "their wishes" : "", their_policy_.Key());
+  return fmt::format(FMT_COMPILE("{}{}"), TheirWishesCount(route_) ? "their wishes" : "",
+                     their_policy_.Key());
 }
 
 boost::asio::awaitable<void> AttemptConversation::TakeKept(const smtp::Route& route) {
@@ -262,8 +266,9 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
 
 void AttemptConversation::NoteHost(const smtp::RemoteFacts& remote) {
   if (!remote.local) return;
-  AttemptHost& host = hosts_[RemoteText(remote)];
-  host.remote = RemoteText(remote);
+  std::string name = RemoteText(remote);
+  AttemptHost& host = hosts_[name];
+  host.remote = std::move(name);
   host.local = remote.local->ToString();
   host.tls = remote.tls.active ? format("{} {}", remote.tls.version, remote.tls.cipher) : "";
 }
@@ -371,7 +376,10 @@ boost::asio::awaitable<absl::Status> AttemptConversation::BeforeFinalDot() {
       runner->intents_.ConfirmLeadership(*task, std::move(answer));
     }
   };
-  absl::Status status = co_await AwaitCallback<absl::Status>(start);
+  absl::Status status;
+  if (!first || !runner->intents_.HasIntent(*task)) {
+    status = co_await AwaitCallback<absl::Status>(start);
+  }
   if (first) intent_ = status;
   // Committed, committed but the lease is lost, or perhaps committed.
   report_.intent_made |= status.ok() || absl::IsAborted(status) || absl::IsDeadlineExceeded(status);

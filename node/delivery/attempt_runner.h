@@ -42,6 +42,8 @@ class IntentRecorder {
   // Makes the attempt's intent durable. OK: a dot may follow now. kAborted: the intent is recorded,
   // but this node can't be sure any more that it leads: no dot may follow.
   virtual void RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done) = 0;
+  // RecordIntent() would say OK at once, and need not be asked.
+  virtual bool HasIntent(const AttemptTask& /*task*/) { return false; }
   // For a further dot of an attempt whose intent is recorded. OK: it may follow now.
   virtual void ConfirmLeadership(const AttemptTask& task,
                                  std::function<void(absl::Status)> done) = 0;

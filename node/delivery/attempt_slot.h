@@ -4,6 +4,8 @@
 // Threads: a value; `enter` may be called on any thread.
 #pragma once
 
+#include <fmt/compile.h>
+
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -33,7 +35,7 @@ struct AttemptSlot {
 
   std::string Name() const { return SlotName(place, number); }
   static std::string SlotName(const std::string& place, uint32_t number) {
-    return format("{} slot {}", place, number);
+    return fmt::format(FMT_COMPILE("{} slot {}"), place, number);
   }
 };
 

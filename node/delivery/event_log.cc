@@ -1,5 +1,7 @@
 #include "node/delivery/event_log.h"
 
+#include <fmt/compile.h>
+
 #include <string>
 #include <variant>
 
@@ -26,7 +28,8 @@ void AddReply(const queue::Reply& reply, MailEvent& event) {
   event.local = reply.local;
   event.dkim = reply.dkim;
   event.status = reply.enhanced;
-  event.reply = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
+  event.reply =
+      reply.code == 0 ? reply.text : fmt::format(FMT_COMPILE("{} {}"), reply.code, reply.text);
 }
 
 MailEvent Attempt(GroupId group, const queue::AttemptRecorded& recorded) {
@@ -41,9 +44,9 @@ MailEvent Attempt(GroupId group, const queue::AttemptRecorded& recorded) {
   event.dkim = recorded.dkim;
   event.attempt = recorded.attempts;
   event.delay = recorded.ended - recorded.started;
-  event.reply = format("delivered {}, deferred {}, failed {}, not sent {}{}", recorded.delivered,
-                       recorded.deferred, recorded.failed, recorded.not_sent,
-                       recorded.in_doubt ? ", in doubt" : "");
+  event.reply = fmt::format(FMT_COMPILE("delivered {}, deferred {}, failed {}, not sent {}{}"),
+                            recorded.delivered, recorded.deferred, recorded.failed,
+                            recorded.not_sent, recorded.in_doubt ? ", in doubt" : "");
   return event;
 }
 

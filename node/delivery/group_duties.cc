@@ -414,7 +414,9 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
   parts_.runner.Start(std::move(task),
                       [this, apply](std::shared_ptr<AttemptTask> done, AttemptReport report) {
                         auto shared = std::make_shared<AttemptReport>(std::move(report));
-                        apply->Post([this, done, shared] { OnAttemptDone(done, *shared); });
+                        apply->Post([this, done = std::move(done), shared = std::move(shared)] {
+                          OnAttemptDone(done, *shared);
+                        });
                       });
 }
 
@@ -607,6 +609,11 @@ void GroupDuties::RecordIntent(const AttemptTask& task, std::function<void(absl:
       recorder_->Await(intent.attempt_id(), recorded);
     }
   });
+}
+
+bool GroupDuties::HasIntent(const AttemptTask& task) const {
+  const std::shared_ptr<EarlyIntent>& early = task.early_intent;
+  return early && early->committed() && lease_->Holds(early->since());
 }
 
 void GroupDuties::ConfirmLeadership(const AttemptTask& /*task*/,

@@ -124,6 +124,7 @@ class GroupDuties {
 
   // Thread-safe.
   void RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done);
+  bool HasIntent(const AttemptTask& task) const;
   void ConfirmLeadership(const AttemptTask& task, std::function<void(absl::Status)> done);
 
   // Which of these attempts of this life are not settled yet.

@@ -1,17 +1,15 @@
 #include "node/delivery/leader_lease.h"
 
-#include <optional>
-
 namespace holdfast::node {
 
 bool LeaderLease::Holds(absl::Duration since) const {
-  const std::optional<raft::GroupStatus> status = groups_.Status(group_);
-  return status && status->leading && !status->handing_over &&
-         clock_.SinceBoot() < since + lifetime_;
+  if (lifetime_ == absl::InfiniteDuration()) return true;
+  const raft::Leadership known = groups_.LeadershipOf(group_);
+  return known.leading && !known.handing_over && clock_.SinceBoot() < since + lifetime_;
 }
 
 void LeaderLease::Confirm(absl::Duration since, Done done) {
-  if (lifetime_ == absl::InfiniteDuration() || Holds(since)) {
+  if (Holds(since)) {
     done(absl::OkStatus());
     return;
   }

@@ -40,9 +40,10 @@ class LeaderLease : public std::enable_shared_from_this<LeaderLease> {
   // Something that was begun at `since` has been committed. OK: the lease holds now. Otherwise
   // kAborted. Calls `done` at once or later, once.
   void Confirm(absl::Duration since, Done done);
+  // Confirm() would say OK at once.
+  bool Holds(absl::Duration since) const;
 
  private:
-  bool Holds(absl::Duration since) const;
   void AskForAll();
   void OnRead(const absl::StatusOr<raft::ReadPoint>& point);
 

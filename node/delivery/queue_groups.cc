@@ -170,6 +170,10 @@ void QueueGroups::RecordIntent(const AttemptTask& task, std::function<void(absl:
   duties_[Place(task.group)]->RecordIntent(task, std::move(done));
 }
 
+bool QueueGroups::HasIntent(const AttemptTask& task) {
+  return duties_[Place(task.group)]->HasIntent(task);
+}
+
 void QueueGroups::ConfirmLeadership(const AttemptTask& task,
                                     std::function<void(absl::Status)> done) {
   duties_[Place(task.group)]->ConfirmLeadership(task, std::move(done));

@@ -109,6 +109,7 @@ class QueueGroups final : public IntentRecorder {
   void Close();
 
   void RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done) override;
+  bool HasIntent(const AttemptTask& task) override;
   void ConfirmLeadership(const AttemptTask& task, std::function<void(absl::Status)> done) override;
 
   // In the apply context. The group is led here, and nothing of the message is attempted now.

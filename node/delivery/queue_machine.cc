@@ -1,7 +1,6 @@
 #include "node/delivery/queue_machine.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -47,7 +46,11 @@ absl::Status QueueMachine::Apply(const raft::CommittedEntry& entry, raft::StateB
       HOLDFAST_RETURN_IF_ERROR(level_.CheckOrEnd(version, Name()));
     }
   }
-  queue::ApplyResult result = state_.Apply(entry.index, entry.term, *command, bodies, tables);
+  if (batch_.events.empty()) batch_.events.reserve(events_before_);
+  const size_t earlier = batch_.events.size();
+  queue::ApplyResult result =
+      state_.Apply(entry.index, entry.term, *command, bodies, tables, std::move(batch_.events));
+  batch_.events = std::move(result.events);
   HOLDFAST_CHECK(tables.status().ok()) << "queue rows: " << tables.status();
   for (const queue::BodyRef& body : result.ended_bodies) {
     batch.DeleteBody({group_, body.index, body.term, body.ordinal});
@@ -55,10 +58,7 @@ absl::Status QueueMachine::Apply(const raft::CommittedEntry& entry, raft::StateB
   if (duties_.mutation() == NodeMutation::kEndBodyWithEnqueue && !bodies.empty()) {
     batch.DeleteBody(entry.bodies.front().key);
   }
-  if (batch_.events.empty()) batch_.events.reserve(events_before_);
-  batch_.events.insert(batch_.events.end(), std::make_move_iterator(result.events.begin()),
-                       std::make_move_iterator(result.events.end()));
-  if (listener_ != nullptr && !result.events.empty()) {
+  if (listener_ != nullptr && batch_.events.size() > earlier) {
     const bool wanted = listener_->WantsCommands() && SaysMoreThanEvents(*command);
     auto kept = wanted ? std::make_unique<command::Command>(*std::move(command)) : nullptr;
     batch_.entries.push_back({entry.index, std::move(kept), batch_.events.size()});

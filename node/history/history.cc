@@ -163,20 +163,25 @@ void History::Run() {
 
 void History::WriteTaken(Work& work) {
   const absl::Time now = parts_.clock.Now();
-  std::map<GroupId, GroupEvents> parts;
+  std::map<GroupId, std::vector<AppliedBatch*>> batches;
+  for (Taken& taken : work.taken) batches[taken.group].push_back(&taken.batch);
+  MailEventMaker maker;
+  EventFrame frame;
+  const MailEventMaker::Visitor add = [&frame](const auto& logged) { frame.Add(logged); };
   HistoryStore::Covers changed;
-  for (Taken& taken : work.taken) {
-    history::GroupCover& cover = covers_[taken.group];
+  for (const auto& [group, of_group] : batches) {
+    history::GroupCover& cover = covers_[group];
     uint64_t previous = cover.last_event();
-    const uint64_t last = taken.batch.last;
-    if (parts_.onlooker != nullptr) parts_.onlooker->Look(taken.group, taken.batch);
-    std::vector<history::LoggedEvent> events =
-        MailEventsOf(std::move(taken.batch), cover.reached(), &previous);
-    GroupEvents& part = parts[taken.group];
-    part.group = taken.group;
-    std::move(events.begin(), events.end(), std::back_inserter(part.events));
+    frame.Begin(group);
+    for (AppliedBatch* const waiting : of_group) {
+      // Freed while it is still in the processor's cache.
+      const AppliedBatch batch = std::move(*waiting);
+      if (parts_.onlooker != nullptr) parts_.onlooker->Look(group, batch);
+      maker.Make(batch, cover.reached(), &previous, add);
+      Reach(batch.last, now, &cover);
+    }
     cover.set_last_event(previous);
-    Reach(last, now, &cover);
+    changed[group] = cover;
   }
   for (const auto& [group, last] : work.lost) {
     history::GroupCover& cover = covers_[group];
@@ -190,12 +195,7 @@ void History::WriteTaken(Work& work) {
     Reach(last, now, &cover);
     changed[group] = cover;
   }
-  std::vector<GroupEvents> all;
-  for (auto& [group, part] : parts) {
-    changed[group] = covers_[group];
-    all.push_back(std::move(part));
-  }
-  if (const absl::Status written = store_->Write(all, changed); !written.ok()) {
+  if (const absl::Status written = store_->WriteFrame(frame, changed); !written.ok()) {
     return Fail(written);
   }
   Publish(changed, work.number);

@@ -200,8 +200,17 @@ absl::Status HistoryStore::OpenJournal(uint64_t number) {
 }
 
 absl::Status HistoryStore::Write(const std::vector<GroupEvents>& parts, const Covers& covers) {
+  EventFrame frame;
+  for (const GroupEvents& part : parts) {
+    frame.Begin(part.group);
+    for (const history::LoggedEvent& logged : part.events) frame.Add(logged);
+  }
+  return WriteFrame(frame, covers);
+}
+
+absl::Status HistoryStore::WriteFrame(EventFrame& frame, const Covers& covers) {
   for (const auto& [group, cover] : covers) covers_[group] = cover;
-  HOLDFAST_RETURN_IF_ERROR(journal_->Write(parts, covers, absl::Now()));
+  HOLDFAST_RETURN_IF_ERROR(journal_->Write(frame, covers, absl::Now()));
   uint64_t full = 0;
   {
     MutexLock lock(mutex_);

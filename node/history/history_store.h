@@ -36,6 +36,11 @@ class Cache;
 
 namespace holdfast::node {
 
+struct GroupEvents {
+  GroupId group;
+  std::vector<history::LoggedEvent> events;  // In the order of the log.
+};
+
 struct HistoryStoreOptions {
   std::string directory;
   uint64_t bytes_max = uint64_t{10} << 30;
@@ -54,6 +59,7 @@ class HistoryStore {
 
   // All of it or nothing. What was written can be read at once.
   absl::Status Write(const std::vector<GroupEvents>& parts, const Covers& covers);
+  absl::Status WriteFrame(EventFrame& frame, const Covers& covers);
   // How far each group's history goes.
   const Covers& covers() const { return covers_; }  // For the writer.
 

@@ -11,88 +11,17 @@
 #include <utility>
 
 #include "base/crc32c.h"
-#include "node/history/event_run.h"
-#include "node/history/search_terms.h"
 #include "raft/storage/byte_codec.h"
 #include "raft/storage/rocksdb_status.h"
 
 namespace holdfast::node {
-
-// A frame, without its events.
-struct JournalPiece {
-  history::JournalFrame frame;
-  std::vector<IndexEntry> entries;
-  uint64_t bytes = 0;
-};
-
 namespace {
 
 using raft::FromRocksDb;
 
-constexpr size_t kHeadBytes = 12;
-constexpr size_t kChecksumBytes = 4;
-constexpr size_t kRunBytes = 16 << 10;
+constexpr size_t kHeadBytes = EventFrame::kHeadBytes;
+constexpr size_t kChecksumBytes = EventFrame::kChecksumBytes;
 constexpr size_t kPageEntries = 256;
-
-class FrameWriter {
- public:
-  void Add(const GroupEvents& part) {
-    history::RunPlace* run = nullptr;
-    size_t begin = 0;
-    for (const history::LoggedEvent& logged : part.events) {
-      // Who looks for an entry reads one run.
-      const bool full = bytes_.size() - begin >= kRunBytes;
-      if (run == nullptr || (full && logged.index() != run->last())) {
-        run = piece_.frame.add_runs();
-        run->set_group(part.group.value());
-        run->set_first(logged.index());
-        run->set_previous(logged.previous());
-        begin = bytes_.size();
-      }
-      AppendEvent(logged, &bytes_);
-      run->set_last(logged.index());
-      run->set_bytes(static_cast<uint32_t>(bytes_.size() - begin));
-      AddEntries(logged.event(), {part.group, logged.index()});
-    }
-  }
-
-  const std::string& Finish(const GroupCovers& covers, absl::Time now) {
-    history::JournalFrame& frame = piece_.frame;
-    for (const auto& [group, cover] : covers) (*frame.mutable_covers())[group.value()] = cover;
-    frame.set_written_us(absl::ToUnixMicros(now));
-    frame.set_index_entries(static_cast<uint32_t>(piece_.entries.size()));
-    bytes_.append(reinterpret_cast<const char*>(piece_.entries.data()),
-                  piece_.entries.size() * sizeof(IndexEntry));
-    const size_t body_bytes = bytes_.size() - kHeadBytes;
-    frame.AppendToString(&bytes_);
-    piece_.bytes = bytes_.size();
-    std::string head;
-    raft::AppendLittleEndian(body_bytes, 4, head);
-    raft::AppendLittleEndian(bytes_.size() - kHeadBytes - body_bytes, 4, head);
-    bytes_.replace(kChecksumBytes, head.size(), head);
-    head.clear();
-    raft::AppendLittleEndian(Crc32c(std::string_view(bytes_).substr(kChecksumBytes)),
-                             kChecksumBytes, head);
-    bytes_.replace(0, kChecksumBytes, head);
-    return bytes_;
-  }
-  const JournalPiece& piece() const { return piece_; }
-
- private:
-  void AddEntries(const admin::MailEvent& event, LogPlace place) {
-    std::vector<IndexEntry>& entries = piece_.entries;
-    entries.push_back(MessageEntry(event.queue_id(), place));
-    if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), place));
-    const std::vector<Term> terms = TermsOf(event);
-    for (const Term& term : terms) entries.push_back(TermEntry(term.Hash(), event.queue_id()));
-    if (!terms.empty() && event.queue_id() > piece_.frame.newest_id()) {
-      piece_.frame.set_newest_id(event.queue_id());
-    }
-  }
-
-  std::string bytes_ = std::string(kHeadBytes, '\0');
-  JournalPiece piece_;
-};
 
 }  // namespace
 
@@ -165,15 +94,12 @@ absl::Status Journal::ReadBytes(uint64_t offset, uint64_t count, std::string* by
   return absl::OkStatus();
 }
 
-absl::Status Journal::Write(const std::vector<GroupEvents>& parts, const GroupCovers& covers,
-                            absl::Time now) {
-  FrameWriter writer;
-  for (const GroupEvents& part : parts) writer.Add(part);
-  const std::string& bytes = writer.Finish(covers, now);
+absl::Status Journal::Write(EventFrame& frame, const GroupCovers& covers, absl::Time now) {
+  const std::string& bytes = frame.Finish(covers, now);
   rocksdb::Status written = writer_->Append(bytes);
   if (written.ok()) written = writer_->Flush();
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(written, "writing history"));
-  Take(writer.piece());
+  Take(frame.piece());
   return absl::OkStatus();
 }
 
@@ -313,7 +239,8 @@ absl::Status Journal::VisitRuns(
   for (const auto& [group, places] : runs) {
     Run joined;
     for (const Place& place : places) {
-      const bool follows = place.previous == joined.last && joined.events.size() < kRunBytes;
+      const bool follows =
+          place.previous == joined.last && joined.events.size() < EventFrame::kRunBytes;
       if (!joined.events.empty() && !follows) {
         HOLDFAST_RETURN_IF_ERROR(visit(group, joined));
         joined = {};

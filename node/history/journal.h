@@ -25,6 +25,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "base/strong_id.h"
+#include "node/history/event_frame.h"
 #include "node/history/segment.h"
 
 namespace rocksdb {
@@ -34,15 +35,6 @@ class WritableFile;
 
 namespace holdfast::node {
 
-using GroupCovers = std::map<GroupId, history::GroupCover>;
-
-struct GroupEvents {
-  GroupId group;
-  std::vector<history::LoggedEvent> events;  // In the order of the log.
-};
-
-struct JournalPiece;
-
 class Journal final : public Segment {
  public:
   // Reads what stands there already, which takes `covers` further, and cuts off a torn end.
@@ -50,8 +42,7 @@ class Journal final : public Segment {
                                                        GroupCovers* covers);
   ~Journal() override;
 
-  absl::Status Write(const std::vector<GroupEvents>& parts, const GroupCovers& covers,
-                     absl::Time now);
+  absl::Status Write(EventFrame& frame, const GroupCovers& covers, absl::Time now);
 
   const std::string& path() const { return path_; }
   uint64_t number() const { return number_; }

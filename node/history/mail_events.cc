@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <string>
-#include <utility>
 #include <variant>
 
 #include "node/history/bounce_class.h"
@@ -16,94 +15,95 @@ constexpr int64_t kLastSecond =
     253'402'300'799;  // Of the year 9999, the last that a Timestamp has.
 
 // The command that brought the message: its own, or one that caused a notice.
-command::Enqueue* FindEnqueue(std::string_view queue_id, command::Command& command) {
-  if (command.has_enqueue()) return command.mutable_enqueue();
-  const auto among = [queue_id](auto* notices) -> command::Enqueue* {
-    for (command::Notice& notice : *notices) {
-      if (notice.enqueue().queue_id() == queue_id) return notice.mutable_enqueue();
+const command::Enqueue* FindEnqueue(std::string_view queue_id, const command::Command& command) {
+  if (command.has_enqueue()) return &command.enqueue();
+  const auto among = [queue_id](const auto& notices) -> const command::Enqueue* {
+    for (const command::Notice& notice : notices) {
+      if (notice.enqueue().queue_id() == queue_id) return &notice.enqueue();
     }
     return nullptr;
   };
-  if (command.has_warn()) return among(command.mutable_warn()->mutable_notices());
-  if (command.has_bounce()) return among(command.mutable_bounce()->mutable_notices());
-  if (!command.has_outcomes()) return nullptr;
-  for (command::AttemptOutcome& outcome : *command.mutable_outcomes()->mutable_attempts()) {
-    if (command::Enqueue* const found = among(outcome.mutable_notices())) return found;
+  if (command.has_warn()) return among(command.warn().notices());
+  if (command.has_bounce()) return among(command.bounce().notices());
+  for (const command::AttemptOutcome& outcome : command.outcomes().attempts()) {
+    if (const command::Enqueue* const found = among(outcome.notices())) return found;
   }
   return nullptr;
 }
 
-void TakeEnvelope(command::Envelope& envelope, MailEvent& event) {
-  for (command::Recipient& recipient : *envelope.mutable_recipients()) {
-    event.add_recipients(std::move(*recipient.mutable_address()));
+void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
+  for (const command::Recipient& recipient : envelope.recipients()) {
+    event.add_recipients(recipient.address());
   }
-  event.set_client(std::move(*envelope.mutable_client()));
-  event.set_client_name(std::move(*envelope.mutable_client_name()));
-  event.set_ehlo(std::move(*envelope.mutable_ehlo()));
-  event.set_user(std::move(*envelope.mutable_auth_user()));
-  event.set_policy_client(std::move(*envelope.mutable_policy_client()));
-  event.set_client_tls(std::move(*envelope.mutable_client_tls()));
-  event.set_from_address(std::move(*envelope.mutable_from_address()));
-  event.set_subject(std::move(*envelope.mutable_subject()));
-  event.set_verdict(std::move(*envelope.mutable_verdict()));
-  event.set_listener(std::move(*envelope.mutable_listener()));
+  event.set_client(envelope.client());
+  event.set_client_name(envelope.client_name());
+  event.set_ehlo(envelope.ehlo());
+  event.set_user(envelope.auth_user());
+  event.set_policy_client(envelope.policy_client());
+  event.set_client_tls(envelope.client_tls());
+  event.set_from_address(envelope.from_address());
+  event.set_subject(envelope.subject());
+  event.set_verdict(envelope.verdict());
+  event.set_listener(envelope.listener());
   event.set_node_id(envelope.node_id());
 }
 
-void TakeReply(queue::Reply& reply, MailEvent& event) {
-  event.set_remote(std::move(reply.remote));
+void SetReply(const queue::Reply& reply, MailEvent& event) {
+  event.set_remote(reply.remote);
   event.set_code(reply.code);
-  event.set_enhanced(std::move(reply.enhanced));
-  event.set_text(std::move(reply.text));
-  event.set_tls(std::move(reply.tls));
-  event.set_local(std::move(reply.local));
-  event.set_dkim(std::move(reply.dkim));
+  event.set_enhanced(reply.enhanced);
+  event.set_text(reply.text);
+  event.set_tls(reply.tls);
+  event.set_local(reply.local);
+  event.set_dkim(reply.dkim);
 }
 
-// Makes the events of one entry, behind those of others.
+// Makes the events of one entry, in the place of the first ones that stand in `out`.
 class Maker {
  public:
-  Maker(command::Command& command, std::vector<history::LoggedEvent>& out)
-      : command_(command), out_(out), first_(out.size()) {}
+  Maker(const command::Command& command, std::vector<history::LoggedEvent>& out)
+      : command_(command), out_(out) {}
 
-  void operator()(queue::MessageAccepted& accepted) {
+  size_t count() const { return count_; }
+
+  void operator()(const queue::MessageAccepted& accepted) {
     MailEvent& event = Begin("accepted", accepted.message, accepted.message.accepted);
     event.set_bytes(accepted.message.bytes);
-    command::Enqueue* const enqueue = FindEnqueue(event.queue_id(), command_);
-    if (enqueue != nullptr) TakeEnvelope(*enqueue->mutable_envelope(), event);
+    const command::Enqueue* const enqueue = FindEnqueue(event.queue_id(), command_);
+    if (enqueue != nullptr) SetEnvelope(enqueue->envelope(), event);
   }
-  void operator()(queue::RecipientFinal& final) {
+  void operator()(const queue::RecipientFinal& final) {
     const std::string_view type = queue::RecipientEndName(final.end);
     MailEvent& event = Begin(type, final.message, final.at);
-    event.add_recipients(std::move(final.address));
-    event.set_destination(std::move(final.destination));
-    TakeReply(final.reply, event);
+    event.add_recipients(final.address);
+    event.set_destination(final.destination);
+    SetReply(final.reply, event);
     event.set_attempts(final.attempts);
-    event.set_actor(std::move(final.actor));
+    event.set_actor(final.actor);
     if (final.end != queue::RecipientEnd::kBounced) return;
     const std::string_view why = BounceClass(event.code(), event.enhanced(), event.text());
     event.set_bounce_class(why.data(), why.size());
   }
-  void operator()(queue::RecipientDeferred& deferred) {
+  void operator()(const queue::RecipientDeferred& deferred) {
     MailEvent& event = Begin("deferred", deferred.message, deferred.at);
-    event.add_recipients(std::move(deferred.address));
-    event.set_destination(std::move(deferred.destination));
-    TakeReply(deferred.reply, event);
+    event.add_recipients(deferred.address);
+    event.set_destination(deferred.destination);
+    SetReply(deferred.reply, event);
     event.set_attempts(deferred.attempts);
     SetTime(deferred.next_due, event.mutable_next_attempt());
   }
-  void operator()(queue::MessageHeld& held) {
+  void operator()(const queue::MessageHeld& held) {
     MailEvent& event = Begin("held", held.message, StampOf(held.message));
-    event.set_text(std::move(held.reason));
-    event.set_actor(std::move(held.actor));
+    event.set_text(held.reason);
+    event.set_actor(held.actor);
   }
-  void operator()(queue::MessageReleased& released) {
+  void operator()(const queue::MessageReleased& released) {
     MailEvent& event = Begin("released", released.message, StampOf(released.message));
-    event.set_actor(std::move(released.actor));
+    event.set_actor(released.actor);
   }
   // Its acceptance stands before it.
-  void operator()(queue::NoticeQueued& notice) {
-    for (size_t i = out_.size(); i > first_; --i) {
+  void operator()(const queue::NoticeQueued& notice) {
+    for (size_t i = count_; i > 0; --i) {
       MailEvent& event = *out_[i - 1].mutable_event();
       if (event.queue_id() != notice.notice.text() || event.type() != "accepted") continue;
       event.set_about(notice.about.ToString());
@@ -111,15 +111,17 @@ class Maker {
     }
   }
   template <typename Other>
-  void operator()(Other&) {}
+  void operator()(const Other&) {}
 
  private:
-  MailEvent& Begin(std::string_view type, queue::MessageFacts& message, absl::Time at) {
-    MailEvent& event = *out_.emplace_back().mutable_event();
-    event.set_type(type.data(), type.size());
-    event.set_queue_id(message.queue_id.ToString());
-    event.set_sender(std::move(message.sender));
-    event.set_message_id(std::move(message.message_id));
+  MailEvent& Begin(std::string_view type, const queue::MessageFacts& message, absl::Time at) {
+    if (count_ == out_.size()) out_.emplace_back();
+    MailEvent& event = *out_[count_++].mutable_event();
+    event.Clear();
+    event.mutable_type()->assign(type);
+    event.mutable_queue_id()->assign(message.queue_id.text());
+    event.set_sender(message.sender);
+    event.set_message_id(message.message_id);
     SetTime(at, event.mutable_time());
     return event;
   }
@@ -130,9 +132,9 @@ class Maker {
     return message.accepted;
   }
 
-  command::Command& command_;
+  const command::Command& command_;
   std::vector<history::LoggedEvent>& out_;
-  const size_t first_;
+  size_t count_ = 0;
 };
 
 }  // namespace
@@ -143,27 +145,25 @@ void SetTime(absl::Time time, google::protobuf::Timestamp* to) {
   to->set_nanos(static_cast<int32_t>(us % kMicros * 1000));
 }
 
-std::vector<history::LoggedEvent> MailEventsOf(AppliedBatch batch, uint64_t after,
-                                               uint64_t* previous) {
-  std::vector<history::LoggedEvent> all;
-  command::Command none;
+void MailEventMaker::Make(const AppliedBatch& batch, uint64_t after, uint64_t* previous,
+                          const Visitor& visit) {
   size_t next = 0;
-  for (AppliedEntry& entry : batch.entries) {
+  for (const AppliedEntry& entry : batch.entries) {
     if (entry.index <= after) {
       next = entry.events_end;
       continue;
     }
-    const size_t first = all.size();
-    Maker maker(entry.command == nullptr ? none : *entry.command, all);
+    Maker maker(entry.command == nullptr ? command::Command::default_instance() : *entry.command,
+                events_);
     for (; next < entry.events_end; ++next) std::visit(maker, batch.events[next]);
-    for (size_t i = first; i < all.size(); ++i) {
-      all[i].set_index(entry.index);
-      all[i].set_ordinal(static_cast<uint32_t>(i - first));
-      all[i].set_previous(*previous);
+    for (uint32_t i = 0; i < maker.count(); ++i) {
+      events_[i].set_index(entry.index);
+      events_[i].set_ordinal(i);
+      events_[i].set_previous(*previous);
+      visit(events_[i]);
     }
-    if (all.size() > first) *previous = entry.index;
+    if (maker.count() > 0) *previous = entry.index;
   }
-  return all;
 }
 
 }  // namespace holdfast::node

@@ -25,7 +25,10 @@ class Entries {
         {batch_.last, std::make_unique<command::Command>(command), batch_.events.size()});
   }
   std::vector<history::LoggedEvent> Take(uint64_t after, uint64_t* previous) {
-    return MailEventsOf(std::exchange(batch_, {}), after, previous);
+    std::vector<history::LoggedEvent> events;
+    MailEventMaker().Make(std::exchange(batch_, {}), after, previous,
+                          [&events](const auto& logged) { events.push_back(logged); });
+    return events;
   }
 
  private:

@@ -13,8 +13,19 @@ namespace {
 
 constexpr size_t kRemoteIdBytesMin = 6;
 constexpr size_t kRemoteIdsMax = 3;
+// Of an accepted message, beside its recipients.
+constexpr size_t kOtherTermsMax = 6;
 
 bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
+
+bool IsAlphanumeric(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+bool EndsWord(char c) {
+  if (IsAlphanumeric(c)) return false;
+  return IsBlank(c) || std::string_view(",;()[]<>\"'/").find(c) != std::string_view::npos;
+}
 
 std::string_view Trimmed(std::string_view text) {
   while (!text.empty() && IsBlank(text.front())) text.remove_prefix(1);
@@ -30,8 +41,7 @@ std::string AddressText(std::string_view text) {
     text = Trimmed(text.substr(open + 1, text.size() - open - 2));
   }
   const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("@.-_+=").find(c) != std::string_view::npos;
+    return IsAlphanumeric(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
   });
   if (!is_plain) {
     if (const std::optional<std::string> key = SenderKey(text)) return *key;
@@ -51,6 +61,7 @@ std::string ClientText(std::string_view text) {
 
 std::string MessageIdText(std::string_view text) {
   std::string id;
+  id.reserve(text.size());
   for (const char c : text) {
     if (!IsBlank(c) && c != '<' && c != '>') id += c;
   }
@@ -120,9 +131,9 @@ absl::StatusOr<Term> ReadTerm(TermKind kind, std::string_view text) {
 std::vector<std::string> RemoteIds(std::string_view answer) {
   std::vector<std::string> ids;
   while (!answer.empty() && ids.size() < kRemoteIdsMax) {
-    const size_t end = answer.find_first_of(" \t\r\n,;()[]<>\"'/");
+    const size_t end = std::find_if(answer.begin(), answer.end(), EndsWord) - answer.begin();
     std::string_view word = answer.substr(0, end);
-    answer.remove_prefix(end == std::string_view::npos ? answer.size() : end + 1);
+    answer.remove_prefix(std::min(end + 1, answer.size()));
     if (const size_t equals = word.rfind('='); equals != std::string_view::npos) {
       word.remove_prefix(equals + 1);
     }
@@ -140,18 +151,19 @@ std::vector<std::string> RemoteIds(std::string_view answer) {
 std::vector<Term> TermsOf(const admin::MailEvent& event) {
   std::vector<Term> terms;
   if (event.type() == "accepted") {
+    terms.reserve(static_cast<size_t>(event.recipients_size()) + kOtherTermsMax);
+    Add(TermKind::kFrom, event.sender(), terms);
+    if (event.from_address() != event.sender()) Add(TermKind::kFrom, event.from_address(), terms);
+    Add(TermKind::kUser, event.user(), terms);
+    Add(TermKind::kClient, event.client(), terms);
+    Add(TermKind::kClient, event.policy_client(), terms);
+    Add(TermKind::kMessageId, event.message_id(), terms);
     // Thousands of recipients are not compared with each other.
+    const auto others = static_cast<ptrdiff_t>(terms.size());
     for (const std::string& to : event.recipients()) {
       terms.push_back({TermKind::kTo, AddressText(to)});
     }
-    std::vector<Term> others;
-    Add(TermKind::kFrom, event.sender(), others);
-    Add(TermKind::kFrom, event.from_address(), others);
-    Add(TermKind::kUser, event.user(), others);
-    Add(TermKind::kClient, event.client(), others);
-    Add(TermKind::kClient, event.policy_client(), others);
-    Add(TermKind::kMessageId, event.message_id(), others);
-    std::move(others.begin(), others.end(), std::back_inserter(terms));
+    std::rotate(terms.begin(), terms.begin() + others, terms.end());
   } else if (event.type() == "delivered") {
     for (std::string& id : RemoteIds(event.text())) {
       terms.push_back({TermKind::kRemoteId, std::move(id)});

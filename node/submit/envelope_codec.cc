@@ -1,5 +1,7 @@
 #include "node/submit/envelope_codec.h"
 
+#include <fmt/compile.h>
+
 #include <string>
 
 #include "base/text.h"
@@ -25,18 +27,18 @@ void EncodeEnvelope(const smtp::Envelope& envelope, const smtp::FinalFacts& fact
   for (const smtp::EnvelopeRecipient& recipient : envelope.recipients) {
     command::Recipient& row = *out->add_recipients();
     // Where it goes: the mailbox as received unless policy redirected it (postmaster).
-    row.set_address(recipient.domain.empty()
-                        ? recipient.local_part
-                        : format("{}@{}", recipient.local_part, recipient.domain));
+    row.set_address(recipient.domain.empty() ? recipient.local_part
+                                             : fmt::format(FMT_COMPILE("{}@{}"),
+                                                           recipient.local_part, recipient.domain));
     row.set_destination(recipient.destination);
     row.set_notify(NotifyBits(recipient.notify));
-    row.set_orcpt(recipient.orcpt.value_or(""));
+    if (recipient.orcpt) row.set_orcpt(*recipient.orcpt);
   }
   if (envelope.ret) {
     out->set_ret(*envelope.ret == smtp::DsnReturn::kFull ? command::RETURN_FULL
                                                          : command::RETURN_HEADERS);
   }
-  out->set_envid(envelope.envid.value_or(""));
+  if (envelope.envid) out->set_envid(*envelope.envid);
   if (envelope.body == smtp::BodyType::k8BitMime) out->set_body_kind(command::BODY_8BITMIME);
   out->set_smtputf8(envelope.smtputf8);
   out->set_utf8_headers(facts.utf8_headers);

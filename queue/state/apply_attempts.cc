@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/utf8.h"
 #include "queue/state/apply_step.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
@@ -79,9 +80,9 @@ bool HasOwnHost(const command::RecipientOutcome& said) { return !said.remote().e
 
 void SetHost(const command::RecipientOutcome& said, const AttemptRecorded& attempt, Reply* reply) {
   const bool own = HasOwnHost(said);
-  reply->remote = own ? BoundedText(said.remote(), kReplyTextBytesMax) : attempt.remote;
-  reply->tls = own ? BoundedText(said.tls(), kReplyTextBytesMax) : attempt.tls;
-  reply->local = own ? BoundedText(said.local(), kReplyTextBytesMax) : attempt.local;
+  reply->remote = CutUtf8(own ? said.remote() : attempt.remote, kReplyTextBytesMax);
+  reply->tls = CutUtf8(own ? said.tls() : attempt.tls, kReplyTextBytesMax);
+  reply->local = CutUtf8(own ? said.local() : attempt.local, kReplyTextBytesMax);
   reply->dkim = attempt.dkim;
 }
 
@@ -89,6 +90,7 @@ void SetHost(const command::RecipientOutcome& said, const AttemptRecorded& attem
 
 absl::Status ApplyStep::Intents(const command::Intents& intents) {
   std::vector<absl::Status> items;
+  items.reserve(static_cast<size_t>(intents.intents_size()));
   for (const command::Intent& intent : intents.intents()) {
     items.push_back(OpenIntent(intent));
     const UnitKey key{QueueId::Parse(intent.queue_id()).value_or(QueueId()), intent.unit()};
@@ -128,6 +130,7 @@ absl::Status ApplyStep::OpenIntent(const command::Intent& intent) {
 
 absl::Status ApplyStep::Outcomes(const command::Outcomes& outcomes) {
   std::vector<absl::Status> items;
+  items.reserve(static_cast<size_t>(outcomes.attempts_size()));
   for (const command::AttemptOutcome& outcome : outcomes.attempts()) {
     items.push_back(RecordOutcome(outcome));
     if (!items.back().ok()) {
@@ -261,7 +264,10 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
   recorded.ended = absl::FromUnixMicros(outcome.ended_us());
   recorded.attempts = unit->attempts();
   recorded.in_doubt = outcome.in_doubt();
-  std::vector<Event> events;
+  // Its event stands before those of its recipients, which it counts.
+  std::vector<Event>& events = result_.events;
+  const size_t place = events.size();
+  events.emplace_back(std::in_place_type<MessageEnded>);
   for (const command::RecipientOutcome& said : outcome.recipients()) {
     rows::RecipientRow* row = FindRecipient(said.recipient(), unit);
     const bool ended = row->end() != rows::RecipientRow::OPEN;
@@ -297,10 +303,10 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
     }
     events.push_back(std::move(final));
   }
-  if (kind == OutcomeKind::kLate && recorded.delivered == 0) return false;
-  result_.events.push_back(std::move(recorded));
-  for (Event& event : events) result_.events.push_back(std::move(event));
-  return true;
+  const bool is_news = kind != OutcomeKind::kLate || recorded.delivered > 0;
+  events[place] = std::move(recorded);
+  if (!is_news) events.resize(place);
+  return is_news;
 }
 
 absl::Status ApplyStep::RecordOutcome(const command::AttemptOutcome& outcome) {

@@ -35,7 +35,7 @@ class ApplyStep {
   ApplyStep(uint64_t index, uint64_t term, const command::Command& command,
             std::span<const BodyRef> bodies, Tables& tables, QueueMutation mutation);
 
-  ApplyResult Run();
+  ApplyResult Run(std::vector<Event> earlier);
 
  private:
   using MessageRow = rows::MessageRow;
@@ -109,6 +109,7 @@ class ApplyStep {
   void ForgetOldFingerprints(int64_t now_us, uint64_t kept_max, uint64_t steps);
 
   // queue_state.cc: rows and records
+  void Dispatch();
   // Of the group, before this command: what it may do and write.
   uint32_t StateVersion() const;
   std::optional<MessageRow> LoadMessage(const QueueId& id) const;

@@ -25,6 +25,20 @@ absl::StatusOr<QueueId> ParseId(const std::string& text) {
   return *id;
 }
 
+// While it lives, the row has the command's envelope in the place of a copy, for reading only.
+class LentEnvelope {
+ public:
+  LentEnvelope(const command::Envelope& envelope, rows::MessageRow& row) : row_(row) {
+    row_.unsafe_arena_set_allocated_envelope(const_cast<command::Envelope*>(&envelope));
+  }
+  ~LentEnvelope() { (void)row_.unsafe_arena_release_envelope(); }
+  LentEnvelope(const LentEnvelope&) = delete;
+  LentEnvelope& operator=(const LentEnvelope&) = delete;
+
+ private:
+  rows::MessageRow& row_;
+};
+
 }  // namespace
 
 absl::Status ApplyStep::CheckEnvelope(const command::Envelope& envelope) const {
@@ -135,7 +149,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
     content.push_back(bodies_[at]);
   }
   MessageRow message;
-  *message.mutable_envelope() = enqueue.envelope();
+  const LentEnvelope lent(enqueue.envelope(), message);
   message.set_accepted_us(enqueue.accepted_us());
   message.set_expires_us(enqueue.expires_us());
   message.set_policy_version(command_.policy_version());

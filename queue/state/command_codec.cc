@@ -1,8 +1,8 @@
 #include "queue/state/command_codec.h"
 
 #include <google/protobuf/descriptor.h>
-#include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/stubs/logging.h>
 #include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wire_format.h>
 
@@ -25,7 +25,6 @@ using google::protobuf::Message;
 using google::protobuf::Reflection;
 using google::protobuf::internal::WireFormat;
 using google::protobuf::internal::WireFormatLite;
-using google::protobuf::io::CodedInputStream;
 
 // What has to be looked at in messages of one type. Each command passes here when it is proposed
 // and on each node that applies it: asking the reflection each time which fields are set cost more
@@ -44,9 +43,9 @@ struct Shape {
     uint32_t tag = 0;             // 0: no field has this number.
     const Shape* part = nullptr;  // Of a message.
     uint64_t value_max = std::numeric_limits<uint64_t>::max();
+    bool is_text = false;
   };
   std::vector<Written> by_number;
-  std::vector<const FieldDescriptor*> texts;
   std::vector<Choice> choices;
   std::vector<Part> parts;
 };
@@ -61,7 +60,7 @@ const Shape* AddShape(const Descriptor* type, Shapes& shapes) {
     const FieldDescriptor* const field = type->field(i);
     Shape::Written written{WireFormat::MakeTag(field)};
     // Not `bytes`, which are no text.
-    if (field->type() == FieldDescriptor::TYPE_STRING) shape.texts.push_back(field);
+    written.is_text = field->type() == FieldDescriptor::TYPE_STRING;
     if (field->cpp_type() == FieldDescriptor::CPPTYPE_ENUM && !field->is_repeated()) {
       int known_to = 0;
       while (field->enum_type()->FindValueByNumber(known_to + 1) != nullptr) ++known_to;
@@ -123,42 +122,38 @@ absl::Status CheckKnown(const Message& message, const Shape& shape) {
   return ForEachPart(message, shape, CheckKnown);
 }
 
-// The same of a message's bytes, at a fraction of the cost. False: only CheckKnown() can tell.
-bool IsPlainlyKnown(std::string_view bytes, const Shape& shape) {
-  CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
-                      static_cast<int>(bytes.size()));
-  while (!in.ExpectAtEnd()) {
-    const uint32_t tag = in.ReadTag();
-    const auto number = static_cast<size_t>(WireFormatLite::GetTagFieldNumber(tag));
+// Takes a number off the front; false: there is none.
+inline bool TakeVarint(std::string_view& bytes, uint64_t& value) {
+  value = 0;
+  for (int shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
+    const auto byte = static_cast<uint8_t>(bytes.front());
+    bytes.remove_prefix(1);
+    value |= uint64_t{byte & 0x7Fu} << shift;
+    if (byte < 0x80) return true;
+  }
+  return false;
+}
+
+// The same of a message's bytes, at a fraction of the cost; `with_texts`: and that these are UTF-8.
+// False: only the message itself can tell.
+bool IsPlain(std::string_view bytes, const Shape& shape, bool with_texts) {
+  while (!bytes.empty()) {
+    uint64_t tag = 0;
+    uint64_t value = 0;  // Or the length of what follows.
+    if (!TakeVarint(bytes, tag) || !TakeVarint(bytes, value)) return false;
+    const uint64_t number = tag >> WireFormatLite::kTagTypeBits;
     if (tag == 0 || number >= shape.by_number.size()) return false;
     const Shape::Written& field = shape.by_number[number];
     if (tag != field.tag) return false;
-    const WireFormatLite::WireType type = WireFormatLite::GetTagWireType(tag);
-    uint64_t value = 0;  // Or the length of what follows.
-    if (!in.ReadVarint64(&value)) return false;
+    const WireFormatLite::WireType type = WireFormatLite::GetTagWireType(field.tag);
     if (type == WireFormatLite::WIRETYPE_VARINT && value <= field.value_max) continue;
-    if (type != WireFormatLite::WIRETYPE_LENGTH_DELIMITED) return false;
-    const std::string_view rest = bytes.substr(static_cast<size_t>(in.CurrentPosition()));
-    if (value > rest.size() || !in.Skip(static_cast<int>(value))) return false;
-    if (field.part != nullptr && !IsPlainlyKnown(rest.substr(0, value), *field.part)) return false;
+    if (type != WireFormatLite::WIRETYPE_LENGTH_DELIMITED || value > bytes.size()) return false;
+    const std::string_view inner = bytes.substr(0, value);
+    bytes.remove_prefix(value);
+    if (field.part != nullptr && !IsPlain(inner, *field.part, with_texts)) return false;
+    if (with_texts && field.is_text && !IsUtf8(inner)) return false;
   }
   return true;
-}
-
-// kInvalidArgument: some text isn't UTF-8.
-absl::Status CheckTexts(const Message& message, const Shape& shape) {
-  const Reflection* const reflection = message.GetReflection();
-  std::string scratch;
-  for (const FieldDescriptor* const field : shape.texts) {
-    const int count = field->is_repeated() ? reflection->FieldSize(message, field) : 1;
-    for (int i = 0; i < count; ++i) {
-      const std::string& text =
-          field->is_repeated() ? reflection->GetRepeatedStringReference(message, field, i, &scratch)
-                               : reflection->GetStringReference(message, field, &scratch);
-      if (!IsUtf8(text)) return absl::InvalidArgumentError("");
-    }
-  }
-  return ForEachPart(message, shape, CheckTexts);
 }
 
 // Fields whose bytes decide where mail goes may not be mended.
@@ -210,8 +205,8 @@ absl::Status MendTexts(Message* message) {
   return absl::OkStatus();
 }
 
-// `bytes`: its own.
-absl::Status CheckCommand(const command::Command& command, std::string_view bytes) {
+// `is_plain`: what IsPlain() says of its bytes.
+absl::Status CheckCommand(const command::Command& command, bool is_plain) {
   if (command.format() != kCommandFormat) {
     return MakeStatus(absl::StatusCode::kUnimplemented, "command format {} is not known here",
                       command.format());
@@ -219,20 +214,27 @@ absl::Status CheckCommand(const command::Command& command, std::string_view byte
   if (command.kind_case() == command::Command::KIND_NOT_SET) {
     return absl::UnimplementedError("a command of no kind known here");
   }
-  if (IsPlainlyKnown(bytes, CommandShape())) return absl::OkStatus();
-  return CheckKnown(command, CommandShape());
+  return is_plain ? absl::OkStatus() : CheckKnown(command, CommandShape());
+}
+
+absl::StatusOr<std::string> Serialize(const command::Command& command) {
+  const google::protobuf::LogSilencer quiet;  // About texts that are mended afterwards.
+  std::string bytes;
+  if (command.SerializeToString(&bytes)) return bytes;
+  return absl::InvalidArgumentError("command is too large");
 }
 
 }  // namespace
 
 absl::StatusOr<std::string> EncodeCommand(command::Command command) {
   command.set_format(kCommandFormat);
-  if (!CheckTexts(command, CommandShape()).ok()) HOLDFAST_RETURN_IF_ERROR(MendTexts(&command));
-  std::string bytes;
-  if (!command.SerializeToString(&bytes)) {
-    return absl::InvalidArgumentError("command is too large");
+  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, Serialize(command));
+  const bool is_plain = IsPlain(bytes, CommandShape(), /*with_texts=*/true);
+  if (!is_plain) {
+    HOLDFAST_RETURN_IF_ERROR(MendTexts(&command));
+    HOLDFAST_ASSIGN_OR_RETURN(bytes, Serialize(command));
   }
-  if (absl::Status known = CheckCommand(command, bytes); !known.ok()) {
+  if (absl::Status known = CheckCommand(command, is_plain); !known.ok()) {
     return absl::Status(absl::StatusCode::kInvalidArgument, known.message());
   }
   return bytes;
@@ -244,7 +246,8 @@ absl::StatusOr<command::Command> DecodeCommand(std::string_view bytes) {
       !command.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return absl::DataLossError("not a command");
   }
-  HOLDFAST_RETURN_IF_ERROR(CheckCommand(command, bytes));
+  const bool is_plain = IsPlain(bytes, CommandShape(), /*with_texts=*/false);
+  HOLDFAST_RETURN_IF_ERROR(CheckCommand(command, is_plain));
   return command;
 }
 

@@ -3,10 +3,12 @@
 namespace holdfast::queue {
 namespace {
 
-void AppendNumber(uint64_t value, int bytes, std::string& out) {
-  for (int shift = (bytes - 1) * 8; shift >= 0; shift -= 8) {
-    out.push_back(static_cast<char>(value >> shift));
-  }
+// The lowest `bytes` of the eight.
+inline void AppendNumber(uint64_t value, int bytes, std::string& out) {
+  char all[8];
+#pragma GCC unroll 8
+  for (int i = 0; i < 8; ++i) all[i] = static_cast<char>(value >> ((7 - i) * 8));
+  out.append(all + 8 - bytes, static_cast<size_t>(bytes));
 }
 
 // Signed times keep their order with the sign bit turned over.
@@ -78,7 +80,9 @@ std::string WithNumber(KeyFamily family, uint64_t number) {
 }
 
 std::string ListPrefix(UnitList list, uint16_t pool, std::string_view destination) {
+  constexpr size_t kOtherBytes = 35;  // Of a whole key.
   std::string key = FamilyPrefix(KeyFamily::kUnitList);
+  key.reserve(destination.size() + kOtherBytes);
   AppendNumber(static_cast<uint8_t>(list), 1, key);
   AppendNumber(pool, 2, key);
   AppendName(destination, key);

@@ -24,8 +24,9 @@ size_t EventsExpected(const command::Command& command) {
 }  // namespace
 
 ApplyResult QueueState::Apply(uint64_t index, uint64_t term, const command::Command& command,
-                              std::span<const BodyRef> entry_bodies, Tables& tables) const {
-  return ApplyStep(index, term, command, entry_bodies, tables, mutation_).Run();
+                              std::span<const BodyRef> entry_bodies, Tables& tables,
+                              std::vector<Event> earlier) const {
+  return ApplyStep(index, term, command, entry_bodies, tables, mutation_).Run(std::move(earlier));
 }
 
 ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& command,
@@ -37,13 +38,24 @@ ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& comm
       tables_(tables),
       mutation_(mutation),
       ledger_(tables, result_.events),
-      adopted_(bodies.size(), false) {
-  result_.events.reserve(EventsExpected(command));
-}
+      adopted_(bodies.size(), false) {}
 
 using Kind = command::Command::KindCase;
 
-ApplyResult ApplyStep::Run() {
+ApplyResult ApplyStep::Run(std::vector<Event> earlier) {
+  result_.events = std::move(earlier);
+  const size_t expected = result_.events.size() + EventsExpected(command_);
+  if (expected > result_.events.capacity())
+    result_.events.reserve(expected + result_.events.size());
+  Dispatch();
+  ledger_.Flush();
+  for (size_t i = 0; i < bodies_.size(); ++i) {
+    if (!adopted_[i]) result_.ended_bodies.push_back(bodies_[i]);
+  }
+  return std::move(result_);
+}
+
+void ApplyStep::Dispatch() {
   switch (command_.kind_case()) {
     case Kind::kEnqueue:
       result_.verdict = Enqueue(command_.enqueue());
@@ -98,11 +110,6 @@ ApplyResult ApplyStep::Run() {
       result_.verdict = absl::InvalidArgumentError("not a command of a queue group");
       break;
   }
-  ledger_.Flush();
-  for (size_t i = 0; i < bodies_.size(); ++i) {
-    if (!adopted_[i]) result_.ended_bodies.push_back(bodies_[i]);
-  }
-  return std::move(result_);
 }
 
 uint32_t ApplyStep::StateVersion() const {
@@ -265,8 +272,11 @@ RecipientFinal ApplyStep::FinalOf(const QueueId& id, const MessageRow& message, 
   event.address = message.envelope().recipients(recipient.recipient()).address();
   event.destination = unit.destination();
   event.end = static_cast<RecipientEnd>(recipient.end());
-  event.reply = {recipient.code(), recipient.enhanced(), recipient.text(), unit.last_remote(),
-                 unit.last_tls()};
+  event.reply.code = recipient.code();
+  event.reply.enhanced = recipient.enhanced();
+  event.reply.text = recipient.text();
+  event.reply.remote = unit.last_remote();
+  event.reply.tls = unit.last_tls();
   event.attempts = unit.attempts();
   event.at = absl::FromUnixMicros(at_us);
   return event;

@@ -78,9 +78,10 @@ class QueueState {
   explicit QueueState(QueueMutation mutation = QueueMutation::kNone) : mutation_(mutation) {}
 
   // Applies the command of the entry at `index`, whose bodies are `entry_bodies`. `command` came
-  // from DecodeCommand() (command_codec.h).
+  // from DecodeCommand() (command_codec.h). The result's events begin with `earlier`.
   ApplyResult Apply(uint64_t index, uint64_t term, const command::Command& command,
-                    std::span<const BodyRef> entry_bodies, Tables& tables) const;
+                    std::span<const BodyRef> entry_bodies, Tables& tables,
+                    std::vector<Event> earlier = {}) const;
 
  private:
   QueueMutation mutation_;

@@ -1,6 +1,7 @@
 #include "queue/state/queue_types.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/text.h"
 
@@ -12,10 +13,16 @@ constexpr uint32_t kCounterMask = (1u << 20) - 1;
 constexpr uint32_t kNodeMask = (1u << 12) - 1;
 constexpr uint64_t kMillisecondsMask = (uint64_t{1} << 48) - 1;
 
-int DigitOf(char c) {
-  size_t at = kAlphabet.find(c);
-  return at == std::string_view::npos ? -1 : static_cast<int>(at);
-}
+constexpr std::array<int8_t, 256> kDigits = [] {
+  std::array<int8_t, 256> digits{};
+  digits.fill(-1);
+  int8_t value = 0;
+  for (const char c : kAlphabet) digits[static_cast<unsigned char>(c)] = value++;
+  return digits;
+}();
+
+// -1: it is none.
+int DigitOf(char c) { return kDigits[static_cast<unsigned char>(c)]; }
 
 uint64_t MillisecondsOf(absl::Time time) {
   return static_cast<uint64_t>(
