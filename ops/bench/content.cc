@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "ops/bench/notice.h"
+#include "smtp/mime/trace_header.h"
 
 namespace holdfast::bench {
 namespace {
@@ -42,8 +43,7 @@ ContentMaker::ContentMaker(Random random)
 
 Content ContentMaker::Make(const std::string& id, const std::string& sender,
                            const std::string& recipient, uint64_t bytes, absl::Time now) const {
-  const std::string date =
-      absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", now, absl::UTCTimeZone());
+  const std::string date = smtp::Rfc5322Date(now);
   // The id's line is the first: the sink compares content from it on.
   std::string header = format(
       "{}: {}\r\nMessage-ID: <{}@load.test>\r\nDate: {}\r\nFrom: <{}>\r\nTo: <{}>\r\n"

@@ -77,6 +77,8 @@ struct Connection::Impl {
   }
 
   asio::awaitable<ClientStep> Converse(ClientStep step);
+  // Gives the parser what has come; true: a whole reply.
+  bool HasReply();
   asio::awaitable<absl::StatusOr<ReceivedReply>> ReadReply();
   std::shared_ptr<const TlsContext> TlsForHost() const;
   asio::awaitable<ClientStep> Handshake();
@@ -131,20 +133,25 @@ ClientStep Connection::Impl::OnFailure(const absl::Status& why) {
 asio::awaitable<ClientStep> Connection::Impl::Converse(ClientStep step) {
   while (true) {
     if (!step.send.empty()) {
-      // What is written here is short; the time is that for a block of content.
-      stream->ExpireAfter(options.timeouts.block);
-      absl::Status written = co_await stream->Write(std::move(step.send));
-      if (!written.ok()) {
+      std::optional<absl::Status> written = stream->TryWrite(step.send);
+      if (!written) {
+        // What is written here is short; the time is that for a block of content.
+        stream->ExpireAfter(options.timeouts.block);
+        written = co_await stream->Write(std::move(step.send));
+      }
+      if (!written->ok()) {
         std::optional<ReceivedReply> last = co_await LastWords();
         if (!last) {
           core.DotNotWritten();
-          co_return OnFailure(written);
+          co_return OnFailure(*written);
         }
         step = core.OnReply(*last);
         continue;
       }
     }
-    if (step.next == ClientStep::Next::kReply) {
+    if (step.next == ClientStep::Next::kReply && HasReply()) {
+      step = core.OnReply(parser.Take());
+    } else if (step.next == ClientStep::Next::kReply) {
       stream->ExpireAfter(ReplyTimeout());
       absl::StatusOr<ReceivedReply> reply = co_await ReadReply();
       step = reply.ok() ? core.OnReply(*reply) : OnFailure(reply.status());
@@ -156,12 +163,15 @@ asio::awaitable<ClientStep> Connection::Impl::Converse(ClientStep step) {
   }
 }
 
+bool Connection::Impl::HasReply() {
+  stream->Consume(parser.Feed(stream->Buffered()));
+  return parser.state() == ReplyParser::State::kReply;
+}
+
 // The deadline covers the whole reply: a remote that drips one line a minute gains nothing.
 asio::awaitable<absl::StatusOr<ReceivedReply>> Connection::Impl::ReadReply() {
   while (true) {
-    const size_t used = parser.Feed(stream->Buffered());
-    stream->Consume(used);
-    if (parser.state() == ReplyParser::State::kReply) co_return parser.Take();
+    if (HasReply()) co_return parser.Take();
     if (parser.state() == ReplyParser::State::kGarbage) {
       co_return MakeStatus(absl::StatusCode::kInvalidArgument, "not a reply: {}",
                            parser.garbage_reason());
@@ -287,7 +297,7 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
   // The caller writes the dot at once: nothing may be awaited between the fence's word and it.
   ClientStep step = core.OnContentSent();
   bytes_with_dot = block.size();
-  step.send.insert(0, block);
+  step.send = std::move(block.append(step.send));
   co_return step;
 }
 

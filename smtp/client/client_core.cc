@@ -1,5 +1,7 @@
 #include "smtp/client/client_core.h"
 
+#include <fmt/compile.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,6 +16,8 @@ namespace holdfast::smtp {
 namespace {
 
 constexpr int kServiceClosing = 421;
+// Of MAIL, one RCPT and DATA.
+constexpr size_t kGroupBytesExpected = 160;
 
 // About the mail itself: no other host is asked.
 constexpr Refusal kUnusable{About::kMessage, OutcomeClass::kPermanent, false};
@@ -182,8 +186,8 @@ void ClientCore::PrepareRecipient(size_t index) {
 
 std::string ClientCore::MailCommand() const {
   const Transaction& mail = transaction_;
-  std::string command = format("MAIL FROM:<{}>", mail_from_);
-  if (capabilities_.size) command += format(" SIZE={}", mail.content_bytes);
+  std::string command = fmt::format(FMT_COMPILE("MAIL FROM:<{}>"), mail_from_);
+  if (capabilities_.size) command += fmt::format(FMT_COMPILE(" SIZE={}"), mail.content_bytes);
   // Whatever the client declared: some servers that offer 8BITMIME refuse it all the same, and then
   // at least what needs none of it passes.
   if (capabilities_.eight_bit_mime && mail.needs_8bit) command += " BODY=8BITMIME";
@@ -200,7 +204,7 @@ std::string ClientCore::MailCommand() const {
 
 std::string ClientCore::RcptCommand(size_t index) const {
   const TransactionRecipient& recipient = transaction_.recipients[index];
-  std::string command = format("RCPT TO:<{}>", rcpt_to_[index]);
+  std::string command = fmt::format(FMT_COMPILE("RCPT TO:<{}>"), rcpt_to_[index]);
   if (capabilities_.dsn) {
     if (recipient.notify) command += format(" NOTIFY={}", recipient.notify->ToString());
     const std::optional<std::string>& orcpt = recipient.orcpt;
@@ -222,6 +226,7 @@ void ClientCore::SkipDecided() {
 ClientStep ClientCore::SendCommands() {
   const size_t group_max = capabilities_.pipelining ? options_.pipelined_commands_max : 1;
   ClientStep step;
+  step.send.reserve(kGroupBytesExpected);
   if (needs_reset_) {
     needs_reset_ = false;
     AppendCommand(step, {Expect::kReset}, "RSET\r\n");

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "smtp/mime/field_text.h"
-#include "smtp/protocol/data_framing.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -21,6 +20,19 @@ asio::awaitable<void> LetOthersRun(size_t piece_bytes) {
   if (piece_bytes < kLongPieceBytes) co_return;
   asio::any_io_executor executor = co_await asio::this_coro::executor;
   co_await asio::post(executor, asio::use_awaitable);
+}
+
+// Leaps as far as a line may reach, and looks back for a line's end. A CR counts as text here; the
+// plan is exact. `open_bytes`: of the last line, before and after.
+bool MayHaveLongLine(std::string_view piece, size_t& open_bytes) {
+  while (!piece.empty()) {
+    const std::string_view reach = piece.substr(0, kMailLineBytesMax + 1 - open_bytes);
+    const size_t end = reach.rfind('\n');
+    open_bytes = end == std::string_view::npos ? open_bytes + reach.size() : reach.size() - end - 1;
+    if (open_bytes > kMailLineBytesMax) return true;
+    piece.remove_prefix(reach.size());
+  }
+  return false;
 }
 
 }  // namespace
@@ -49,7 +61,7 @@ asio::awaitable<absl::StatusOr<Transaction>> FittedContent::Fit(Capabilities off
   }
   const bool ascii_only = transaction.needs_8bit && !offers.eight_bit_mime;
   if (!ascii_only) {
-    absl::StatusOr<bool> long_lines = co_await HasLongLines();
+    absl::StatusOr<bool> long_lines = co_await MayHaveLongLines();
     if (!long_lines.ok()) co_return long_lines.status();
     Restart();
     if (!*long_lines) co_return transaction;
@@ -72,14 +84,13 @@ asio::awaitable<absl::StatusOr<Transaction>> FittedContent::Fit(Capabilities off
   co_return transaction;
 }
 
-asio::awaitable<absl::StatusOr<bool>> FittedContent::HasLongLines() {
-  ContentScanner scanner;
+asio::awaitable<absl::StatusOr<bool>> FittedContent::MayHaveLongLines() {
+  size_t open_bytes = 0;
   while (true) {
     absl::StatusOr<Piece> piece = co_await stored_.Next();
     if (!piece.ok()) co_return piece.status();
     if (*piece == nullptr) co_return false;
-    scanner.Feed(**piece, nullptr);
-    if (scanner.facts().longest_line_bytes > kMailLineBytesMax) co_return true;
+    if (MayHaveLongLine(**piece, open_bytes)) co_return true;
     co_await LetOthersRun((*piece)->size());
   }
 }

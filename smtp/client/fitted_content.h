@@ -59,7 +59,7 @@ class FittedContent final : public StoredBody {
  private:
   using Piece = std::shared_ptr<const std::string>;
 
-  asio::awaitable<absl::StatusOr<bool>> HasLongLines();
+  asio::awaitable<absl::StatusOr<bool>> MayHaveLongLines();
   asio::awaitable<absl::Status> MakePlan(bool ascii_only);
   asio::awaitable<absl::StatusOr<uint64_t>> CountBytes();
   void Restart();

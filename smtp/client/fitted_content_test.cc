@@ -111,6 +111,18 @@ TEST_F(FittedContentTest, LongLinesAreFoundInAnyPiece) {
   EXPECT_EQ(sent.converted, "long lines");
 }
 
+TEST_F(FittedContentTest, ALineIsLongFrom999BytesOnWhereverItStands) {
+  for (const size_t before : {0, 1, 500, 997, 998}) {
+    for (const size_t bytes : {997, 998, 999}) {
+      const std::string text = "Subject: x\r\n\r\n" + std::string(before, 'a') + "\r\n" +
+                               std::string(bytes, 'b') + "\r\nend\r\n";
+      EXPECT_EQ(Send({text}, Capabilities{}, Transaction()).converted,
+                bytes > 998 ? "long lines" : "")
+          << bytes << " behind " << before;
+    }
+  }
+}
+
 TEST_F(FittedContentTest, WhatCannotBeConvertedIsSaidBeforeItIsSent) {
   const std::vector<std::string> content = {
       "Content-Type: multipart/signed; boundary=s\r\n\r\n--s\r\n\r\n\xFC\r\n--s--\r\n"};

@@ -3,6 +3,7 @@
 #include <fmt/compile.h>
 
 #include <algorithm>
+#include <initializer_list>
 
 #include "base/text.h"
 #include "smtp/protocol/address.h"
@@ -10,6 +11,7 @@
 namespace holdfast::smtp {
 namespace {
 
+constexpr size_t kFieldBytesExpected = 256;
 constexpr size_t kNameBytesMax = 255;
 constexpr size_t kForBytesMax = 512;  // Keeps the line under 998 whatever the path.
 
@@ -40,21 +42,24 @@ std::string ForClause(const std::string& mailbox) {
   const bool controls = std::any_of(shown.begin(), shown.end(),
                                     [](char c) { return (c >= 0 && c < 0x20) || c == 0x7F; });
   if (shown.empty() || shown.size() > kForBytesMax || controls) return "";
-  return format("\r\n\tfor <{}>", shown);
+  return fmt::format(FMT_COMPILE("\r\n\tfor <{}>"), shown);
 }
 
 }  // namespace
 
 std::string ReceivedField(const TraceFacts& facts) {
-  std::string field = format("Received: from {} (", CleanName(facts.client_name));
-  if (!facts.reverse_name.empty()) field += CleanName(facts.reverse_name) + " ";
-  field += facts.client_literal + ")\r\n";
+  std::string field;
+  field.reserve(kFieldBytesExpected);
+  const auto add = [&field](std::initializer_list<std::string_view> texts) {
+    for (const std::string_view text : texts) field += text;
+  };
+  add({"Received: from ", CleanName(facts.client_name), " ("});
+  if (!facts.reverse_name.empty()) add({CleanName(facts.reverse_name), " "});
   // The order is that of RFC 5321 4.4: registered clauses such as tls (RFC 8314 4.3) come last.
-  field += format("\tby {} with {}", CleanName(facts.host), facts.protocol);
-  field += format("\r\n\tid {}", facts.queue_id);
-  field += ForClause(facts.only_recipient);
-  if (!facts.tls_cipher.empty()) field += format("\r\n\ttls {}", CleanName(facts.tls_cipher));
-  field += format(";\r\n\t{}\r\n", Rfc5322Date(facts.received));
+  add({facts.client_literal, ")\r\n\tby ", CleanName(facts.host), " with ", facts.protocol});
+  add({"\r\n\tid ", facts.queue_id, ForClause(facts.only_recipient)});
+  if (!facts.tls_cipher.empty()) add({"\r\n\ttls ", CleanName(facts.tls_cipher)});
+  add({";\r\n\t", Rfc5322Date(facts.received), "\r\n"});
   return field;
 }
 
@@ -72,12 +77,21 @@ std::string Rfc5322Date(absl::Time time) {
   constexpr std::string_view kDays[] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
   constexpr std::string_view kMonths[] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                           "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-  const absl::TimeZone utc = absl::UTCTimeZone();
-  const absl::CivilSecond second = utc.At(time).cs;
-  const int day = static_cast<int>(absl::GetWeekday(second));
-  return fmt::format(FMT_COMPILE("{}, {:02} {} {:04} {:02}:{:02}:{:02} +0000"), kDays[day],
-                     second.day(), kMonths[second.month() - 1], second.year(), second.hour(),
-                     second.minute(), second.second());
+  const absl::CivilSecond second = absl::CivilSecond(1970) + absl::ToUnixSeconds(time);
+  std::string date = "Day, 00 Mon 0000 00:00:00 +0000";
+  const auto put = [&date](size_t end, int64_t number) {
+    for (; number > 0 && date[end] == '0'; number /= 10) {
+      date[end--] = static_cast<char>('0' + number % 10);
+    }
+  };
+  kDays[static_cast<int>(absl::GetWeekday(second))].copy(date.data(), 3);
+  put(6, second.day());
+  kMonths[second.month() - 1].copy(date.data() + 8, 3);
+  put(15, second.year());
+  put(18, second.hour());
+  put(21, second.minute());
+  put(24, second.second());
+  return date;
 }
 
 }  // namespace holdfast::smtp

@@ -21,6 +21,26 @@ bool HasEightBit(std::string_view text) {
   return (seen & 0x8080808080808080u) != 0;
 }
 
+// Lines at the front that need nothing done to them, as nearly all do: each has its CRLF, no other
+// CR, and no dot in front. The lengths are without line ends.
+struct PlainLines {
+  explicit PlainLines(std::string_view text) {
+    while (bytes < text.size() && text[bytes] != '.') {
+      const size_t end = Find(text, '\n', bytes);
+      if (end == std::string_view::npos || end == bytes) return;
+      const std::string_view line = text.substr(bytes, end - bytes);
+      if (Find(line, '\r') != line.size() - 1) return;
+      if (bytes == 0) first_bytes = line.size() - 1;
+      longest_bytes = std::max(longest_bytes, line.size() - 1);
+      bytes = end + 1;
+    }
+  }
+
+  size_t bytes = 0;
+  size_t first_bytes = 0;
+  size_t longest_bytes = 0;
+};
+
 }  // namespace
 
 // --- ContentScanner ---
@@ -73,6 +93,15 @@ void ContentScanner::Normalise(std::string_view bytes, std::string* out) {
       const bool bare = bytes.front() != '\n';
       EndLine(bare, out);
       if (!bare) bytes.remove_prefix(1);
+      continue;
+    }
+    if (const PlainLines plain(after_bare_cr_ ? "" : bytes); plain.bytes > 0) {
+      CountText(plain.first_bytes);
+      facts_.longest_line_bytes =
+          std::max<uint64_t>(facts_.longest_line_bytes, plain.longest_bytes);
+      line_bytes_ = 0;
+      Deliver(bytes.substr(0, plain.bytes), out);
+      bytes.remove_prefix(plain.bytes);
       continue;
     }
     const size_t end = Find(bytes, '\n');
@@ -217,6 +246,12 @@ void DataEncoder::Encode(std::string_view bytes, std::string& out) {
       const bool bare = bytes.front() != '\n';
       EndLine(bare, out);
       if (!bare) bytes.remove_prefix(1);
+      continue;
+    }
+    if (const PlainLines plain(after_bare_cr_ ? "" : bytes); plain.bytes > 0) {
+      out.append(bytes.substr(0, plain.bytes));
+      line_start_ = true;
+      bytes.remove_prefix(plain.bytes);
       continue;
     }
     const size_t end = Find(bytes, '\n');

@@ -58,7 +58,7 @@ int ReadNumber(std::string_view text, size_t& position, size_t digits_max) {
 }  // namespace
 
 std::string EnhancedCode::ToString() const {
-  return format("{}.{}.{}", class_digit, subject, detail);
+  return fmt::format(FMT_COMPILE("{}.{}.{}"), class_digit, subject, detail);
 }
 
 std::optional<EnhancedCode> ParseEnhancedCode(std::string_view text, size_t* consumed) {
@@ -150,7 +150,7 @@ Reply ReplyForSubmission(const absl::Status& status, std::string_view queue_id) 
   switch (status.code()) {
     case absl::StatusCode::kOk:
     case absl::StatusCode::kAlreadyExists:
-      return Reply(250, {2, 0, 0}, format("Ok: queued as {}", queue_id));
+      return Reply(250, {2, 0, 0}, fmt::format(FMT_COMPILE("Ok: queued as {}"), queue_id));
     case absl::StatusCode::kUnavailable:
       return Reply(451, {4, 3, 2}, "Service unavailable, message not queued; try again later");
     case absl::StatusCode::kResourceExhausted:

@@ -135,6 +135,7 @@ class ReplyParser {
   ReceivedReply Take();
 
  private:
+  size_t TakeText(std::string_view bytes);
   void EndLine();
   void Garbage(std::string_view reason);
 

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -16,9 +17,23 @@ std::string ReceivedReply::ToString() const {
   return out;
 }
 
+// Between the code and the line's end no byte needs a look of its own, within the reply's bound.
+size_t ReplyParser::TakeText(std::string_view bytes) {
+  if (line_bytes_ < 3 || carriage_return_) return 0;
+  bytes = bytes.substr(0, limits_.reply_bytes_max - reply_bytes_);
+  const auto ends = [](char c) { return c == '\r' || c == '\n'; };
+  const size_t count = std::find_if(bytes.begin(), bytes.end(), ends) - bytes.begin();
+  line_.append(bytes.substr(0, std::min(count, limits_.line_text_bytes_max + 4 - line_.size())));
+  reply_bytes_ += count;
+  line_bytes_ += count;
+  return count;
+}
+
 size_t ReplyParser::Feed(std::string_view bytes) {
   size_t used = 0;
   while (state_ == State::kMore && used < bytes.size()) {
+    used += TakeText(bytes.substr(used));
+    if (used == bytes.size()) break;
     const char c = bytes[used++];
     ++reply_bytes_;
     ++line_bytes_;

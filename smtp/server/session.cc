@@ -1,6 +1,7 @@
 #include "smtp/server/session.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
@@ -90,14 +91,22 @@ asio::awaitable<absl::Status> Session::Converse() {
 
 asio::awaitable<absl::Status> Session::Flush() {
   if (core_.output().empty()) co_return absl::OkStatus();
-  stream_->ExpireAfter(options_.limits.write_timeout);
-  absl::Status written = co_await stream_->Write(core_.TakeOutput());
+  absl::Status written = co_await Write(core_.TakeOutput());
   co_return written;
+}
+
+asio::awaitable<absl::Status> Session::Write(std::string output) {
+  stream_->ExpireAfter(options_.limits.write_timeout);
+  return stream_->Write(std::move(output));
 }
 
 // Only here are replies written that nobody waited for before: a pipelined group costs one write.
 asio::awaitable<absl::Status> Session::ReadMore() {
-  absl::Status io = co_await Flush();
+  std::string output = core_.TakeOutput();
+  std::optional<absl::Status> written = absl::OkStatus();
+  if (!output.empty()) written = stream_->TryWrite(output);
+  if (!written) written = co_await Write(std::move(output));
+  absl::Status io = *std::move(written);
   if (!io.ok()) co_return io;
   stream_->ExpireAfter(ReadTimeout());
   io = co_await stream_->Fill();
@@ -156,7 +165,8 @@ asio::awaitable<absl::Status> Session::WriteChunk() {
 asio::awaitable<absl::Status> Session::Commit() {
   HOLDFAST_CHECK(submission_ != nullptr) << "commit without a submission";
   // A commit takes a while; what was said before it shouldn't wait with it.
-  absl::Status io = co_await Flush();
+  absl::Status io;
+  if (!core_.output().empty()) io = co_await Flush();
   if (!io.ok()) co_return io;
   absl::StatusOr<std::string> queue_id = co_await submission_->Commit(core_.final_facts());
   core_.OnCommitted(queue_id);

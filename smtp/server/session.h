@@ -61,6 +61,7 @@ class Session {
  private:
   asio::awaitable<absl::Status> Converse();
   asio::awaitable<absl::Status> Flush();
+  asio::awaitable<absl::Status> Write(std::string output);
   asio::awaitable<absl::Status> ReadMore();
   void Begin();
   asio::awaitable<absl::Status> WriteChunk();

@@ -1,6 +1,7 @@
 #include "smtp/stream/ip_address.h"
 
 #include <arpa/inet.h>
+#include <fmt/compile.h>
 
 #include <algorithm>
 #include <charconv>
@@ -66,7 +67,7 @@ std::string IpAddress::ToString() const {
 }
 
 std::string IpAddress::ToLiteral() const {
-  return v4_ ? format("[{}]", ToString()) : format("[IPv6:{}]", ToString());
+  return v4_ ? fmt::format(FMT_COMPILE("[{}]"), ToString()) : format("[IPv6:{}]", ToString());
 }
 
 bool IpAddress::IsUnspecified() const {
@@ -126,7 +127,7 @@ bool IpNetwork::Contains(const IpAddress& address) const {
 std::string IpNetwork::ToString() const { return format("{}/{}", base_.ToString(), prefix_bits_); }
 
 std::string Endpoint::ToString() const {
-  if (address.is_v4()) return format("{}:{}", address.ToString(), port);
+  if (address.is_v4()) return fmt::format(FMT_COMPILE("{}:{}"), address.ToString(), port);
   return format("[{}]:{}", address.ToString(), port);
 }
 

@@ -154,10 +154,7 @@ absl::Status Stream::Explain(absl::Status status, bool reading) const {
 
 void Stream::Consume(size_t bytes) { input_.Consume(bytes); }
 
-asio::awaitable<absl::Status> Stream::Fill() {
-  absl::Status filled = co_await FillUpTo(options_.buffer_bytes_max);
-  co_return filled;
-}
+asio::awaitable<absl::Status> Stream::Fill() { return FillUpTo(options_.buffer_bytes_max); }
 
 asio::awaitable<absl::Status> Stream::FillUpTo(size_t held_bytes_max) {
   absl::Status ready = BeforeOperation(/*reading=*/true);
@@ -244,6 +241,16 @@ asio::awaitable<absl::Status> Stream::Write(std::string bytes) {
   // A write that was cut may have left half a command behind; nothing sensible can follow it.
   if (!written.ok()) write_failed_ = true;
   co_return Explain(std::move(written), /*reading=*/false);
+}
+
+std::optional<absl::Status> Stream::TryWrite(std::string& bytes) {
+  if (in_operation_ || closed_ || write_failed_) return std::nullopt;  // Write() says why not.
+  std::string_view left = bytes;
+  absl::Status written = transport_->WriteAtOnce(left);
+  write_failed_ = !written.ok();
+  if (write_failed_ || left.empty()) return written;
+  bytes.erase(0, bytes.size() - left.size());
+  return std::nullopt;
 }
 
 asio::awaitable<absl::Status> Stream::Write(std::vector<std::string> parts) {

@@ -81,6 +81,9 @@ class Stream {
   // Returns when the kernel has taken every byte. After an error nothing more can be written.
   asio::awaitable<absl::Status> Write(std::string bytes);
   asio::awaitable<absl::Status> Write(std::vector<std::string> parts);
+  // Write() for bytes that the kernel takes at once, as it does most short ones; no deadline is
+  // needed for that. Nothing: what is left in `bytes` has to be given to Write().
+  std::optional<absl::Status> TryWrite(std::string& bytes);
   // Waits until all written bytes were sent (`acknowledged`: and acknowledged by the peer's
   // kernel), so that the next byte has no queue in front of it.
   asio::awaitable<absl::Status> WaitUntilSent(bool acknowledged);

@@ -6,6 +6,7 @@
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/buffer.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 #include <cerrno>
@@ -52,13 +53,7 @@ class TcpTransport final : public Transport {
   asio::any_io_executor executor() override { return socket_.get_executor(); }
 
   asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) override {
-    if (tls_) {
-      absl::StatusOr<size_t> got = co_await tls_->ReadSome(to, size);
-      co_return got;
-    }
-    auto [error, count] = co_await socket_.async_read_some(asio::buffer(to, size), NoThrow());
-    if (count > 0) co_return count;
-    co_return PeerGone("read", error);
+    return tls_ ? tls_->ReadSome(to, size) : ReadPlain(to, size);
   }
 
   asio::awaitable<absl::Status> WriteAll(std::string_view bytes) override {
@@ -73,6 +68,10 @@ class TcpTransport final : public Transport {
     (void)count;  // All of it, or an error.
     if (error) co_return PeerGone("write", error);
     co_return absl::OkStatus();
+  }
+
+  absl::Status WriteAtOnce(std::string_view& bytes) override {
+    return tls_ ? absl::OkStatus() : SendAtOnce(bytes);
   }
 
   asio::awaitable<absl::Status> HandshakeServer(
@@ -128,6 +127,13 @@ class TcpTransport final : public Transport {
   }
 
  private:
+  asio::awaitable<absl::StatusOr<size_t>> ReadPlain(char* to, size_t size) {
+    // Deferred, it needs no coroutine of its own.
+    auto read = socket_.async_read_some(asio::buffer(to, size), asio::as_tuple(asio::deferred));
+    auto [error, count] = co_await std::move(read);
+    if (count > 0) co_return count;
+    co_return PeerGone("read", error);
+  }
   // Commands, replies and short messages nearly always fit into the kernel's buffer, and then need
   // no turn of the io context. Leaves in `bytes` what was not taken.
   absl::Status SendAtOnce(std::string_view& bytes) const {

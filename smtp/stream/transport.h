@@ -33,6 +33,8 @@ class Transport {
   virtual asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) = 0;
   // Hands all of `bytes` to the kernel. `bytes` must stay valid until the operation ends.
   virtual asio::awaitable<absl::Status> WriteAll(std::string_view bytes) = 0;
+  // Takes off the front of `bytes` what it can hand to the kernel now, perhaps nothing.
+  virtual absl::Status WriteAtOnce(std::string_view& /*bytes*/) { return absl::OkStatus(); }
 
   virtual asio::awaitable<absl::Status> HandshakeServer(
       std::shared_ptr<const TlsContext> context) = 0;
