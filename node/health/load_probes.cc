@@ -17,8 +17,8 @@ namespace holdfast::node {
 namespace {
 
 // The beginning of a small file below /proc; empty when it can't be read: the thread has ended.
-std::string SmallFile(const std::string& path) {
-  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+std::string SmallFile(DIR* folder, const std::string& path) {
+  const int file = openat(dirfd(folder), path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return "";
   std::array<char, 128> bytes;
   const ssize_t size = read(file, bytes.data(), bytes.size());
@@ -73,13 +73,13 @@ double CpuWait::TakeWorst(absl::Duration elapsed) {
     const int id = std::atoi(one->d_name);
     if (id == 0) continue;
     ++looked_at;
-    const std::string folder = format("/proc/self/task/{}/", id);
+    const std::string folder = format("{}/", id);
     const auto [found, is_new] = threads_.try_emplace(id);
     Thread& thread = found->second;
     thread.seen = true;
-    if (is_new) thread.counts = !SmallFile(folder + "comm").starts_with("rocksdb:");
+    if (is_new) thread.counts = !SmallFile(tasks, folder + "comm").starts_with("rocksdb:");
     if (!thread.counts) continue;
-    const uint64_t waited = WaitedNanoseconds(SmallFile(folder + "schedstat"));
+    const uint64_t waited = WaitedNanoseconds(SmallFile(tasks, folder + "schedstat"));
     // An id may be used again: then it counts anew.
     if (!is_new && waited > thread.waited_nanoseconds) {
       worst = std::max(worst, waited - thread.waited_nanoseconds);

@@ -47,7 +47,9 @@ void LoadWatch::Tick() {
     LogChange(before, after);
   }
   // Not at each tick, because every stamp wakes a thread, also on a node that is idle.
-  if (now - last_ping_ < options_.load.event_loop_lag_max / kPingsPerLagMax) return;
+  const absl::Duration lag_max = options_.load.event_loop_lag_max;
+  const bool is_judged = lag_max > absl::ZeroDuration();
+  if (now - last_ping_ < (is_judged ? lag_max : kSampleInterval) / kPingsPerLagMax) return;
   last_ping_ = now;
   for (LagProbe& lag : lags_) lag.Ping();
 }
