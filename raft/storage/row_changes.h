@@ -8,23 +8,26 @@
 #pragma once
 
 #include <absl/container/flat_hash_set.h>
+#include <absl/hash/hash.h>
 
 #include <array>
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "base/text.h"
+
 namespace holdfast::raft {
 
-// A key that is looked up in more than one layer is hashed once.
+// A key that is looked up in more than one layer is hashed once. Senders choose parts of keys, so
+// the hash is another one in each process; no order follows from it.
 struct HashedKey {
-  explicit HashedKey(std::string_view key) : text(key), hash(std::hash<std::string_view>()(key)) {}
+  explicit HashedKey(std::string_view key) : text(key), hash(absl::HashOf(ToAbsl(key))) {}
 
   std::string_view text;
   size_t hash;
