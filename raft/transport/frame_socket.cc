@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 #include <google/protobuf/message_lite.h>
+#include <linux/sockios.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -352,6 +354,11 @@ absl::StatusOr<std::string_view> FrameSocket::Receive() {
   const std::string_view frame(in_.data() + taken_ + kLengthBytes, wanted - kLengthBytes);
   taken_ += wanted;
   return frame;
+}
+
+bool FrameSocket::HasSentAll() const {
+  int unsent = 0;
+  return ioctl(fd_, SIOCOUTQNSD, &unsent) == 0 && unsent == 0;
 }
 
 bool FrameSocket::IsQuiet() const {

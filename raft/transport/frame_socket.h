@@ -65,6 +65,8 @@ class FrameSocket {
   absl::Status SendAtOnce(const google::protobuf::MessageLite& frame);
   bool HasRest() const { return !rest_.empty(); }
   absl::Status SendRest();
+  // Nothing that the kernel has taken still waits there to be sent.
+  bool HasSentAll() const;
   // The next frame; it stands until the next call.
   absl::StatusOr<std::string_view> Receive();
   // Nothing has come that was not received, an end included.

@@ -35,6 +35,7 @@ class FrameStream final : public OutgoingStream {
   bool CanWriteAtOnce() const override { return true; }
   bool WriteAtOnce(const peer::Packet& packet) override;
   bool Finish() override;
+  bool HasSentAll() const override { return socket_.HasSentAll(); }
   void Cancel() override { socket_.Cancel(); }
   bool IsCancelled() const override { return socket_.IsCancelled(); }
   absl::StatusOr<std::optional<PeerIdentity>> Certified() const override;

@@ -112,18 +112,22 @@ bool GrpcLink::Encode(const std::vector<GroupMessage>& messages) {
 bool GrpcLink::SendAtOnce(const std::vector<GroupMessage>& messages) {
   if (!FitsAtOnce(messages)) return false;
   OutgoingStream* stream = nullptr;
+  bool was_light = false;
   {
     MutexLock lock(mutex_);
     if (idle_ == nullptr || lent_ || stopping_ || !queue_.empty()) return false;
     stream = idle_;
     lent_ = true;
+    was_light = light_;
   }
   const bool encoded = Encode(messages);
   const bool whole = encoded && stream->WriteAtOnce(packet_);
   if (encoded && !whole) unfinished_messages_ = messages.size();
+  // The end of a large mail may stand in the kernel for long.
+  const bool is_light = whole && (was_light || stream->HasSentAll());
   MutexLock lock(mutex_);
   lent_ = false;
-  light_ = whole;
+  light_ = is_light;
   if (whole) {
     ++counts_.frames;
     counts_.messages += messages.size();

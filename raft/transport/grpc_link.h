@@ -50,7 +50,7 @@ class GrpcLink {
   // Writes them on this thread, and never waits. False: it can't be done now, or not with these
   // messages, and nothing happened.
   bool SendAtOnce(const std::vector<GroupMessage>& messages);
-  // The last frame went that way, so that little stands in front of the next one.
+  // Only such frames were written since the kernel last had nothing to send.
   bool IsLight() const;
   // The peer has connected to this node: if the last try to reach it failed, or hangs, the next is
   // made now, though no two tries begin within kHurriedAfter. A stream that broke keeps to its

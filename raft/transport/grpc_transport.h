@@ -4,8 +4,8 @@
 // comes on the peer's streams. Streams carry frames (frame_socket.h), or are gRPC's where the peer
 // knows no frames; fetches and calls are gRPC's. *Control* has the messages without entries and
 // snapshots, *bulk* the others, so that a 25 MB mail on its way can't look like a dead leader;
-// while bulk carries short frames only, answers to appends travel in those. Each fetch has a
-// connection of its own, and all calls of a peer share another.
+// while bulk carries short frames only, appends without entries and the answers to appends travel
+// in those. Each fetch has a connection of its own, and all calls of a peer share another.
 //
 //   absl::StatusOr<std::unique_ptr<GrpcTransport>> t = GrpcTransport::Start(options, handler);
 //   (*t)->UpdatePeers({{NodeId(2), "10.0.0.2:7000"}, {NodeId(3), "10.0.0.3:7000"}});
@@ -29,7 +29,8 @@
 //   gRPC's callback API would save these threads and pay with reactors whose lifetimes span three
 //   locks. Blocking calls have no deadlines of their own for one read or write: the
 //   Watchdog cancels a stream whose step takes too long. Calls, of which a thousand may wait, are
-//   the exception: they use the callback API, and hold no thread on either side.
+//   the exception: they use the callback API, and hold no thread on either side. SendAll() writes a
+//   short frame on the caller's thread, as far as that needs no waiting.
 // Lifetime: the handler outlives it. Sinks of fetches are released when they are done.
 // Limits:   everything is bounded by GrpcTransportOptions. A message over a bound is dropped, and
 //   counted in PeerCounts.

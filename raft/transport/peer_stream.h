@@ -44,6 +44,8 @@ class OutgoingStream : public PeerStream {
   virtual bool CanWriteAtOnce() const { return false; }
   virtual bool WriteAtOnce(const peer::Packet& /*packet*/) { return false; }
   virtual bool Finish() { return false; }
+  // Nothing that was written still waits in the kernel for its turn.
+  virtual bool HasSentAll() const { return false; }
   // False: the connection is gone, though nothing was written since.
   virtual bool Stands() = 0;
   // After a failure: why the peer ended the stream, or `otherwise` if it didn't say.

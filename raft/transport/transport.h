@@ -102,7 +102,7 @@ class Transport {
   // Queues `message` for the node `to`, or drops it and calls OnUnreachable() later. Entries may
   // come without the bytes of their bodies; see PeerHandler::FillBodies().
   virtual void Send(NodeId to, GroupId group, Message message) = 0;
-  // The same for several, which travel together as far as they fit: each frame wakes four threads,
+  // The same for several, which travel together as far as they fit: each frame wakes two threads,
   // so a hundred heartbeats of a hundred groups should be one.
   virtual void SendAll(NodeId to, std::vector<GroupMessage> messages) {
     for (GroupMessage& one : messages) Send(to, one.group, std::move(one.message));

@@ -116,8 +116,8 @@ TEST_P(AtOnceTest, APeerThatTakesNothingHoldsUpNoSenderAndGetsAllInOrder) {
   ASSERT_TRUE(receiving_.AwaitReceived(sent + 1));
   const std::vector<Received> received = receiving_.received();
   for (uint64_t n = 1; n <= sent; ++n) EXPECT_EQ(received[n].message.entries.at(0).index, n);
-  ASSERT_TRUE(AwaitCounts(*sender_,
-                          [sent](const PeerCounts& counts) { return counts.bulk.messages == sent; }));
+  ASSERT_TRUE(AwaitCounts(
+      *sender_, [sent](const PeerCounts& counts) { return counts.bulk.messages == sent; }));
   EXPECT_EQ(Counts().bulk.dropped, 0u);
   EXPECT_EQ(Counts().bulk.connects, 1u);
 }
