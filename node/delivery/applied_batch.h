@@ -39,7 +39,7 @@ class AppliedListener {
   virtual bool WantsCommands() const { return true; }
 };
 
-// Sees what was applied before its owner takes it apart, on the owner's thread.
+// Sees what was applied before its owner writes it down, on the owner's thread.
 class AppliedOnlooker {
  public:
   virtual ~AppliedOnlooker() = default;

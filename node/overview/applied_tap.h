@@ -1,6 +1,6 @@
 // node/overview/applied_tap.h
 // AppliedTap lets a node have its figures with and without history: what queue groups applied goes
-// to History, whose thread shows it to the onlooker before it takes it apart; where history is
+// to History, whose thread shows it to the onlooker before it writes it; where history is
 // switched off or broken, a thread of this class does nothing but show it.
 //
 // Threads:  OnApplied() and OnReplaced() from the apply context.

@@ -1,7 +1,7 @@
 // raft/host/outbox.h
 // Outbox collects what the replicas of all groups have to say while the raft context runs the tasks
-// that wait; then it goes out, one batch for each peer, because each frame wakes threads on both
-// sides.
+// that wait; then it goes out, one batch for each peer, because each frame costs a write, a read
+// and waking two of the peer's threads.
 //
 // An append without entries only tells how far the leader has committed. No client of the leader
 // waits for that, only who reads a follower's own rows (up to a tick longer): it travels with the

@@ -38,7 +38,7 @@ struct ProtocolFacts {
 };
 std::string_view TransmissionType(const ProtocolFacts& facts);
 
-// "Fri, 02 Jan 2026 03:04:05 +0000", always in UTC.
+// "Fri, 02 Jan 2026 03:04:05 +0000", always in UTC. For the years 0 to 9999.
 std::string Rfc5322Date(absl::Time time);
 
 }  // namespace holdfast::smtp

@@ -550,6 +550,25 @@ TEST(GroupHostManualTest, NothingIsAcknowledgedBeforeAMajorityHasIt) {
   EXPECT_EQ(answers.Of("x").index, 2u);
 }
 
+TEST(GroupHostManualTest, ACommitIndexIsWrittenWithTheNextEntryOrTick) {
+  RocksDbWorld world;
+  ManualNode node(world, {kSelf, kPeer, NodeId(9)});
+  Elect(node);
+  const auto stored = [&node] { return node.store().LoadGroup(kGroup)->hard_state.commit; };
+  const Term term = node.host().Status(kGroup)->term;
+  node.Receive(AppendResponse(term, 1));
+  EXPECT_EQ(node.host().Status(kGroup)->applied, 1u);
+  EXPECT_EQ(stored(), 0u);
+  Answers answers;
+  node.host().Propose(kGroup, MakeProposal("x"), answers.For("x"));
+  node.RunAll();
+  EXPECT_EQ(stored(), 1u);
+  node.Receive(AppendResponse(term, 2));
+  EXPECT_EQ(stored(), 1u);
+  node.Tick();
+  EXPECT_EQ(stored(), 2u);
+}
+
 TEST(GroupHostManualTest, AnOverwrittenProposalIsAborted) {
   RocksDbWorld world;
   ManualNode node(world, {kSelf, kPeer, NodeId(9)});

@@ -121,6 +121,14 @@ TEST_F(GroupLogTest, BodiesAreKeptForFollowersOnly) {
   EXPECT_EQ(*log_->Entries(2, 3, 1)->front().bodies[0].bytes, "body");
 }
 
+TEST_F(GroupLogTest, EntriesThatHavePassedComeFromTheStore) {
+  Store(MakeEntries(1, 1, 2), /*keep_bodies=*/true);
+  log_->Passed(1);
+  EXPECT_EQ(*log_->Entries(1, 2, 1), MakeEntries(1, 1, 1));
+  EXPECT_EQ(log_->Entries(1, 2, 1)->front().bodies[0].bytes, nullptr);
+  EXPECT_NE(log_->Entries(2, 3, 1)->front().bodies[0].bytes, nullptr);
+}
+
 TEST_F(GroupLogTest, CompactedEntriesAreOutOfRange) {
   Store(MakeEntries(1, 1, 5));
   Truncate(4);
