@@ -265,6 +265,14 @@ void GroupDuties::EndGrant(const queue::UnitKey& key, uint64_t attempt_id,
   scheduler_.OnAttemptEnded({key, attempt_id, kind, std::move(text)});
   // What this attempt found is no reason to let the destination rest.
   if (asked) scheduler_.OnEvents({{queue::AttemptsAsked{key, *asked}}}, parts_.clock.Now());
+  LetNextSuspectIn(attempt_id);
+}
+
+// Not before its note has ended: a crash that the next one causes would count for both.
+void GroupDuties::LetNextSuspectIn(uint64_t attempt_id) {
+  if (suspect_ != attempt_id) return;
+  suspect_.reset();
+  parts_.suspects_gate.Leave(kSuspects);
 }
 
 void GroupDuties::StartAttempt(queue::Grant grant) {
@@ -434,7 +442,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   parts_.metrics.attempts_running.Add(-1);
   task->memory.Release();
   parts_.gate.Leave(task->destination);
-  if (task->alone) parts_.suspects_gate.Leave(kSuspects);
+  if (task->alone) suspect_ = task->attempt_id;
   const std::optional<queue::QueueId> id = queue::QueueId::Parse(task->queue_id);
   HOLDFAST_CHECK(id.has_value());
   queue::AttemptEnded found = FindingOf({*id, task->unit}, task->attempt_id, report);
@@ -487,6 +495,7 @@ void GroupDuties::AwaitContent(const AttemptTask& task, const queue::UnitKey& ke
   (void)under_way_.Remove(task.attempt_id);
   parts_.notes.Interrupt(key);
   unreadable_.Add(key, task.attempt_id, missing);
+  LetNextSuspectIn(task.attempt_id);
 }
 
 void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& report,

@@ -168,6 +168,7 @@ class GroupDuties {
                      const queue::MessageView& view, const queue::AttemptEnded& found);
   void EndGrant(const queue::UnitKey& key, uint64_t attempt_id, queue::AttemptEnded::Kind kind,
                 std::string text);
+  void LetNextSuspectIn(uint64_t attempt_id);
   // This node leads, and will for a while.
   bool MayAttempt() const {
     return leads_ && !hand_over_ && !draining_ && !clock_off_ && parts_.policy.known();
@@ -226,6 +227,8 @@ class GroupDuties {
   AttemptsUnderWay under_way_;
   // Granted, and to be held instead of attempted, by attempt id.
   std::map<uint64_t, queue::UnitKey> quarantined_;
+  // The attempt that was made alone, while its outcome is recorded. It is still in suspects_gate.
+  std::optional<uint64_t> suspect_;
   // Granted, attempted in vain, and waiting for their content.
   UnreadableUnits unreadable_;
   MessageHolds holds_;

@@ -30,13 +30,7 @@ void InDoubt::OnLeaderChange() {
   leading_since_ = parts_.clock.SinceBoot();
   claims_.Clear();
   next_question_ = absl::ZeroDuration();
-  for (const auto& [attempt, unit] : std::exchange(settling_, {})) EndNote(unit);
-}
-
-// Nothing was sent: whether the message is harmless is open as before. Its next attempt may have
-// begun already, and has a note of its own.
-void InDoubt::EndNote(const queue::UnitKey& unit) {
-  if (!parts_.under_way.Has(unit)) parts_.notes.Interrupt(unit);
+  settling_.clear();
 }
 
 void InDoubt::Sweep(const queue::TablesReader& rows) {
@@ -112,13 +106,14 @@ void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& v
     parts_.holds.Propose(unit.key.queue_id, "policy", "the outcome of an attempt is not known");
     return;
   }
-  settling_.emplace(unit.attempt, unit.key);
-  parts_.notes.Begin(unit.key);
+  settling_.insert(unit.attempt);
+  // The note ends here, where the message has been read: a crash while the outcome is recorded is
+  // another one's doing. Nothing was sent, so whether this one is harmless is open as before.
+  const bool has_note = parts_.under_way.Has(unit.key);
+  if (!has_note) parts_.notes.Begin(unit.key);
   parts_.recorder.Outcome(parts_.outcomes.MakeUnknown(view, unit, *policy, parts_.clock.Now()),
-                          [this, attempt = unit.attempt, key = unit.key] {
-                            settling_.erase(attempt);
-                            EndNote(key);
-                          });
+                          [this, attempt = unit.attempt] { settling_.erase(attempt); });
+  if (!has_note) parts_.notes.Interrupt(unit.key);
 }
 
 }  // namespace holdfast::node

@@ -15,7 +15,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <set>
 #include <vector>
 
 #include "base/clock.h"
@@ -64,7 +64,6 @@ class InDoubt {
   void AskMakers(const std::vector<queue::InDoubtUnit>& units, absl::Duration now);
   bool Waits(const queue::InDoubtUnit& unit, absl::Duration now) const;
   void Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view);
-  void EndNote(const queue::UnitKey& unit);
 
   const GroupId group_;
   const AttemptMaker self_;
@@ -72,7 +71,7 @@ class InDoubt {
   const NodeMutation mutation_;
   IntentClaims claims_;
   // Unknown outcomes on their way into the log.
-  std::map<queue::AttemptKey, queue::UnitKey> settling_;
+  std::set<queue::AttemptKey> settling_;
   uint64_t leadership_ = 0;  // Raised whenever it changes.
   // Clock::SinceBoot(), so that a wall clock that is set back stops nothing.
   absl::Duration leading_since_;

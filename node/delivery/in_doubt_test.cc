@@ -160,6 +160,13 @@ TEST_F(InDoubtTest, CrashesStayCountedWhenTheOutcomeIsSettled) {
   EXPECT_EQ(notes_->CrashesOf(kUnit), 1u);
 }
 
+TEST_F(InDoubtTest, ACrashWhileTheOutcomeIsRecordedIsNotThisMessagesDoing) {
+  MakeIntent(2, 9);
+  Pass(2 * kWait, false);
+  ASSERT_EQ(groups_.proposals.size(), 1u);
+  EXPECT_EQ(ReadNotes()->CrashesOf(kUnit), 1u);
+}
+
 TEST_F(InDoubtTest, TheNextAttemptMayBeginBeforeTheAnswerIsHeard) {
   MakeIntent(2, 9);
   Pass(2 * kWait, false);

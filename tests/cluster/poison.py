@@ -8,6 +8,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent.parent / "ops" / "lib"))
 
 import cases  # noqa: E402
+import chaos_world  # noqa: E402
 import harness  # noqa: E402
 import lifecycle  # noqa: E402
 import sink as sink_module  # noqa: E402
@@ -116,6 +117,32 @@ def innocent_bystanders_go_on():
         expect_equal(killer.calls, CRASHES, "crashes")
 
 
+def suspects_wait_for_each_others_outcomes() -> None:
+    """The suspect before it has been delivered, and a slow disk is still recording that."""
+    killer = Killer()
+    names = [f"other{number}" for number in range(3)]
+    with sink_module.Sink(sink_module.SinkOptions(on_crash=killer)) as sink:
+        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1s",),
+                                      node_extra='hostname: "lone.test" attempts { quarantine_after_crashes: 2 }\n')
+        with chaos_world.Node(options, harness.find_binary("ops/chaos/fault_shim.so")) as node:
+            node.start()
+            sink.hold("lone.test")
+            for name in names:
+                lifecycle.send(node, f"{name}@one.test", name)
+            send_poison(node)
+            wait_until(lambda: sink.held("lone.test") == len(names) + 1, 30, "all are under way")
+            node.kill()
+            wait_until(lambda: sink.held("lone.test") == 0, 30, "their connections have ended")
+            sink.let_go("lone.test")
+            killer.node = node
+            node.faults.slow_syncs(0.2)
+            start_and_see_it_end(node, 1)
+            node.faults.slow_syncs(0)
+            node.start()
+            wait_until(lambda: (node.queue() or {}).get("messages") == 1, 30, lambda: f"one left: {node.queue()}")
+            expect_equal([len(lifecycle.copies_of(sink, name)) for name in names], [1] * len(names), "copies")
+
+
 def policy_to(node, port):
     path = node.directory / f"to-{port}.textproto"
     options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, retry_waits=node.options.retry_waits)
@@ -127,6 +154,7 @@ CASES = (
     ("a message that crashes the node is held, others go out", held_after_crashes_in_a_row),
     ("a release gives it a fresh start", release_is_a_fresh_start),
     ("what was under way beside it is delivered", innocent_bystanders_go_on),
+    ("a suspect is not held for the crash of the next one", suspects_wait_for_each_others_outcomes),
 )
 
 
