@@ -2,6 +2,7 @@
 // EventFrame makes one frame of a journal (journal.h) out of events as they come, so that nobody
 // has to keep them.
 // Threads: thread-compatible. Pure.
+// Limits:  none of its own; it holds the whole frame, so the caller bounds what it adds.
 #pragma once
 
 #include <absl/time/time.h>

@@ -4,6 +4,7 @@
 // asked whether it has the row of a new message.
 // Threads: thread-compatible.
 // Limits:  a key for each kind. Learning passes each row and deletion of the store at most once.
+// Errors:  a read that fails gives no ceiling, so the store goes on being asked.
 #pragma once
 
 #include <map>

@@ -5,6 +5,8 @@
 // first scans it.
 // Threads: thread-compatible; Sorted() counts as a change towards other calls of itself only.
 //          Pure.
+// Limits:  none of its own; the owner bounds it by bytes(). What Find() and Sorted() give stands
+//          until the next Change() or Take().
 #pragma once
 
 #include <absl/container/flat_hash_set.h>
