@@ -1,5 +1,7 @@
 #include "node/history/search_terms.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <optional>
 
@@ -18,12 +20,8 @@ constexpr size_t kOtherTermsMax = 6;
 
 bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
 
-bool IsAlphanumeric(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
-
 bool EndsWord(char c) {
-  if (IsAlphanumeric(c)) return false;
+  if (absl::ascii_isalnum(c)) return false;
   return IsBlank(c) || std::string_view(",;()[]<>\"'/").find(c) != std::string_view::npos;
 }
 
@@ -41,7 +39,7 @@ std::string AddressText(std::string_view text) {
     text = Trimmed(text.substr(open + 1, text.size() - open - 2));
   }
   const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
-    return IsAlphanumeric(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
+    return absl::ascii_isalnum(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
   });
   if (!is_plain) {
     if (const std::optional<std::string> key = SenderKey(text)) return *key;
