@@ -18,7 +18,10 @@ namespace {
 constexpr int kConnectionsPerHopMax = 4;
 
 // What any connection sends without waiting for an acknowledgement (RFC 6928), with room to spare.
-constexpr size_t kBytesWithDotMax = 4 * 1024;
+constexpr size_t kBytesAlwaysWithDot = 4 * 1024;
+// More goes with the dot if this connection has room for it, and for the dot and TLS's frame.
+constexpr size_t kBytesWithDotMax = 14 * 1024;
+constexpr size_t kDotAndFrameBytes = 128;
 
 ConnectOptions ConnectOptionsFor(const NextHop& hop, const ConnectionOptions& options) {
   ConnectOptions connect;
@@ -85,6 +88,8 @@ struct Connection::Impl {
   // Of a session that could not be set up.
   SessionFailure Failure() const;
   asio::awaitable<ClientStep> SendContent(BodySource& body, Fence& fence);
+  // Whether the last bytes of the content can wait for the dot, and won't hold it up then.
+  bool GoesWithDot(size_t bytes) const;
   asio::awaitable<absl::Status> WriteBlock(std::string block, TimerClock::time_point until);
   asio::awaitable<ClientStep> OnContentFailed(absl::Status why);
   asio::awaitable<std::optional<ReceivedReply>> LastWords();
@@ -256,6 +261,13 @@ asio::awaitable<ClientStep> Connection::Impl::OnContentFailed(absl::Status why) 
   co_return OnFailure(why);
 }
 
+bool Connection::Impl::GoesWithDot(size_t bytes) const {
+  if (content_bytes_sent > 0 || options.dot_waits_for_acknowledgement) return false;
+  // All that was written before has been answered, so the kernel sends a little at once.
+  if (bytes <= kBytesAlwaysWithDot) return true;
+  return bytes <= kBytesWithDotMax && bytes + kDotAndFrameBytes <= stream->RoomOnWire();
+}
+
 asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fence& fence) {
   DataEncoder encoder;
   std::string block;
@@ -278,10 +290,7 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
     }
   }
   encoder.Finish(block);
-  // All that was written before has been answered, so the kernel sends a little at once.
-  const bool with_dot = content_bytes_sent == 0 && block.size() <= kBytesWithDotMax &&
-                        !options.dot_waits_for_acknowledgement;
-  if (!with_dot) {
+  if (!GoesWithDot(block.size())) {
     absl::Status written = co_await WriteBlock(std::exchange(block, std::string()), until);
     if (written.ok()) {
       written = co_await stream->WaitUntilSent(options.dot_waits_for_acknowledgement);

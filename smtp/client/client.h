@@ -4,9 +4,9 @@
 // keeps the deadlines of RFC 5321 4.5.3.2.
 //
 // The final dot is fenced: it is written only after the caller's Fence has said OK, and leaves at
-// once. So long content has left the kernel's send queue before the fence is asked, and content of
-// a few KiB is written together with the dot. Without that OK the connection is closed, and the
-// remote has half a message, which is none.
+// once. So long content has left the kernel's send queue before the fence is asked. Content that
+// the connection sends in one go, 14 KiB at most, is written together with the dot. Without that OK
+// the connection is closed, and the remote has half a message, which is none.
 //
 // Threads:  owned by the io context of `executor`; one operation at a time.
 // Lifetime: body, fence and the connection outlive Send().

@@ -163,24 +163,30 @@ TEST_F(ClientTest, TheFenceKeepsTheDotBack) {
   Script script = Accepting();
   script.resize(script.size() - 2);
   script.push_back("quiet");
-  Serve({script, script});
   fence_.answer = absl::FailedPreconditionError("not the leader");
-  const std::string line(998, 'x');
-  for (const std::vector<std::string>& content :
-       {std::vector<std::string>{"line\r\n"}, std::vector<std::string>(10, line + "\r\n")}) {
+  // What leaves in one go waits for the dot. Of the rest all was there, and no dot followed.
+  struct Case {
+    size_t lines;
+    int buffer_bytes;  // Of the remote.
+    size_t arrived_bytes;
+  };
+  for (const Case one : {Case{1, 1 << 16, 0}, Case{10, 1 << 16, 0}, Case{20, 1 << 16, 20'000},
+                         Case{10, 4096, 10'000}}) {
+    SCOPED_TRACE(::testing::Message() << one.lines << " lines, buffer " << one.buffer_bytes);
+    Serve({script});
+    remote_->LimitReceiving(one.buffer_bytes);
     auto connection = MustOpen();
-    const TransactionResult result = Send(*connection, content);
+    const TransactionResult result =
+        Send(*connection, std::vector<std::string>(one.lines, std::string(998, 'x') + "\r\n"));
     EXPECT_EQ(result.recipients[0].outcome, OutcomeClass::kNotAttempted);
     EXPECT_FALSE(result.dot_sent);
     EXPECT_FALSE(result.reusable);
     EXPECT_EQ(result.own_failure.code(), absl::StatusCode::kFailedPrecondition);
+    Finish(1);
+    ASSERT_EQ(remote_->contents().size(), 1u);
+    EXPECT_EQ(remote_->contents()[0].size(), one.arrived_bytes);
+    EXPECT_THAT(remote_->contents()[0], Not(HasSubstr(".")));
   }
-  Finish(2);
-  // Short content waits for the dot. Of the other all was there, and the connection ended without.
-  ASSERT_EQ(remote_->contents().size(), 2u);
-  EXPECT_EQ(remote_->contents()[0], "");
-  EXPECT_EQ(remote_->contents()[1].size(), 10u * 1000);
-  EXPECT_THAT(remote_->contents()[1], Not(HasSubstr(".")));
 }
 
 TEST_F(ClientTest, ABrokenBodyEndsWithoutTheDot) {
@@ -375,6 +381,21 @@ TEST_F(ClientTest, SpeaksTlsIfOffered) {
   EXPECT_TRUE(result.remote.tls.active);
   EXPECT_FALSE(result.remote.tls.verified);
   EXPECT_THAT(remote_->contents(), ElementsAre("secret\r\n"));
+}
+
+TEST_F(ClientTest, ContentArrivesWholeWhetherItGoesWithTheDotOrBefore) {
+  for (const Script& script : {Accepting(), OverTls()}) {
+    for (const size_t bytes : {4096, 4097, 14 * 1024, 14 * 1024 + 1}) {
+      Serve({script});
+      auto connection = MustOpen();
+      const std::string content = std::string(bytes - 2, 'x') + "\r\n";
+      const TransactionResult result = Send(*connection, {content});
+      EXPECT_EQ(result.recipients[0].outcome, OutcomeClass::kDelivered);
+      EXPECT_EQ(result.bytes_sent, bytes);
+      Finish(1);
+      EXPECT_THAT(remote_->contents(), ElementsAre(content));
+    }
+  }
 }
 
 TEST_F(ClientTest, VerifiesIfToldTo) {

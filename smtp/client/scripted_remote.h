@@ -33,6 +33,10 @@ class ScriptedRemote {
                  std::shared_ptr<const TlsContext> tls = nullptr);
 
   Endpoint endpoint() const { return endpoint_; }
+  // The kernel's receive buffer of connections that come from now on, and so their window.
+  void LimitReceiving(int bytes) {
+    acceptor_.set_option(asio::socket_base::receive_buffer_size(bytes));
+  }
   // Scripts that were played to their end.
   size_t finished() const { return finished_; }
   // What `content` and `quiet` read, in order.

@@ -4,12 +4,16 @@
 // Threads: thread-safe; system calls that never wait.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 namespace holdfast::smtp {
 
 // Bytes that the peer's kernel has acknowledged since the connection began; 0 if that can't be had.
 uint64_t AcknowledgedBytes(int socket);
+// So many bytes leave within 10 ms and without waiting for an acknowledgement, if they are written
+// now. 0: earlier ones are still on their way, or the kernel doesn't tell.
+size_t BytesLeavingAtOnce(int socket);
 // The connection was reset, or given up by the kernel: what still stands in its queue will never be
 // sent.
 bool IsBroken(int socket);

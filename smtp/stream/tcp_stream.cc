@@ -111,6 +111,7 @@ class TcpTransport final : public Transport {
   absl::StatusOr<size_t> UnsentBytes() const override { return QueueBytes(SIOCOUTQNSD); }
   absl::StatusOr<size_t> UnacknowledgedBytes() const override { return QueueBytes(SIOCOUTQ); }
   uint64_t TakenBytes() const override { return AcknowledgedBytes(handle()); }
+  size_t RoomOnWire() const override { return BytesLeavingAtOnce(handle()); }
 
   bool Quiet() const override {
     char byte = 0;

@@ -54,6 +54,8 @@ class Transport {
   virtual absl::StatusOr<size_t> UnacknowledgedBytes() const = 0;
   // Grows whenever the peer takes something, also in the middle of a WriteAll().
   virtual uint64_t TakenBytes() const = 0;
+  // So many bytes on the wire would leave now without waiting for the peer. 0: not known.
+  virtual size_t RoomOnWire() const { return 0; }
 
   // No bytes and no close have arrived that nobody read. Never waits.
   virtual bool Quiet() const = 0;
