@@ -75,6 +75,8 @@ struct Envelope {
   bool smtputf8 = false;
   std::optional<uint64_t> declared_bytes;  // SIZE=, a promise nobody keeps.
   std::vector<EnvelopeRecipient> recipients;
+  // The SPF result for the reverse-path, as in Received-SPF: "pass". Empty: not evaluated.
+  std::string sender_spf;
 };
 
 // What was learnt while the content passed by.

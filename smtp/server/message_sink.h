@@ -11,8 +11,10 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "smtp/protocol/reply.h"
 #include "smtp/server/envelope.h"
 #include "smtp/stream/asio.h"
 
@@ -43,6 +45,10 @@ class Submission {
   // survives from now on by itself; kAlreadyExists if it is a repeat of one that does. Must end
   // within the sink's own bound: kDeadlineExceeded when the outcome is unknown by then.
   virtual asio::awaitable<absl::StatusOr<std::string>> Commit(FinalFacts facts) = 0;
+
+  // After Write() or Commit() has failed: the refusal that the client gets instead of the table's,
+  // such as a filter's own words. 421 ends the session.
+  virtual std::optional<Reply> refusal() const { return std::nullopt; }
 };
 
 // Threads:  thread-safe; sessions on several io threads call it.

@@ -62,6 +62,9 @@ struct RcptDecision {
   std::optional<Reply> refusal;
   // Accepted, but it goes here instead: <Postmaster> and postmaster at names of our own.
   std::optional<Path> redirect;
+  // The only reason for `refusal` is that the domain is no relay domain. A check that is
+  // responsible for the domain may still accept the recipient (check_question.h).
+  bool unknown_domain = false;
 };
 
 // Threads:  thread-safe, and quick: no I/O, no lock held for long.

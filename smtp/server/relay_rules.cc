@@ -181,6 +181,7 @@ RcptDecision RelayRules::OnRcpt(const ClientFacts& client, const RcptCommand& co
   const Domain* domain = FindRelayDomain(to.domain_key);
   if (domain == nullptr) {
     decision.refusal = NoRelay();
+    decision.unknown_domain = !LooksLikeRoute(to.local_part);
   } else if (IsPostmaster(to.local_part)) {
     return decision;
   } else if (LooksLikeRoute(to.local_part)) {
