@@ -66,20 +66,20 @@ class CondVar {
 
   void WaitOnce(Mutex& mutex, const timespec* timeout) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
     // Under the lock, so that who changes something after this sees that somebody waits.
-    const uint32_t seen = news_.load(std::memory_order_relaxed);
+    const uint32_t seen = generation_.load(std::memory_order_relaxed);
     waiting_.fetch_add(1, std::memory_order_relaxed);
     mutex.Unlock();
-    syscall(SYS_futex, &news_, FUTEX_WAIT_PRIVATE, seen, timeout, nullptr, 0);
+    syscall(SYS_futex, &generation_, FUTEX_WAIT_PRIVATE, seen, timeout, nullptr, 0);
     waiting_.fetch_sub(1, std::memory_order_relaxed);
     mutex.Lock();
   }
   void Notify(int count) {
     if (waiting_.load(std::memory_order_relaxed) == 0) return;
-    news_.fetch_add(1, std::memory_order_relaxed);
-    syscall(SYS_futex, &news_, FUTEX_WAKE_PRIVATE, count, nullptr, nullptr, 0);
+    generation_.fetch_add(1, std::memory_order_relaxed);
+    syscall(SYS_futex, &generation_, FUTEX_WAKE_PRIVATE, count, nullptr, nullptr, 0);
   }
 
-  std::atomic<uint32_t> news_{0};
+  std::atomic<uint32_t> generation_{0};
   std::atomic<uint32_t> waiting_{0};
 };
 

@@ -320,7 +320,7 @@ void Node::Impl::OnTick() {
   if (now - last_disk_probe_ < kDiskProbeInterval) return;
   last_disk_probe_ = now;
   disk_watch_->Look();
-  LookAtSecrets();
+  InspectSecrets();
   domains_->Tick();
   sts_->Tick(relay_->groups(), relay_->control().leads());
   certificates_.Look();
@@ -330,7 +330,7 @@ void Node::Impl::OnTick() {
   }
 }
 
-void Node::Impl::LookAtSecrets() {
+void Node::Impl::InspectSecrets() {
   const absl::Status keys = records_->CheckKeys();
   std::string why(keys.ok() ? "" : Message(keys));
   if (why == no_secrets_) return;

@@ -5,7 +5,7 @@
 #include "node/admin/attention_gauges.h"
 #include "node/cluster/cluster_gauges.h"
 #include "node/common/version.h"
-#include "node/delivery/dnssec_news.h"
+#include "node/delivery/dnssec_status.h"
 #include "node/groups/fresh_rows.h"
 #include "node/http/admin_json.h"
 #include "node/node_impl.h"
@@ -58,7 +58,7 @@ absl::Status Node::Impl::AnswerEarly() {
                              return absl::UnavailableError("this node is starting");
                            },
                            logins_.guard(), clock_});
-  all.may_look = [this](const PageVisit& visit) { return dashboard_auth_->Ask(visit); };
+  all.may_view = [this](const PageVisit& visit) { return dashboard_auth_->Ask(visit); };
   HOLDFAST_RETURN_IF_ERROR(
       StartHttp("http_address", settings_.http_address, std::move(all), &http_));
   return StartHttp("ready_address", settings_.ready_address, HttpSources(), &ready_http_);

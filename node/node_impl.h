@@ -95,7 +95,7 @@ class Node::Impl {
   absl::Status StartAdminServices();
   std::string StatusJson();
   void OnTick();
-  void LookAtSecrets();
+  void InspectSecrets();
   void DrainAttempts();
   // Transfers the leadership of this node's groups to other nodes.
   void HandOverGroups();

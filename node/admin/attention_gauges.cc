@@ -68,7 +68,7 @@ std::vector<MetricSample> PauseSecondsLeft(const PolicySnapshot& policy, absl::T
   if (policy.pauses() == nullptr) return samples;
   for (const Pause& pause : policy.pauses()->all()) {
     if (!pause.Holds(now)) continue;
-    samples.push_back({{{"mail", pause.PlaceText()}, {"by", ByWhom(pause.actor == kPausedByNode)}},
+    samples.push_back({{{"mail", pause.TargetText()}, {"by", ByWhom(pause.actor == kPausedByNode)}},
                        absl::ToDoubleSeconds(pause.until - now)});
   }
   return Cut(std::move(samples));

@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "base/text.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 
 namespace holdfast::node {
 namespace {
@@ -51,11 +51,11 @@ bool HopMatches(const HopParts& wanted, const HopParts& hop) {
 std::string NextHopName(const RouteSettings& route, std::string_view remote) {
   // All MX hosts of a smarthost's domain count as one next hop.
   if (route.kind == NextHopKind::kMxOf || (route.kind == NextHopKind::kHost && remote.empty())) {
-    return PlaceName(route.host, route.port);
+    return HostPortName(route.host, route.port);
   }
   if (remote.empty()) return "";
   const HopParts hop = SplitHop(remote);
-  return PlaceName(hop.host, hop.port);
+  return HostPortName(hop.host, hop.port);
 }
 
 bool MatchesNextHop(std::string_view wanted, const RouteSettings& route, std::string_view remote) {

@@ -29,7 +29,7 @@
 #include "node/common/node_metrics.h"
 #include "node/control/policy.h"
 #include "node/control/records.h"
-#include "node/delivery/dnssec_news.h"
+#include "node/delivery/dnssec_status.h"
 #include "node/delivery/own_hosts.h"
 #include "node/dispatch/queue_groups.h"
 #include "node/groups/fresh_rows.h"

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "node/cluster/cluster_view.h"
 #include "node/common/guarded_clock.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "node/outbound_auth/login_name.h"
 #include "node/peers/peer_calls.h"
 
@@ -76,7 +76,7 @@ std::optional<WaitText> LoginWait(const RefusedLoginMap& logins, const RouteSett
   const auto found = logins.find(FindingText(LoginName(route)));
   if (found == logins.end()) return std::nullopt;
   const std::string what =
-      format("next hop {}: {}", PlaceName(route.host, route.port), found->second);
+      format("next hop {}: {}", HostPortName(route.host, route.port), found->second);
   return WaitText{format("waits for {}", what), what, std::nullopt};
 }
 

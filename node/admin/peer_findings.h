@@ -14,7 +14,7 @@
 
 #include "node/config/settings.h"
 #include "node/control/policy.h"
-#include "node/delivery/dnssec_news.h"
+#include "node/delivery/dnssec_status.h"
 #include "node/delivery/own_hosts.h"
 #include "node/explain/wait_text.h"
 #include "node/health/node_health.h"

@@ -16,7 +16,7 @@
 namespace holdfast::node {
 namespace {
 
-constexpr std::chrono::milliseconds kLevelLookInterval(20);
+constexpr std::chrono::milliseconds kLevelCheckInterval(20);
 constexpr absl::Duration kLevelWaitMax = absl::Seconds(5);
 
 void AddProblems(const std::vector<ConfigProblem>& problems,
@@ -57,7 +57,7 @@ std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const 
     const auto policy = ReadPolicy(plain.text, options);
     // A node that has just started or joined does not know the cluster's feature level yet.
     if (!policy.ok() && !parts.policy.known() && parts.clock.Now() < until) {
-      std::this_thread::sleep_for(kLevelLookInterval);
+      std::this_thread::sleep_for(kLevelCheckInterval);
       continue;
     }
     AddProblems(policy.problems, response->mutable_problems());

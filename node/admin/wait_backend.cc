@@ -16,7 +16,7 @@
 #include "node/control/pauses.h"
 #include "node/explain/delay_reasons.h"
 #include "node/groups/group_tables.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "node/limits/route_selector.h"
 #include "queue/state/rows.h"
 
@@ -39,7 +39,7 @@ void AddPauses(const PolicySnapshot& policy, const Clock& clock,
     const bool is_hop = pause.mail.kind == PausedKind::kNextHop;
     const admin::PlaceKind kind = is_hop ? admin::NEXT_HOP : admin::DESTINATION;
     // "big.example", or "sender @shop.example at big.example".
-    const std::string name = is_hop ? pause.mail.place : pause.PlaceText();
+    const std::string name = is_hop ? pause.mail.place : pause.TargetText();
     auto& places = *response->mutable_destinations();
     const auto found = std::find_if(places.begin(), places.end(), [&](const auto& use) {
       return use.kind() == kind && use.destination() == name;

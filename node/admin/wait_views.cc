@@ -22,7 +22,7 @@ absl::Time NextOf(const WaitText* wait, absl::Time due) {
 }
 
 template <typename Row>
-void TellPlace(const WaitText& wait, Row* row) {
+void SetWaitTarget(const WaitText& wait, Row* row) {
   row->set_waits_for(wait.waits_for);
   if (wait.until) SetTimestamp(*wait.until, row->mutable_waits_until());
 }
@@ -62,8 +62,8 @@ void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::T
   }
 }
 
-void TellWait(const WaitText& wait, admin::QueueSummaryRow* row) { TellPlace(wait, row); }
+void TellWait(const WaitText& wait, admin::QueueSummaryRow* row) { SetWaitTarget(wait, row); }
 
-void TellWait(const WaitText& wait, admin::DestinationUse* place) { TellPlace(wait, place); }
+void TellWait(const WaitText& wait, admin::DestinationUse* place) { SetWaitTarget(wait, place); }
 
 }  // namespace holdfast::node

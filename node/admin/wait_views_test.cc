@@ -16,7 +16,7 @@ using queue::testing::TestQueue;
 constexpr GroupId kWaitGroup{3};
 
 // one.test is in backoff until second 60.
-MessageWaits OneRests() {
+MessageWaits OneInBackoff() {
   MessageWaits known;
   known.messages.insert(TestId(1));
   known.waits["one.test"] = {"waits for one.test until then", "one.test", AtSecond(60)};
@@ -41,7 +41,7 @@ int64_t SecondOf(const google::protobuf::Timestamp& time) {
 TEST(WaitViewsTest, AMessageThatIsDueWaitsForItsDestination) {
   TestQueue queue;
   queue.Enqueue({});
-  const admin::QueueShowResponse shown = ShowWaits(queue, OneRests());
+  const admin::QueueShowResponse shown = ShowWaits(queue, OneInBackoff());
   EXPECT_EQ(shown.message().state(), admin::ACTIVE) << "as ever";
   EXPECT_EQ(shown.message().state_reason(), "waits for one.test until then");
   EXPECT_EQ(SecondOf(shown.message().next_attempt()), 60);
@@ -56,7 +56,7 @@ TEST(WaitViewsTest, EachDestinationWaitsForItself) {
                  .next = 30,
                  .first_recipient = 1,
                  .results = {command::RESULT_DEFERRED}});
-  const admin::QueueShowResponse shown = ShowWaits(queue, OneRests());
+  const admin::QueueShowResponse shown = ShowWaits(queue, OneInBackoff());
   EXPECT_EQ(shown.message().state_reason(), "waits for one.test until then");
   EXPECT_EQ(SecondOf(shown.message().next_attempt()), 30);
   EXPECT_EQ(SecondOf(shown.recipients(0).next_attempt()), 60);
@@ -67,7 +67,7 @@ TEST(WaitViewsTest, WhoseTimeComesLaterWaitsForThat) {
   TestQueue queue;
   queue.Enqueue({});
   queue.Outcome({.at = 1, .next = 300, .results = {command::RESULT_DEFERRED}});
-  const admin::QueueShowResponse shown = ShowWaits(queue, OneRests());
+  const admin::QueueShowResponse shown = ShowWaits(queue, OneInBackoff());
   EXPECT_EQ(shown.message().state(), admin::DEFERRED);
   EXPECT_EQ(shown.message().state_reason(), "");
   EXPECT_EQ(SecondOf(shown.message().next_attempt()), 300);
@@ -76,7 +76,7 @@ TEST(WaitViewsTest, WhoseTimeComesLaterWaitsForThat) {
 TEST(WaitViewsTest, NothingIsSaidOfMessagesThatOthersAttempt) {
   TestQueue queue;
   queue.Enqueue({});
-  MessageWaits known = OneRests();
+  MessageWaits known = OneInBackoff();
   known.messages.clear();
   const admin::QueueShowResponse shown = ShowWaits(queue, known);
   EXPECT_EQ(shown.message().state_reason(), "");
@@ -86,7 +86,7 @@ TEST(WaitViewsTest, NothingIsSaidOfMessagesThatOthersAttempt) {
 
 TEST(WaitViewsTest, ADestinationsRowHasReasonAndTime) {
   admin::QueueSummaryRow row;
-  TellWait(OneRests().waits["one.test"], &row);
+  TellWait(OneInBackoff().waits["one.test"], &row);
   EXPECT_EQ(row.waits_for(), "one.test");
   EXPECT_EQ(SecondOf(row.waits_until()), 60);
   admin::DestinationUse place;

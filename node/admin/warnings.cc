@@ -53,10 +53,10 @@ std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time 
     const std::string until =
         absl::FormatTime("%Y-%m-%d %H:%M UTC", pause.until, absl::UTCTimeZone());
     warnings.push_back(pause.mail.is_everybodys()
-                           ? format("delivery to {} is paused until {}: {}", pause.PlaceText(),
+                           ? format("delivery to {} is paused until {}: {}", pause.TargetText(),
                                     until, pause.Because())
                            : format("delivery of mail from {} is paused until {}: {}",
-                                    pause.PlaceText(), until, pause.Because()));
+                                    pause.TargetText(), until, pause.Because()));
   }
   return warnings;
 }

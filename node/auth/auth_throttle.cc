@@ -131,12 +131,12 @@ size_t AuthThrottle::Clear(const std::optional<Network>& network, absl::Time now
   return cleared;
 }
 
-std::vector<peer_call::GuardedLogin> AuthThrottle::News(uint64_t* seen, size_t max) const {
-  std::vector<peer_call::GuardedLogin> news;
+std::vector<peer_call::GuardedLogin> AuthThrottle::Updates(uint64_t* seen, size_t max) const {
+  std::vector<peer_call::GuardedLogin> updates;
   MutexLock lock(mutex_);
   for (const std::string& key : changes_.After(seen, max)) {
     const Entry& entry = entries_.at(key);
-    peer_call::GuardedLogin& said = news.emplace_back();
+    peer_call::GuardedLogin& said = updates.emplace_back();
     said.set_key(key);
     said.set_version(entry.version);
     said.set_failures(entry.failures);
@@ -145,7 +145,7 @@ std::vector<peer_call::GuardedLogin> AuthThrottle::News(uint64_t* seen, size_t m
     said.set_succeeded_us(Micros(entry.succeeded));
     said.set_cleared_us(Micros(entry.cleared));
   }
-  return news;
+  return updates;
 }
 
 AuthThrottle::Entry AuthThrottle::Joined(const Entry& one, const Entry& other) {

@@ -70,7 +70,7 @@ class AuthThrottle {
   size_t Clear(const std::optional<Network>& network, absl::Time now);
 
   // The entries that changed after `*seen`; see ChangeLog::After().
-  std::vector<peer_call::GuardedLogin> News(uint64_t* seen, size_t max) const;
+  std::vector<peer_call::GuardedLogin> Updates(uint64_t* seen, size_t max) const;
   void Learn(const peer_call::GuardedLogin& told);
 
  private:

@@ -140,10 +140,10 @@ TEST_F(AuthThrottleTest, GuardsAgree) {
   uint64_t told = 0;
   uint64_t heard = 0;
   const auto talk = [&] {
-    size_t news = 0;
-    for (const auto& one : throttle_.News(&told, 100)) ++news, other.Learn(one);
-    for (const auto& one : other.News(&heard, 100)) ++news, throttle_.Learn(one);
-    return news;
+    size_t updates = 0;
+    for (const auto& one : throttle_.Updates(&told, 100)) ++updates, other.Learn(one);
+    for (const auto& one : other.Updates(&heard, 100)) ++updates, throttle_.Learn(one);
+    return updates;
   };
   const auto guesser = Of("192.0.2.1", "billing");
   for (int i = 0; i < 5; ++i) throttle_.OnFailure(guesser, now_);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/limits/paused_places.h"
+#include "node/limits/pause_lookup.h"
 #include "node/limits/route_selector.h"
 
 namespace holdfast::node {
@@ -11,7 +11,7 @@ absl::Time ExpiryOf(const queue::MessageView& message, std::string_view destinat
                     const PolicySnapshot& policy, const NextHops& next_hops) {
   const RetrySettings& retry = policy.DestinationFor(destination).retry;
   const bool null_sender = message.row.envelope().sender().empty();
-  const queue::Mailer mailer = MailerOf(message.row.envelope());
+  const queue::Originator mailer = MailerOf(message.row.envelope());
   return queue::After(PausedTimesOf(policy, next_hops, destination, mailer),
                       absl::FromUnixMicros(message.row.accepted_us()),
                       null_sender ? retry.null_sender_expiry : retry.expiry);

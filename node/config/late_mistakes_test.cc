@@ -155,7 +155,7 @@ TEST_F(LateNodeMistakesTest, FilesAreReadWithTheRightsOfTheUser) {
 TEST_F(LateNodeMistakesTest, CertificatesSayWhenTheyHoldOnlyAWarning) {
   const smtp::TestCertificate pem("a.example");
   const auto at = [&pem](absl::Time now) {
-    return LookAtTlsFiles(pem.file(), pem.file(), pem.file(), now);
+    return InspectTlsFiles(pem.file(), pem.file(), pem.file(), now);
   };
   EXPECT_TRUE(at(SystemClock().Now()).empty());
   const auto expired = at(SystemClock().Now() + absl::Hours(48));

@@ -127,8 +127,8 @@ class NodeReader {
       return access(path.c_str(), R_OK) == 0 ? path : std::string();
     };
     for (const TlsFinding& finding :
-         LookAtTlsFiles(readable(files.certificate_file), readable(files.key_file),
-                        readable(files.authority_file), SystemClock().Now())) {
+         InspectTlsFiles(readable(files.certificate_file), readable(files.key_file),
+                         readable(files.authority_file), SystemClock().Now())) {
       scope.Note(finding.warning ? ProblemKind::kWarning : ProblemKind::kLateMistake, finding.field,
                  -1, finding.text);
     }
@@ -616,15 +616,15 @@ bool NodeSettings::BeyondLoopback() const {
 
 std::vector<Network> NodeSettings::ProxiesAtOpenDoors() const {
   std::vector<Network> proxies;
-  bool open_door = false;
+  bool has_direct_listener = false;
   for (const ListenerSettings& listener : listeners) {
-    open_door |= listener.proxy_from.empty() && !listener.address.IsLoopback() &&
-                 !listener.ignore_trusted_networks;
+    has_direct_listener |= listener.proxy_from.empty() && !listener.address.IsLoopback() &&
+                           !listener.ignore_trusted_networks;
     std::copy_if(listener.proxy_from.begin(), listener.proxy_from.end(),
                  std::back_inserter(proxies),
                  [](const Network& network) { return !IsLoopback(network.base); });
   }
-  if (!open_door) proxies.clear();
+  if (!has_direct_listener) proxies.clear();
   return proxies;
 }
 

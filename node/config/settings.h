@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -261,6 +262,11 @@ struct ReplaySettings {
   absl::Duration remember_for = absl::Minutes(15);
   uint32_t messages_max = 100'000;  // In each queue group.
 };
+
+// Each has its own header, so that a change there does not recompile every user of this one.
+struct BlocklistSettings;
+struct DomainProfiles;
+struct MilterSettings;
 
 struct PolicySettings {
   std::string mail_name;           // Empty: the accepting node's hostname.

@@ -109,9 +109,9 @@ class Look {
 
 }  // namespace
 
-std::vector<TlsFinding> LookAtTlsFiles(const std::string& certificate_file,
-                                       const std::string& key_file,
-                                       const std::string& authority_file, absl::Time now) {
+std::vector<TlsFinding> InspectTlsFiles(const std::string& certificate_file,
+                                        const std::string& key_file,
+                                        const std::string& authority_file, absl::Time now) {
   Look look(now);
   Certificate certificate;
   if (!certificate_file.empty()) {

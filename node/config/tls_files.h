@@ -19,8 +19,8 @@ struct TlsFinding {
 
 // Checks readable PEM files; an empty path is skipped. It checks every certificate of
 // `authority_file`, and the first one of `certificate_file`, which is the node's own.
-std::vector<TlsFinding> LookAtTlsFiles(const std::string& certificate_file,
-                                       const std::string& key_file,
-                                       const std::string& authority_file, absl::Time now);
+std::vector<TlsFinding> InspectTlsFiles(const std::string& certificate_file,
+                                        const std::string& key_file,
+                                        const std::string& authority_file, absl::Time now);
 
 }  // namespace holdfast::node

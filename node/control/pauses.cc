@@ -112,7 +112,7 @@ const Pause* Pauses::Find(const PausedMail& mail) const {
   return found == by_name_.end() ? nullptr : found->second;
 }
 
-std::vector<const Pause*> Pauses::OfMailer(const queue::Mailer& mailer,
+std::vector<const Pause*> Pauses::OfMailer(const queue::Originator& mailer,
                                            std::string_view destination) const {
   std::vector<const Pause*> found;
   if (by_mailer_.empty()) return found;

@@ -20,7 +20,7 @@
 
 #include "node/control/records.h"
 #include "queue/schedule/paused_times.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 
 namespace holdfast::node {
 
@@ -60,7 +60,7 @@ struct Pause {
   // Also true before `from`, which another node's clock may have set.
   bool Holds(absl::Time now) const { return now < until; }
   bool Covers(PausedKind of, std::string_view name) const;
-  std::string PlaceText() const { return mail.Text(); }
+  std::string TargetText() const { return mail.Text(); }
   // Adds this pause's time spans, including earlier ones; see Pauses.
   void AddSpans(bool by_node, std::vector<queue::PausedSpan>* spans) const;
   // The reason and the actor: "asked their postmaster (anna)".
@@ -85,7 +85,7 @@ class Pauses {
   const Pause* HoldingAt(PausedKind kind, std::string_view name, absl::Time now) const;
 
   // The past and present sender and user pauses that cover this mail to the destination.
-  std::vector<const Pause*> OfMailer(const queue::Mailer& mailer,
+  std::vector<const Pause*> OfMailer(const queue::Originator& mailer,
                                      std::string_view destination) const;
   // Whether any sender or user pause is active.
   bool HoldsMailers(absl::Time now) const { return now < mailers_until_; }

@@ -27,7 +27,7 @@ TEST(PausesTest, HoldWhereTheirNameSays) {
   EXPECT_EQ(pauses->all().size(), 3u);
   const auto holding = [&](PausedKind kind, const char* name, int hour) {
     const Pause* const pause = pauses->HoldingAt(kind, name, At(hour));
-    return pause == nullptr ? "" : pause->PlaceText();
+    return pause == nullptr ? "" : pause->TargetText();
   };
   EXPECT_EQ(holding(PausedKind::kDestination, "big.test", 3), "");
   EXPECT_EQ(holding(PausedKind::kDestination, "a.big.test", 3), ".big.test");
@@ -46,10 +46,10 @@ TEST(PausesTest, MayHoldForOneSenderOrUser) {
        Row("sender/*/<>", 1, 2), Row("user/*/billing", 1, 7), Row("user/x", 1, 99)}));
   ASSERT_NE(pauses, nullptr);
   EXPECT_EQ(pauses->all().size(), 4u);
-  const auto holding = [&](const queue::Mailer& mailer, const char* destination) {
+  const auto holding = [&](const queue::Originator& mailer, const char* destination) {
     std::string text;
     for (const Pause* pause : pauses->OfMailer(mailer, destination))
-      text += pause->PlaceText() + "; ";
+      text += pause->TargetText() + "; ";
     return text;
   };
   EXPECT_EQ(holding({"Anna@Shop.TEST", ""}, "x.test"), "sender anna@shop.test; ");

@@ -18,7 +18,7 @@
 #include "node/control/policy.h"
 #include "node/delivery/attempt_slot.h"
 #include "node/delivery/early_intent.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 #include "raft/storage/body_key.h"
 #include "smtp/client/transaction.h"
 
@@ -30,7 +30,7 @@ struct AttemptRecipient {
 };
 
 // Whose word a message has: only mail of our own clients is signed.
-enum class Vouched : uint8_t {
+enum class MailTrust : uint8_t {
   kUnknown,  // It was accepted below state version 2.
   kNobody,   // A stranger brought it for a relay domain.
   kUs,       // A trusted or authenticated client did, or it is a notice of ours.
@@ -48,8 +48,8 @@ struct AttemptTask {
   uint32_t attempts_before = 0;
   absl::Time accepted;
   std::string message_id;
-  Vouched vouched = Vouched::kUnknown;
-  queue::Mailer mailer;
+  MailTrust vouched = MailTrust::kUnknown;
+  queue::Originator mailer;
   // Everything but the recipients.
   smtp::Transaction transaction;
   std::vector<AttemptRecipient> recipients;

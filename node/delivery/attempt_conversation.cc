@@ -235,7 +235,7 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
     co_return false;
   }
   if (route_.login) options->core.credentials = CredentialsOf(*route_.login, pass.secret.value);
-  smtp::HostTroubles& troubles = runner_.troubles_;
+  smtp::HandshakeFailures& troubles = runner_.troubles_;
   options->settle_for_less = troubles.IsLasting(hop.endpoint, runner_.clock_.Now());
   std::vector<smtp::NextHop> hops(1, hop);
   smtp::Connection::Opened opened =
@@ -245,7 +245,7 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   if (opened.connection == nullptr) {
     const smtp::HopFailure& failure = opened.failures.back();
     if (!aborted_ && (failure.failure.retry_without_tls || failure.failure.retry_with_helo)) {
-      troubles.OnTrouble(hop.endpoint, runner_.clock_.Now());
+      troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
     }
     NoteHost(failure.remote);
     sts_enforcement_.OnNoSession(failure.failure);
@@ -256,7 +256,7 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   sts_enforcement_.OnSession(connection_->remote());
   const smtp::SessionLacks lacks = connection_->lacks();
   if (lacks.any()) {
-    troubles.OnTrouble(hop.endpoint, runner_.clock_.Now());
+    troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
     Log(LogLevel::kInfo, "session_lacks",
         {{"queue_id", task_->queue_id},
          {"remote", RemoteText(connection_->remote())},

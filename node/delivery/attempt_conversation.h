@@ -18,7 +18,7 @@
 #include "node/delivery/sts_enforcement.h"
 #include "smtp/client/client.h"
 #include "smtp/client/connection_pool.h"
-#include "smtp/client/host_troubles.h"
+#include "smtp/client/handshake_failures.h"
 #include "smtp/dns/next_hop.h"
 #include "smtp/dns/resolver.h"
 

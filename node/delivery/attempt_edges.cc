@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "node/delivery/dnssec_news.h"
+#include "node/delivery/dnssec_status.h"
 #include "smtp/dns/unbound_resolver.h"
 #include "smtp/dns/validated_resolver.h"
 #include "smtp/stream/tcp_stream.h"

@@ -110,9 +110,9 @@ absl::StatusOr<smtp::ConnectionOptions> AttemptRunner::OptionsFor(const RouteSet
   return options;
 }
 
-absl::StatusOr<ProbePlace> AttemptRunner::PlaceFor(const RouteProbeTask& task) {
+absl::StatusOr<ProbeTarget> AttemptRunner::ProbeTargetFor(const RouteProbeTask& task) {
   const Lane& lane = *lanes_.front();
-  ProbePlace place{lane.executor, *lane.resolver, *options_.logins, clock_, sts_};
+  ProbeTarget place{lane.executor, *lane.resolver, *options_.logins, clock_, sts_};
   place.plan =
       MakeRouteOptions(task.policy->settings(), options_.attempts, *options_.own_hosts->Current());
   place.seed = seed_.fetch_add(1);
@@ -121,7 +121,7 @@ absl::StatusOr<ProbePlace> AttemptRunner::PlaceFor(const RouteProbeTask& task) {
 }
 
 void AttemptRunner::Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done) {
-  absl::StatusOr<ProbePlace> place = PlaceFor(task);
+  absl::StatusOr<ProbeTarget> place = ProbeTargetFor(task);
   if (!place.ok()) {
     RouteProbeReport report;
     report.route = InWords(task.Route());
@@ -137,7 +137,7 @@ void AttemptRunner::Probe(RouteProbeTask task, std::function<void(RouteProbeRepo
 }
 
 void AttemptRunner::ProbeConnection(RouteProbeTask task, std::function<void(bool)> done) {
-  absl::StatusOr<ProbePlace> place = PlaceFor(task);
+  absl::StatusOr<ProbeTarget> place = ProbeTargetFor(task);
   if (!place.ok()) return done(false);
   boost::asio::co_spawn(lanes_.front()->executor,
                         RunConnectProbe(*std::move(place), std::move(task)),

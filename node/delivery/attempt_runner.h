@@ -31,7 +31,7 @@
 #include "node/tls/client_certificates.h"
 #include "raft/storage/store.h"
 #include "smtp/client/client.h"
-#include "smtp/client/host_troubles.h"
+#include "smtp/client/handshake_failures.h"
 
 namespace holdfast::node {
 
@@ -105,7 +105,7 @@ class AttemptRunner {
   // As every connection by this route is made. Errors: its certificate can't be had.
   absl::StatusOr<smtp::ConnectionOptions> OptionsFor(const RouteSettings& route);
   // Errors: as OptionsFor().
-  absl::StatusOr<ProbePlace> PlaceFor(const RouteProbeTask& task);
+  absl::StatusOr<ProbeTarget> ProbeTargetFor(const RouteProbeTask& task);
   // Each slot finds its connections again.
   Lane& LaneFor(const std::string& slot) const;
   // On the lane's thread, as all that follow. Begins now, or when its slot lets it.
@@ -134,7 +134,7 @@ class AttemptRunner {
   std::atomic<uint32_t> waiting_{0};  // Of these, for their slot.
   std::atomic<bool> draining_{false};
   std::atomic<uint64_t> seed_;
-  smtp::HostTroubles troubles_;
+  smtp::HandshakeFailures troubles_;
 };
 
 }  // namespace holdfast::node

@@ -27,7 +27,7 @@ bool ReachedNoHost(const AttemptReport& report) {
          });
 }
 
-boost::asio::awaitable<bool> RunConnectProbe(ProbePlace place, RouteProbeTask task) {
+boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget place, RouteProbeTask task) {
   const std::optional<smtp::Route> route = RouteOf(task.Route(), task.destination);
   if (!route) co_return true;
   smtp::RoutePlan plan =

@@ -2,7 +2,7 @@
 // Tests whether this node has a network path to a next hop: DNS, a connection, the greeting. It
 // sends no mail and does not authenticate. A host that answers at all, even with a refusal, counts
 // as reached.
-// Threads: those of ProbePlace's executor.
+// Threads: those of ProbeTarget's executor.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
@@ -17,6 +17,6 @@ namespace holdfast::node {
 bool ReachedNoHost(const AttemptReport& report);
 
 // True also if DNS says for certain that there is no host, because that is an answer.
-boost::asio::awaitable<bool> RunConnectProbe(ProbePlace place, RouteProbeTask task);
+boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget place, RouteProbeTask task);
 
 }  // namespace holdfast::node

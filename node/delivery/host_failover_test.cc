@@ -39,13 +39,13 @@ const smtp::RecipientOutcome kUnknownUser =
     HostOutcome(OutcomeClass::kPermanent, Phase::kRcpt, false, 550, About::kRecipient);
 
 // Reports a transaction with all due recipients.
-void Say(HostFailover& tour, const std::string& host,
+void Say(HostFailover& failover, const std::string& host,
          std::vector<smtp::RecipientOutcome> outcomes) {
   smtp::TransactionResult result;
   result.recipients = std::move(outcomes);
-  const std::vector<size_t> due = tour.Due();
+  const std::vector<size_t> due = failover.Due();
   ASSERT_EQ(due.size(), result.recipients.size());
-  tour.OnTransaction(host, due, result);
+  failover.OnTransaction(host, due, result);
 }
 
 smtp::SessionFailure NoSession(OutcomeClass outcome, int code) {
@@ -57,24 +57,24 @@ smtp::SessionFailure NoSession(OutcomeClass outcome, int code) {
 }
 
 TEST(HostFailoverTest, WhatIsOpenGoesToTheNextHostAndNothingElse) {
-  HostFailover tour(3, kStart);
-  Say(tour, "mx1", {kDelivered, Deferred(450, Phase::kRcpt), kUnknownUser});
-  EXPECT_TRUE(tour.Due().empty());
-  ASSERT_TRUE(tour.WantsNextHost(kStart));
-  tour.NextHost();
-  EXPECT_EQ(tour.Due(), (std::vector<size_t>{1}));
-  Say(tour, "mx2", {kDelivered});
-  EXPECT_FALSE(tour.WantsNextHost(kStart));
-  EXPECT_FALSE(tour.open());
-  EXPECT_EQ(tour.outcomes()[1].outcome, OutcomeClass::kDelivered);
-  EXPECT_EQ(tour.outcomes()[2].answer.code, 550);
+  HostFailover failover(3, kStart);
+  Say(failover, "mx1", {kDelivered, Deferred(450, Phase::kRcpt), kUnknownUser});
+  EXPECT_TRUE(failover.Due().empty());
+  ASSERT_TRUE(failover.WantsNextHost(kStart));
+  failover.NextHost();
+  EXPECT_EQ(failover.Due(), (std::vector<size_t>{1}));
+  Say(failover, "mx2", {kDelivered});
+  EXPECT_FALSE(failover.WantsNextHost(kStart));
+  EXPECT_FALSE(failover.open());
+  EXPECT_EQ(failover.outcomes()[1].outcome, OutcomeClass::kDelivered);
+  EXPECT_EQ(failover.outcomes()[2].answer.code, 550);
 }
 
 TEST(HostFailoverTest, WhoDidNotFitIsDueAtTheSameHost) {
-  HostFailover tour(2, kStart);
-  Say(tour, "mx1", {kDelivered, HostOutcome(OutcomeClass::kNotAttempted, Phase::kRcpt, false)});
-  EXPECT_FALSE(tour.WantsNextHost(kStart));
-  EXPECT_EQ(tour.Due(), (std::vector<size_t>{1}));
+  HostFailover failover(2, kStart);
+  Say(failover, "mx1", {kDelivered, HostOutcome(OutcomeClass::kNotAttempted, Phase::kRcpt, false)});
+  EXPECT_FALSE(failover.WantsNextHost(kStart));
+  EXPECT_EQ(failover.Due(), (std::vector<size_t>{1}));
 }
 
 TEST(HostFailoverTest, ARefusalOfOurAddressIsFinalOnlyIfAllSaySo) {
@@ -101,20 +101,20 @@ TEST(HostFailoverTest, ARefusalOfOurAddressIsFinalOnlyIfAllSaySo) {
 }
 
 TEST(HostFailoverTest, TheAnswerThatGotFurthestIsKept) {
-  HostFailover tour(1, kStart);
-  Say(tour, "mx1", {Deferred(450, Phase::kRcpt)});
-  tour.NextHost();
-  tour.OnNoSession("mx2", NoSession(OutcomeClass::kTemporary, 421));
-  EXPECT_EQ(tour.outcomes()[0].answer.code, 450);
-  EXPECT_EQ(tour.remote(), "mx1");
-  EXPECT_FALSE(tour.hosts_failed());
+  HostFailover failover(1, kStart);
+  Say(failover, "mx1", {Deferred(450, Phase::kRcpt)});
+  failover.NextHost();
+  failover.OnNoSession("mx2", NoSession(OutcomeClass::kTemporary, 421));
+  EXPECT_EQ(failover.outcomes()[0].answer.code, 450);
+  EXPECT_EQ(failover.remote(), "mx1");
+  EXPECT_FALSE(failover.hosts_failed());
 }
 
 TEST(HostFailoverTest, InDoubtIsTheLastWord) {
-  HostFailover tour(1, kStart);
-  Say(tour, "mx1", {HostOutcome(OutcomeClass::kInDoubt, Phase::kFinalDot, false)});
-  EXPECT_FALSE(tour.WantsNextHost(kStart));
-  EXPECT_FALSE(tour.open());
+  HostFailover failover(1, kStart);
+  Say(failover, "mx1", {HostOutcome(OutcomeClass::kInDoubt, Phase::kFinalDot, false)});
+  EXPECT_FALSE(failover.WantsNextHost(kStart));
+  EXPECT_FALSE(failover.open());
 }
 
 TEST(HostFailoverTest, IsBounded) {
@@ -146,11 +146,11 @@ TEST(HostFailoverTest, IsBounded) {
 }
 
 TEST(HostFailoverTest, AnInterruptionLeavesWhatIsDecided) {
-  HostFailover tour(2, kStart);
-  Say(tour, "mx1", {kUnknownUser, Deferred(451)});
-  tour.Interrupt();
-  EXPECT_EQ(tour.outcomes()[0].outcome, OutcomeClass::kPermanent);
-  EXPECT_EQ(tour.outcomes()[1].outcome, OutcomeClass::kNotAttempted);
+  HostFailover failover(2, kStart);
+  Say(failover, "mx1", {kUnknownUser, Deferred(451)});
+  failover.Interrupt();
+  EXPECT_EQ(failover.outcomes()[0].outcome, OutcomeClass::kPermanent);
+  EXPECT_EQ(failover.outcomes()[1].outcome, OutcomeClass::kNotAttempted);
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ class OwnHostsTest : public ::testing::Test {
     listener.address = {ip, port};
     settings_.listeners.push_back(listener);
   }
-  OwnHostRegistry Book() {
+  OwnHostRegistry Registry() {
     settings_.hostname = "MX2.Example.com";
     return OwnHostRegistry(
         settings_, clock_, [this] { return members_; }, [this] { return interfaces_; });
@@ -41,7 +41,7 @@ class OwnHostsTest : public ::testing::Test {
 TEST_F(OwnHostsTest, AreTheHostnameAndWhereThisNodeListens) {
   Listen("10.0.0.2");
   Listen("127.0.0.1", 2525);
-  OwnHostRegistry book = Book();
+  OwnHostRegistry book = Registry();
   const auto own = book.Current();
   EXPECT_THAT(own->names, ElementsAre("mx2.example.com"));
   EXPECT_THAT(own->addresses, UnorderedElementsAre(Ip("10.0.0.2"), Ip("127.0.0.1")));
@@ -51,7 +51,7 @@ TEST_F(OwnHostsTest, AreTheHostnameAndWhereThisNodeListens) {
 
 TEST_F(OwnHostsTest, AreAllInterfacesOfWhoListensOnAllAndFollowThem) {
   Listen("0.0.0.0");
-  OwnHostRegistry book = Book();
+  OwnHostRegistry book = Registry();
   EXPECT_THAT(book.Current()->addresses,
               UnorderedElementsAre(Ip("127.0.0.1"), Ip("10.0.0.2"), Ip("2001:db8::2")));
   EXPECT_THAT(book.Current()->listeners, UnorderedElementsAre(smtp::Endpoint{Ip("127.0.0.1"), 25},
@@ -64,7 +64,7 @@ TEST_F(OwnHostsTest, AreAllInterfacesOfWhoListensOnAllAndFollowThem) {
 TEST_F(OwnHostsTest, WhoMayNotReadItsInterfacesSaysSoAndGoesByTheRest) {
   Listen("0.0.0.0");
   interfaces_ = absl::UnavailableError("getifaddrs: Address family not supported by protocol");
-  OwnHostRegistry book = Book();
+  OwnHostRegistry book = Registry();
   EXPECT_THAT(book.Current()->names, ElementsAre("mx2.example.com"));
   EXPECT_THAT(book.Current()->addresses, IsEmpty());
   EXPECT_THAT(book.warning(), HasSubstr("own_hosts"));
@@ -78,14 +78,14 @@ TEST_F(OwnHostsTest, WhoMayNotReadItsInterfacesSaysSoAndGoesByTheRest) {
 TEST_F(OwnHostsTest, OtherNodesCountAsOurselves) {
   Listen("10.0.0.2");
   members_ = {"MX1.example.com", "10.0.0.1", ""};
-  OwnHostRegistry book = Book();
+  OwnHostRegistry book = Registry();
   EXPECT_THAT(book.Current()->names, ElementsAre("mx1.example.com", "mx2.example.com"));
   EXPECT_EQ(book.Current()->addresses.count(Ip("10.0.0.1")), 1u);
 }
 
 TEST_F(OwnHostsTest, ThePolicysComeOnTopInThePlansOptions) {
   Listen("10.0.0.2");
-  OwnHostRegistry book = Book();
+  OwnHostRegistry book = Registry();
   PolicySettings policy;
   policy.own_names = {"backup.example.org"};
   policy.own_addresses = {"192.0.2.7", "2001:DB8:0::7"};

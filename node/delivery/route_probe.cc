@@ -52,7 +52,7 @@ bool IsExcluded(const smtp::NextHop& hop) {
 // a failed step says why.
 void TellHosts(const smtp::RoutePlan& plan, const RouteSettings& route,
                const smtp::ConnectionOptions& options, RouteProbeReport* report) {
-  report->tls = TlsInWords(route, plan.hops);
+  report->tls = DescribeTls(route, plan.hops);
   for (const smtp::NextHop& hop : plan.hops) {
     const std::string port = hop.endpoint.port == 25 ? "" : format(":{}", hop.endpoint.port);
     const std::string name = hop.host.starts_with('[') ? "" : hop.host + " ";
@@ -144,7 +144,7 @@ std::string InWords(const RouteSettings& route) {
   return text;
 }
 
-std::string TlsInWords(const RouteSettings& route) {
+std::string DescribeTls(const RouteSettings& route) {
   switch (route.tls) {
     case TlsPolicy::kNone:
       return "never: mail is sent in clear text";
@@ -158,7 +158,7 @@ std::string TlsInWords(const RouteSettings& route) {
   return "";
 }
 
-std::string TlsInWords(const RouteSettings& route, const std::vector<smtp::NextHop>& hops) {
+std::string DescribeTls(const RouteSettings& route, const std::vector<smtp::NextHop>& hops) {
   std::vector<std::string> wishes;
   bool others = false;
   bool by_policy = false;
@@ -173,13 +173,13 @@ std::string TlsInWords(const RouteSettings& route, const std::vector<smtp::NextH
     if (std::find(wishes.begin(), wishes.end(), wish) == wishes.end()) wishes.push_back(wish);
   }
   const std::string rest =
-      by_policy ? "required, with a valid certificate, by the MTA-STS policy" : TlsInWords(route);
+      by_policy ? "required, with a valid certificate, by the MTA-STS policy" : DescribeTls(route);
   if (wishes.empty()) return rest;
   const std::string text = format("DANE, {}", fmt::join(wishes, "; "));
   return others ? format("{}; else {}", text, rest) : text;
 }
 
-boost::asio::awaitable<RouteProbeReport> RunProbe(ProbePlace place, RouteProbeTask task) {
+boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeTask task) {
   const RouteSettings& route = task.Route();
   RouteProbeReport report;
   report.route = InWords(route);

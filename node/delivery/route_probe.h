@@ -1,7 +1,7 @@
 // node/delivery/route_probe.h
 // Tests a route without sending mail: DNS, connection, TLS, SMTP AUTH, QUIT. It uses the same
 // settings as delivery attempts, but takes no permit and ignores backoff.
-// Threads: those of ProbePlace's executor; the rest are values.
+// Threads: those of ProbeTarget's executor; the rest are values.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -51,7 +51,7 @@ struct RouteProbeReport {
 };
 
 // The probe's dependencies, which must outlive it.
-struct ProbePlace {
+struct ProbeTarget {
   boost::asio::any_io_executor executor;
   smtp::Resolver& resolver;
   ProviderAuthGate& logins;
@@ -63,13 +63,13 @@ struct ProbePlace {
 };
 
 // Runs on the executor of `place`. Never fails: the report says what happened.
-boost::asio::awaitable<RouteProbeReport> RunProbe(ProbePlace place, RouteProbeTask task);
+boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeTask task);
 
 // "mail to * goes to [smtp.example]:587, as user apikey".
 std::string InWords(const RouteSettings& route);
 // Describes the route's TLS requirement.
-std::string TlsInWords(const RouteSettings& route);
+std::string DescribeTls(const RouteSettings& route);
 // The same, including the hosts' DANE requirements.
-std::string TlsInWords(const RouteSettings& route, const std::vector<smtp::NextHop>& hops);
+std::string DescribeTls(const RouteSettings& route, const std::vector<smtp::NextHop>& hops);
 
 }  // namespace holdfast::node

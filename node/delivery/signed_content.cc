@@ -24,7 +24,7 @@ bool HasSignature(const std::vector<smtp::DkimHeaderField>& fields) {
 
 void SignedContent::LogUnsigned(const AttemptTask& mail, std::string_view domain,
                                 std::string_view why) {
-  if (!keys_->IsNews(mail.queue_id)) return;
+  if (!keys_->IsFirstReport(mail.queue_id)) return;
   Log(LogLevel::kWarn, "unsigned",
       {{"queue_id", mail.queue_id}, {"domain", domain}, {"reason", why}});
 }
@@ -45,7 +45,7 @@ boost::asio::awaitable<absl::Status> SignedContent::Read(smtp::DkimContent& read
 
 boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail,
                                                          std::string converted, absl::Time now) {
-  const bool may_sign = keys_ != nullptr && mail.vouched != Vouched::kNobody && keys_->any();
+  const bool may_sign = keys_ != nullptr && mail.vouched != MailTrust::kNobody && keys_->any();
   if (!may_sign && converted.empty()) co_return absl::OkStatus();
   smtp::DkimContent look(smtp::DkimContent::kHeader);
   absl::Status read = co_await Read(look);
@@ -61,7 +61,7 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
   const std::string domain = may_sign ? smtp::FromDomain(fields) : "";
   const std::string& also = mail.policy->settings().also_sign_as;
   if (domain.empty() || (!keys_->Has(domain) && !keys_->Has(also))) co_return absl::OkStatus();
-  if (mail.vouched == Vouched::kUnknown) {
+  if (mail.vouched == MailTrust::kUnknown) {
     LogUnsigned(
         mail, domain,
         "it was accepted at a feature level that does not record whether the client is trusted");

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "node/common/await_callback.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 
 namespace holdfast::node {
 
@@ -57,8 +57,9 @@ void SlotConnections::Give(std::unique_ptr<smtp::Connection> connection, bool ex
   // Its certificate may be valid only for this destination's name.
   const bool has_own_names =
       connection->demand() != nullptr && connection->demand()->names.size() > 1;
-  const bool is_site = !by_mx_ || (PlaceName(remote.host, remote.endpoint.port) == slot_.next_hop &&
-                                   !has_own_names && !exclusive);
+  const bool is_site =
+      !by_mx_ || (HostPortName(remote.host, remote.endpoint.port) == slot_.next_hop &&
+                  !has_own_names && !exclusive);
   pool_.Give(is_site ? key_ : KeyOf("for " + destination_), std::move(connection));
   if (!may_keep_) pool_.End(key_.source);
 }

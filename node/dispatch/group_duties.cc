@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "node/bounce/expiry.h"
 #include "node/delivery/attempt_finding.h"
+#include "node/delivery/mail_trust.h"
 #include "node/delivery/route_options.h"
-#include "node/delivery/vouched.h"
 #include "node/submit/envelope_codec.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
@@ -56,11 +56,11 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       parts_(parts),
       options_(options),
       rows_(parts.groups.Rows(group)),
-      ways_(parts.policy, parts.next_hops, parts.clock,
-            [&self_pause = parts.self_pause](std::string_view destination) {
-              return self_pause.IsOnTrial(destination);
-            }),
-      scheduler_(options.scheduler, ways_, parts.permits, group.value()),
+      route_lookup_(parts.policy, parts.next_hops, parts.clock,
+                    [&self_pause = parts.self_pause](std::string_view destination) {
+                      return self_pause.IsOnTrial(destination);
+                    }),
+      scheduler_(options.scheduler, route_lookup_, parts.permits, group.value()),
       next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock),
       notices_(parts.store, group, options.hostname, parts.next_queue_id),
       outcomes_(notices_, parts.next_hops),
@@ -237,7 +237,7 @@ void GroupDuties::RunScheduler(bool all_due) {
   scheduler_.SetPaused(!MayAttempt() || recorder_->stuck());
   parts_.permits.Advance(parts_.clock.SinceBoot());
   parts_.permits.AllowBehind(parts_.gate.roomy());
-  for (const LoginPause& one : parts_.logins.TakeNews()) {
+  for (const LoginPause& one : parts_.logins.TakeUpdates()) {
     parts_.permits.Bar(one.login, one.until, one.why);
   }
   // Before it grants by the old one.
@@ -377,7 +377,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   task->attempts_before = unit.row.attempts();
   task->accepted = absl::FromUnixMicros(view.row.accepted_us());
   task->message_id = view.row.envelope().message_id();
-  task->vouched = VouchedOf(view.row.envelope());
+  task->vouched = MailTrustOf(view.row.envelope());
   task->transaction = TransactionOf(view.row.envelope());
   task->policy = parts_.policy.Current();
   for (const queue::rows::RecipientRow& recipient : unit.row.recipients()) {

@@ -208,7 +208,7 @@ class GroupDuties {
   const DutyParts parts_;
   const DutyOptions options_;
   const std::unique_ptr<raft::StateReader> rows_;
-  const RouteSelector ways_;
+  const RouteSelector route_lookup_;
   queue::Scheduler scheduler_;
   NextHopEntry next_hop_entry_;
   NoticeWriter notices_;

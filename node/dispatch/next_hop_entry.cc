@@ -6,22 +6,23 @@
 #include <utility>
 
 #include "base/status.h"
-#include "node/limits/paused_places.h"
+#include "node/limits/pause_lookup.h"
 
 namespace holdfast::node {
 
-bool NextHopEntry::IsPaused(std::string_view destination, const queue::Mailer& mailer) const {
+bool NextHopEntry::IsPaused(std::string_view destination, const queue::Originator& mailer) const {
   return PauseOf(*policy_.Current(), next_hops_, destination, &mailer, clock_.Now()) != nullptr;
 }
 
-std::string NextHopEntry::WhyGivenUp(const queue::Grant& grant, const queue::Mailer& mailer) const {
+std::string NextHopEntry::WhyGivenUp(const queue::Grant& grant,
+                                     const queue::Originator& mailer) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const Pause* const pause = PauseOf(*policy, next_hops_, grant.destination, &mailer, clock_.Now());
   const bool is_ours = pause != nullptr && pause->actor == kPausedByNode;
   return is_ours ? pause->reason : grant.failed_already;
 }
 
-AttemptSlot NextHopEntry::SlotOf(const queue::Grant& grant, const queue::Mailer& mailer) {
+AttemptSlot NextHopEntry::SlotOf(const queue::Grant& grant, const queue::Originator& mailer) {
   AttemptSlot slot;
   slot.place = grant.next_hop ? grant.next_hop->key.text() : grant.destination;
   slot.number = grant.next_hop ? grant.next_hop_slot : grant.slot;
@@ -41,14 +42,14 @@ AttemptSlot NextHopEntry::SlotOf(const queue::Grant& grant, const queue::Mailer&
 }
 
 NextHopAnswer NextHopEntry::Enter(const queue::UnitKey& key, uint64_t attempt_id,
-                                  const std::string& destination, const queue::Mailer& mailer,
+                                  const std::string& destination, const queue::Originator& mailer,
                                   const std::string& has_permit_for, const NextHopSite& site) {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  const std::optional<queue::NextHopPlace> place =
+  const std::optional<queue::NextHopLimits> place =
       next_hops_.Learn(*policy, policy->RouteFor(destination, mailer.sender), destination, site);
   if (const Pause* const pause = PauseOf(*policy, next_hops_, destination, &mailer, clock_.Now())) {
     scheduler_.AskLimits(destination);
-    return {MakeStatus(absl::StatusCode::kResourceExhausted, "{} is paused", pause->PlaceText()),
+    return {MakeStatus(absl::StatusCode::kResourceExhausted, "{} is paused", pause->TargetText()),
             false};
   }
   if (!place || place->key.text() == has_permit_for) return {absl::OkStatus(), true};

@@ -17,8 +17,8 @@
 #include "node/control/policy.h"
 #include "node/delivery/attempt_slot.h"
 #include "node/limits/next_hops.h"
+#include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler.h"
-#include "queue/schedule/ways.h"
 
 namespace holdfast::node {
 
@@ -35,17 +35,17 @@ class NextHopEntry {
         clock_(clock) {}
 
   // The slot for this grant's attempt.
-  AttemptSlot SlotOf(const queue::Grant& grant, const queue::Mailer& mailer);
+  AttemptSlot SlotOf(const queue::Grant& grant, const queue::Originator& mailer);
 
   // Whether a pause covers this mail.
-  bool IsPaused(std::string_view destination, const queue::Mailer& mailer) const;
+  bool IsPaused(std::string_view destination, const queue::Originator& mailer) const;
   // The reason to give the sender of mail that expired during a backoff. It includes the text of an
   // automatic pause, but never an operator's.
-  std::string WhyGivenUp(const queue::Grant& grant, const queue::Mailer& mailer) const;
+  std::string WhyGivenUp(const queue::Grant& grant, const queue::Originator& mailer) const;
 
  private:
   NextHopAnswer Enter(const queue::UnitKey& key, uint64_t attempt_id,
-                      const std::string& destination, const queue::Mailer& mailer,
+                      const std::string& destination, const queue::Originator& mailer,
                       const std::string& has_permit_for, const NextHopSite& site);
 
   queue::Scheduler& scheduler_;

@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "node/bounce/expiry.h"
-#include "node/limits/paused_places.h"
+#include "node/limits/pause_lookup.h"
 #include "node/limits/route_selector.h"
 #include "queue/state/queue_state.h"
 

@@ -27,7 +27,7 @@ ShareExchange::Options ShareOptionsOf(const QueueGroups::Options& options) {
 }  // namespace
 
 QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdges edges,
-                         Random& luck)
+                         Random& rng)
     : parts_(parts),
       options_(options),
       gate_(options.attempts.connections_max, options.attempts.memory_bytes_max),
@@ -39,7 +39,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       user_auto_suspend_(
           {parts.groups, parts.peers, parts.apply, parts.policy, parts.records, parts.clock}),
       outbound_(options.self, OutboundParts()) {
-  edges.seed = luck.Next();
+  edges.seed = rng.Next();
   IntentRecorder* intents = this;
   if (options.watch_intents) {
     watch_ = options.watch_intents(*this);
@@ -48,7 +48,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
-  MakeDuties(luck);
+  MakeDuties(rng);
 }
 
 QueueGroups::~QueueGroups() = default;
@@ -74,7 +74,7 @@ OutboundMonitor::Parts QueueGroups::OutboundParts() {
   return parts;
 }
 
-void QueueGroups::MakeDuties(Random& luck) {
+void QueueGroups::MakeDuties(Random& rng) {
   const DutyParts parts{parts_.host,
                         parts_.groups,
                         parts_.peers,
@@ -107,8 +107,8 @@ void QueueGroups::MakeDuties(Random& luck) {
   for (uint32_t number = 1; number <= options_.queue_groups; ++number) {
     const GroupId group{number};
     options.scheduler.first_attempt_id = (uint64_t{number} << 40) + 1;
-    options.scheduler.seed = luck.Next();
-    options.seed = luck.Next();
+    options.scheduler.seed = rng.Next();
+    options.seed = rng.Next();
     duties_.push_back(std::make_unique<GroupDuties>(group, parts, options));
     machines_.push_back(std::make_unique<QueueMachine>(
         group, *duties_.back(), parts_.leaders, parts_.metrics, parts_.level, parts_.applied));

@@ -86,7 +86,7 @@ class QueueGroups final : public IntentRecorder {
   };
 
   // `luck` seeds the random choices of schedulers, retries and attempts.
-  QueueGroups(const Parts& parts, const Options& options, AttemptEdges edges, Random& luck);
+  QueueGroups(const Parts& parts, const Options& options, AttemptEdges edges, Random& rng);
   ~QueueGroups() override;
 
   uint32_t size() const { return options_.queue_groups; }
@@ -139,7 +139,7 @@ class QueueGroups final : public IntentRecorder {
   static size_t Place(GroupId group) { return group.value() - 1; }
   ShareExchange::Parts ShareParts();
   OutboundMonitor::Parts OutboundParts();
-  void MakeDuties(Random& luck);
+  void MakeDuties(Random& rng);
 
   const Parts parts_;
   const Options options_;

@@ -54,7 +54,7 @@ absl::StatusOr<std::shared_ptr<const DkimSigningKey>> DkimKeys::ReadKey(const Re
   return made;
 }
 
-bool DkimKeys::IsNews(const std::string& queue_id) {
+bool DkimKeys::IsFirstReport(const std::string& queue_id) {
   MutexLock lock(mutex_);
   if (told_.size() >= kToldMax) told_.clear();
   return told_.insert(queue_id).second;

@@ -46,7 +46,7 @@ class DkimKeys {
                                                                          std::string_view also);
   // True on the first call for a message, so that sending it unsigned is logged once. May be true
   // again after kToldMax other messages.
-  bool IsNews(const std::string& queue_id);
+  bool IsFirstReport(const std::string& queue_id);
 
  private:
   absl::StatusOr<std::shared_ptr<const DkimSigningKey>> ReadKey(const RecordRow& row);

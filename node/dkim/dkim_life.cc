@@ -170,11 +170,11 @@ std::vector<DomainKey> KeysInUse(std::vector<DomainKey> keys) {
   return keys;
 }
 
-absl::Duration NextDkimLook(const DkimKey& key, absl::Time now) {
+absl::Duration NextDkimCheck(const DkimKey& key, absl::Time now) {
   if (key.state() != DkimKey::WAITING) {
     return key.missing_us() == 0 ? absl::Hours(1) : absl::Minutes(10);
   }
-  return std::clamp((now - At(key.created_us())) / 10, kFirstDkimLook, absl::Hours(1));
+  return std::clamp((now - At(key.created_us())) / 10, kFirstDkimCheck, absl::Hours(1));
 }
 
 bool MayAskResolver(const DkimKey& key, absl::Time now) {

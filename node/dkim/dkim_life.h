@@ -80,8 +80,8 @@ std::vector<DomainKey> KeysInUse(std::vector<DomainKey> keys);
 
 // The interval until the next lookup. New keys are checked often, but not immediately: an early
 // query would make the resolver cache a negative answer.
-inline constexpr absl::Duration kFirstDkimLook = absl::Minutes(1);
-absl::Duration NextDkimLook(const record::DkimKey& key, absl::Time now);
+inline constexpr absl::Duration kFirstDkimCheck = absl::Minutes(1);
+absl::Duration NextDkimCheck(const record::DkimKey& key, absl::Time now);
 // Whether background checks may query the resolver in addition to the authoritative servers. While
 // this is false, the resolver has no negative answer cached when the operator first checks.
 bool MayAskResolver(const record::DkimKey& key, absl::Time now);

@@ -214,11 +214,11 @@ TEST_F(DkimLifeTest, TheResolverDecidesWhenNameServersCannot) {
 
 TEST_F(DkimLifeTest, LookupsBackOffForAnUnpublishedRecord) {
   Add("a");
-  EXPECT_EQ(NextDkimLook(keys_[0].key, now_), absl::Minutes(1));
+  EXPECT_EQ(NextDkimCheck(keys_[0].key, now_), absl::Minutes(1));
   now_ += absl::Hours(2);
-  EXPECT_EQ(NextDkimLook(keys_[0].key, now_), absl::Minutes(12));
+  EXPECT_EQ(NextDkimCheck(keys_[0].key, now_), absl::Minutes(12));
   now_ += absl::Hours(200);
-  EXPECT_EQ(NextDkimLook(keys_[0].key, now_), absl::Hours(1));
+  EXPECT_EQ(NextDkimCheck(keys_[0].key, now_), absl::Hours(1));
 }
 
 TEST_F(DkimLifeTest, EarlyChecksDoNotCauseNegativeCaching) {

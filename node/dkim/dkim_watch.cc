@@ -219,17 +219,17 @@ void DkimWatch::Stop() {
 
 void DkimWatch::Tick() {
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_round_ || !parts_.leads() || looking_.exchange(true)) return;
+  if (now < next_round_ || !parts_.leads() || checking_.exchange(true)) return;
   next_round_ = now + kRoundInterval;
   if (!context_.TryPost([this] {
-        LookAtDue();
-        looking_ = false;
+        InspectDue();
+        checking_ = false;
       })) {
-    looking_ = false;
+    checking_ = false;
   }
 }
 
-void DkimWatch::LookAtDue() {
+void DkimWatch::InspectDue() {
   const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
   const absl::Time now = parts_.clock.Now();
   std::map<std::string, absl::Time> due;
@@ -245,10 +245,10 @@ void DkimWatch::LookAtDue() {
       const auto known = due_.find(rows[i].name);
       absl::Time next = known != due_.end()
                             ? known->second
-                            : absl::FromUnixMicros(key.created_us()) + kFirstDkimLook;
+                            : absl::FromUnixMicros(key.created_us()) + kFirstDkimCheck;
       if (next <= now) {
         domain.wanted.insert(domain.keys[i].selector);
-        next = now + NextDkimLook(key, now);
+        next = now + NextDkimCheck(key, now);
       }
       due[rows[i].name] = next;
     }
@@ -262,7 +262,7 @@ void DkimWatch::LookAtDue() {
              now + kRoundTimeout, nullptr);
   if (followed.ok() || stopping_) return;
   // The results were not saved, so repeat the lookups soon.
-  for (auto& [name, next] : due_) next = std::min(next, now + kFirstDkimLook);
+  for (auto& [name, next] : due_) next = std::min(next, now + kFirstDkimCheck);
   Log(LogLevel::kWarn, "dkim_not_followed", {{"reason", Message(followed)}});
 }
 

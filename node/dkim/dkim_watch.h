@@ -59,7 +59,7 @@ class DkimWatch {
   struct Answers;
   struct Question;
 
-  void LookAtDue();
+  void InspectDue();
   // Looks up the wanted keys and commits the resulting changes. `domains` was read from `records`.
   absl::Status Follow(const RecordSnapshot& records, std::vector<Domain> domains,
                       const std::string& actor, absl::Time deadline,
@@ -73,7 +73,7 @@ class DkimWatch {
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> looking_{false};
+  std::atomic<bool> checking_{false};
   absl::Duration next_round_;              // Used only on the ticker.
   std::map<std::string, absl::Time> due_;  // By record, on `context_`.
   ThreadContext context_;

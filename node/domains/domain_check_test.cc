@@ -21,13 +21,13 @@ class DomainCheckTest : public ::testing::Test {
       const std::string name = format("relay{}.example.com", i);
       const std::string address = format("192.0.2.{}", i);
       const std::string key(32, static_cast<char>('0' + i));
-      face_.nodes.push_back(
+      identities_.nodes.push_back(
           {static_cast<uint64_t>(i), name, {Ip(address)}, {{"whole" + key, key, Day(30)}}});
       zone_.Add(name, "A", address);
       zone_.Add(name, "TXT", format("v=spf1 ip4:{} -all", address));
       zone_.Add(format("{}.2.0.192.in-addr.arpa", i), "PTR", name);
     }
-    face_.mx_names = {"relay1.example.com", "relay2.example.com"};
+    identities_.mx_names = {"relay1.example.com", "relay2.example.com"};
     facts_.domain = "shop.example";
   }
 
@@ -46,8 +46,8 @@ class DomainCheckTest : public ::testing::Test {
 
   std::vector<Finding> Findings() const {
     return zone_.Ask([&](smtp::DnsNotes& dns) {
-      std::vector<Finding> all = CheckDomain(facts_, face_, now_, dns);
-      const std::vector<Finding> nodes = CheckNodes(face_, dns);
+      std::vector<Finding> all = CheckDomain(facts_, identities_, now_, dns);
+      const std::vector<Finding> nodes = CheckNodes(identities_, dns);
       all.insert(all.end(), nodes.begin(), nodes.end());
       return all;
     });
@@ -86,7 +86,7 @@ class DomainCheckTest : public ::testing::Test {
 
   const absl::Time now_ = absl::FromUnixSeconds(1'797'000'000);  // 11 Dec 2026.
   testing::DnsZone zone_;
-  ClusterIdentity face_;
+  ClusterIdentity identities_;
   DomainFacts facts_;
 };
 
@@ -115,13 +115,13 @@ TEST_F(DomainCheckTest, SpfThatIsInvalid) {
 }
 
 TEST_F(DomainCheckTest, SpfBehindANat) {
-  face_.nodes[1].addresses = {Ip("10.0.0.2")};
+  identities_.nodes[1].addresses = {Ip("10.0.0.2")};
   EXPECT_EQ(Say("PTR"), "ok: 192.0.2.1 is relay1.example.com (forward-confirmed)");
   zone_.Add("shop.example", "TXT", "v=spf1 ip4:192.0.2.1 -all");
   EXPECT_EQ(Say("SPF"),
             "unknown: node 2 connects from 10.0.0.2, which is not a public address: set the public "
             "addresses in the policy: outbound { public_addresses: \"...\" }");
-  face_.public_addresses = {Ip("192.0.2.1")};
+  identities_.public_addresses = {Ip("192.0.2.1")};
   EXPECT_EQ(Say("SPF"), "ok: covers the outgoing address, 0 of 10 lookups used");
 }
 
@@ -158,7 +158,7 @@ TEST_F(DomainCheckTest, SpfThatFailsEveryAddressFailsBehindASmarthost) {
 }
 
 TEST_F(DomainCheckTest, SpfAdviceRepairsMistypedTerms) {
-  face_.nodes.pop_back();
+  identities_.nodes.pop_back();
   for (const char* record :
        {"v=spf1 include: office.example -all", "v=spf1 include:office.example, - all",
         "v=spf1 include:office.example\t-all", " v=spf1 include:office.example -all",
@@ -280,7 +280,7 @@ TEST_F(DomainCheckTest, TheNameInEhloHasSpfForBounces) {
   ExpectFixedByAdvice("EHLO",
                       "fail: bounces fail SPF: the record of relay1.example.com does not authorize "
                       "192.0.2.1 (-all)");
-  face_.nodes[0].name = "[127.0.0.1]";
+  identities_.nodes[0].name = "[127.0.0.1]";
   EXPECT_EQ(Say("EHLO"),
             "warn: a node uses [127.0.0.1] as its EHLO name: set `hostname` in its node file");
 }
@@ -288,7 +288,7 @@ TEST_F(DomainCheckTest, TheNameInEhloHasSpfForBounces) {
 TEST_F(DomainCheckTest, MtaStsPoliciesListUsWhereWeAreTheMx) {
   const auto wants = [this] {
     return zone_.Ask(
-        [&](smtp::DnsNotes& dns) { return WantsMtaStsPolicy("shop.example", face_, dns); });
+        [&](smtp::DnsNotes& dns) { return WantsMtaStsPolicy("shop.example", identities_, dns); });
   };
   zone_.Add("_mta-sts.shop.example", "TXT", "v=STSv1; id=1");
   EXPECT_FALSE(wants());
@@ -319,7 +319,7 @@ TEST_F(DomainCheckTest, TlsaRecordsFitTheCertificateWhereWeAreTheMx) {
                       "of node 1: senders that enforce DANE cannot deliver here");
   zone_.Remove("_25._tcp.relay1.example.com");
   std::string whole;
-  for (const char c : face_.nodes[0].certificates[0].certificate_sha256) {
+  for (const char c : identities_.nodes[0].certificates[0].certificate_sha256) {
     whole += format("{:02x}", static_cast<unsigned char>(c));
   }
   zone_.Add("_25._tcp.relay1.example.com", "TLSA", "3 0 1 " + whole);

@@ -31,7 +31,7 @@ DomainCheckUpdate NextDomainCheck(const record::DomainCheck& before,
   for (const record::DomainProblem& one : before.problems()) known[one.domain()] = one.text();
   std::map<std::string, std::string> next;
   if (!all) next = known;
-  DomainCheckUpdate news;
+  DomainCheckUpdate updates;
   for (const DomainReport& report : reports) {
     std::string problem = ProblemIn(report.findings);
     const auto was = known.find(report.domain);
@@ -41,29 +41,29 @@ DomainCheckUpdate NextDomainCheck(const record::DomainCheck& before,
     if (problem.empty() && unsure && was != known.end()) problem = was->second;
     if (problem.empty()) {
       next.erase(report.domain);
-      if (was != known.end()) news.recovered.push_back(report.domain);
+      if (was != known.end()) updates.recovered.push_back(report.domain);
       continue;
     }
     next[report.domain] = problem;
     if (was != known.end()) continue;
-    record::DomainProblem& one = news.broken.emplace_back();
+    record::DomainProblem& one = updates.broken.emplace_back();
     one.set_domain(report.domain);
     one.set_text(problem);
   }
-  news.now = before;
-  news.now.clear_problems();
+  updates.now = before;
+  updates.now.clear_problems();
   if (all) {
-    news.now.set_checked_us(absl::ToUnixMicros(now));
-    news.now.set_domains(static_cast<uint32_t>(reports.size()));
+    updates.now.set_checked_us(absl::ToUnixMicros(now));
+    updates.now.set_domains(static_cast<uint32_t>(reports.size()));
   }
-  news.now.set_problems_total(static_cast<uint32_t>(next.size()));
+  updates.now.set_problems_total(static_cast<uint32_t>(next.size()));
   for (auto& [domain, text] : next) {
-    if (news.now.problems_size() == static_cast<int>(kProblemsMax)) break;
-    record::DomainProblem& one = *news.now.add_problems();
+    if (updates.now.problems_size() == static_cast<int>(kProblemsMax)) break;
+    record::DomainProblem& one = *updates.now.add_problems();
     one.set_domain(domain);
     one.set_text(text);
   }
-  return news;
+  return updates;
 }
 
 }  // namespace holdfast::node

@@ -12,12 +12,12 @@ class DomainNotesTest : public ::testing::Test {
   }
   // "+a -b": the domains that have started to fail, and those that have recovered.
   std::string Next(const std::vector<DomainReport>& reports, bool all) {
-    const DomainCheckUpdate news =
+    const DomainCheckUpdate updates =
         NextDomainCheck(last_, reports, all, absl::FromUnixSeconds(1000));
-    last_ = news.now;
+    last_ = updates.now;
     std::string text;
-    for (const record::DomainProblem& one : news.broken) text += " +" + one.domain();
-    for (const std::string& domain : news.recovered) text += " -" + domain;
+    for (const record::DomainProblem& one : updates.broken) text += " +" + one.domain();
+    for (const std::string& domain : updates.recovered) text += " -" + domain;
     return text;
   }
 

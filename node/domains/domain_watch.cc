@@ -69,20 +69,20 @@ void DomainWatch::Stop() {
 
 void DomainWatch::Tick() {
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_ || !parts_.leads() || looking_) return;
+  if (now < next_ || !parts_.leads() || checking_) return;
   next_ = now + kTickInterval;
   const record::DomainCheck last = LastCheck(*parts_.records.Current());
   if (parts_.clock.Now() < absl::FromUnixMicros(last.checked_us()) + kInterval) return;
-  looking_ = true;
+  checking_ = true;
   if (!context_.TryPost([this] {
-        LookAtAll();
-        looking_ = false;
+        InspectAll();
+        checking_ = false;
       })) {
-    looking_ = false;
+    checking_ = false;
   }
 }
 
-void DomainWatch::LookAtAll() {
+void DomainWatch::InspectAll() {
   const std::vector<std::string> all = Sending();
   std::vector<DomainReport> reports;
   for (size_t begin = 0; begin < all.size(); begin += kDomainsMax) {
@@ -158,17 +158,17 @@ absl::StatusOr<DomainReports> DomainWatch::Check(const std::vector<std::string>&
 absl::Status DomainWatch::Remember(const std::vector<DomainReport>& reports, bool all,
                                    const std::string& actor) {
   const record::DomainCheck before = LastCheck(*parts_.records.Current());
-  const DomainCheckUpdate news = NextDomainCheck(before, reports, all, parts_.clock.Now());
-  if (news.now.SerializeAsString() == before.SerializeAsString()) return absl::OkStatus();
+  const DomainCheckUpdate updates = NextDomainCheck(before, reports, all, parts_.clock.Now());
+  if (updates.now.SerializeAsString() == before.SerializeAsString()) return absl::OkStatus();
   RecordEdit edit = parts_.records.EditOf(kCheckKind, kCheckName);
-  edit.open = news.now.SerializeAsString();
+  edit.open = updates.now.SerializeAsString();
   HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
-      {edit}, {actor, "domain check", "", format("{} with problems", news.now.problems_total())},
+      {edit}, {actor, "domain check", "", format("{} with problems", updates.now.problems_total())},
       parts_.clock.Now() + kChangeTime));
-  for (const record::DomainProblem& one : news.broken) {
+  for (const record::DomainProblem& one : updates.broken) {
     Log(LogLevel::kWarn, "domain_refused", {{"domain", one.domain()}, {"reason", one.text()}});
   }
-  for (const std::string& domain : news.recovered) {
+  for (const std::string& domain : updates.recovered) {
     Log(LogLevel::kInfo, "domain_mended", {{"domain", domain}});
   }
   return absl::OkStatus();

@@ -65,7 +65,7 @@ class DomainWatch {
   void Stop();
 
  private:
-  void LookAtAll();
+  void InspectAll();
   absl::StatusOr<DomainReports> Look(const std::vector<std::string>& domains);
   // Fetches the MTA-STS policies that are needed. False if none is, or if the node is stopping.
   bool FetchPolicies(const ClusterIdentity& identity, smtp::DnsNotes& notes,
@@ -76,7 +76,7 @@ class DomainWatch {
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> looking_{false};
+  std::atomic<bool> checking_{false};
   absl::Duration next_;  // Used only on the ticker.
   ThreadContext context_;
 };

@@ -15,14 +15,14 @@
 #include "base/clock.h"
 #include "node/explain/wait_text.h"
 #include "node/limits/share_exchange.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 
 namespace holdfast::node {
 
 // Mail for a destination, with its sender if the route depends on that.
 struct WaitingMail {
   std::string destination;
-  std::optional<queue::Mailer> mailer;
+  std::optional<queue::Originator> mailer;
 };
 
 // The delays of such mail that is due and not being attempted, under the same keys.

@@ -12,7 +12,7 @@
 #include "node/config/config_reader.h"
 #include "node/control/policy.h"
 #include "node/groups/fake_groups.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "node/peers/fake_peers.h"
 
 namespace holdfast::node {

@@ -30,7 +30,7 @@ WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl:
   switch (wait.why) {
     case Why::kNothing:
       break;
-    case Why::kRests:
+    case Why::kBackoff:
       return Make(name, until, wait.answer.empty() ? "no response" : wait.answer);
     case Why::kProbe:
       return Make(name + ", which is being retried", std::nullopt, wait.answer);

@@ -21,7 +21,7 @@ TEST(WaitTextTest, SaysWhatForAndUntilWhen) {
   EXPECT_EQ(rate.text, "waits for the rate limit of a.test until 2027-01-15T08:00:05Z");
   EXPECT_EQ(rate.waits_for, "the rate limit of a.test");
   EXPECT_EQ(rate.until, kNow + absl::Seconds(5));
-  const WaitText rests = Text(kHop, {Why::kRests, absl::Seconds(160), "451 4.4.1 refused"});
+  const WaitText rests = Text(kHop, {Why::kBackoff, absl::Seconds(160), "451 4.4.1 refused"});
   EXPECT_EQ(rests.text,
             "waits for next hop smtp.test:587 until 2027-01-15T08:01:00Z: 451 4.4.1 refused");
   EXPECT_EQ(rests.waits_for, "next hop smtp.test:587: 451 4.4.1 refused");

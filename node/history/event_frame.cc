@@ -28,7 +28,7 @@ void EventFrame::Add(const history::LoggedEvent& logged) {
   AddEntries(logged.event(), {group_, logged.index()});
 }
 
-void EventFrame::AddEntries(const admin::MailEvent& event, LogPlace place) {
+void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition place) {
   std::vector<IndexEntry>& entries = piece_.entries;
   entries.push_back(MessageEntry(event.queue_id(), place));
   if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), place));

@@ -57,7 +57,7 @@ std::string QueueIdOf(const IndexEntry& term_entry) {
   return queue::QueueId::FromParts(milliseconds, rest >> 20, rest).ToString();
 }
 
-IndexEntry MessageEntry(std::string_view queue_id, LogPlace place) {
+IndexEntry MessageEntry(std::string_view queue_id, LogPosition place) {
   const PackedId id = Pack(queue_id);
   // Ids created at the same time differ in few bits; multiplying spreads them over the upper bits.
   uint64_t hash = (id.low ^ id.high << 48) * 0x9e3779b97f4a7c15ULL;
@@ -66,7 +66,7 @@ IndexEntry MessageEntry(std::string_view queue_id, LogPlace place) {
   return {(hash & kKeyMask) | kMessageKind, uint64_t{place.group.value()} << kIndexBits | index};
 }
 
-LogPlace PlaceOf(const IndexEntry& message_entry) {
+LogPosition PlaceOf(const IndexEntry& message_entry) {
   return {GroupId(static_cast<uint32_t>(message_entry.low >> kIndexBits)),
           message_entry.low & ((uint64_t{1} << kIndexBits) - 1)};
 }

@@ -32,13 +32,13 @@ IndexEntry TermEntry(uint64_t term_hash, std::string_view queue_id);
 std::string QueueIdOf(const IndexEntry& term_entry);
 
 // An entry of a queue group's log.
-struct LogPlace {
+struct LogPosition {
   GroupId group;
   uint64_t index = 0;
-  friend bool operator==(const LogPlace&, const LogPlace&) = default;
+  friend bool operator==(const LogPosition&, const LogPosition&) = default;
 };
-IndexEntry MessageEntry(std::string_view queue_id, LogPlace place);
-LogPlace PlaceOf(const IndexEntry& message_entry);
+IndexEntry MessageEntry(std::string_view queue_id, LogPosition place);
+LogPosition PlaceOf(const IndexEntry& message_entry);
 
 // The stored form: sixteen bytes that sort in the same order.
 std::string BytesOf(const IndexEntry& entry);

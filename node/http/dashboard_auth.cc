@@ -88,7 +88,7 @@ PageAnswer DashboardAuth::Ask(const PageVisit& visit) const {
   }
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const std::optional<PageLoginSettings>& login = policy->settings().page_login;
-  if (!login) return {PageAccess::kClosed, WayIn(visit), {}};
+  if (!login) return {PageAccess::kClosed, AccessAdvice(visit), {}};
   const PageAnswer ask = {
       PageAccess::kLogIn,
       "The dashboard shows mail addresses. Log in with the credentials of `page_login` in the "

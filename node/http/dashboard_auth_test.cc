@@ -29,18 +29,18 @@ class DashboardAuthTest : public ::testing::Test {
   PageAccess Try(const std::string& login, PageVisit visit = Visit("198.51.100.1")) {
     const std::string authorization = "Basic " + Base64(login);
     visit.authorization = authorization;
-    return door_.Ask(visit).access;
+    return auth_.Ask(visit).access;
   }
 
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   PolicyHolder policy_;
   AuthThrottle guard_;
   absl::StatusOr<LoginSecret> secret_ = LoginSecret{"hush: now", 1};
-  DashboardAuth door_{{policy_, [this](const std::string&) { return secret_; }, guard_, clock_}};
+  DashboardAuth auth_{{policy_, [this](const std::string&) { return secret_; }, guard_, clock_}};
 };
 
 TEST_F(DashboardAuthTest, WhoKnowsTheLoginMayLook) {
-  const PageAnswer asked = door_.Ask(Visit("198.51.100.1"));
+  const PageAnswer asked = auth_.Ask(Visit("198.51.100.1"));
   EXPECT_EQ(asked.access, PageAccess::kLogIn);
   EXPECT_NE(asked.text.find("page_login"), std::string::npos);
   EXPECT_EQ(Try("ops:hush: now"), PageAccess::kOpen);
@@ -51,24 +51,24 @@ TEST_F(DashboardAuthTest, WhoKnowsTheLoginMayLook) {
   }
   PageVisit odd = Visit("198.51.100.3");
   odd.authorization = "bASIC b3BzOmh1c2g6IG5vdw==";
-  EXPECT_EQ(door_.Ask(odd).access, PageAccess::kOpen) << "RFC 7235: the scheme is in any case";
+  EXPECT_EQ(auth_.Ask(odd).access, PageAccess::kOpen) << "RFC 7235: the scheme is in any case";
   odd.authorization = "Basic %%%";
-  EXPECT_EQ(door_.Ask(odd).access, PageAccess::kLogIn);
+  EXPECT_EQ(auth_.Ask(odd).access, PageAccess::kLogIn);
   odd.authorization = "Bearer b3BzOmh1c2g6IG5vdw==";
-  EXPECT_EQ(door_.Ask(odd).access, PageAccess::kLogIn);
+  EXPECT_EQ(auth_.Ask(odd).access, PageAccess::kLogIn);
 }
 
 TEST_F(DashboardAuthTest, PeopleAtTheMachineNeedNone) {
   PageVisit visit = Visit("192.0.2.7");
   visit.host = "127.0.0.1:7080";
-  EXPECT_EQ(door_.Ask(visit).access, PageAccess::kOpen);
+  EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kOpen);
   visit.proxied = true;
-  EXPECT_EQ(door_.Ask(visit).access, PageAccess::kLogIn);
+  EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kLogIn);
 }
 
 TEST_F(DashboardAuthTest, WithoutALoginItIsClosedToOthers) {
   SetPolicy("");
-  const PageAnswer closed = door_.Ask(Visit("198.51.100.1"));
+  const PageAnswer closed = auth_.Ask(Visit("198.51.100.1"));
   EXPECT_EQ(closed.access, PageAccess::kClosed);
   EXPECT_NE(closed.text.find("ssh "), std::string::npos);
   EXPECT_EQ(Try("ops:hush: now"), PageAccess::kClosed);
@@ -110,7 +110,7 @@ TEST_F(DashboardAuthTest, BehindAProxyOnThisMachineItsClientsCount) {
 TEST_F(DashboardAuthTest, TheOtherNodesHearOnlyOfFailures) {
   uint64_t seen = 0;
   for (int i = 0; i < 100; ++i) EXPECT_EQ(Try("ops:hush: now"), PageAccess::kOpen);
-  EXPECT_EQ(guard_.News(&seen, 10).size(), 0U);
+  EXPECT_EQ(guard_.Updates(&seen, 10).size(), 0U);
 }
 
 TEST_F(DashboardAuthTest, SaysWhenItCannotTell) {

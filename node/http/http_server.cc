@@ -102,10 +102,10 @@ PageVisit VisitOf(const Request& request, const Ends& ends) {
 void FillOverview(const HttpSources& sources, const PageVisit& visit, Response* response) {
   response->set("Cross-Origin-Resource-Policy", "same-origin");
   PageAnswer answer;
-  if (sources.may_look) {
-    answer = sources.may_look(visit);
+  if (sources.may_view) {
+    answer = sources.may_view(visit);
   } else if (!IsLocal(visit)) {
-    answer = {PageAccess::kClosed, WayIn(visit), {}};
+    answer = {PageAccess::kClosed, AccessAdvice(visit), {}};
   }
   switch (answer.access) {
     case PageAccess::kOpen:

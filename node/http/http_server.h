@@ -46,7 +46,7 @@ struct HttpSources {
   // left out: then the page has nothing to show.
   std::function<std::string()> overview_json = nullptr;
   // Who may see that. May be left out: then people at this machine may.
-  std::function<PageAnswer(const PageVisit&)> may_look = nullptr;
+  std::function<PageAnswer(const PageVisit&)> may_view = nullptr;
 };
 
 struct HttpOptions {

@@ -74,7 +74,7 @@ class HttpServerTest : public ::testing::Test {
       sources.status_json = [] { return std::string("{\"ready\":true}"); };
       sources.queue_json = [] { return std::string("{\"rows\":[]}"); };
       sources.overview_json = [this] { return overview_; };
-      sources.may_look = may_look_;
+      sources.may_view = may_look_;
     }
     sources.ready = [this] { return ready_; };
     auto server = HttpServer::Start(io_, options, sources);
@@ -163,7 +163,7 @@ TEST_F(HttpServerTest, FiguresOfTheFirstScreenAreForThisMachine) {
   EXPECT_EQ(BodyOf(early), "This node is starting\n");
 }
 
-TEST_F(HttpServerTest, AsksWhoMayLook) {
+TEST_F(HttpServerTest, AsksWhoMayView) {
   may_look_ = [](const PageVisit& visit) -> PageAnswer {
     if (visit.authorization == "Basic cGFnZTpodXNo") return {};
     if (visit.forwarded_for == "192.0.2.7")

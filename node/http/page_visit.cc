@@ -45,7 +45,7 @@ bool IsLocal(const PageVisit& visit) {
          (visit.referer.empty() || NamesThisMachine(AuthorityOf(visit.referer), visit));
 }
 
-std::string WayIn(const PageVisit& visit) {
+std::string AccessAdvice(const PageVisit& visit) {
   const std::string server = visit.server.ToString();
   const bool known = !visit.server.address.IsLoopback();
   return format(

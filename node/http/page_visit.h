@@ -46,6 +46,6 @@ bool FromThisMachine(const PageVisit& visit);
 bool IsLocal(const PageVisit& visit);
 
 // How to reach the dashboard if the policy has no `page_login`.
-std::string WayIn(const PageVisit& visit);
+std::string AccessAdvice(const PageVisit& visit);
 
 }  // namespace holdfast::node

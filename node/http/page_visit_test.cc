@@ -50,11 +50,11 @@ TEST(PageVisitTest, NobodyIsLocalThroughAProxy) {
 }
 
 TEST(PageVisitTest, TheWayInCanBeCopied) {
-  const std::string far = WayIn(Visit("192.0.2.8:40000", "192.0.2.7:7080", "x"));
+  const std::string far = AccessAdvice(Visit("192.0.2.8:40000", "192.0.2.7:7080", "x"));
   EXPECT_NE(far.find("\n  ssh -N -L 7080:192.0.2.7:7080 192.0.2.7\n"), std::string::npos) << far;
-  const std::string six = WayIn(Visit("[2001:db8::8]:40000", "[2001:db8::7]:7080", "x"));
+  const std::string six = AccessAdvice(Visit("[2001:db8::8]:40000", "[2001:db8::7]:7080", "x"));
   EXPECT_NE(six.find("\n  ssh -N -L 7080:[2001:db8::7]:7080 2001:db8::7\n"), std::string::npos);
-  const std::string near = WayIn(Visit("127.0.0.1:40000", "127.0.0.1:7080", "x"));
+  const std::string near = AccessAdvice(Visit("127.0.0.1:40000", "127.0.0.1:7080", "x"));
   EXPECT_NE(near.find("\n  ssh -N -L 7080:127.0.0.1:7080 NODE\n"), std::string::npos) << near;
 }
 

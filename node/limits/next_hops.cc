@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "node/outbound_auth/login_name.h"
 #include "smtp/protocol/ip_address.h"
 
@@ -29,9 +29,11 @@ std::optional<std::string> Question(const RouteSettings& route, std::string_view
   return format("{}:{}", name, route.port);
 }
 
-std::optional<queue::NextHopPlace> PlaceBy(const RouteSettings& route, const PolicySnapshot& policy,
-                                           std::string_view destination, const NextHopSite& site) {
-  std::optional<queue::NextHopPlace> place = PlaceOf(policy, destination, site);
+std::optional<queue::NextHopLimits> NextHopLimitsBy(const RouteSettings& route,
+                                                    const PolicySnapshot& policy,
+                                                    std::string_view destination,
+                                                    const NextHopSite& site) {
+  std::optional<queue::NextHopLimits> place = PlaceOf(policy, destination, site);
   if (!place) return place;
   if (route.login) place->login = LoginName(route);
   place->line = std::hash<std::string>()(format("{} {} {} {} {}", place->host, route.ehlo_name,
@@ -42,7 +44,7 @@ std::optional<queue::NextHopPlace> PlaceBy(const RouteSettings& route, const Pol
 
 }  // namespace
 
-std::string NextHopSite::Name() const { return PlaceName(host, port); }
+std::string NextHopSite::Name() const { return HostPortName(host, port); }
 
 std::optional<NextHopSite> NextHops::SiteOf(const RouteSettings& route,
                                             std::string_view destination) const {
@@ -59,26 +61,27 @@ std::optional<NextHopSite> NextHops::SiteOf(const RouteSettings& route,
   return site;
 }
 
-std::optional<queue::NextHopPlace> NextHops::For(const PolicySnapshot& policy,
-                                                 const RouteSettings& route,
-                                                 std::string_view destination) const {
+std::optional<queue::NextHopLimits> NextHops::For(const PolicySnapshot& policy,
+                                                  const RouteSettings& route,
+                                                  std::string_view destination) const {
   const std::optional<NextHopSite> site = SiteOf(route, destination);
-  return site ? PlaceBy(route, policy, destination, *site) : std::nullopt;
+  return site ? NextHopLimitsBy(route, policy, destination, *site) : std::nullopt;
 }
 
-std::optional<queue::NextHopPlace> NextHops::Learn(const PolicySnapshot& policy,
-                                                   const RouteSettings& route,
-                                                   std::string_view destination, NextHopSite site) {
+std::optional<queue::NextHopLimits> NextHops::Learn(const PolicySnapshot& policy,
+                                                    const RouteSettings& route,
+                                                    std::string_view destination,
+                                                    NextHopSite site) {
   NextHopSite known;
   const std::optional<std::string> question = Question(route, destination, &known);
-  if (!question) return PlaceBy(route, policy, destination, known);
+  if (!question) return NextHopLimitsBy(route, policy, destination, known);
   if (now_ >= young_since_ + options_.lifetime || young_.size() >= options_.sites_max / 2) {
     old_ = std::exchange(young_, {});
     young_since_ = now_;
   }
   // All destinations routed to a smarthost's domain have the same hosts.
   if (route.kind == NextHopKind::kMxOf) site.has_others = false;
-  std::optional<queue::NextHopPlace> place = PlaceBy(route, policy, destination, site);
+  std::optional<queue::NextHopLimits> place = NextHopLimitsBy(route, policy, destination, site);
   young_[*question] = std::move(site);
   return place;
 }

@@ -54,20 +54,21 @@ class NextHops {
   std::optional<NextHopSite> SiteOf(const RouteSettings& route, std::string_view destination) const;
   // nullopt if unknown, or if only the destination's limits apply: its rule allows more connections
   // than the default for next hops, and no next-hop limit is configured.
-  std::optional<queue::NextHopPlace> For(const PolicySnapshot& policy,
-                                         std::string_view destination) const {
+  std::optional<queue::NextHopLimits> For(const PolicySnapshot& policy,
+                                          std::string_view destination) const {
     return For(policy, policy.RouteFor(destination), destination);
   }
   // The same for mail on this route, which may be specific to a sender.
-  std::optional<queue::NextHopPlace> For(const PolicySnapshot& policy, const RouteSettings& route,
-                                         std::string_view destination) const;
+  std::optional<queue::NextHopLimits> For(const PolicySnapshot& policy, const RouteSettings& route,
+                                          std::string_view destination) const;
   // Caches a lookup result, and returns the new result of For().
-  std::optional<queue::NextHopPlace> Learn(const PolicySnapshot& policy,
-                                           std::string_view destination, NextHopSite site) {
+  std::optional<queue::NextHopLimits> Learn(const PolicySnapshot& policy,
+                                            std::string_view destination, NextHopSite site) {
     return Learn(policy, policy.RouteFor(destination), destination, std::move(site));
   }
-  std::optional<queue::NextHopPlace> Learn(const PolicySnapshot& policy, const RouteSettings& route,
-                                           std::string_view destination, NextHopSite site);
+  std::optional<queue::NextHopLimits> Learn(const PolicySnapshot& policy,
+                                            const RouteSettings& route,
+                                            std::string_view destination, NextHopSite site);
 
   size_t sites() const { return young_.size() + old_.size(); }
 

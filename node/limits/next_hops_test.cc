@@ -6,7 +6,7 @@
 #include <string>
 
 #include "node/config/config_reader.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 
 namespace holdfast::node {
 namespace {
@@ -17,7 +17,7 @@ PolicySnapshot Policy(const std::string& text) {
   return PolicySnapshot(1, result.settings);
 }
 
-std::string KeyText(const std::optional<queue::NextHopPlace>& place) {
+std::string KeyText(const std::optional<queue::NextHopLimits>& place) {
   return place ? place->key.text() : "none";
 }
 
@@ -117,7 +117,7 @@ TEST(NextHopsTest, ADestinationsOwnRuleMayGoBeyondALimitThatNobodySet) {
   EXPECT_EQ(hops.Learn(all, "big.test", {"mx.big.test", "", 25})->limits.concurrency_max, 50u);
 }
 
-TEST(PlaceLimitsTest, RestsKeepToTheWaitsOfRetries) {
+TEST(DestinationLimitsTest, RestsKeepToTheWaitsOfRetries) {
   const PolicySnapshot policy = Policy("retry { waits: '1s' waits: '7s' waits: '2s' }");
   const queue::DestinationLimits limits = LimitsOf(policy, "a.test");
   EXPECT_EQ(limits.rest.first, absl::Seconds(1));

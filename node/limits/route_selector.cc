@@ -7,8 +7,8 @@
 #include "base/text.h"
 #include "node/config/config_values.h"
 #include "node/control/pauses.h"
-#include "node/limits/paused_places.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
+#include "node/limits/pause_lookup.h"
 #include "proto/command.pb.h"
 #include "queue/schedule/paused_times.h"
 
@@ -19,17 +19,17 @@ bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now) {
          (policy.pauses() != nullptr && policy.pauses()->HoldsMailers(now));
 }
 
-std::string WayName(const RouteSettings& route, std::string_view destination) {
+std::string BackoffKey(const RouteSettings& route, std::string_view destination) {
   const std::string_view asked = route.kind == NextHopKind::kMx ? destination : route.host;
   return format("{}:{} {} {}", asked, route.port, static_cast<int>(route.kind),
                 static_cast<int>(route.tls));
 }
 
-queue::Mailer MailerOf(const command::Envelope& envelope) {
+queue::Originator MailerOf(const command::Envelope& envelope) {
   return {envelope.sender(), envelope.auth_user()};
 }
 
-bool RouteSelector::DependOnMailer() const {
+bool RouteSelector::DependsOnOriginator() const {
   return DependsOnMailer(*policy_.Current(), clock_.Now());
 }
 
@@ -40,40 +40,43 @@ queue::DestinationLimits RouteSelector::LimitsFor(const PolicySnapshot& policy,
   return limits;
 }
 
-queue::Way RouteSelector::Of(std::string_view destination) const {
+queue::Route RouteSelector::Of(std::string_view destination) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  queue::Way way{LimitsFor(*policy, destination), std::nullopt, ""};
+  queue::Route lane_route{LimitsFor(*policy, destination), std::nullopt, ""};
   if (!DependsOnMailer(*policy, clock_.Now())) {
-    way.limits.paused = PausedTimesOf(*policy, next_hops_, destination, {});
-    way.next_hop = next_hops_.For(*policy, destination);
+    lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, {});
+    lane_route.next_hop = next_hops_.For(*policy, destination);
   } else if (policy->pauses() != nullptr) {
     std::vector<queue::PausedSpan> spans;
     policy->pauses()->AddSpans(PausedKind::kDestination, destination, /*by_node=*/true, &spans);
     if (!spans.empty()) {
-      way.limits.paused = std::make_shared<const queue::PausedTimes>(std::move(spans));
+      lane_route.limits.paused = std::make_shared<const queue::PausedTimes>(std::move(spans));
     }
   }
-  return way;
+  return lane_route;
 }
 
-std::string RouteSelector::LaneOf(std::string_view destination, const queue::Mailer& mailer) const {
+std::string RouteSelector::LaneOf(std::string_view destination,
+                                  const queue::Originator& originator) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  const RouteSettings& route = policy->RouteFor(destination, mailer.sender);
+  const RouteSettings& route = policy->RouteFor(destination, originator.sender);
   std::string name = "route " + RouteKey(route.pattern, route.sender);
   if (policy->pauses() == nullptr) return name;
-  for (const Pause* pause : policy->pauses()->OfMailer(mailer, destination)) {
+  for (const Pause* pause : policy->pauses()->OfMailer(originator, destination)) {
     name += "\n" + pause->mail.RecordName();
   }
   return name;
 }
 
-queue::Way RouteSelector::Of(std::string_view destination, const queue::Mailer& mailer) const {
+queue::Route RouteSelector::Of(std::string_view destination,
+                               const queue::Originator& originator) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  const RouteSettings& route = policy->RouteFor(destination, mailer.sender);
-  queue::Way way{LimitsFor(*policy, destination), next_hops_.For(*policy, route, destination),
-                 WayName(route, destination)};
-  way.limits.paused = PausedTimesOf(*policy, next_hops_, destination, mailer);
-  return way;
+  const RouteSettings& route = policy->RouteFor(destination, originator.sender);
+  queue::Route lane_route{LimitsFor(*policy, destination),
+                          next_hops_.For(*policy, route, destination),
+                          BackoffKey(route, destination)};
+  lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, originator);
+  return lane_route;
 }
 
 }  // namespace holdfast::node

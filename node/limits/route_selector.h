@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "node/control/policy.h"
 #include "node/limits/next_hops.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 
 namespace holdfast::command {
 class Envelope;
@@ -22,17 +22,18 @@ class Envelope;
 
 namespace holdfast::node {
 
-class RouteSelector final : public queue::Ways {
+class RouteSelector final : public queue::RouteLookup {
  public:
   // `on_trial`: whether a blocking destination is being probed, with one attempt at a time.
   RouteSelector(const PolicyHolder& policy, const NextHops& next_hops, const Clock& clock,
                 std::function<bool(std::string_view destination)> on_trial)
       : policy_(policy), next_hops_(next_hops), clock_(clock), on_trial_(std::move(on_trial)) {}
 
-  bool DependOnMailer() const override;
-  queue::Way Of(std::string_view destination) const override;
-  std::string LaneOf(std::string_view destination, const queue::Mailer& mailer) const override;
-  queue::Way Of(std::string_view destination, const queue::Mailer& mailer) const override;
+  bool DependsOnOriginator() const override;
+  queue::Route Of(std::string_view destination) const override;
+  std::string LaneOf(std::string_view destination,
+                     const queue::Originator& originator) const override;
+  queue::Route Of(std::string_view destination, const queue::Originator& originator) const override;
 
  private:
   queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
@@ -46,9 +47,9 @@ class RouteSelector final : public queue::Ways {
 
 // Whether mail for one destination may be routed or paused differently by sender or user.
 bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now);
-// See queue::Way::name. Mail with the same name fails together if no host is found or the required
+// See queue::Route::name. Mail with the same name fails together if no host is found or the required
 // TLS is unavailable.
-std::string WayName(const RouteSettings& route, std::string_view destination);
-queue::Mailer MailerOf(const command::Envelope& envelope);
+std::string BackoffKey(const RouteSettings& route, std::string_view destination);
+queue::Originator MailerOf(const command::Envelope& envelope);
 
 }  // namespace holdfast::node

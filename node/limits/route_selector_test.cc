@@ -9,14 +9,14 @@
 
 #include "node/config/config_reader.h"
 #include "node/control/pauses.h"
-#include "node/limits/paused_places.h"
+#include "node/limits/pause_lookup.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
 
-const queue::Mailer kAnna{"anna@shop.test", "billing"};
-const queue::Mailer kBert{"bert@other.test", ""};
+const queue::Originator kAnna{"anna@shop.test", "billing"};
+const queue::Originator kBert{"bert@other.test", ""};
 
 class RouteSelectorTest : public ::testing::Test {
  protected:
@@ -35,43 +35,46 @@ class RouteSelectorTest : public ::testing::Test {
   Pause PauseFor(PausedMail mail) const {
     return {std::move(mail), clock_.Now(), clock_.Now() + absl::Hours(2), "full", "anna", {}};
   }
-  absl::Duration WaitOf(const queue::Way& way) const {
-    return way.limits.paused == nullptr ? absl::ZeroDuration()
-                                        : way.limits.paused->MayBegin(clock_.Now()) - clock_.Now();
+  absl::Duration WaitOf(const queue::Route& lane_route) const {
+    return lane_route.limits.paused == nullptr
+               ? absl::ZeroDuration()
+               : lane_route.limits.paused->MayBegin(clock_.Now()) - clock_.Now();
   }
 
   uint64_t version_ = 0;
   PolicyHolder policy_;
   NextHops next_hops_;
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
-  const RouteSelector ways_{policy_, next_hops_, clock_, [](std::string_view) { return false; }};
+  const RouteSelector route_lookup_{policy_, next_hops_, clock_,
+                                    [](std::string_view) { return false; }};
 };
 
 TEST_F(RouteSelectorTest, WithoutRoutesForSendersThereIsOneWay) {
   Publish(false, {PauseFor({PausedKind::kNextHop, "general.test"})});
-  EXPECT_FALSE(ways_.DependOnMailer());
-  const queue::Way way = ways_.Of("big.test");
-  ASSERT_TRUE(way.next_hop);
-  EXPECT_EQ(way.next_hop->host, "general.test");
-  EXPECT_EQ(WaitOf(way), absl::Hours(2));
+  EXPECT_FALSE(route_lookup_.DependsOnOriginator());
+  const queue::Route lane_route = route_lookup_.Of("big.test");
+  ASSERT_TRUE(lane_route.next_hop);
+  EXPECT_EQ(lane_route.next_hop->host, "general.test");
+  EXPECT_EQ(WaitOf(lane_route), absl::Hours(2));
 }
 
 TEST_F(RouteSelectorTest, ARouteForASenderIsAWayOfItsOwn) {
   Publish(true);
-  EXPECT_TRUE(ways_.DependOnMailer());
-  EXPECT_FALSE(ways_.Of("big.test").next_hop) << "nothing of it holds for all";
-  EXPECT_NE(ways_.LaneOf("big.test", kAnna), ways_.LaneOf("big.test", kBert));
-  EXPECT_EQ(ways_.LaneOf("big.test", kBert), ways_.LaneOf("big.test", {}));
-  EXPECT_EQ(ways_.Of("big.test", kAnna).next_hop->host, "smart.test:587");
-  EXPECT_EQ(ways_.Of("big.test", kBert).next_hop->host, "general.test");
-  EXPECT_NE(ways_.Of("big.test", kAnna).next_hop->line, ways_.Of("big.test", kBert).next_hop->line);
+  EXPECT_TRUE(route_lookup_.DependsOnOriginator());
+  EXPECT_FALSE(route_lookup_.Of("big.test").next_hop) << "nothing of it holds for all";
+  EXPECT_NE(route_lookup_.LaneOf("big.test", kAnna), route_lookup_.LaneOf("big.test", kBert));
+  EXPECT_EQ(route_lookup_.LaneOf("big.test", kBert), route_lookup_.LaneOf("big.test", {}));
+  EXPECT_EQ(route_lookup_.Of("big.test", kAnna).next_hop->host, "smart.test:587");
+  EXPECT_EQ(route_lookup_.Of("big.test", kBert).next_hop->host, "general.test");
+  EXPECT_NE(route_lookup_.Of("big.test", kAnna).next_hop->line,
+            route_lookup_.Of("big.test", kBert).next_hop->line);
 }
 
 TEST_F(RouteSelectorTest, APauseOfANextHopHoldsForThoseWhoseMailGoesThere) {
   Publish(true, {PauseFor({PausedKind::kNextHop, "smart.test"})});
-  EXPECT_EQ(WaitOf(ways_.Of("big.test")), absl::ZeroDuration());
-  EXPECT_EQ(WaitOf(ways_.Of("big.test", kAnna)), absl::Hours(2));
-  EXPECT_EQ(WaitOf(ways_.Of("big.test", kBert)), absl::ZeroDuration());
+  EXPECT_EQ(WaitOf(route_lookup_.Of("big.test")), absl::ZeroDuration());
+  EXPECT_EQ(WaitOf(route_lookup_.Of("big.test", kAnna)), absl::Hours(2));
+  EXPECT_EQ(WaitOf(route_lookup_.Of("big.test", kBert)), absl::ZeroDuration());
   // The pause also postpones the mail's expiry.
   const auto times = PausedTimesOf(*policy_.Current(), next_hops_, "big.test", kAnna);
   EXPECT_EQ(queue::After(times, clock_.Now(), absl::Hours(1)), clock_.Now() + absl::Hours(3));
@@ -80,18 +83,18 @@ TEST_F(RouteSelectorTest, APauseOfANextHopHoldsForThoseWhoseMailGoesThere) {
 
 TEST_F(RouteSelectorTest, APauseOfOneUserHoldsForNobodyElse) {
   Publish(false, {PauseFor({PausedKind::kDestination, "*", "", "billing"})});
-  EXPECT_TRUE(ways_.DependOnMailer());
-  EXPECT_NE(ways_.LaneOf("big.test", kAnna), ways_.LaneOf("big.test", kBert));
-  EXPECT_EQ(WaitOf(ways_.Of("big.test", kAnna)), absl::Hours(2));
-  EXPECT_EQ(WaitOf(ways_.Of("big.test", kBert)), absl::ZeroDuration());
-  const auto pause_of = [this](const queue::Mailer* mailer) {
-    return PauseOf(*policy_.Current(), next_hops_, "big.test", mailer, clock_.Now());
+  EXPECT_TRUE(route_lookup_.DependsOnOriginator());
+  EXPECT_NE(route_lookup_.LaneOf("big.test", kAnna), route_lookup_.LaneOf("big.test", kBert));
+  EXPECT_EQ(WaitOf(route_lookup_.Of("big.test", kAnna)), absl::Hours(2));
+  EXPECT_EQ(WaitOf(route_lookup_.Of("big.test", kBert)), absl::ZeroDuration());
+  const auto pause_of = [this](const queue::Originator* originator) {
+    return PauseOf(*policy_.Current(), next_hops_, "big.test", originator, clock_.Now());
   };
   EXPECT_NE(pause_of(&kAnna), nullptr);
   EXPECT_EQ(pause_of(&kBert), nullptr);
   EXPECT_EQ(pause_of(nullptr), nullptr);
   clock_.Advance(absl::Hours(2));
-  EXPECT_FALSE(ways_.DependOnMailer()) << "all goes one way again";
+  EXPECT_FALSE(route_lookup_.DependsOnOriginator()) << "all goes one way again";
 }
 
 }  // namespace

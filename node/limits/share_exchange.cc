@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "node/limits/paused_places.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
+#include "node/limits/pause_lookup.h"
 #include "node/limits/route_selector.h"
 #include "node/limits/share_codec.h"
 #include "node/peers/peer_calls.h"
@@ -240,32 +240,34 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
 }
 
 ShareExchange::Waiting ShareExchange::WaitOf(std::string_view destination,
-                                             const queue::Mailer* mailer) {
+                                             const queue::Originator* originator) {
   const absl::Duration now = parts_.clock.SinceBoot();
   permits_.Advance(now);
   next_hops_.Advance(now);
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const queue::LimitKey own = queue::LimitKey::Destination(std::string(destination));
   const absl::Time wall = parts_.clock.Now();
-  if (const Pause* const pause = PauseOf(*policy, next_hops_, destination, mailer, wall)) {
+  if (const Pause* const pause = PauseOf(*policy, next_hops_, destination, originator, wall)) {
     const bool is_hop = pause->mail.kind == PausedKind::kNextHop;
     const bool is_everybodys = pause->mail.is_everybodys();
     const queue::LimitKey key = is_hop          ? queue::LimitKey::NextHop(pause->mail.place)
                                 : is_everybodys ? own
-                                                : queue::LimitKey::FromText(pause->PlaceText());
+                                                : queue::LimitKey::FromText(pause->TargetText());
     return {key, {queue::PermitWait::Why::kPaused, now + (pause->until - wall), pause->Because()}};
   }
   const queue::DestinationLimits limits = LimitsOf(*policy, destination);
   Waiting waiting{own, permits_.WaitAt(own, limits)};
   if (waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
-  const RouteSettings& route = mailer == nullptr ? policy->RouteFor(destination)
-                                                 : policy->RouteFor(destination, mailer->sender);
-  const std::string way = WayName(route, destination);
-  const absl::Duration rests = permits_.way_rests().RestsUntil(way, limits.rest);
+  const RouteSettings& route = originator == nullptr
+                                   ? policy->RouteFor(destination)
+                                   : policy->RouteFor(destination, originator->sender);
+  const std::string route_key = BackoffKey(route, destination);
+  const absl::Duration rests = permits_.route_backoffs().BackoffUntil(route_key, limits.rest);
   if (rests > now) {
-    return {own, {queue::PermitWait::Why::kRests, rests, permits_.way_rests().WhyOf(way)}};
+    return {own,
+            {queue::PermitWait::Why::kBackoff, rests, permits_.route_backoffs().WhyOf(route_key)}};
   }
-  const std::optional<queue::NextHopPlace> next_hop = next_hops_.For(*policy, route, destination);
+  const std::optional<queue::NextHopLimits> next_hop = next_hops_.For(*policy, route, destination);
   if (!next_hop) return waiting;
   const queue::PermitWait bar = permits_.BarOf(next_hop->login);
   if (bar.why != queue::PermitWait::Why::kNothing) return {next_hop->key, bar};

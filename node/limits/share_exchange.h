@@ -35,7 +35,7 @@
 #include "node/peers/peers.h"
 #include "proto/peer_call.pb.h"
 #include "queue/schedule/attempt_permits.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 #include "raft/host/group_host.h"
 
 namespace holdfast::node {
@@ -95,7 +95,7 @@ class ShareExchange {
     queue::LimitKey key;
     queue::PermitWait wait;
   };
-  Waiting WaitOf(std::string_view destination, const queue::Mailer* mailer = nullptr);
+  Waiting WaitOf(std::string_view destination, const queue::Originator* originator = nullptr);
 
  private:
   // `turns_only`: only where nodes take turns.

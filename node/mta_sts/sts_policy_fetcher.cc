@@ -126,19 +126,19 @@ void StsPolicyFetcher::TakeAnswer(const Wanted& wanted, const absl::StatusOr<Htt
   const absl::Time now = parts_.clock.Now();
   const absl::StatusOr<smtp::MtaStsPolicy> policy = PolicyIn(answer);
   // A server without an address says nothing about outbound HTTPS access.
-  const HttpsReach::Transition news =
+  const HttpsReach::Transition updates =
       absl::IsNotFound(answer.status())
           ? HttpsReach::Transition::kNone
           : parts_.cache.OnAnswer(wanted.domain, HasAnswered(answer.status()), now);
   const bool tell = parts_.cache.OnFetched(wanted.domain, wanted.id, wanted.for_mail, policy, now);
   ++(policy.ok() ? fetched_ : failed_);
-  if (news == HttpsReach::Transition::kClosed) {
+  if (updates == HttpsReach::Transition::kClosed) {
     Log(LogLevel::kWarn, "mta_sts_unreachable",
         {{"reason", Message(policy.status())},
          {"advice",
           "no MTA-STS policy server is reachable, so only cached policies apply; if outbound "
           "HTTPS needs a proxy, set https_proxy in the service's environment"}});
-  } else if (news == HttpsReach::Transition::kOpen) {
+  } else if (updates == HttpsReach::Transition::kOpen) {
     Log(LogLevel::kInfo, "mta_sts_reachable", {{"destination", wanted.domain}});
   } else if (tell) {
     Log(LogLevel::kInfo, "mta_sts_no_policy",

@@ -50,7 +50,7 @@ class StsPolicyFetcherTest : public ::testing::Test {
  protected:
   StsPolicyFetcherTest() { level_.Agree(2); }
 
-  std::unique_ptr<StsPolicyFetcher> MakeDesk(absl::Duration patience) {
+  std::unique_ptr<StsPolicyFetcher> MakeFetcher(absl::Duration patience) {
     return std::make_unique<StsPolicyFetcher>(
         StsPolicyFetcher::Parts{cache_, clock_, level_,
                                 [this](HttpsRequest request, HttpsClient::Done done) {
@@ -97,7 +97,7 @@ class StsPolicyFetcherTest : public ::testing::Test {
   StsPolicyCache cache_;
   SameForAll resolver_;
   std::deque<std::pair<HttpsRequest, HttpsClient::Done>> requests_;
-  std::unique_ptr<StsPolicyFetcher> fetcher_ = MakeDesk(absl::Minutes(1));
+  std::unique_ptr<StsPolicyFetcher> fetcher_ = MakeFetcher(absl::Minutes(1));
 };
 
 TEST_F(StsPolicyFetcherTest, SeveralWhoWantAPolicyGetItByOneRequest) {
@@ -163,7 +163,7 @@ TEST_F(StsPolicyFetcherTest, ADomainWithoutARecordCostsOneQuestion) {
 }
 
 TEST_F(StsPolicyFetcherTest, MailDoesNotWaitForLongAndTheNextOneHasThePolicy) {
-  fetcher_ = MakeDesk(absl::Milliseconds(5));
+  fetcher_ = MakeFetcher(absl::Milliseconds(5));
   Wait(Begin());
   EXPECT_FALSE(Knows());
   Answer("enforce");

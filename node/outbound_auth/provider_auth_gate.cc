@@ -173,8 +173,8 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
   for (Waiting& one : waiting) Enter(one.route, std::move(one.done));
 }
 
-bool ProviderAuthGate::HasNews(const LoginSettings& settings, uint64_t version) const {
-  if (settings.oauth) return tokens_->HasNews(settings, version);
+bool ProviderAuthGate::HasUpdates(const LoginSettings& settings, uint64_t version) const {
+  if (settings.oauth) return tokens_->HasUpdates(settings, version);
   const absl::StatusOr<LoginSecret> found = Read(settings.password_secret);
   return version != (found.ok() ? found->version : 0);
 }
@@ -197,14 +197,14 @@ void ProviderAuthGate::Tick() {
     }
   }
   for (const Refused& one : refused) {
-    if (!HasNews(one.settings, one.version)) continue;
+    if (!HasUpdates(one.settings, one.version)) continue;
     MutexLock lock(mutex_);
     Login& login = logins_[one.name];
     if (login.version == one.version) Open(one.name, &login);
   }
 }
 
-std::vector<LoginPause> ProviderAuthGate::TakeNews() {
+std::vector<LoginPause> ProviderAuthGate::TakeUpdates() {
   if (!has_news_.exchange(false)) return {};
   MutexLock lock(mutex_);
   return std::exchange(news_, {});

@@ -83,7 +83,7 @@ class ProviderAuthGate {
   // Call often. Checks whether the secrets of rejected logins have changed.
   void Tick();
   // Pauses that began or ended since the last call.
-  std::vector<LoginPause> TakeNews();
+  std::vector<LoginPause> TakeUpdates();
   // The logins of this policy whose last attempt was refused.
   RefusedLoginMap Refused(const PolicySnapshot& policy) const;
   // The distinct servers of those logins, as "smtp.example:587".
@@ -113,7 +113,7 @@ class ProviderAuthGate {
   absl::StatusOr<LoginSecret> Read(const std::string& name) const;
   void EnterWith(const RouteSettings& route, const absl::StatusOr<LoginSecret>& secret,
                  std::function<void(LoginPass)> done);
-  bool HasNews(const LoginSettings& settings, uint64_t version) const;
+  bool HasUpdates(const LoginSettings& settings, uint64_t version) const;
   LoginPass MakePass(const RouteSettings& route, Login* login,
                      const absl::StatusOr<LoginSecret>& secret)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -76,7 +76,7 @@ TEST_F(ProviderAuthGateTest, OneFindsOutAndTheOthersGoOnWithWhatItHeard) {
   EXPECT_EQ(second.Text(), "may");
   EXPECT_EQ(third.Text(), "may");
   EXPECT_EQ(Enter().Text(), "may") << "nobody waits any more";
-  EXPECT_TRUE(watch_.TakeNews().empty());
+  EXPECT_TRUE(watch_.TakeUpdates().empty());
 }
 
 TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {
@@ -86,9 +86,9 @@ TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {
   Leave(first, LoginEnd::kRefused, "535 no");
   EXPECT_EQ(second.Text(), kRefused);
   EXPECT_EQ(Enter().Text(), kRefused);
-  const std::vector<LoginPause> news = watch_.TakeNews();
-  ASSERT_EQ(news.size(), 1u);
-  EXPECT_EQ(news[0].until, clock_.SinceBoot() + absl::Minutes(3));
+  const std::vector<LoginPause> updates = watch_.TakeUpdates();
+  ASSERT_EQ(updates.size(), 1u);
+  EXPECT_EQ(updates[0].until, clock_.SinceBoot() + absl::Minutes(3));
   ASSERT_EQ(watch_.Refused(policy_).size(), 1u);
   EXPECT_EQ(watch_.Refused(policy_).begin()->second, kRefused);
   EXPECT_EQ(watch_.RefusingServers(policy_), std::set<std::string>{"smtp.test:587"});
@@ -104,13 +104,13 @@ TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {
 TEST_F(ProviderAuthGateTest, ANewPasswordIsTriedAtOnce) {
   const Attempt& wrong = Enter();
   Leave(wrong, LoginEnd::kRefused, "535 no");
-  (void)watch_.TakeNews();
+  (void)watch_.TakeUpdates();
   secrets_["p"] = {"right", 2};
   clock_.Advance(absl::Seconds(1));
   watch_.Tick();
-  const std::vector<LoginPause> news = watch_.TakeNews();
-  ASSERT_EQ(news.size(), 1u);
-  EXPECT_LT(news[0].until, clock_.SinceBoot());
+  const std::vector<LoginPause> updates = watch_.TakeUpdates();
+  ASSERT_EQ(updates.size(), 1u);
+  EXPECT_LT(updates[0].until, clock_.SinceBoot());
   const Attempt& right = Enter();
   EXPECT_EQ(right.Text(), "may");
   EXPECT_EQ(right.pass->secret.value, "right");
@@ -158,12 +158,12 @@ class PlayedTokens final : public TokenSource {
     done(token);
   }
   bool IsOld(const LoginSettings&, uint64_t) override { return old; }
-  bool HasNews(const LoginSettings&, uint64_t) override { return news; }
+  bool HasUpdates(const LoginSettings&, uint64_t) override { return updates; }
 
   std::vector<Want> asked;
   absl::StatusOr<LoginSecret> token = LoginSecret{"one", 1};
   bool old = true;
-  bool news = false;
+  bool updates = false;
 };
 
 class TokenLoginTest : public ProviderAuthGateTest {
@@ -187,13 +187,13 @@ class TokenLoginTest : public ProviderAuthGateTest {
 TEST_F(TokenLoginTest, ARefusedTokenIsReplacedOnce) {
   EXPECT_EQ(Enter(), "one");
   Leave(LoginEnd::kRefused);
-  EXPECT_TRUE(watch_.TakeNews().empty()) << "mail need not wait";
+  EXPECT_TRUE(watch_.TakeUpdates().empty()) << "mail need not wait";
   tokens_.token = LoginSecret{"two", 2};
   tokens_.old = false;
   EXPECT_EQ(Enter(), "two");
   EXPECT_EQ(tokens_.asked.back().refused, 1u);
   Leave(LoginEnd::kRefused);
-  EXPECT_EQ(watch_.TakeNews().size(), 1u);
+  EXPECT_EQ(watch_.TakeUpdates().size(), 1u);
   const size_t asked = tokens_.asked.size();
   EXPECT_EQ(Enter(),
             "smtp.test:587 rejected the OAuth token of us (535 no); check that the application may "
@@ -204,12 +204,12 @@ TEST_F(TokenLoginTest, ARefusedTokenIsReplacedOnce) {
 TEST_F(TokenLoginTest, WithoutATokenMailWaitsForTheReasonOfItsServer) {
   tokens_.token = absl::UnavailableError("login.test gives no token: over");
   EXPECT_EQ(Enter(), "cannot authenticate at smtp.test:587 as us: login.test gives no token: over");
-  EXPECT_EQ(watch_.TakeNews().size(), 1u);
+  EXPECT_EQ(watch_.TakeUpdates().size(), 1u);
   tokens_.token = LoginSecret{"one", 1};
-  tokens_.news = true;
+  tokens_.updates = true;
   clock_.Advance(absl::Seconds(1));
   watch_.Tick();
-  EXPECT_EQ(watch_.TakeNews().size(), 1u);
+  EXPECT_EQ(watch_.TakeUpdates().size(), 1u);
   EXPECT_EQ(Enter(), "one");
 }
 

@@ -148,7 +148,7 @@ bool Tokens::IsOld(const LoginSettings& login, uint64_t version) {
   return tokens_[KeyOf(login)].life.IsOld(parts_.clock.SinceBoot(), version);
 }
 
-bool Tokens::HasNews(const LoginSettings& login, uint64_t version) {
+bool Tokens::HasUpdates(const LoginSettings& login, uint64_t version) {
   const absl::StatusOr<Secrets> secrets = Read(*login.oauth);
   MutexLock lock(mutex_);
   const TokenLife& life = tokens_[KeyOf(login)].life;

@@ -48,7 +48,7 @@ class Tokens final : public TokenSource {
 
   void Ask(const LoginSettings& login, const Want& want, Done done) override;
   bool IsOld(const LoginSettings& login, uint64_t version) override;
-  bool HasNews(const LoginSettings& login, uint64_t version) override;
+  bool HasUpdates(const LoginSettings& login, uint64_t version) override;
 
   // Call after the HTTPS client has stopped.
   void Stop();

@@ -93,9 +93,9 @@ TEST_F(TokensTest, TheServersErrorIsTheReason) {
   EXPECT_EQ(first.Text(), why);
   EXPECT_EQ(Ask().Text(), why);
   EXPECT_TRUE(asked_.empty()) << "not more than once a minute";
-  EXPECT_FALSE(tokens_.HasNews(login_, 0));
+  EXPECT_FALSE(tokens_.HasUpdates(login_, 0));
   secrets_["s"] = {"new", 3};
-  EXPECT_TRUE(tokens_.HasNews(login_, 0));
+  EXPECT_TRUE(tokens_.HasUpdates(login_, 0));
   EXPECT_EQ(Ask().Text(), "waits");
   ASSERT_EQ(asked_.size(), 1u);
   EXPECT_NE(asked_[0].first.body->find("client_secret=new"), std::string::npos);
@@ -133,7 +133,7 @@ TEST_F(TokensTest, AReplacedRefreshTokenIsStoredAndUsedAtOnce) {
 TEST_F(TokensTest, AMissingSecretIsTheReason) {
   secrets_.clear();
   EXPECT_EQ(Ask().Text(), "there is none");
-  EXPECT_FALSE(tokens_.HasNews(login_, 0));
+  EXPECT_FALSE(tokens_.HasUpdates(login_, 0));
 }
 
 TEST_F(TokensTest, StopAnswersAllThatWait) {

@@ -103,7 +103,7 @@ void OverviewCache::Run() {
 
 void OverviewCache::Make(const Due& due) {
   const absl::Duration begun = clock_.SinceBoot();
-  const absl::StatusOr<QueueLook> queue = maker_.LookAtQueue();
+  const absl::StatusOr<QueueByDestination> queue = maker_.SummarizeQueue();
   std::shared_ptr<const QueueSamples> samples;
   if (due.samples && queue.ok()) {
     CountApart(&*queue);
@@ -124,7 +124,7 @@ void OverviewCache::Make(const Due& due) {
   changed_.NotifyAll();
 }
 
-void OverviewCache::CountApart(const QueueLook* queue) {
+void OverviewCache::CountApart(const QueueByDestination* queue) {
   std::vector<std::string> large;
   if (queue != nullptr) large = LargestOf(*queue, QueueSamples::kDestinationsMax);
   const std::vector<std::string> busy = parts_.figures.Ask(
@@ -133,7 +133,7 @@ void OverviewCache::CountApart(const QueueLook* queue) {
   parts_.figures.CountApart(large);
 }
 
-QueueSamples OverviewCache::MakeSamples(const QueueLook& queue) const {
+QueueSamples OverviewCache::MakeSamples(const QueueByDestination& queue) const {
   std::unordered_map<std::string, std::string> hosts;
   for (DestinationFigures& one : parts_.figures.Ask(
            [now = clock_.Now()](const MailFigures& all) { return all.Destinations(now); })) {
@@ -143,7 +143,7 @@ QueueSamples OverviewCache::MakeSamples(const QueueLook& queue) const {
 }
 
 std::shared_ptr<const OverviewCache::View> OverviewCache::MakeView(
-    const absl::StatusOr<QueueLook>& queue) {
+    const absl::StatusOr<QueueByDestination>& queue) {
   auto view = std::make_shared<View>();
   view->taken = clock_.SinceBoot();
   using Made = absl::StatusOr<admin::OverviewResponse>;

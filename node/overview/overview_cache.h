@@ -71,9 +71,9 @@ class OverviewCache {
   // Waits until a view or samples are due, or until the given time.
   Due Await(absl::Duration until);
   void Make(const Due& due);
-  void CountApart(const QueueLook* queue);
-  std::shared_ptr<const View> MakeView(const absl::StatusOr<QueueLook>& queue);
-  QueueSamples MakeSamples(const QueueLook& queue) const;
+  void CountApart(const QueueByDestination* queue);
+  std::shared_ptr<const View> MakeView(const absl::StatusOr<QueueByDestination>& queue);
+  QueueSamples MakeSamples(const QueueByDestination& queue) const;
   // The latest samples; empty at first.
   std::shared_ptr<const QueueSamples> Samples();
   bool SamplesAreDue(absl::Duration now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -18,7 +18,7 @@
 #include "node/domains/domain_watch.h"
 #include "node/explain/delay_reasons.h"
 #include "node/groups/group_tables.h"
-#include "node/overview/cluster_look.h"
+#include "node/overview/cluster_summary.h"
 #include "node/overview/standing_concerns.h"
 #include "proto/admin.pb.h"
 #include "queue/state/rows.h"
@@ -47,7 +47,7 @@ void FillDay(const MailFigures::Day& day, absl::Time now, admin::TrafficDay* to)
   }
 }
 
-void FillWaiting(const QueueLook& queue, const admin::QueueCounts& counts,
+void FillWaiting(const QueueByDestination& queue, const admin::QueueCounts& counts,
                  admin::WaitingMail* waiting) {
   waiting->set_messages(counts.messages());
   waiting->set_recipients(counts.recipients());
@@ -64,14 +64,14 @@ bool IsBelow(std::string_view name, std::string_view pattern) {
 
 }  // namespace
 
-absl::StatusOr<QueueLook> OverviewMaker::LookAtQueue() const {
-  QueueLook look;
+absl::StatusOr<QueueByDestination> OverviewMaker::SummarizeQueue() const {
+  QueueByDestination look;
   look.taken = parts_.clock.Now();
   for (uint32_t number = 1; number <= parts_.queues.size(); ++number) {
     const GroupId group{number};
     const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
     const std::unique_ptr<raft::StateReader> rows = parts_.groups.Rows(group);
-    HOLDFAST_RETURN_IF_ERROR(LookAtGroup(GroupReader(*rows), status && status->leading, &look));
+    HOLDFAST_RETURN_IF_ERROR(SummarizeGroup(GroupReader(*rows), status && status->leading, &look));
   }
   return look;
 }
@@ -89,7 +89,7 @@ queue::Totals OverviewMaker::LedTotals() const {
   return led;
 }
 
-std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueLook& queue,
+std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueByDestination& queue,
                                                           const RefusedLoginMap& logins,
                                                           absl::Time now) const {
   std::vector<DestinationFacts> all;
@@ -137,7 +137,7 @@ std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueLook& queue
 void OverviewMaker::AskAbout(std::vector<DestinationFacts>* all, absl::Time now) const {
   std::map<std::string, ReadyMail> ready;
   std::set<DestinationFacts*> unknown;
-  for (const size_t place : WithMostTrouble(*all, now, kAskedAboutMax)) {
+  for (const size_t place : WorstDestinations(*all, now, kAskedAboutMax)) {
     DestinationFacts& one = all->at(place);
     const bool known = one.login_refused || !one.deferral.text.empty();
     if (one.waiting > 0 && !one.all_held && !known) unknown.insert(&one);
@@ -171,8 +171,8 @@ void OverviewMaker::AskAbout(std::vector<DestinationFacts>* all, absl::Time now)
   }
 }
 
-void OverviewMaker::LookAtPauses(absl::Time now, std::vector<DestinationFacts>* destinations,
-                                 admin::OverviewResponse* response) const {
+void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts>* destinations,
+                                    admin::OverviewResponse* response) const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   if (policy->pauses() == nullptr) return;
   std::map<std::string_view, DestinationFacts*> by_name;
@@ -258,7 +258,7 @@ void OverviewMaker::FillRates(const admin::ClusterStatusResponse& cluster, absl:
   rate.set_window_seconds(static_cast<uint32_t>(absl::ToInt64Seconds(window)));
 }
 
-absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueLook& queue) {
+absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestination& queue) {
   admin::StatusResponse status;
   admin::ClusterStatusResponse cluster;
   HOLDFAST_RETURN_IF_ERROR(parts_.backend.GetStatus({}, &status));
@@ -276,11 +276,11 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueLook& que
   if (status.removed()) return response;
   if (headline.cut_off) SetTimestamp(*headline.cut_off, response.mutable_queue_as_of());
   FillWaiting(queue, status.queue(), response.mutable_waiting());
-  LookAtNodes(cluster, now, &response);
+  SummarizeNodes(cluster, now, &response);
   FillRates(cluster, now, &response);
   NoteLeaders(cluster);
   if (!headline.cut_off && parts_.clock.SinceBoot() - without_leader_ >= kLeaderlessMin) {
-    TellOfLeaders(GroupsWithoutLeader(cluster), &response);
+    ReportLeaderlessGroups(GroupsWithoutLeader(cluster), &response);
   }
 
   const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *parts_.policy.Current(),
@@ -288,12 +288,12 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueLook& que
   std::vector<DestinationFacts> destinations = Destinations(queue, logins, now);
   AskAbout(&destinations, now);
   admin::OverviewResponse pauses;
-  LookAtPauses(now, &destinations, &pauses);
-  LookAtDestinations(destinations, now, kDestinationsMax, &response);
+  SummarizePauses(now, &destinations, &pauses);
+  SummarizeDestinations(destinations, now, kDestinationsMax, &response);
   for (admin::Concern& one : *pauses.mutable_concerns()) *response.add_concerns() = std::move(one);
-  LookAtHeldMail(status.queue(), &response);
+  SummarizeHeldMail(status.queue(), &response);
   FillWarnings(status, cluster, logins, now, &response);
-  LookAtPeerWarnings(cluster, &response);
+  SummarizePeerWarnings(cluster, &response);
   RankConcerns(&response);
 
   parts_.figures.Ask([&](const MailFigures& figures) {

@@ -20,9 +20,9 @@
 #include "node/dispatch/queue_groups.h"
 #include "node/groups/groups.h"
 #include "node/outbound_auth/provider_auth_gate.h"
-#include "node/overview/destination_trouble.h"
+#include "node/overview/destination_findings.h"
 #include "node/overview/node_rates.h"
-#include "node/overview/queue_look.h"
+#include "node/overview/queue_by_destination.h"
 #include "node/overview/traffic_stats.h"
 #include "node/peers/beat_table.h"
 #include "proto/overview.pb.h"
@@ -49,11 +49,11 @@ class OverviewMaker {
   explicit OverviewMaker(const Parts& parts) : parts_(parts) {}
 
   // Reads the rows of all queue groups.
-  absl::StatusOr<QueueLook> LookAtQueue() const;
+  absl::StatusOr<QueueByDestination> SummarizeQueue() const;
   // The totals of the groups that this node leads. Thread-safe.
   queue::Totals LedTotals() const;
   // Lists at most kDestinationsMax destinations.
-  absl::StatusOr<admin::OverviewResponse> Make(const QueueLook& queue);
+  absl::StatusOr<admin::OverviewResponse> Make(const QueueByDestination& queue);
   // Samples the nodes' counters; to be called once a minute. False if a node was silent.
   bool NoteTraffic();
 
@@ -65,10 +65,10 @@ class OverviewMaker {
                     const admin::ClusterStatusResponse& cluster, const RefusedLoginMap& logins,
                     absl::Time now, admin::OverviewResponse* response) const;
   // Adds a concern for each pause, and marks the destinations that it covers.
-  void LookAtPauses(absl::Time now, std::vector<DestinationFacts>* destinations,
-                    admin::OverviewResponse* response) const;
-  std::vector<DestinationFacts> Destinations(const QueueLook& queue, const RefusedLoginMap& logins,
-                                             absl::Time now) const;
+  void SummarizePauses(absl::Time now, std::vector<DestinationFacts>* destinations,
+                       admin::OverviewResponse* response) const;
+  std::vector<DestinationFacts> Destinations(const QueueByDestination& queue,
+                                             const RefusedLoginMap& logins, absl::Time now) const;
   // For the destinations that are listed first and have no deferral in the statistics: reads one
   // from the queue, and asks what delays them on this node.
   void AskAbout(std::vector<DestinationFacts>* all, absl::Time now) const;

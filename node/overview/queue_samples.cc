@@ -35,7 +35,7 @@ void AddSamples(std::string_view label, const std::map<std::string_view, Sum>& s
 
 }  // namespace
 
-std::vector<std::string> LargestOf(const QueueLook& look, size_t max) {
+std::vector<std::string> LargestOf(const QueueByDestination& look, size_t max) {
   std::vector<std::pair<uint64_t, std::string_view>> order;
   order.reserve(look.destinations.size());
   for (const auto& [name, one] : look.destinations) order.emplace_back(one.recipients, name);
@@ -49,7 +49,7 @@ std::vector<std::string> LargestOf(const QueueLook& look, size_t max) {
   return largest;
 }
 
-QueueSamples SamplesOf(const QueueLook& look,
+QueueSamples SamplesOf(const QueueByDestination& look,
                        const std::unordered_map<std::string, std::string>& hosts) {
   const std::vector<std::string> largest = LargestOf(look, QueueSamples::kDestinationsMax);
   std::map<std::string_view, Sum> destinations = {{"other", {}}};

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "node/common/metrics.h"
-#include "node/overview/queue_look.h"
+#include "node/overview/queue_by_destination.h"
 
 namespace holdfast::node {
 
@@ -28,10 +28,10 @@ struct QueueSamples {
 };
 
 // `hosts`: the host of the last attempt, by destination; see ProviderOf().
-QueueSamples SamplesOf(const QueueLook& look,
+QueueSamples SamplesOf(const QueueByDestination& look,
                        const std::unordered_map<std::string, std::string>& hosts);
 
 // The largest destinations by queued recipients in the whole cluster, in descending order.
-std::vector<std::string> LargestOf(const QueueLook& look, size_t max);
+std::vector<std::string> LargestOf(const QueueByDestination& look, size_t max);
 
 }  // namespace holdfast::node

@@ -19,7 +19,7 @@ double ValueOf(const std::vector<MetricSample>& samples, const std::string& name
 }
 
 TEST(QueueSamplesTest, NamesTheLargestOfTheClusterAndCountsWhatIsLedHere) {
-  QueueLook look;
+  QueueByDestination look;
   look.taken = kSampleTime;
   for (uint64_t i = 1; i <= 60; ++i) {
     DestinationQueue& one = look.destinations[format("d{:02}.test", i)];

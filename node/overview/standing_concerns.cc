@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "node/admin/admin_views.h"
-#include "node/overview/look_words.h"
+#include "node/overview/overview_text.h"
 
 namespace holdfast::node {
 namespace {
@@ -25,10 +25,10 @@ admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now) {
   admin::Concern concern;
   concern.set_mood(admin::ATTENTION);
   concern.set_subject(pause.mail.place == "*" && pause.mail.is_everybodys() ? "all mail"
-                                                                            : pause.PlaceText());
-  const std::string mail = waiting == 0 ? "" : format("; {}", QueuedWords(waiting));
+                                                                            : pause.TargetText());
+  const std::string mail = waiting == 0 ? "" : format("; {}", FormatQueued(waiting));
   concern.set_text(
-      format("paused until {}: {}{}", TimeWords(pause.until, now), pause.Because(), mail));
+      format("paused until {}: {}{}", FormatShortTime(pause.until, now), pause.Because(), mail));
   concern.set_command(ResumeCommand(pause.mail));
   SetTimestamp(pause.from, concern.mutable_since());
   return concern;
@@ -60,7 +60,7 @@ admin::Concern ConcernOf(std::string_view warning, std::string_view subject, adm
   return concern;
 }
 
-void LookAtHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response) {
+void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response) {
   const auto add = [response](std::string text, std::string advice, std::string command) {
     admin::Concern& concern = *response->add_concerns();
     concern.set_mood(admin::ATTENTION);
@@ -70,22 +70,22 @@ void LookAtHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* re
     concern.set_command(std::move(command));
   };
   if (const uint64_t held = queue.held_messages(); held > 0) {
-    add(format("{} {} held", CountWords(held, "message"), held == 1 ? "is" : "are"),
+    add(format("{} {} held", FormatCount(held, "message"), held == 1 ? "is" : "are"),
         "Release, bounce or remove held messages.", "holdfast queue list --state held");
   }
   if (const uint64_t doubt = queue.in_doubt_recipients(); doubt > 0) {
     add(format("{} {} in doubt: the message may already have been delivered",
-               CountWords(doubt, "recipient"), doubt == 1 ? "is" : "are"),
+               FormatCount(doubt, "recipient"), doubt == 1 ? "is" : "are"),
         "", "holdfast queue list --state in-doubt");
   }
 }
 
-void LookAtPeerWarnings(const admin::ClusterStatusResponse& cluster,
-                        admin::OverviewResponse* response) {
+void SummarizePeerWarnings(const admin::ClusterStatusResponse& cluster,
+                           admin::OverviewResponse* response) {
   for (const admin::ClusterNode& node : cluster.nodes()) {
     if (node.node_id() == cluster.node_id()) continue;
     for (const std::string& warning : node.warnings()) {
-      if (warning == node.cannot_lead()) continue;  // LookAtNodes() reports it.
+      if (warning == node.cannot_lead()) continue;  // SummarizeNodes() reports it.
       *response->add_concerns() =
           ConcernOf(warning, format("node {}", node.node_id()), admin::ATTENTION);
     }

@@ -24,11 +24,11 @@ admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now);
 admin::Concern ConcernOf(std::string_view warning, std::string_view subject, admin::Mood mood);
 
 // Messages that are held, and recipients in doubt.
-void LookAtHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response);
+void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response);
 
 // The warnings that the other nodes sent in their status heartbeats.
-void LookAtPeerWarnings(const admin::ClusterStatusResponse& cluster,
-                        admin::OverviewResponse* response);
+void SummarizePeerWarnings(const admin::ClusterStatusResponse& cluster,
+                           admin::OverviewResponse* response);
 
 // Sorts the concerns by severity. If the first is more severe than the headline, the response gets
 // its mood, and the headline names it.

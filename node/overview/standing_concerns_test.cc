@@ -68,7 +68,7 @@ TEST(StandingConcernsTest, AWarningOfAnotherNodeNamesThatNode) {
   cluster.add_nodes()->set_node_id(2);
   cluster.mutable_nodes(0)->add_warnings("the certificate expires. See `holdfast cert renew x`");
   admin::OverviewResponse response;
-  LookAtPeerWarnings(cluster, &response);
+  SummarizePeerWarnings(cluster, &response);
   ASSERT_EQ(response.concerns_size(), 1);
   EXPECT_EQ(response.concerns(0).subject(), "node 2");
 }

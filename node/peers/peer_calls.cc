@@ -105,8 +105,8 @@ absl::Status CheckSendAsks(const peer_call::SendAsks& sent) {
   return fits ? absl::OkStatus() : Malformed("question about senders");
 }
 
-absl::Status CheckTrustNews(const peer_call::TrustNews& news) {
-  bool fits = news.sent_size() <= kNewsPerCallMax && news.logins_size() <= kNewsPerCallMax;
+absl::Status CheckQuotaGossip(const peer_call::TrustNews& news) {
+  bool fits = news.sent_size() <= kUpdatesPerCallMax && news.logins_size() <= kUpdatesPerCallMax;
   for (const peer_call::SentMail& one : news.sent()) {
     fits &= !one.sender().empty() && one.sender().size() <= kSenderBytesMax;
   }
@@ -188,7 +188,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
       HOLDFAST_RETURN_IF_ERROR(CheckSendAsks(request.send_asks()));
       return request;
     case peer_call::Request::kTrustNews:
-      HOLDFAST_RETURN_IF_ERROR(CheckTrustNews(request.trust_news()));
+      HOLDFAST_RETURN_IF_ERROR(CheckQuotaGossip(request.trust_news()));
       return request;
     case peer_call::Request::KIND_NOT_SET:
       break;

@@ -33,17 +33,17 @@ void QuotaGossip::FollowPeers(absl::Duration now) {
   }
 }
 
-bool QuotaGossip::Tell(absl::Duration now, Told* told, peer_call::TrustNews* news) const {
-  bool has_news = parts_.rates.Tell(&told->senders, kNewsPerCallMax, news);
-  for (peer_call::GuardedLogin& one : parts_.guard.News(&told->logins, kNewsPerCallMax)) {
-    *news->add_logins() = std::move(one);
-    has_news = true;
+bool QuotaGossip::Tell(absl::Duration now, Told* told, peer_call::TrustNews* updates) const {
+  bool has_updates = parts_.rates.Tell(&told->senders, kUpdatesPerCallMax, updates);
+  for (peer_call::GuardedLogin& one : parts_.guard.Updates(&told->logins, kUpdatesPerCallMax)) {
+    *updates->add_logins() = std::move(one);
+    has_updates = true;
   }
   const uint64_t connections = parts_.rates.connections_version();
   const bool is_due = parts_.rates.has_connections() && now - told->at >= kConnectionsInterval;
-  has_news |= is_due || std::exchange(told->connections, connections) != connections;
+  has_updates |= is_due || std::exchange(told->connections, connections) != connections;
   told->at = now;
-  return has_news;
+  return has_updates;
 }
 
 void QuotaGossip::Tick() {
@@ -75,9 +75,9 @@ void QuotaGossip::Tick() {
   }
 }
 
-void QuotaGossip::Hear(NodeId peer, const peer_call::TrustNews& news) {
-  parts_.rates.Learn(peer, news);
-  for (const peer_call::GuardedLogin& one : news.logins()) parts_.guard.Learn(one);
+void QuotaGossip::Hear(NodeId peer, const peer_call::TrustNews& updates) {
+  parts_.rates.Learn(peer, updates);
+  for (const peer_call::GuardedLogin& one : updates.logins()) parts_.guard.Learn(one);
 }
 
 }  // namespace holdfast::node

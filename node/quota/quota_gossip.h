@@ -5,7 +5,7 @@
 //
 // Threads:  Tick() from the node's ticker, Hear() from any.
 // Lifetime: everything in Parts outlives it; callbacks end with the peers' calls.
-// Limits:   kNewsPerCallMax of each kind in a call, and one call to a peer at a time.
+// Limits:   kUpdatesPerCallMax of each kind in a call, and one call to a peer at a time.
 #pragma once
 
 #include <absl/time/time.h>
@@ -34,7 +34,7 @@ class QuotaGossip {
   explicit QuotaGossip(const Parts& parts) : parts_(parts) {}
 
   void Tick();
-  void Hear(NodeId peer, const peer_call::TrustNews& news);
+  void Hear(NodeId peer, const peer_call::TrustNews& updates);
 
  private:
   struct Told {
@@ -49,7 +49,7 @@ class QuotaGossip {
   // Tracks which peers are reachable and whether they have restarted.
   void FollowPeers(absl::Duration now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // False if there is nothing to send.
-  bool Tell(absl::Duration now, Told* told, peer_call::TrustNews* news) const;
+  bool Tell(absl::Duration now, Told* told, peer_call::TrustNews* updates) const;
 
   const Parts parts_;
   Mutex mutex_;

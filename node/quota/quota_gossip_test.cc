@@ -26,7 +26,7 @@ class Member {
   Member(size_t self, uint64_t life, const Clock& clock)
       : peers(OthersOf(self)),
         rates({groups, peers, policy_, records_, clock, 12, life}),
-        news({peers, rates, guard, clock}) {}
+        updates({peers, rates, guard, clock}) {}
 
   FakeGroups groups;
   FakePeers peers;
@@ -38,7 +38,7 @@ class Member {
 
  public:
   SenderRateLimiter rates;
-  QuotaGossip news;
+  QuotaGossip updates;
 };
 
 class QuotaGossipTest : public testing::Test {
@@ -78,7 +78,7 @@ class QuotaGossipTest : public testing::Test {
         } else if (asked.request.has_send_asks()) {
           to->rates.Answer(asked.request.send_asks(), asked.done);
         } else {
-          to->news.Hear(NodeId{from + 1}, asked.request.trust_news());
+          to->updates.Hear(NodeId{from + 1}, asked.request.trust_news());
           peer_call::Answer answer;
           answer.mutable_trust_news();
           asked.done(answer);
@@ -99,7 +99,7 @@ class QuotaGossipTest : public testing::Test {
           members_[node]->peers.beat_table.Put(NodeId{other + 1}, beat, clock_.SinceBoot());
         }
         members_[node]->rates.Tick();
-        members_[node]->news.Tick();
+        members_[node]->updates.Tick();
       }
       Deliver();
     }
@@ -229,7 +229,7 @@ TEST_F(QuotaGossipTest, AuthThrottlingAppliesOnAllNodesAndSurvivesARestart) {
 TEST_F(QuotaGossipTest, ANodeWithoutChangesSendsNothing) {
   clock_.Advance(absl::Milliseconds(50));
   for (const auto& member : members_) {
-    member->news.Tick();
+    member->updates.Tick();
     EXPECT_TRUE(member->peers.calls.empty());
   }
 }

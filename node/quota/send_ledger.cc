@@ -80,10 +80,10 @@ void SendLedger::Learn(const peer_call::SentMail& told) {
   if (is_news) changes_.Touch(told.sender());
 }
 
-std::vector<peer_call::SentMail> SendLedger::News(uint64_t* seen, size_t max) const {
-  std::vector<peer_call::SentMail> news;
+std::vector<peer_call::SentMail> SendLedger::Updates(uint64_t* seen, size_t max) const {
+  std::vector<peer_call::SentMail> updates;
   for (const std::string& sender : changes_.After(seen, max)) {
-    peer_call::SentMail& said = news.emplace_back();
+    peer_call::SentMail& said = updates.emplace_back();
     said.set_sender(sender);
     for (const auto& [slot, recipients] : senders_.at(sender).slots) {
       peer_call::SentSlot& row = *said.add_slots();
@@ -92,7 +92,7 @@ std::vector<peer_call::SentMail> SendLedger::News(uint64_t* seen, size_t max) co
       row.set_recipients(recipients);
     }
   }
-  return news;
+  return updates;
 }
 
 // Evicts a tenth at a time, so that eviction is rare.

@@ -46,7 +46,7 @@ class SendLedger {
   // Merges an update from another node.
   void Learn(const peer_call::SentMail& told);
   // The counts that changed after `*seen`; see ChangeLog::After().
-  std::vector<peer_call::SentMail> News(uint64_t* seen, size_t max) const;
+  std::vector<peer_call::SentMail> Updates(uint64_t* seen, size_t max) const;
 
   size_t senders() const { return senders_.size(); }
 

@@ -87,10 +87,10 @@ TEST(SendLedgerTest, GossipConverges) {
   uint64_t one_told = 0;
   uint64_t other_told = 0;
   one.Count("user/a", kLimit, 10, kBegin);
-  for (const auto& told : one.News(&one_told, 100)) other.Learn(told);
-  for (const auto& told : other.News(&other_told, 100)) one.Learn(told);
-  EXPECT_TRUE(one.News(&one_told, 100).empty());
-  EXPECT_TRUE(other.News(&other_told, 100).empty());
+  for (const auto& told : one.Updates(&one_told, 100)) other.Learn(told);
+  for (const auto& told : other.Updates(&other_told, 100)) one.Learn(told);
+  EXPECT_TRUE(one.Updates(&one_told, 100).empty());
+  EXPECT_TRUE(other.Updates(&other_told, 100).empty());
 }
 
 TEST(SendLedgerTest, TheLeastRecentlyActiveSenderIsEvicted) {

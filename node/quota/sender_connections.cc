@@ -46,9 +46,9 @@ void SenderConnections::Learn(NodeId node, const peer_call::TrustNews& told, abs
   others_[node] = std::move(heard);
 }
 
-void SenderConnections::Tell(peer_call::TrustNews* news) const {
+void SenderConnections::Tell(peer_call::TrustNews* updates) const {
   for (const auto& [sender, open] : open_) {
-    peer_call::SenderConnections& said = *news->add_connections();
+    peer_call::SenderConnections& said = *updates->add_connections();
     said.set_sender(sender);
     said.set_open(open);
   }

@@ -31,7 +31,7 @@ class SenderConnections {
 
   // Takes another node's report of its own connections.
   void Learn(NodeId node, const peer_call::TrustNews& told, absl::Duration now);
-  void Tell(peer_call::TrustNews* news) const;
+  void Tell(peer_call::TrustNews* updates) const;
   // Changes whenever this node's counts change.
   uint64_t version() const { return version_; }
   bool empty() const { return clients_.empty(); }

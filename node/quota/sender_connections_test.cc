@@ -27,9 +27,9 @@ TEST(SenderConnectionsTest, ThoseAtOtherNodesCountWhileTheyAreHeard) {
   const absl::Duration now = absl::Seconds(100);
   ASSERT_TRUE(there.Enter("user/a", Client(1), 2, now));
   ASSERT_TRUE(there.Enter("user/a", Client(2), 2, now));
-  peer_call::TrustNews news;
-  there.Tell(&news);
-  here.Learn(NodeId{2}, news, now);
+  peer_call::TrustNews updates;
+  there.Tell(&updates);
+  here.Learn(NodeId{2}, updates, now);
   EXPECT_FALSE(here.Enter("user/a", Client(1), 2, now));
   EXPECT_TRUE(here.Enter("user/a", Client(1), 2, now + kConnectionsHeardFor));
   here.Learn(NodeId{2}, peer_call::TrustNews(), now);

@@ -247,17 +247,17 @@ SenderRateLimiter::Use SenderRateLimiter::UseOf(const SenderIdentity& sender) co
   return use;
 }
 
-bool SenderRateLimiter::Tell(uint64_t* seen, size_t max, peer_call::TrustNews* news) const {
+bool SenderRateLimiter::Tell(uint64_t* seen, size_t max, peer_call::TrustNews* updates) const {
   MutexLock lock(mutex_);
-  for (peer_call::SentMail& one : ledger_.News(seen, max)) *news->add_sent() = std::move(one);
-  connections_.Tell(news);
-  return news->sent_size() > 0;
+  for (peer_call::SentMail& one : ledger_.Updates(seen, max)) *updates->add_sent() = std::move(one);
+  connections_.Tell(updates);
+  return updates->sent_size() > 0;
 }
 
-void SenderRateLimiter::Learn(NodeId node, const peer_call::TrustNews& news) {
+void SenderRateLimiter::Learn(NodeId node, const peer_call::TrustNews& updates) {
   MutexLock lock(mutex_);
-  for (const peer_call::SentMail& one : news.sent()) ledger_.Learn(one);
-  connections_.Learn(node, news, parts_.clock.SinceBoot());
+  for (const peer_call::SentMail& one : updates.sent()) ledger_.Learn(one);
+  connections_.Learn(node, updates, parts_.clock.SinceBoot());
 }
 
 uint64_t SenderRateLimiter::connections_version() const {

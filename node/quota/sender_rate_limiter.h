@@ -88,8 +88,8 @@ class SenderRateLimiter {
   void Answer(const peer_call::SendAsks& asks, const Reply& reply);
 
   // Adds the changes after `*seen` to `news`. False if there are none.
-  bool Tell(uint64_t* seen, size_t max, peer_call::TrustNews* news) const;
-  void Learn(NodeId node, const peer_call::TrustNews& news);
+  bool Tell(uint64_t* seen, size_t max, peer_call::TrustNews* updates) const;
+  void Learn(NodeId node, const peer_call::TrustNews& updates);
   // Changes whenever the connection counts change.
   uint64_t connections_version() const;
   bool has_connections() const;

@@ -36,7 +36,7 @@ class TokenSource {
   // Whether a new token is worth trying after this one was rejected.
   virtual bool IsOld(const LoginSettings& login, uint64_t version) = 0;
   // Whether anything has changed since the login failed with this token, or without one (0).
-  virtual bool HasNews(const LoginSettings& login, uint64_t version) = 0;
+  virtual bool HasUpdates(const LoginSettings& login, uint64_t version) = 0;
 };
 
 }  // namespace holdfast::node

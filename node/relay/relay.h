@@ -59,7 +59,7 @@ struct RelayEdges {
   OwnHostRegistry& own_hosts;
   // Identifies this incarnation of the node.
   uint64_t boot_id = 0;
-  Random luck;
+  Random rng;
   AppliedListener* applied = nullptr;  // See QueueGroups::Parts.
   GuardedClock* guard = nullptr;       // See ClusterDuties::Parts.
 };

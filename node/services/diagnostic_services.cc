@@ -3,9 +3,9 @@
 #include <grpcpp/impl/service_type.h>
 
 #include "node/services/audit_service.h"
+#include "node/services/content_service.h"
 #include "node/services/explain_service.h"
 #include "node/services/history_service.h"
-#include "node/services/look_service.h"
 #include "node/services/route_service.h"
 
 namespace holdfast::node {
@@ -21,7 +21,7 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
       MakeRouteService({parts.relay.queues(), parts.policy, parts.clock, parts.node}));
   services->push_back(MakeHistoryService({parts.history, fresh, parts.relay.queues().size()}));
   services->push_back(MakeAuditService({parts.relay.control(), parts.clock, fresh}));
-  services->push_back(MakeLookService({parts.backend, mail, groups, parts.level, parts.clock}));
+  services->push_back(MakeContentService({parts.backend, mail, groups, parts.level, parts.clock}));
   services->push_back(MakeExplainService(
       {parts.backend, explainer, mail, groups, parts.room, parts.questions, parts.clock},
       parts.room.gate()));

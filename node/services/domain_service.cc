@@ -49,7 +49,7 @@ class DomainService final : public admin::Domains::Service {
 
  private:
   // DkimWatch's last result may be an hour old, and the operator may have published a record since.
-  void LookAtKeys(const std::vector<std::string>& domains, const AdminCall& call) const {
+  void InspectKeys(const std::vector<std::string>& domains, const AdminCall& call) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::vector<std::string> signers;
     for (const std::string& domain : domains) {
@@ -82,7 +82,7 @@ class DomainService final : public admin::Domains::Service {
         response->set_next(domains.back());
       }
     } else {
-      LookAtKeys(domains, call);
+      InspectKeys(domains, call);
     }
     if (domains.empty()) return absl::OkStatus();
     HOLDFAST_ASSIGN_OR_RETURN(const DomainReports reports, parts_.watch.Check(domains, call.actor));

@@ -13,7 +13,7 @@
 #include "node/admin/admin_call.h"
 #include "node/admin/admin_requests.h"
 #include "node/admin/queue_position.h"
-#include "node/delivery/vouched.h"
+#include "node/delivery/mail_trust.h"
 #include "node/explain/route_question.h"
 #include "proto/explain.grpc.pb.h"
 #include "smtp/dkim/dkim_header.h"
@@ -162,7 +162,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     question.sender = envelope.sender();
     question.user = envelope.auth_user();
     question.from_domain = smtp::FromDomain(fields.fields());
-    question.vouched = VouchedOf(envelope);
+    question.vouched = MailTrustOf(envelope);
     WaitText wait;
     HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, &one, &wait));
     if (!read.ok()) AddLine("content", std::string(Message(read)), "", &one);

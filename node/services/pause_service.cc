@@ -15,7 +15,7 @@
 #include "node/config/config_values.h"
 #include "node/config/written_names.h"
 #include "node/control/pauses.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "proto/pauses.grpc.pb.h"
 #include "proto/record.pb.h"
 #include "smtp/protocol/address.h"

@@ -12,23 +12,23 @@
 #include "node/common/ask_context.h"
 #include "node/domains/domain_signer.h"
 #include "node/explain/known_answers.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "queue/schedule/limit_key.h"
-#include "queue/schedule/ways.h"
+#include "queue/schedule/route_lookup.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kLimitsWaitMax = absl::Seconds(2);
 
-struct PlaceUse {
+struct LimitUsage {
   std::string name;
   uint32_t connections = 0;
   queue::DestinationLimits limits;
 };
 
 struct Limits {
-  std::vector<PlaceUse> places;  // The destination, then the next hop if it is known.
+  std::vector<LimitUsage> places;  // The destination, then the next hop if it is known.
   WaitText wait;
   queue::PermitWait::Why why = queue::PermitWait::Why::kNothing;
   std::string waits_at;
@@ -36,7 +36,7 @@ struct Limits {
 
 // Runs on the apply context. `mailer` is null for any sender.
 Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::string& destination,
-              const queue::Mailer* mailer, const Clock& clock) {
+              const queue::Originator* mailer, const Clock& clock) {
   Limits found;
   const RouteSettings& route = mailer == nullptr ? policy.RouteFor(destination)
                                                  : policy.RouteFor(destination, mailer->sender);
@@ -54,7 +54,7 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   return found;
 }
 
-std::string UseText(const PlaceUse& use) {
+std::string UseText(const LimitUsage& use) {
   std::string text = format("{}: {} of {} connections in use on this node", use.name,
                             use.connections, use.limits.concurrency_max);
   if (use.limits.rate_messages != 0) {
@@ -73,7 +73,7 @@ std::string AdviceFor(const Limits& found) {
       return "the limit is message_rate in the policy";
     case Why::kConnections:
       return "the limit is connections_max in the policy";
-    case Why::kRests:
+    case Why::kBackoff:
     case Why::kProbe:
       return "it is retried automatically; `holdfast explain --try` tests the connection now";
     case Why::kNothing:
@@ -125,7 +125,7 @@ absl::StatusOr<RouteProbeReport> RouteExplainer::Probe(RouteProbeTask task,
 void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
                                       admin::ExplainResponse* response) const {
   const std::string& domain = question.from_domain;
-  if (question.vouched == Vouched::kNobody) {
+  if (question.vouched == MailTrust::kNobody) {
     return AddLine("DKIM", "not signed: an untrusted client sent it to a relay domain", "",
                    response);
   }
@@ -156,7 +156,7 @@ void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
 absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
                                            const ExplainQuestion& question, absl::Time deadline,
                                            admin::ExplainResponse* response, WaitText* wait) const {
-  std::optional<queue::Mailer> mailer;
+  std::optional<queue::Originator> mailer;
   if (question.sender || !question.user.empty()) {
     mailer = {question.sender.value_or(""), question.user};
   }
@@ -169,7 +169,7 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
       });
   if (!found) return absl::UnavailableError("the node is busy");
   std::vector<std::string> uses;
-  for (const PlaceUse& use : found->places) uses.push_back(UseText(use));
+  for (const LimitUsage& use : found->places) uses.push_back(UseText(use));
   AddLine("limits", format("{}", fmt::join(uses, "; ")), "", response);
   if (const std::string* const why = policy.Suppressed(question.recipient)) {
     AddLine("suppressed", format("the recipient is suppressed: {}", *why),
@@ -198,7 +198,7 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   } else if (!report.steps.empty()) {
     AddLine("hosts", report.steps.back().what, "", response);
   }
-  AddLine("TLS", report.tls.empty() ? TlsInWords(route) : report.tls, "", response);
+  AddLine("TLS", report.tls.empty() ? DescribeTls(route) : report.tls, "", response);
   AddLine("MTA-STS", report.their_policy, "", response);
   if (route.login) {
     AddLine("login",

@@ -31,7 +31,7 @@ struct ExplainQuestion {
   std::optional<std::string> sender;  // As RouteProbeTask::sender.
   std::string user;                   // The SMTP AUTH user; empty for none.
   std::string from_domain;            // The From domain, for DKIM; empty: unknown.
-  Vouched vouched = Vouched::kUs;
+  MailTrust vouched = MailTrust::kUs;
   bool connect = false;
 };
 

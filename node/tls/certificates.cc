@@ -74,7 +74,7 @@ void Certificates::Look() {
   for (Watched& watched : watched_) {
     const bool serves = tls_ != nullptr && &watched == &watched_.front();
     if (serves) {
-      LookAtPair();
+      InspectPair();
     } else if (watched.file.Look(now)) {
       SetEnd(watched, EndOf(watched.file.text()));
     }
@@ -82,7 +82,7 @@ void Certificates::Look() {
   WarnDaily();
 }
 
-void Certificates::LookAtPair() {
+void Certificates::InspectPair() {
   const absl::Duration now = clock_.SinceBoot();
   smtp::FollowedFile& certificate = watched_.front().file;
   const bool first = !std::exchange(followed_, true);

@@ -52,7 +52,7 @@ class Certificates {
     absl::Time ends = absl::InfiniteFuture();  // Guarded by mutex_; infinite if unknown.
   };
 
-  void LookAtPair();
+  void InspectPair();
   void SetEnd(Watched& watched, absl::Time ends);
   void WarnDaily();
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "base/text.h"
-#include "ops/cli/output/cluster_words.h"
+#include "ops/cli/output/fault_tolerance.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 
@@ -117,7 +117,7 @@ std::string LevelText(const admin::ClusterStatusResponse& status) {
 void PrintCluster(const admin::ClusterStatusResponse& status, std::ostream& out) {
   out << format("cluster {}, as node {} sees it (*); feature level {}\n{}\n\n",
                 Shown(status.cluster_id()), status.node_id(), LevelText(status),
-                WhatMayFail(status));
+                DescribeFaultTolerance(status));
   PrintNodes(status, out);
   out << '\n';
   Table groups({{"GROUP"},

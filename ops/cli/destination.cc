@@ -55,7 +55,7 @@ using PauseStub = admin::Pauses::Stub;
 
 // What is paused: "NAME", --all or --next-hop HOST, --sender or --user; and --reason.
 template <typename Request>
-std::shared_ptr<Request> AddPlace(CLI::App* verb, const char* reason) {
+std::shared_ptr<Request> AddPauseTarget(CLI::App* verb, const char* reason) {
   const auto request = std::make_shared<Request>();
   CLI::Option* const name = verb->add_option_function<std::string>(
       "DESTINATION",
@@ -97,7 +97,7 @@ std::string MailText(const admin::PausedPlace& place) {
   return is_all ? text : text + " to " + place.destination();
 }
 
-std::string PlaceText(const admin::PausedPlace& place) {
+std::string TargetText(const admin::PausedPlace& place) {
   const bool is_all = place.destination() == "*";
   if (is_all || !place.sender().empty() || !place.user().empty()) {
     return (is_all && place.sender().empty() && place.user().empty() ? "all " : "") +
@@ -110,7 +110,7 @@ void AddPause(CLI::App* destination, Session& session) {
   CLI::App* const verb = destination->add_subcommand(
       "pause", "Pause delivery on all nodes; new mail is still accepted and queued");
   const auto request =
-      AddPlace<admin::PauseBeginRequest>(verb, "required; shown with the queued mail");
+      AddPauseTarget<admin::PauseBeginRequest>(verb, "required; shown with the queued mail");
   verb->add_option("--for", *request->mutable_duration(), "duration: 4h, 1h30m, 2d; at most 30d")
       ->type_name("TIME")
       ->required();
@@ -126,7 +126,7 @@ void AddPause(CLI::App* destination, Session& session) {
     admin::PauseBeginResponse response;
     if (!session.Call(&PauseStub::PauseBegin, *request, &response)) return;
     if (session.json()) return session.PrintJson(response);
-    session.out() << PlaceText(request->place()) << " is paused until "
+    session.out() << TargetText(request->place()) << " is paused until "
                   << TimeText(response.until())
                   << " on all nodes; new mail is still accepted and queued\n";
   });
@@ -135,7 +135,7 @@ void AddPause(CLI::App* destination, Session& session) {
 void AddResume(CLI::App* destination, Session& session) {
   CLI::App* const verb = destination->add_subcommand(
       "resume", "Resume paused delivery; rate and connection limits still apply");
-  const auto request = AddPlace<admin::PauseEndRequest>(verb, "recorded in the audit log");
+  const auto request = AddPauseTarget<admin::PauseEndRequest>(verb, "recorded in the audit log");
   verb->footer(
       "Examples:\n"
       "  holdfast destination resume big.example\n"

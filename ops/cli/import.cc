@@ -75,10 +75,10 @@ class ImportRun {
     result_ = ImportPostfix(source);
     if (!WriteFiles()) return;
     if (session_.json()) return PrintReport();
-    PrintList(PostfixVerdict::kTakenOver, "taken over");
+    PrintList(PostfixVerdict::kTakenOver, "converted");
     PrintReasons();
-    PrintPlaces(PostfixVerdict::kNotPossible, "NOT POSSIBLE");
-    PrintPlaces(PostfixVerdict::kNotUnderstood, "not understood");
+    PrintNotes(PostfixVerdict::kNotPossible, "NOT POSSIBLE");
+    PrintNotes(PostfixVerdict::kNotUnderstood, "not understood");
     session_.out() << '\n';
     for (const std::string& command : Commands()) session_.out() << Shown(command) << '\n';
   }
@@ -197,7 +197,7 @@ class ImportRun {
     for (const auto& [reason, names] : reasons) PrintWrapped("  " + Shown(reason) + ":", names);
   }
 
-  void PrintPlaces(PostfixVerdict verdict, std::string_view title) {
+  void PrintNotes(PostfixVerdict verdict, std::string_view title) {
     constexpr int kAlikeMax = 5;  // A table may have thousands of the same kind.
     std::map<std::string, int> alike;
     bool has_title = false;

@@ -23,7 +23,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr useconds_t kLookAgainMicroseconds = 100'000;
+constexpr useconds_t kPollMicroseconds = 100'000;
 constexpr std::chrono::seconds kStartTime(60);
 constexpr std::chrono::seconds kMailTime(60);
 constexpr int kReplySeconds = 30;
@@ -70,7 +70,7 @@ bool AwaitReady(Steps& steps, const std::string& config, uint64_t node_id) {
     } else {
       session.Disconnect();
     }
-    usleep(kLookAgainMicroseconds);
+    usleep(kPollMicroseconds);
   }
   session.Fail(format("the node does not accept mail yet: {}", reason));
   return false;
@@ -118,7 +118,7 @@ void Follow(Steps& steps, const std::string& id) {
     if (took > kMailTime || session.TimeIsUp()) {
       return session.Fail(format("the test mail is still queued: see `holdfast trace {}`", id));
     }
-    usleep(kLookAgainMicroseconds);
+    usleep(kPollMicroseconds);
   }
 }
 

@@ -78,8 +78,8 @@ class Kill(Fault):
 
     def end(self):
         self.node.spawn()
-        if self.draw.luck < 0.3:
-            threading.Event().wait(self.draw.luck * 4)
+        if self.draw.fraction < 0.3:
+            threading.Event().wait(self.draw.fraction * 4)
             self.node.kill()
             self.node.spawn()
 
@@ -126,11 +126,11 @@ class Deaf(LinkFault):
     """One way: it hears no peer, and they hear it. With more luck the other way."""
 
     def text(self):
-        return f"node {self.draw.victim} is {'deaf' if self.draw.luck < 0.5 else 'mute'}"
+        return f"node {self.draw.victim} is {'deaf' if self.draw.fraction < 0.5 else 'mute'}"
 
     def begin(self):
         for number in self.others():
-            pair = (number, self.draw.victim) if self.draw.luck < 0.5 else (self.draw.victim, number)
+            pair = (number, self.draw.victim) if self.draw.fraction < 0.5 else (self.draw.victim, number)
             self.cluster.links.block(*pair)
 
 
@@ -141,12 +141,12 @@ class Bridge(LinkFault):
         return {self.draw.victim, self.draw.other}
 
     def text(self):
-        way = "<->" if self.draw.luck < 0.6 else "->"
+        way = "<->" if self.draw.fraction < 0.6 else "->"
         return f"bridge: cut {self.draw.victim} {way} {self.draw.other}"
 
     def begin(self):
         self.cluster.links.block(self.draw.victim, self.draw.other)
-        if self.draw.luck < 0.6:
+        if self.draw.fraction < 0.6:
             self.cluster.links.block(self.draw.other, self.draw.victim)
 
     def check(self, mail):
@@ -195,7 +195,7 @@ class NarrowLinks(LinkFault):
         return len(self.cluster.numbers()) - 1
 
     def kilobits(self):
-        return int((20_000 + self.draw.luck * 10_000) * self.followers())
+        return int((20_000 + self.draw.fraction * 10_000) * self.followers())
 
     def text(self):
         return f"all nodes send at {self.kilobits() // 1000} Mbit/s, node {self.draw.victim} gets a large message"
@@ -223,7 +223,7 @@ class NarrowLinks(LinkFault):
 
 class Loss(LinkFault):
     def percent(self):
-        return 3 + int(self.draw.luck * 27)
+        return 3 + int(self.draw.fraction * 27)
 
     def text(self):
         return f"{self.percent()} % of the packets to node {self.draw.victim} are lost"
@@ -234,7 +234,7 @@ class Loss(LinkFault):
 
 class SlowLink(LinkFault):
     def kilobits(self):
-        return 256 + int(self.draw.luck * 4000)
+        return 256 + int(self.draw.fraction * 4000)
 
     def text(self):
         return f"node {self.draw.victim} sends at {self.kilobits()} kbit/s"
@@ -247,7 +247,7 @@ class SlowDisk(Fault):
     seconds_min, seconds_max = 3.0, 12.0
 
     def delay(self):
-        return 0.02 + self.draw.luck ** 3 * 1.5
+        return 0.02 + self.draw.fraction ** 3 * 1.5
 
     def text(self):
         return f"each sync of node {self.draw.victim} takes {self.delay():.2f} s longer"
@@ -265,7 +265,7 @@ class FullDisk(Fault):
     seconds_min, seconds_max = 2.0, 8.0
 
     def begin(self):
-        leave = 0 if self.draw.luck < 0.5 else 8 << 20
+        leave = 0 if self.draw.fraction < 0.5 else 8 << 20
         facts = shutil.disk_usage(self.node.data)
         self.node.expected_end = True  # It may start itself anew, which keeps its process id; see end().
         try:
@@ -289,8 +289,8 @@ class Clock(Fault):
     seconds_min, seconds_max = 3.0, 12.0
 
     def jump(self):
-        size = 2 + abs(self.draw.luck - 0.5) * 2 * 120
-        return size if self.draw.luck < 0.5 else -size
+        size = 2 + abs(self.draw.fraction - 0.5) * 2 * 120
+        return size if self.draw.fraction < 0.5 else -size
 
     def text(self):
         return f"the clock of node {self.draw.victim} jumps by {self.jump():+.0f} s"
@@ -306,8 +306,8 @@ class LargeClockJump(Clock):
     """By more than the time after which mail expires. See Chaos.check_expiry()."""
 
     def jump(self):
-        hours = 2 + self.draw.luck % 0.25 * 4 * 24 * 30
-        return round(hours) * (3600 if self.draw.luck < 0.75 else -3600)
+        hours = 2 + self.draw.fraction % 0.25 * 4 * 24 * 30
+        return round(hours) * (3600 if self.draw.fraction < 0.75 else -3600)
 
     def text(self):
         return f"the clock of node {self.draw.victim} jumps by {self.jump() // 3600:+} h"
@@ -349,7 +349,7 @@ class JoinAndRemove(Fault):
         return f"node {max(self.cluster.by_number) + 1} joins, then node {self.draw.victim} leaves"
 
     def begin(self):
-        join(self, self.draw.victim if self.draw.luck < 0.5 else self.draw.other, 0)
+        join(self, self.draw.victim if self.draw.fraction < 0.5 else self.draw.other, 0)
 
     def end(self):
         def gone():
@@ -413,8 +413,8 @@ class Transfer(Fault):
         return f"transfers of groups to node {self.draw.other}"
 
     def begin(self):
-        for step in range(1 + int(self.draw.luck * 4)):
-            group = (int(self.draw.luck * 1000) + step) % 13
+        for step in range(1 + int(self.draw.fraction * 4)):
+            group = (int(self.draw.fraction * 1000) + step) % 13
             self.cli(self.draw.victim, "cluster", "transfer", "--group", str(group), "--to", str(self.draw.other))
 
 

@@ -91,7 +91,7 @@ std::optional<smtp::IpAddress> AddressOf(const addrinfo& found) {
   return smtp::IpAddress::V6(octets);
 }
 
-std::vector<smtp::NextHop> HopsOf(const NodePlace& place, std::string& why) {
+std::vector<smtp::NextHop> HopsOf(const SubmitTarget& place, std::string& why) {
   std::vector<smtp::NextHop> hops;
   for (const NodeAddress& node : place.nodes) {
     const AddressesOf found(node);
@@ -114,7 +114,7 @@ std::string OwnName() {
   return name.data();
 }
 
-absl::StatusOr<smtp::ConnectionOptions> OptionsOf(const NodePlace& place,
+absl::StatusOr<smtp::ConnectionOptions> OptionsOf(const SubmitTarget& place,
                                                   const HandOverTimes& times) {
   smtp::ConnectionOptions options;
   options.core.ehlo_name = OwnName();
@@ -212,7 +212,7 @@ asio::awaitable<void> Talk(Conversation& talk, asio::any_io_executor executor,
 
 }  // namespace
 
-HandedOver HandOver(const NodePlace& place, const Offered& offered, const HandOverTimes& times,
+HandedOver HandOver(const SubmitTarget& place, const Offered& offered, const HandOverTimes& times,
                     const std::function<void(const HandedOver&)>& settle) {
   HandedOver result;
   result.answers.resize(offered.recipients.size());
@@ -234,7 +234,7 @@ HandedOver HandOver(const NodePlace& place, const Offered& offered, const HandOv
   return std::move(talk.result);
 }
 
-int ConnectToNode(const NodePlace& place, int seconds) {
+int ConnectToNode(const SubmitTarget& place, int seconds) {
   for (const NodeAddress& node : place.nodes) {
     const AddressesOf found(node);
     for (const addrinfo* each = found.first; each != nullptr; each = each->ai_next) {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/sendmail/node_place.h"
+#include "ops/sendmail/submit_target.h"
 #include "proto/sendmail.pb.h"
 
 namespace holdfast::sendmail {
@@ -47,10 +47,10 @@ struct HandedOver {
 
 // Calls `settle` with the results before QUIT, and returns them. Until QUIT the node recognizes a
 // resubmission by its content, so a crash before `settle` has saved them causes no duplicate.
-HandedOver HandOver(const NodePlace& place, const Offered& offered, const HandOverTimes& times,
+HandedOver HandOver(const SubmitTarget& place, const Offered& offered, const HandOverTimes& times,
                     const std::function<void(const HandedOver&)>& settle);
 
 // A TCP connection to the first reachable node, or -1.
-int ConnectToNode(const NodePlace& place, int seconds);
+int ConnectToNode(const SubmitTarget& place, int seconds);
 
 }  // namespace holdfast::sendmail

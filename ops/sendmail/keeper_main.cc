@@ -28,9 +28,9 @@
 #include "base/log.h"
 #include "base/status.h"
 #include "base/text.h"
-#include "ops/sendmail/node_place.h"
 #include "ops/sendmail/outbox.h"
 #include "ops/sendmail/spooler.h"
+#include "ops/sendmail/submit_target.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::sendmail {
@@ -78,7 +78,7 @@ std::string HostName() {
   return smtp::DomainKey(full) ? full : "localhost";
 }
 
-std::string DomainOf(const NodePlace& place) {
+std::string DomainOf(const SubmitTarget& place) {
   std::string domain = MailName();
   if (domain.empty()) domain = place.hostname;
   return domain.empty() ? HostName() : domain;
@@ -116,8 +116,8 @@ int Run(std::map<std::string, std::string> arguments) {
   if (arguments["--outbox"].empty())
     return Fail(absl::InvalidArgumentError("--outbox DIR is required"));
   // With invalid settings, mail is still accepted and stays spooled until they are fixed.
-  const NodePlace place =
-      ReadNodePlace(ReadFile(arguments["--settings"]), ReadFile(arguments["--node-file"]));
+  const SubmitTarget place =
+      ReadSubmitTarget(ReadFile(arguments["--settings"]), ReadFile(arguments["--node-file"]));
   if (!place.mistake.empty()) Log(LogLevel::kError, "settings", {{"reason", place.mistake}});
   const absl::StatusOr<std::unique_ptr<Outbox>> outbox =
       Outbox::Open(arguments["--outbox"], OutboxLimits());

@@ -117,7 +117,7 @@ Sorted SortAnswers(const std::vector<std::string>& recipients, const HandedOver&
 
 }  // namespace
 
-Spooler::Spooler(Outbox& outbox, NodePlace place, SpoolerOptions options)
+Spooler::Spooler(Outbox& outbox, SubmitTarget place, SpoolerOptions options)
     : outbox_(outbox),
       place_(std::move(place)),
       options_(std::move(options)),

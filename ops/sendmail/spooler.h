@@ -20,9 +20,9 @@
 
 #include "base/mutex.h"
 #include "ops/sendmail/hand_over.h"
-#include "ops/sendmail/node_place.h"
 #include "ops/sendmail/outbox.h"
 #include "ops/sendmail/spool_protocol.h"
+#include "ops/sendmail/submit_target.h"
 
 namespace holdfast::sendmail {
 
@@ -53,7 +53,7 @@ class Spooler {
  public:
   enum class End { kStopped, kIdle, kRenew };
 
-  Spooler(Outbox& outbox, NodePlace place, SpoolerOptions options);
+  Spooler(Outbox& outbox, SubmitTarget place, SpoolerOptions options);
 
   // Serves until `stop` becomes readable. Threads may still be running afterwards, so the process
   // must exit.
@@ -110,7 +110,7 @@ class Spooler {
   void WakeOffering();
 
   Outbox& outbox_;
-  const NodePlace place_;
+  const SubmitTarget place_;
   const SpoolerOptions options_;
   const int room_;  // An eventfd that signals a free caller slot.
   Mutex mutex_;

@@ -34,7 +34,8 @@ TEST(SpoolerTest, AStopIsSeenWhileAllSlotsAreTaken) {
   options.callers_max = 1;
   // The threads that Serve() leaves need them until the process ends.
   static Outbox* const outbox = Outbox::Open(folder, OutboxLimits()).value().release();
-  static Spooler* const keeper = std::make_unique<Spooler>(*outbox, NodePlace(), options).release();
+  static Spooler* const keeper =
+      std::make_unique<Spooler>(*outbox, SubmitTarget(), options).release();
   const std::string path = folder + "/socket";
   const int listener = Listen(path);
   SpoolConnection served(ConnectTo(path), 30);

@@ -32,7 +32,7 @@ AttemptPermits::AttemptPermits(const PermitOptions& options, AllowanceFor allowa
     : options_(options),
       allowance_for_(allowance_for ? std::move(allowance_for) : AllOf),
       wake_(std::move(wake)),
-      way_rests_(options.health) {}
+      route_backoffs_(options.health) {}
 
 void AttemptPermits::Advance(absl::Duration now) { now_ = std::max(now_, now); }
 
@@ -129,7 +129,7 @@ bool AttemptPermits::HasMessage(Entry& entry, uint32_t asker, const PermitWant& 
 
 PermitWait::Why AttemptPermits::Lacks(Entry& entry, uint32_t asker, const PermitWant& want,
                                       const Allowance& allowance) {
-  if (now_ < entry.health.RestsUntil(want.limits.rest)) return PermitWait::Why::kRests;
+  if (now_ < entry.health.BackoffUntil(want.limits.rest)) return PermitWait::Why::kBackoff;
   const uint32_t taken = want.needs_new_connection ? OpenAt(entry) : entry.busy;
   if (taken + AheadOf(entry, asker) + 1 > ConnectionsAt(entry, want.limits, allowance)) {
     return PermitWait::Why::kConnections;
@@ -172,7 +172,7 @@ bool AttemptPermits::MayBeFollowed(const Slot& slot, uint64_t line) const {
 // shrank are to end.
 bool AttemptPermits::TakesBehind(Entry& entry, uint32_t asker, const PermitWant& want) {
   const Allowance allowance = allowance_for_(want.key, want.limits);
-  return now_ >= entry.health.RestsUntil(want.limits.rest) &&
+  return now_ >= entry.health.BackoffUntil(want.limits.rest) &&
          !entry.health.IsProbed(options_.health) &&
          entry.busy <= ConnectionsAt(entry, want.limits, allowance) &&
          HasMessage(entry, asker, want, allowance);
@@ -266,7 +266,7 @@ PermitsTaken AttemptPermits::TakeAll(uint32_t asker, std::span<const PermitWant>
       if (PermitsTaken behind = TakeBehind(asker, wants)) return behind;
     }
     // A rest is not waited for in turns.
-    if (lacks != PermitWait::Why::kRests) Remember(entry, asker, std::max(want.more, 1u));
+    if (lacks != PermitWait::Why::kBackoff) Remember(entry, asker, std::max(want.more, 1u));
     taken.lacking = places.size() - 1;
     // Others are not to wait behind it where it can't go on.
     for (size_t i = 0; i + 1 < places.size(); ++i) DropWish(asker, *places[i].first);
@@ -362,7 +362,7 @@ void AttemptPermits::Tell(const LimitKey& key, uint32_t slot, const AttemptFindi
   switch (finding.kind) {
     case AttemptFinding::Kind::kAnswered:
       if (health.OnAnswered(options_.health, limits.concurrency_max, finding.has_others, now_)) {
-        ++rests_ended_;
+        ++backoffs_ended_;
       }
       return;
     case AttemptFinding::Kind::kUnreachable:
@@ -378,25 +378,26 @@ void AttemptPermits::WakeUp(const LimitKey& key) {
   Entry* const entry = Find(key);
   if (entry == nullptr) return;
   entry->health.Wake();
-  ++rests_ended_;
+  ++backoffs_ended_;
 }
 
 void AttemptPermits::WakeUpAll() {
   for (auto& [key, entry] : entries_) entry.health.Wake();
-  ++rests_ended_;
+  ++backoffs_ended_;
 }
 
-absl::Duration AttemptPermits::RestsUntil(const LimitKey& key, const RestBounds& bounds) const {
+absl::Duration AttemptPermits::BackoffUntil(const LimitKey& key,
+                                            const BackoffBounds& bounds) const {
   const Entry* const entry = Find(key);
-  return entry == nullptr ? -absl::InfiniteDuration() : entry->health.RestsUntil(bounds);
+  return entry == nullptr ? -absl::InfiniteDuration() : entry->health.BackoffUntil(bounds);
 }
 
 void AttemptPermits::Bar(const std::string& login, absl::Duration until, std::string why) {
   std::erase_if(bars_, [this](const auto& one) { return one.second.until <= now_; });
   if (until > now_) {
-    bars_[login] = {PermitWait::Why::kRests, until, std::move(why)};
+    bars_[login] = {PermitWait::Why::kBackoff, until, std::move(why)};
   } else if (bars_.erase(login) > 0) {
-    ++rests_ended_;
+    ++backoffs_ended_;
   }
 }
 
@@ -410,8 +411,8 @@ PermitWait AttemptPermits::WaitAt(const LimitKey& key, const DestinationLimits& 
   using Why = PermitWait::Why;
   const Entry* const entry = Find(key);
   if (entry == nullptr) return {};
-  const absl::Duration rests = entry->health.RestsUntil(limits.rest);
-  if (now_ < rests) return {Why::kRests, rests, entry->health.why()};
+  const absl::Duration rests = entry->health.BackoffUntil(limits.rest);
+  if (now_ < rests) return {Why::kBackoff, rests, entry->health.why()};
   const Allowance allowance = allowance_for_(key, limits);
   if (entry->busy + 1 > ConnectionsAt(*entry, limits, allowance)) {
     const bool is_probed = !limits.rest.has_others && entry->health.IsProbed(options_.health);

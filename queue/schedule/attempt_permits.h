@@ -47,8 +47,8 @@
 
 #include "queue/schedule/health.h"
 #include "queue/schedule/limit_key.h"
+#include "queue/schedule/route_backoffs.h"
 #include "queue/schedule/scheduler_types.h"
-#include "queue/schedule/way_rests.h"
 
 namespace holdfast::queue {
 
@@ -85,7 +85,7 @@ struct PermitWant {
   uint32_t more = 1;
   // It can't use a connection that is open already: those that are left open stand beside its own.
   bool needs_new_connection = false;
-  uint64_t line = 0;  // Of the connection; see NextHopPlace.
+  uint64_t line = 0;  // Of the connection; see NextHopLimits.
 };
 
 struct PermitsTaken {
@@ -102,14 +102,14 @@ struct PermitsTaken {
 struct PermitWait {
   enum class Why {
     kNothing,
-    kRests,        // Nobody answers there, or it has too much of us.
+    kBackoff,      // Nobody answers there, or it has too much of us.
     kProbe,        // The same, and an attempt is finding out whether that is over.
     kConnections,  // All that are allowed are in use.
     kRate,
     kPaused,  // By an operator. Permits know nothing of it.
   };
   Why why = Why::kNothing;
-  absl::Duration until;  // Since boot; with kRests, kRate and kPaused.
+  absl::Duration until;  // Since boot; with kBackoff, kRate and kPaused.
   std::string answer;    // What the last attempt heard, if that is why.
 };
 
@@ -166,17 +166,17 @@ class AttemptPermits {
   void WakeUp(const LimitKey& key);
   void WakeUpAll();
   // Grows when a rest ends before its time.
-  uint64_t rests_ended() const { return rests_ended_ + way_rests_.ended(); }
-  WayRests& way_rests() { return way_rests_; }
-  const WayRests& way_rests() const { return way_rests_; }
+  uint64_t backoffs_ended() const { return backoffs_ended_ + route_backoffs_.ended(); }
+  RouteBackoffs& route_backoffs() { return route_backoffs_; }
+  const RouteBackoffs& route_backoffs() const { return route_backoffs_; }
   // Until when nothing begins there; in the past when it doesn't rest.
-  absl::Duration RestsUntil(const LimitKey& key, const RestBounds& bounds) const;
+  absl::Duration BackoffUntil(const LimitKey& key, const BackoffBounds& bounds) const;
   PermitWait WaitAt(const LimitKey& key, const DestinationLimits& limits) const;
 
-  // Nobody is let in by that login (NextHopPlace) until then, however well its host answers others.
+  // Nobody is let in by that login (NextHopLimits) until then, however well its host answers others.
   // In the past: it may be tried.
   void Bar(const std::string& login, absl::Duration until, std::string why);
-  // kRests while it is barred. The empty one never is.
+  // kBackoff while it is barred. The empty one never is.
   PermitWait BarOf(const std::string& login) const;
 
   using Visitor = std::function<void(const LimitKey& key, const DestinationLimits& limits,
@@ -282,10 +282,10 @@ class AttemptPermits {
   absl::Duration peaks_since_ = -absl::InfiniteDuration();
   bool shortage_ = false;
   bool allow_behind_ = true;
-  uint64_t rests_ended_ = 0;
+  uint64_t backoffs_ended_ = 0;
   std::map<LimitKey, Entry> entries_;
   std::map<std::string, PermitWait> bars_;  // By login; those that are over go with the next.
-  WayRests way_rests_;
+  RouteBackoffs route_backoffs_;
 };
 
 }  // namespace holdfast::queue

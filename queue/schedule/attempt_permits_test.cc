@@ -466,7 +466,7 @@ TEST(AttemptPermitsTest, SaysWhatHoldsUp) {
   permits.Tell(kB, *slot, {AttemptFinding::Kind::kUnreachable, "refused"}, 0);
   permits.GiveBack(kB, *slot);
   wait = permits.WaitAt(kB, Limits(5));
-  EXPECT_EQ(wait.why, PermitWait::Why::kRests);
+  EXPECT_EQ(wait.why, PermitWait::Why::kBackoff);
   EXPECT_EQ(wait.until, absl::Seconds(160));
   EXPECT_EQ(wait.answer, "refused");
   EXPECT_FALSE(permits.Take(1, kB, Limits(5), 1));

@@ -115,9 +115,9 @@ void Destination::ReadAgain() {
   more = true;
 }
 
-void Destination::SetWay(Way way) {
-  way_ = std::move(way);
-  way_.limits.concurrency_max = std::max<uint32_t>(way_.limits.concurrency_max, 1);
+void Destination::SetRoute(Route route) {
+  route_ = std::move(route);
+  route_.limits.concurrency_max = std::max<uint32_t>(route_.limits.concurrency_max, 1);
 }
 
 uint32_t Destination::WantsMore(size_t units) const {

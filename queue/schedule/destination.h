@@ -3,7 +3,7 @@
 // units, and what is under way there. How many attempts it and its next hops bear AttemptPermits
 // knows, for all groups.
 //
-// Where the way of mail depends on its sender (ways.h), the window has *lanes*. A unit is first put
+// Where the way of mail depends on its sender (route_lookup.h), the window has *lanes*. A unit is first put
 // into the lane without a name, and moved when its message has been looked at. What a lane that
 // can't go on has no room for stays in the tables; the lane remembers from where on, and the
 // reading goes on behind it. Where all mail goes one way, the lane without a name is the only one.
@@ -22,8 +22,8 @@
 #include <string>
 #include <utility>
 
+#include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler_types.h"
-#include "queue/schedule/ways.h"
 #include "queue/state/queue_types.h"
 
 namespace holdfast::queue {
@@ -37,8 +37,8 @@ struct ReadyUnit {
 
 struct Lane {
   std::string name;
-  Mailer mailer;  // One of those whose mail it has: their ways are the same.
-  Way way;        // Of a lane with a name; see Destination::WayOf().
+  Originator originator;  // One of those whose mail it has: their ways are the same.
+  Route route;            // Of a lane with a name; see Destination::RouteOf().
   std::set<ReadyUnit> window;
   // The earliest of its ready units that may be in the tables alone.
   std::optional<ReadyUnit> passed;
@@ -47,7 +47,7 @@ struct Lane {
   bool waits = false;     // For a permit.
   uint64_t waits_in = 0;  // The round in which it got none, last.
   absl::Time closed_until = absl::InfinitePast();
-  uint64_t closed_as_of = 0;  // AttemptPermits::rests_ended() then.
+  uint64_t closed_as_of = 0;  // AttemptPermits::backoffs_ended() then.
 
   void PassOver(const ReadyUnit& unit) { passed = passed ? std::min(*passed, unit) : unit; }
 };
@@ -94,10 +94,10 @@ class Destination {
   // Time has passed: units may have become due, and what was forgotten is to be read again.
   void ReadAgain();
 
-  void SetWay(Way way);
-  const Way& way() const { return way_; }  // Of all its mail.
-  const Way& WayOf(const Lane& lane) const { return lane.name.empty() ? way_ : lane.way; }
-  const DestinationLimits& limits() const { return way_.limits; }
+  void SetRoute(Route route);
+  const Route& route() const { return route_; }  // Of all its mail.
+  const Route& RouteOf(const Lane& lane) const { return lane.name.empty() ? route_ : lane.route; }
+  const DestinationLimits& limits() const { return route_.limits; }
 
   // How many more attempts could begin if all that matters is this group. Of those in flight only
   // the permits know which have a connection.
@@ -118,7 +118,7 @@ class Destination {
   uint32_t granted_in_turn = 0;
   bool waits_for_permit = false;
   std::string served;  // The lane that had its turn last.
-  // All lanes that it had were closed until then, as of AttemptPermits::rests_ended().
+  // All lanes that it had were closed until then, as of AttemptPermits::backoffs_ended().
   absl::Time closed_until = absl::InfinitePast();
   uint64_t closed_as_of = 0;
   // While it rests: when to look for units past their expiry.
@@ -133,7 +133,7 @@ class Destination {
   static int64_t LastDue(const Lane& lane) { return lane.window.rbegin()->due_us; }
 
   const LimitKey key_;
-  Way way_;
+  Route route_;
   std::map<std::string, Lane> lanes_;
   std::map<UnitKey, Known> due_of_;  // The units of all windows by key.
   std::optional<ReadyUnit> read_to_;

@@ -26,16 +26,17 @@ bool Health::OnAnswered(const HealthOptions& options, uint32_t limit, bool has_o
   return rested;
 }
 
-void Health::RestFor(absl::Duration rest, std::string why, absl::Duration now) {
-  rests_since_ = now;
+void Health::BackOffFor(absl::Duration rest, std::string why, absl::Duration now) {
+  backoff_since_ = now;
   rests_until_ = now + rest;
   why_ = std::move(why);
 }
 
-bool Health::OnUnreachable(const HealthOptions& options, const RestBounds& bounds, std::string why,
-                           absl::Duration began, absl::Duration now, uint64_t luck) {
+bool Health::OnUnreachable(const HealthOptions& options, const BackoffBounds& bounds,
+                           std::string why, absl::Duration began, absl::Duration now,
+                           uint64_t random_bits) {
   // Attempts that began before the backoff add no information.
-  if (began < rests_since_ || rests_until_ > now) return false;
+  if (began < backoff_since_ || rests_until_ > now) return false;
   ++failures_;
   concurrency_ = std::max(concurrency_, 2u) - 1;
   if (failures_ < options.failures_to_rest) return false;
@@ -43,21 +44,21 @@ bool Health::OnUnreachable(const HealthOptions& options, const RestBounds& bound
   rest_ = std::min({rest_, options.rest_max, bounds.longest});
   pauses_ = false;
   // Subtract up to 10% of jitter, so that nodes do not all retry at once and no bound is exceeded.
-  RestFor(rest_ - rest_ / 1000 * static_cast<int64_t>(luck % 101), std::move(why), now);
+  BackOffFor(rest_ - rest_ / 1000 * static_cast<int64_t>(random_bits % 101), std::move(why), now);
   return true;
 }
 
-bool Health::OnTooMany(const HealthOptions& options, const RestBounds& bounds, std::string why,
+bool Health::OnTooMany(const HealthOptions& options, const BackoffBounds& bounds, std::string why,
                        uint32_t running, absl::Duration began, absl::Duration now) {
   // The host is up. Attempts that began before the last pause belong to the same burst.
   failures_ = 0;
-  if (began < rests_since_) return false;
+  if (began < backoff_since_) return false;
   ceiling_ = std::max(std::min(concurrency_, running) / 2, 1u);
   concurrency_ = ceiling_;
   ceiling_since_ = now;
   pauses_ = true;
   const absl::Duration pause = options.pause_first * (1 << std::min(refusals_++, kDoublingsMax));
-  RestFor(std::min({pause, options.rest_max, bounds.longest}), std::move(why), now);
+  BackOffFor(std::min({pause, options.rest_max, bounds.longest}), std::move(why), now);
   return true;
 }
 
@@ -69,9 +70,9 @@ void Health::Wake() {
   if (ceiling_ == kNoCeiling) why_.clear();
 }
 
-absl::Duration Health::RestsUntil(const RestBounds& bounds) const {
+absl::Duration Health::BackoffUntil(const BackoffBounds& bounds) const {
   if (bounds.has_others && !pauses_) return -absl::InfiniteDuration();
-  return std::min(rests_until_, rests_since_ + bounds.longest);
+  return std::min(rests_until_, backoff_since_ + bounds.longest);
 }
 
 uint32_t Health::Concurrency(const HealthOptions& options, bool has_others) const {

@@ -35,7 +35,7 @@ struct HealthOptions {
 };
 
 // Bounds of the backoff, from the caller's retry rule.
-struct RestBounds {
+struct BackoffBounds {
   absl::Duration first = absl::Minutes(1);
   absl::Duration longest = absl::Minutes(30);
   // For a next hop: the mail has alternative hosts, such as a backup MX.
@@ -51,7 +51,7 @@ struct AttemptFinding {
   };
   Kind kind = Kind::kAnswered;
   std::string why;          // Human-readable.
-  bool has_others = false;  // As RestBounds of the attempt.
+  bool has_others = false;  // As BackoffBounds of the attempt.
 };
 
 class Health {
@@ -62,16 +62,16 @@ class Health {
   // Each returns whether a backoff began or ended.
   bool OnAnswered(const HealthOptions& options, uint32_t limit, bool has_others,
                   absl::Duration now);
-  bool OnUnreachable(const HealthOptions& options, const RestBounds& bounds, std::string why,
-                     absl::Duration began, absl::Duration now, uint64_t luck);
+  bool OnUnreachable(const HealthOptions& options, const BackoffBounds& bounds, std::string why,
+                     absl::Duration began, absl::Duration now, uint64_t random_bits);
   // `running`: the attempts in progress there at the time, including this one.
-  bool OnTooMany(const HealthOptions& options, const RestBounds& bounds, std::string why,
+  bool OnTooMany(const HealthOptions& options, const BackoffBounds& bounds, std::string why,
                  uint32_t running, absl::Duration began, absl::Duration now);
   // Ends the backoff, because an operator asked for attempts or the route has changed.
   void Wake();
 
   // The end of the backoff within `bounds`; in the past if there is none.
-  absl::Duration RestsUntil(const RestBounds& bounds) const;
+  absl::Duration BackoffUntil(const BackoffBounds& bounds) const;
   // The reason for the backoff, probing or throttling; empty if healthy.
   const std::string& why() const { return why_; }
   // Whether a single attempt probes the host while the others wait.
@@ -86,7 +86,7 @@ class Health {
  private:
   static constexpr uint32_t kNoCeiling = UINT32_MAX;
 
-  void RestFor(absl::Duration rest, std::string why, absl::Duration now);
+  void BackOffFor(absl::Duration rest, std::string why, absl::Duration now);
 
   uint32_t concurrency_;
   uint32_t ceiling_ = kNoCeiling;  // Set by a rate limit reply.
@@ -94,7 +94,7 @@ class Health {
   uint32_t failures_ = 0;  // In a row.
   uint32_t refusals_ = 0;  // Consecutive rounds of rate limit replies.
   absl::Duration rest_;
-  absl::Duration rests_since_ = -absl::InfiniteDuration();
+  absl::Duration backoff_since_ = -absl::InfiniteDuration();
   absl::Duration rests_until_ = -absl::InfiniteDuration();
   bool pauses_ = false;  // The current delay is a pause, not a backoff.
   std::string why_;

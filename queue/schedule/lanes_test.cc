@@ -12,7 +12,7 @@
 #include "queue/schedule/scheduler.h"
 #include "queue/state/keys.h"
 #include "queue/testing/test_queue.h"
-#include "queue/testing/test_ways.h"
+#include "queue/testing/test_route_lookup.h"
 
 namespace holdfast::queue {
 namespace {
@@ -30,20 +30,20 @@ constexpr char kBig[] = "big.test";
 class LanesTest : public ::testing::Test {
  protected:
   LanesTest() : permits_({.health = {.concurrency_initial = 50}}, nullptr) {
-    ways_.limits.concurrency_max = 50;
-    ways_.way_of = [this](const std::string& sender) {
-      Way way{ways_.limits, NextHopPlace(), "way of " + sender};
-      way.next_hop->key = LimitKey::NextHop(host_of.contains(sender) ? host_of[sender] : sender);
-      way.next_hop->login = sender;
-      way.next_hop->limits.concurrency_max = 5;
-      way.limits.paused = paused[sender];
-      return way;
+    route_lookup_.limits.concurrency_max = 50;
+    route_lookup_.route_of = [this](const std::string& sender) {
+      Route route{route_lookup_.limits, NextHopLimits(), "way of " + sender};
+      route.next_hop->key = LimitKey::NextHop(host_of.contains(sender) ? host_of[sender] : sender);
+      route.next_hop->login = sender;
+      route.next_hop->limits.concurrency_max = 5;
+      route.limits.paused = paused[sender];
+      return route;
     };
     Lead({});
   }
 
   void Lead(const SchedulerOptions& options) {
-    scheduler_ = std::make_unique<Scheduler>(options, ways_, permits_, 1);
+    scheduler_ = std::make_unique<Scheduler>(options, route_lookup_, permits_, 1);
     scheduler_->OnLeader(AtSecond(0));
   }
   void Queue(const std::string& sender, uint32_t count, double at = 0) {
@@ -87,7 +87,7 @@ class LanesTest : public ::testing::Test {
     return delivered;
   }
 
-  testing::TestWays ways_;
+  testing::TestRouteLookup route_lookup_;
   std::map<std::string, std::string> host_of;
   std::map<std::string, std::shared_ptr<const PausedTimes>> paused;
   TestQueue queue_{false};
@@ -236,7 +236,7 @@ TEST_F(LanesTest, AWayWithoutAHostRestsAlone) {
   for (const Grant& grant : Tick(0)) End(grant, AttemptEnded::Kind::kNoRoute, "no such host");
   Queue("b@two.test", 2, 1);
   EXPECT_EQ(BySender(Tick(1)), (Counts{{"b@two.test", 2}}));
-  EXPECT_EQ(permits_.way_rests().WhyOf("way of a@one.test"), "no such host");
+  EXPECT_EQ(permits_.route_backoffs().WhyOf("way of a@one.test"), "no such host");
   const std::vector<Event> asked = {AttemptsAsked{{testing::TestId(1), 0}, kBig}};
   scheduler_->OnEvents(asked, AtSecond(2));
   EXPECT_EQ(BySender(Tick(2)), (Counts{{"a@one.test", 5}})) << "somebody wants it tried";
@@ -257,7 +257,7 @@ TEST_F(LanesTest, WhatWasNotSentIsGrantedAgain) {
 }
 
 TEST_F(LanesTest, WhatExpiresOnAClosedWayIsGivenUp) {
-  ways_.limits.expiry = absl::Seconds(100);
+  route_lookup_.limits.expiry = absl::Seconds(100);
   permits_.Bar("a@one.test", absl::Hours(1), "535 no");
   Queue("a@one.test", 3);
   Queue("b@two.test", 1);

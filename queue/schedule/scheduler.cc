@@ -4,9 +4,9 @@
 
 namespace holdfast::queue {
 
-Scheduler::Scheduler(const SchedulerOptions& options, const Ways& ways, AttemptPermits& permits,
-                     uint32_t asker)
-    : core_(std::make_unique<Core>(options, ways, permits, asker)) {}
+Scheduler::Scheduler(const SchedulerOptions& options, const RouteLookup& route_lookup,
+                     AttemptPermits& permits, uint32_t asker)
+    : core_(std::make_unique<Core>(options, route_lookup, permits, asker)) {}
 
 Scheduler::~Scheduler() = default;
 
@@ -24,7 +24,7 @@ void Scheduler::OnAttemptEnded(const AttemptEnded& ended) { core_->OnAttemptEnde
 void Scheduler::OnConnectionFree(const AttemptEnded& ended) { core_->OnConnectionFree(ended); }
 
 std::optional<uint32_t> Scheduler::TakeNextHop(const UnitKey& key, uint64_t attempt_id,
-                                               const NextHopPlace& place) {
+                                               const NextHopLimits& place) {
   return core_->TakeNextHop(key, attempt_id, place);
 }
 

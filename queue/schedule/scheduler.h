@@ -13,7 +13,7 @@
 //
 // How many attempts at once a destination gets, and the next hop that it shares with others, and
 // who rests because nothing there answers, AttemptPermits says: it knows what all groups of the
-// node found out. Which way mail takes, Ways says: of one destination's mail, what can't go its way
+// node found out. Which way mail takes, RouteLookup says: of one destination's mail, what can't go its way
 // now keeps back nothing that can.
 //
 // What it promises: a unit granted is not granted again before its OnAttemptEnded; destinations
@@ -38,8 +38,8 @@
 #include <vector>
 
 #include "queue/schedule/attempt_permits.h"
+#include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler_types.h"
-#include "queue/schedule/ways.h"
 #include "queue/state/events.h"
 #include "queue/state/queue_types.h"
 #include "queue/state/tables.h"
@@ -50,8 +50,8 @@ class Scheduler {
  public:
   // `ways` is asked inside of all calls; it and `permits` outlive the scheduler. `asker` is its
   // name there.
-  Scheduler(const SchedulerOptions& options, const Ways& ways, AttemptPermits& permits,
-            uint32_t asker);
+  Scheduler(const SchedulerOptions& options, const RouteLookup& route_lookup,
+            AttemptPermits& permits, uint32_t asker);
   ~Scheduler();
   Scheduler(const Scheduler&) = delete;
   Scheduler& operator=(const Scheduler&) = delete;
@@ -71,7 +71,7 @@ class Scheduler {
   // The attempt has found out where it leads. The slot of its permit there, for a connection of its
   // own, which is given back with its others; nullopt: it has to wait, so end it as kNotSent.
   std::optional<uint32_t> TakeNextHop(const UnitKey& key, uint64_t attempt_id,
-                                      const NextHopPlace& place);
+                                      const NextHopLimits& place);
 
   // Starts what can start now. `reader` sees at least the batches passed to OnEvents().
   std::vector<Grant> Tick(absl::Time now, const TablesReader& reader);

@@ -52,16 +52,16 @@ Destination& Scheduler::Core::FindOrAdd(const std::string& name) {
   return destinations_.try_emplace(name, name).first->second;
 }
 
-void Scheduler::Core::SetWays(Destination& destination) const {
-  destination.SetWay(ways_.Of(destination.name()));
+void Scheduler::Core::SetRoutes(Destination& destination) const {
+  destination.SetRoute(route_lookup_.Of(destination.name()));
   for (auto& [name, lane] : destination.lanes()) {
-    if (!name.empty()) lane.way = ways_.Of(destination.name(), lane.mailer);
+    if (!name.empty()) lane.route = route_lookup_.Of(destination.name(), lane.originator);
   }
 }
 
 void Scheduler::Core::OnLeader() {
   leading_ = true;
-  by_mailer_ = ways_.DependOnMailer();
+  by_originator_ = route_lookup_.DependsOnOriginator();
   ring_.clear();
   remembered_.clear();
   destinations_.clear();
@@ -98,21 +98,20 @@ void Scheduler::Core::GiveBack(InFlight& attempt, const AttemptEnded& ended) {
                         : attempt.next_hop ? Found::kAnswered
                                            : about_host;
     // With several routes, the failure of one says nothing about the destination.
-    const bool is_about_way = !attempt.way.empty() && found == Found::kUnreachable;
-    if (tells && is_about_way) {
-      permits_.way_rests().OnNoHost(attempt.way, attempt.rest, ended.text, attempt.began,
-                                    permits_.now(), NextRandomBits(&luck_));
+    const bool is_route_failure = !attempt.route.empty() && found == Found::kUnreachable;
+    if (tells && is_route_failure) {
+      permits_.route_backoffs().OnNoHost(attempt.route, attempt.rest, ended.text, attempt.began,
+                                         permits_.now(), NextRandomBits(&rng_));
     } else if (tells) {
-      if (!attempt.way.empty()) permits_.way_rests().OnAnswered(attempt.way);
-      permits_.Tell(key, *attempt.slot, {found, ended.text}, NextRandomBits(&luck_));
+      if (!attempt.route.empty()) permits_.route_backoffs().OnAnswered(attempt.route);
+      permits_.Tell(key, *attempt.slot, {found, ended.text}, NextRandomBits(&rng_));
     }
     permits_.GiveBack(key, *std::exchange(attempt.slot, std::nullopt), used);
   }
   if (attempt.next_hop) {
     const auto [key, slot] = *std::exchange(attempt.next_hop, std::nullopt);
     if (tells && !is_own) {
-      permits_.Tell(key, slot, {about_host, ended.text, attempt.has_others},
-                    NextRandomBits(&luck_));
+      permits_.Tell(key, slot, {about_host, ended.text, attempt.has_others}, NextRandomBits(&rng_));
     }
     permits_.GiveBack(key, slot, used);
   }
@@ -125,18 +124,19 @@ void Scheduler::Core::OnConnectionFree(const AttemptEnded& ended) {
 }
 
 std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_t attempt_id,
-                                                     const NextHopPlace& place) {
+                                                     const NextHopLimits& place) {
   auto found = in_flight_.find(key);
   if (found == in_flight_.end() || found->second.attempt_id != attempt_id) return std::nullopt;
   auto& held = found->second.next_hop;
   // The destination may stay active for hours, and its next grants must carry permits for this next
   // hop.
   if (Destination* const destination = Find(found->second.destination)) {
-    destination->SetWay(ways_.Of(destination->name()));
+    destination->SetRoute(route_lookup_.Of(destination->name()));
     for (auto& [name, lane] : destination->lanes()) {
-      const std::optional<NextHopPlace>& next_hop = lane.way.next_hop;
+      const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
       const bool is_other = !next_hop || (held && next_hop->key == held->first);
-      if (!name.empty() && is_other) lane.way = ways_.Of(destination->name(), lane.mailer);
+      if (!name.empty() && is_other)
+        lane.route = route_lookup_.Of(destination->name(), lane.originator);
     }
   }
   const PermitWant want{place.key, place.limits, 1, /*needs_new_connection=*/true, place.line};
@@ -168,12 +168,12 @@ bool Scheduler::Core::Activate(const std::string& name, bool may_take) {
     // Destinations that wait for the same next hop have an equal right to their slots.
     const Destination* const known = Find(name);
     const bool from_served_only = known != nullptr && IsBehindFullHop(*known);
-    if (by_mailer_ && places_taken_ >= kPlacesTakenPerTick) return false;
+    if (by_originator_ && places_taken_ >= kPlacesTakenPerTick) return false;
     if (!may_take || !TakeAPlace(from_served_only)) return false;
   }
   Destination& destination = FindOrAdd(name);
   StopRemembering(destination);
-  SetWays(destination);
+  SetRoutes(destination);
   destination.active = true;
   destination.closed_until = absl::InfinitePast();
   destination.look_for_expired = absl::InfinitePast();
@@ -250,7 +250,7 @@ void Scheduler::Core::OnDue(const UnitDue& event, absl::Time now) {
   if (destination == nullptr || !destination->active) {
     if (destination != nullptr) {
       destination->closed_until = absl::InfinitePast();  // This unit may take another route.
-      const absl::Duration rest = RestOf(destination->key(), destination->way(), permits_);
+      const absl::Duration rest = BackoffOf(destination->key(), destination->route(), permits_);
       if (rest > absl::ZeroDuration()) return SweepAfter(now + rest, now);
     }
     if (!Activate(event.destination, false)) {
@@ -261,7 +261,7 @@ void Scheduler::Core::OnDue(const UnitDue& event, absl::Time now) {
   }
   // Append to the window only if no unit in the tables comes in between.
   const bool in_order =
-      by_mailer_ || !destination->more || unit.due_us < destination->last_due_us();
+      by_originator_ || !destination->more || unit.due_us < destination->last_due_us();
   if (is_in_flight || !HasRoomFor(*destination) || !in_order) {
     destination->LeaveUnread(unit);
     destination->more = true;
@@ -280,10 +280,10 @@ void Scheduler::Core::OnGone(const UnitGone& event) {
 
 void Scheduler::Core::WakeDestination(const AttemptsAsked& asked) {
   permits_.WakeUp(LimitKey::Destination(asked.destination));
-  const Way way = ways_.Of(asked.destination);
-  if (way.next_hop) permits_.WakeUp(way.next_hop->key);
+  const Route route = route_lookup_.Of(asked.destination);
+  if (route.next_hop) permits_.WakeUp(route.next_hop->key);
   sweep_all_ = absl::InfinitePast();  // Sweeps have skipped what was in backoff.
-  if (by_mailer_ && asked_.size() <= kAskedMax) {
+  if (by_originator_ && asked_.size() <= kAskedMax) {
     asked_.emplace_back(asked.key, asked.destination);
   }
 }
@@ -292,9 +292,9 @@ void Scheduler::Core::WakeAsked(const TablesReader& reader) {
   const auto asked = std::exchange(asked_, {});
   if (asked.size() > kAskedMax) return permits_.WakeUpAll();
   for (const auto& [key, destination] : asked) {
-    const Way way = ways_.Of(destination, MailerOf(key, reader));
-    permits_.way_rests().WakeUp(way.name);
-    if (way.next_hop) permits_.WakeUp(way.next_hop->key);
+    const Route route = route_lookup_.Of(destination, MailerOf(key, reader));
+    permits_.route_backoffs().WakeUp(route.name);
+    if (route.next_hop) permits_.WakeUp(route.next_hop->key);
   }
 }
 
@@ -307,7 +307,7 @@ void Scheduler::Core::OnEvent(const Event& event, absl::Time now) {
 // Returns a unit that is still or again ready. With lanes, the scan may already have passed it.
 void Scheduler::Core::PutBack(const std::string& name, const ReadyUnit& unit) {
   Destination* const destination = Find(name);
-  if (destination == nullptr || !destination->active || !by_mailer_) return;
+  if (destination == nullptr || !destination->active || !by_originator_) return;
   if (!HasRoomFor(*destination)) {
     destination->LeaveUnread(unit);
     destination->more = true;
@@ -328,7 +328,7 @@ void Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   Destination* const destination = Find(attempt.destination);
   if (destination == nullptr) return;
   destination->OnEnd();
-  if (!by_mailer_ || !destination->active) {
+  if (!by_originator_ || !destination->active) {
     destination->refilled = absl::InfinitePast();
     // Units that the outcome made due again are in the tables.
     destination->more = destination->active;
@@ -338,14 +338,14 @@ void Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
 }
 
 void Scheduler::Core::OnPauses() {
-  const bool had_lanes = std::exchange(by_mailer_, ways_.DependOnMailer());
+  const bool had_lanes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
   for (auto& [name, destination] : destinations_) {
     destination.closed_until = absl::InfinitePast();
-    if (had_lanes || by_mailer_) {  // The grouping is no longer known.
+    if (had_lanes || by_originator_) {  // The grouping is no longer known.
       window_units_ -= destination.window_units();
       destination.Clear();
     }
-    SetWays(destination);
+    SetRoutes(destination);
   }
   sweep_all_ = absl::InfinitePast();
 }
@@ -361,17 +361,17 @@ void Scheduler::Core::OnPolicy() {
 std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& reader, bool sweep) {
   std::vector<Grant> grants;
   if (!leading_ || paused_) return grants;
-  if (ways_.DependOnMailer() != by_mailer_) OnPauses();
+  if (route_lookup_.DependsOnOriginator() != by_originator_) OnPauses();
   WakeAsked(reader);
   // Sweeps have skipped what was in backoff, whichever group's attempt found it reachable.
-  if (std::exchange(rests_ended_, permits_.rests_ended()) != permits_.rests_ended()) {
+  if (std::exchange(backoffs_ended_, permits_.backoffs_ended()) != permits_.backoffs_ended()) {
     sweep_all_ = absl::InfinitePast();
   }
-  expired_looks_ = 0;
+  expiry_checks_ = 0;
   if (sweep) {
     places_taken_ = 0;
     looks_ = 0;
-    Destination* const first = Find(std::exchange(looks_from_, ""));
+    Destination* const first = Find(std::exchange(resume_from_, ""));
     if (first != nullptr && first->active) {
       ring_.splice(ring_.end(), ring_, ring_.begin(), first->place);
     }
@@ -418,9 +418,9 @@ void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
     if (destination == nullptr || !destination->active) {
       const bool is_new = destination == nullptr;
       destination = &FindOrAdd(name);
-      if (is_new) SetWays(*destination);
-      absl::Time begin = BeginOf(*destination, destination->way(), now);
-      if (destination->closed_as_of == permits_.rests_ended()) {
+      if (is_new) SetRoutes(*destination);
+      absl::Time begin = BeginOf(*destination, destination->route(), now);
+      if (destination->closed_as_of == permits_.backoffs_ended()) {
         begin = std::max(begin, destination->closed_until);
       }
       if (begin > now) {

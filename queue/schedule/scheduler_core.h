@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "queue/schedule/attempt_permits.h"
+#include "queue/schedule/backoff.h"
 #include "queue/schedule/destination.h"
-#include "queue/schedule/rests.h"
+#include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler.h"
 #include "queue/schedule/scheduler_types.h"
-#include "queue/schedule/ways.h"
 #include "queue/state/events.h"
 #include "queue/state/keys.h"
 #include "queue/state/message_cache.h"
@@ -30,13 +30,14 @@ namespace holdfast::queue {
 
 class Scheduler::Core {
  public:
-  Core(const SchedulerOptions& options, const Ways& ways, AttemptPermits& permits, uint32_t asker)
+  Core(const SchedulerOptions& options, const RouteLookup& route_lookup, AttemptPermits& permits,
+       uint32_t asker)
       : options_(options),
-        ways_(ways),
+        route_lookup_(route_lookup),
         permits_(permits),
         asker_(asker),
         next_attempt_id_(options.first_attempt_id),
-        luck_(options.seed | 1) {}
+        rng_(options.seed | 1) {}
 
   void OnLeader();
   void OnFollower();
@@ -44,11 +45,11 @@ class Scheduler::Core {
   void OnAttemptEnded(const AttemptEnded& ended);
   void OnConnectionFree(const AttemptEnded& ended);
   std::optional<uint32_t> TakeNextHop(const UnitKey& key, uint64_t attempt_id,
-                                      const NextHopPlace& place);
+                                      const NextHopLimits& place);
   std::vector<Grant> Tick(absl::Time now, const TablesReader& reader, bool sweep);
   void OnPauses();
   void AskLimits(std::string_view name) {
-    if (Destination* const destination = Find(name)) SetWays(*destination);
+    if (Destination* const destination = Find(name)) SetRoutes(*destination);
   }
   void OnPolicy();
   SchedulerCounts counts() const;
@@ -62,9 +63,9 @@ class Scheduler::Core {
     // Permits that are not yet released.
     std::optional<uint32_t> slot;
     std::optional<std::pair<LimitKey, uint32_t>> next_hop;
-    bool has_others = false;  // The mail has hosts other than the next hop: see RestBounds.
-    std::string way;          // See Way::name.
-    RestBounds rest;          // The route's backoff bounds.
+    bool has_others = false;  // The mail has hosts other than the next hop: see BackoffBounds.
+    std::string route;        // See Route::name.
+    BackoffBounds rest;       // The route's backoff bounds.
     absl::Duration began;
     // The destination and position under which the unit is ready in the tables, according to the
     // events so far.
@@ -75,18 +76,19 @@ class Scheduler::Core {
   Destination* Find(std::string_view name);
   Destination& FindOrAdd(const std::string& name);
   // Updates the routes of the destination and its lanes from the policy and pauses.
-  void SetWays(Destination& destination) const;
+  void SetRoutes(Destination& destination) const;
   void WakeDestination(const AttemptsAsked& asked);
   // Ends the backoffs of the routes and next hops of the units in `asked_`.
   void WakeAsked(const TablesReader& reader);
 
   // When an attempt may begin on that route: the end of a pause or backoff, or `now`.
-  absl::Time BeginOf(const Destination& destination, const Way& way, absl::Time now) const {
-    const absl::Time rested = now + RestOf(destination.key(), way, permits_);
-    return std::max(rested, way.limits.paused == nullptr ? now : way.limits.paused->MayBegin(now));
+  absl::Time BeginOf(const Destination& destination, const Route& route, absl::Time now) const {
+    const absl::Time rested = now + BackoffOf(destination.key(), route, permits_);
+    return std::max(rested,
+                    route.limits.paused == nullptr ? now : route.limits.paused->MayBegin(now));
   }
   bool Rests(const Destination& destination) const {
-    return RestOf(destination.key(), destination.way(), permits_) > absl::ZeroDuration();
+    return BackoffOf(destination.key(), destination.route(), permits_) > absl::ZeroDuration();
   }
   // All rows are rescanned when that backoff ends. Backoffs are not tracked individually: with
   // thousands of them, one is always ending.
@@ -96,7 +98,7 @@ class Scheduler::Core {
   bool Activate(const std::string& name, bool may_take);
   // Whether the destination's next hop currently has no permit for this group.
   bool IsBehindFullHop(const Destination& destination) const {
-    const std::optional<NextHopPlace>& next_hop = destination.way().next_hop;
+    const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
     return next_hop && waits_for_.contains(next_hop->key);
   }
   // Frees the ring slot of a destination that has had its turn or, unless `from_served_only`, of
@@ -115,7 +117,7 @@ class Scheduler::Core {
   void EndSweep();
 
   // Lanes.
-  Mailer MailerOf(const UnitKey& key, const TablesReader& reader) const;
+  Originator MailerOf(const UnitKey& key, const TablesReader& reader) const;
   Lane& LaneOf(Destination& destination, const UnitKey& key, const TablesReader& reader);
   bool IsClosed(const Destination& destination, Lane& lane, absl::Time now) const;
   // Moves unsorted units to their lanes. Units whose lane is full stay in the tables.
@@ -153,7 +155,7 @@ class Scheduler::Core {
   }
   // `permits` are those of the destination and its next hop. A grant without them needs no
   // connection.
-  Grant MakeGrant(Destination& destination, const ReadyUnit& unit, const Way& way,
+  Grant MakeGrant(Destination& destination, const ReadyUnit& unit, const Route& route,
                   const PermitsTaken& permits);
   PermitsTaken TakePermits(const Destination& destination, const Lane& lane);
   // Sets the limits that this group waits for, so that other groups do not wait for turns that it
@@ -164,23 +166,24 @@ class Scheduler::Core {
   KeyRange DueRange(const std::string& name, absl::Time now, const TablesReader& reader) const;
 
   const SchedulerOptions options_;
-  const Ways& ways_;
+  const RouteLookup& route_lookup_;
   AttemptPermits& permits_;
   const uint32_t asker_;
   bool leading_ = false;
   bool paused_ = false;
-  bool by_mailer_ = false;  // The last result of Ways::DependOnMailer(): windows have lanes.
+  bool by_originator_ =
+      false;  // The last result of RouteLookup::DependsOnOriginator(): windows have lanes.
   uint64_t next_attempt_id_;
-  uint64_t luck_;
+  uint64_t rng_;
   uint64_t grants_ = 0;
-  uint64_t rests_ended_ = 0;  // The last value read from AttemptPermits.
-  uint64_t round_ = 0;        // Counts calls of GrantInTurn().
+  uint64_t backoffs_ended_ = 0;  // The last value read from AttemptPermits.
+  uint64_t round_ = 0;           // Counts calls of GrantInTurn().
   // Counters for the current tick.
-  int expired_looks_ = 0;
+  int expiry_checks_ = 0;
   int places_taken_ = 0;
   size_t looks_ = 0;  // Messages read to find their sender and user.
   // The first destination that found the read budget exhausted. The next tick begins with it.
-  std::string looks_from_;
+  std::string resume_from_;
   // Units for which attempts were requested, and their destinations; if too many, all destinations.
   std::vector<std::pair<UnitKey, std::string>> asked_;
   // The destinations and next hops that lacked a permit in the last round, with the number of
@@ -191,7 +194,7 @@ class Scheduler::Core {
   std::list<Destination*> ring_;        // Active destinations, in the order of service.
   std::list<Destination*> remembered_;  // Oldest first.
   std::map<UnitKey, InFlight> in_flight_;
-  mutable MessageCache<const Mailer> mailers_;  // A message's sender and user never change.
+  mutable MessageCache<const Originator> mailers_;  // A message's sender and user never change.
   size_t window_units_ = 0;
 
   // The sweep of the index of due destinations. Skipping deleted rows takes time, and every message

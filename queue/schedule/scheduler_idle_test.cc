@@ -10,7 +10,7 @@
 #include "queue/schedule/scheduler.h"
 #include "queue/state/tables.h"
 #include "queue/testing/test_queue.h"
-#include "queue/testing/test_ways.h"
+#include "queue/testing/test_route_lookup.h"
 
 namespace holdfast::queue {
 namespace {
@@ -40,9 +40,9 @@ class IdleSchedulerTest : public ::testing::Test {
   size_t Grants(double at) { return scheduler_.Tick(AtSecond(at), queue_.tables()).size(); }
 
   testing::TestQueue queue_{true};
-  testing::TestWays ways_;
+  testing::TestRouteLookup route_lookup_;
   AttemptPermits permits_{{}, nullptr};
-  Scheduler scheduler_{{}, ways_, permits_, 1};
+  Scheduler scheduler_{{}, route_lookup_, permits_, 1};
 };
 
 TEST_F(IdleSchedulerTest, ReadsNothingUntilSomethingIsDue) {

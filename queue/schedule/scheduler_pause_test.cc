@@ -7,7 +7,7 @@
 #include "queue/schedule/paused_times.h"
 #include "queue/schedule/scheduler.h"
 #include "queue/testing/test_queue.h"
-#include "queue/testing/test_ways.h"
+#include "queue/testing/test_route_lookup.h"
 
 namespace holdfast::queue {
 namespace {
@@ -20,7 +20,7 @@ class SchedulerPauseTest : public ::testing::Test {
  protected:
   SchedulerPauseTest()
       : permits_({.health = {.concurrency_initial = 5}}, nullptr),
-        scheduler_({}, ways_, permits_, 1) {
+        scheduler_({}, route_lookup_, permits_, 1) {
     scheduler_.OnLeader(AtSecond(0));
     limits_.concurrency_max = 3;
   }
@@ -42,8 +42,8 @@ class SchedulerPauseTest : public ::testing::Test {
     scheduler_.OnPauses();
   }
 
-  testing::TestWays ways_;
-  DestinationLimits& limits_ = ways_.limits;
+  testing::TestRouteLookup route_lookup_;
+  DestinationLimits& limits_ = route_lookup_.limits;
   TestQueue queue_{false};
   AttemptPermits permits_;
   Scheduler scheduler_;

@@ -13,7 +13,7 @@
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
 #include "queue/testing/test_queue.h"
-#include "queue/testing/test_ways.h"
+#include "queue/testing/test_route_lookup.h"
 
 namespace holdfast::queue {
 namespace {
@@ -33,7 +33,7 @@ class Bench {
                  const HealthOptions& health = {.concurrency_initial = 5})
       : queue_(check),
         permits_({.health = health}, nullptr),
-        scheduler_(options, ways_, permits_, 1) {
+        scheduler_(options, route_lookup_, permits_, 1) {
     scheduler_.OnLeader(AtSecond(0));
   }
 
@@ -84,14 +84,14 @@ class Bench {
   }
 
   TestQueue queue_;
-  testing::TestWays ways_;
+  testing::TestRouteLookup route_lookup_;
   AttemptPermits permits_;
   Scheduler scheduler_;
 
  public:
-  DestinationLimits& limits = ways_.limits;
-  std::function<std::optional<NextHopPlace>(std::string_view destination)>& next_hop_of =
-      ways_.next_hop_of;
+  DestinationLimits& limits = route_lookup_.limits;
+  std::function<std::optional<NextHopLimits>(std::string_view destination)>& next_hop_of =
+      route_lookup_.next_hop_of;
 };
 
 std::map<std::string, int> ByDestination(const std::vector<Grant>& grants) {
@@ -472,7 +472,7 @@ void AllBehindOneHost(Bench& bench, uint32_t connections) {
   bench.next_hop_of = [&bench, connections](std::string_view) {
     DestinationLimits limits = bench.limits;
     limits.concurrency_max = connections;
-    return NextHopPlace{kHost, "smart.test", limits};
+    return NextHopLimits{kHost, "smart.test", limits};
   };
 }
 
@@ -513,7 +513,7 @@ TEST(NextHopTest, ACrowdBehindOneHidesNobodyElse) {
     DestinationLimits limits = bench.limits;
     limits.concurrency_max = 1;
     const bool other = destination == "other.test";
-    return NextHopPlace{LimitKey::NextHop(other ? "x.test" : "smart.test"), "", limits};
+    return NextHopLimits{LimitKey::NextHop(other ? "x.test" : "smart.test"), "", limits};
   };
   for (uint32_t i = 0; i < 100; ++i) bench.Queue(1 + i, 1, "d" + std::to_string(i) + ".test", 0);
   ASSERT_EQ(bench.Tick(0).size(), 1u);
@@ -554,7 +554,7 @@ void OneHasABackup(Bench& bench) {
   bench.next_hop_of = [&bench](std::string_view destination) {
     DestinationLimits limits = bench.limits;
     limits.rest.has_others = destination == "backed.test";
-    return NextHopPlace{kHost, "mx.test", limits};
+    return NextHopLimits{kHost, "mx.test", limits};
   };
 }
 
@@ -603,7 +603,7 @@ TEST(NextHopTest, AnAttemptThatFindsItOnTheWayNeedsAPermitThen) {
   ASSERT_EQ(grants.size(), 3u);
   DestinationLimits limits;
   limits.concurrency_max = 2;
-  const NextHopPlace place{kHost, "mx.test", limits};
+  const NextHopLimits place{kHost, "mx.test", limits};
   const auto take = [&](int i) {
     return bench.scheduler().TakeNextHop(grants[i].key, grants[i].attempt_id, place);
   };
@@ -625,7 +625,7 @@ TEST(NextHopTest, ADestinationThatIsBusyAsItIsFoundHasItsPermitsFromThenOn) {
   ASSERT_EQ(grants.size(), 5u);
   EXPECT_FALSE(grants[0].next_hop);
   AllBehindOneHost(bench, 2);
-  const NextHopPlace place = *bench.next_hop_of("one.test");
+  const NextHopLimits place = *bench.next_hop_of("one.test");
   for (const Grant& grant : grants) {
     const auto slot = bench.scheduler().TakeNextHop(grant.key, grant.attempt_id, place);
     EXPECT_EQ(slot.has_value(), grant.attempt_id <= 2) << grant.attempt_id;
@@ -641,7 +641,7 @@ TEST(NextHopTest, ADestinationThatIsBusyAsItIsFoundHasItsPermitsFromThenOn) {
 
 // --- rests and the waits of retries ---
 
-TEST(RestTest, NoneIsLongerThanTheLongestWait) {
+TEST(BackoffTest, NoneIsLongerThanTheLongestWait) {
   Bench bench;
   bench.limits.rest = {absl::Seconds(1), absl::Seconds(2)};
   bench.Queue(1, 1, "one.test");
@@ -666,7 +666,7 @@ TEST(RestTest, NoneIsLongerThanTheLongestWait) {
   EXPECT_EQ(delivered, 2u);
 }
 
-TEST(RestTest, AHostWithTooMuchOfOursGetsLess) {
+TEST(BackoffTest, AHostWithTooMuchOfOursGetsLess) {
   Bench bench({}, false, {.concurrency_initial = 20});
   bench.Queue(1, 400, "one.test");
   std::vector<size_t> rounds;

@@ -14,15 +14,15 @@ namespace {
 // Rows scanned for expired units at a destination in backoff.
 constexpr size_t kExpiredRowsPerLook = 50;
 constexpr absl::Duration kExpiredLookAgain = absl::Minutes(1);
-constexpr int kExpiredLooksPerTick = 50;
+constexpr int kExpiryChecksPerTick = 50;
 // The lower limit that applies when the message of each row has to be read.
-constexpr int kExpiredLooksByMailerPerTick = 5;
+constexpr int kExpiryChecksByOriginatorPerTick = 5;
 // A window kept full by events alone would hide retries that came due in the tables.
 constexpr absl::Duration kRefillAtLeast = absl::Seconds(5);
 // Messages read per tick to find their sender and user. Those that their lane cannot take, while
 // the scan continues for others, count for more because the read is wasted.
-constexpr size_t kLooksPerTick = 1000;
-constexpr size_t kLooksForPassed = 4;
+constexpr size_t kChecksPerTick = 1000;
+constexpr size_t kChecksForPassed = 4;
 constexpr int kReadsPerTurn = 4;
 
 // The first position after the unit.
@@ -54,23 +54,23 @@ std::optional<std::string> Scheduler::Core::WhyGivenUp(const Destination& destin
                                                        const UnitKey& unit, int64_t expires_us,
                                                        absl::Time now,
                                                        const TablesReader& reader) const {
-  Way own;
-  if (by_mailer_) own = ways_.Of(destination.name(), MailerOf(unit, reader));
-  const Way& way = by_mailer_ ? own : destination.way();
-  if (by_mailer_ && BeginOf(destination, way, now) <= now) return std::nullopt;
+  Route own;
+  if (by_originator_) own = route_lookup_.Of(destination.name(), MailerOf(unit, reader));
+  const Route& route = by_originator_ ? own : destination.route();
+  if (by_originator_ && BeginOf(destination, route, now) <= now) return std::nullopt;
   const absl::Time expires =
-      way.limits.expiry ? After(way.limits.paused, unit.queue_id.time(), *way.limits.expiry)
-                        : absl::FromUnixMicros(expires_us);
+      route.limits.expiry ? After(route.limits.paused, unit.queue_id.time(), *route.limits.expiry)
+                          : absl::FromUnixMicros(expires_us);
   if (now < expires) return std::nullopt;
-  std::string why = WhyRests(destination.key(), way, permits_);
+  std::string why = BackoffReason(destination.key(), route, permits_);
   return why.empty() ? "the destination does not answer" : why;
 }
 
 void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
                                    const TablesReader& reader, std::vector<Grant>* grants) {
   if (now < destination.look_for_expired || !HasRoomFor(*grants)) return;
-  const int looks_max = by_mailer_ ? kExpiredLooksByMailerPerTick : kExpiredLooksPerTick;
-  if (++expired_looks_ > looks_max) return;
+  const int checks_max = by_originator_ ? kExpiryChecksByOriginatorPerTick : kExpiryChecksPerTick;
+  if (++expiry_checks_ > checks_max) return;
   std::vector<std::pair<ReadyUnit, int64_t>> due;
   const KeyRange range = DueRange(destination.name(), now, reader);
   reader.Scan(range.from, range.to, kExpiredRowsPerLook,
@@ -92,7 +92,7 @@ void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
   for (auto& [unit, why] : expired) {
     if (!HasRoomFor(*grants)) return;
     StopRemembering(destination);
-    Grant grant = MakeGrant(destination, unit, destination.way(), {});
+    Grant grant = MakeGrant(destination, unit, destination.route(), {});
     destination.CountInFlight();
     grant.failed_already = std::move(why);
     grants->push_back(std::move(grant));
@@ -142,37 +142,37 @@ void Scheduler::Core::Refill(Destination& destination, const std::optional<Ready
 
 // --- lanes ---
 
-Mailer Scheduler::Core::MailerOf(const UnitKey& key, const TablesReader& reader) const {
+Originator Scheduler::Core::MailerOf(const UnitKey& key, const TablesReader& reader) const {
   if (const auto cached = mailers_.Find(key.queue_id)) return *cached;
   const absl::StatusOr<rows::MessageRow> message = ReadMessage(reader, key.queue_id);
   if (!message.ok()) return {};  // The reader records the error.
-  Mailer mailer{message->envelope().sender(), message->envelope().auth_user()};
+  Originator originator{message->envelope().sender(), message->envelope().auth_user()};
   if (message->unit_count() > 1) {
-    mailers_.Keep(key.queue_id, *message, std::make_shared<const Mailer>(mailer));
+    mailers_.Keep(key.queue_id, *message, std::make_shared<const Originator>(originator));
   }
-  return mailer;
+  return originator;
 }
 
 Lane& Scheduler::Core::LaneOf(Destination& destination, const UnitKey& key,
                               const TablesReader& reader) {
-  Mailer mailer = MailerOf(key, reader);
-  const std::string name = ways_.LaneOf(destination.name(), mailer);
+  Originator originator = MailerOf(key, reader);
+  const std::string name = route_lookup_.LaneOf(destination.name(), originator);
   std::map<std::string, Lane>& lanes = destination.lanes();
   if (const auto found = lanes.find(name); found != lanes.end()) return found->second;
   const size_t idle_max = options_.idle_lanes_max / (ring_.size() + 1) + 1;
   if (lanes.size() > destination.window_units() + idle_max) destination.DropLanes();
   Lane& lane = lanes[name];
   lane.name = name;
-  lane.way = ways_.Of(destination.name(), mailer);
-  lane.mailer = std::move(mailer);
+  lane.route = route_lookup_.Of(destination.name(), originator);
+  lane.originator = std::move(originator);
   return lane;
 }
 
 bool Scheduler::Core::IsClosed(const Destination& destination, Lane& lane, absl::Time now) const {
   if (lane.name.empty()) return false;
-  const uint64_t as_of = permits_.rests_ended();
+  const uint64_t as_of = permits_.backoffs_ended();
   if (lane.closed_as_of == as_of && lane.closed_until > now) return true;
-  const absl::Time begin = BeginOf(destination, lane.way, now);
+  const absl::Time begin = BeginOf(destination, lane.route, now);
   lane.closed_as_of = as_of;
   lane.closed_until = begin > now ? begin : absl::InfinitePast();
   return begin > now;
@@ -191,7 +191,7 @@ void Scheduler::Core::Sort(Destination& destination, absl::Time now, const Table
     if (IsClosed(destination, lane, now)) room = 0;
     const size_t dropped = destination.Trim(lane, room);
     window_units_ -= dropped;
-    looks_ += 1 + kLooksForPassed * dropped;
+    looks_ += 1 + kChecksForPassed * dropped;
   }
 }
 
@@ -200,7 +200,7 @@ std::optional<ReadyUnit> Scheduler::Core::HungryFrom(Destination& destination,
   std::optional<ReadyUnit> from;
   for (auto& [name, lane] : destination.lanes()) {
     if (!lane.passed || !lane.window.empty()) continue;
-    const std::optional<NextHopPlace>& next_hop = destination.WayOf(lane).next_hop;
+    const std::optional<NextHopLimits>& next_hop = destination.RouteOf(lane).next_hop;
     const bool is_full = next_hop && lacking_.contains(next_hop->key);
     if (is_full || lane.waits_in == round_ || IsClosed(destination, lane, now)) continue;
     from = from ? std::min(*from, *lane.passed) : lane.passed;
@@ -219,7 +219,7 @@ Lane* Scheduler::Core::NextLane(Destination& destination, absl::Time now) {
       window_units_ -= destination.Trim(lane, 0);
       continue;
     }
-    const std::optional<NextHopPlace>& next_hop = lane.way.next_hop;
+    const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
     const auto full = next_hop ? lacking_.find(next_hop->key) : lacking_.end();
     if (full == lacking_.end()) return &lane;
     full->second += std::max(destination.WantsMore(lane.window.size()), 1u);
@@ -239,8 +239,8 @@ Lane* Scheduler::Core::FindWorkInLanes(Destination& destination, absl::Time now,
     if (lane != nullptr && (reads > 0 || destination.window_units() > half)) break;
     const std::optional<ReadyUnit> hungry = HungryFrom(destination, now);
     if (!hungry && !destination.more) break;
-    if (looks_ >= kLooksPerTick) {
-      if (looks_from_.empty()) looks_from_ = destination.name();
+    if (looks_ >= kChecksPerTick) {
+      if (resume_from_.empty()) resume_from_ = destination.name();
       break;
     }
     if (destination.window_units() > half) {
@@ -269,32 +269,32 @@ void Scheduler::Core::NoteClosed(Destination& destination, absl::Time now) const
   }
   if (first == absl::InfiniteFuture()) return;
   destination.closed_until = first;
-  destination.closed_as_of = permits_.rests_ended();
+  destination.closed_as_of = permits_.backoffs_ended();
   destination.waits_for_permit = true;
 }
 
 // --- turns ---
 
-Grant Scheduler::Core::MakeGrant(Destination& destination, const ReadyUnit& unit, const Way& way,
-                                 const PermitsTaken& permits) {
+Grant Scheduler::Core::MakeGrant(Destination& destination, const ReadyUnit& unit,
+                                 const Route& route, const PermitsTaken& permits) {
   Grant grant;
   grant.key = unit.key;
   grant.destination = destination.name();
   grant.attempt_id = next_attempt_id_++;
-  grant.limits = way.limits;
+  grant.limits = route.limits;
   grant.warm = permits.warm;
   grant.behind = permits.behind;
   InFlight& attempt = in_flight_[unit.key];
   attempt = {};
   attempt.attempt_id = grant.attempt_id;
   attempt.destination = destination.name();
-  attempt.way = way.name;
-  attempt.rest = way.limits.rest;
+  attempt.route = route.name;
+  attempt.rest = route.limits.rest;
   attempt.began = permits_.now();
   attempt.ready.emplace(destination.name(), unit);
   if (permits) attempt.slot = grant.slot = permits.slots[0];
   if (permits.slots.size() > 1) {
-    grant.next_hop = way.next_hop;
+    grant.next_hop = route.next_hop;
     grant.next_hop_slot = permits.slots[1];
     attempt.next_hop.emplace(grant.next_hop->key, grant.next_hop_slot);
     attempt.has_others = grant.next_hop->limits.rest.has_others;
@@ -304,13 +304,13 @@ Grant Scheduler::Core::MakeGrant(Destination& destination, const ReadyUnit& unit
 }
 
 PermitsTaken Scheduler::Core::TakePermits(const Destination& destination, const Lane& lane) {
-  const Way& way = destination.WayOf(lane);
+  const Route& route = destination.RouteOf(lane);
   PermitWant own{destination.key(), destination.limits(), destination.WantsMore()};
-  if (!way.next_hop) {
+  if (!route.next_hop) {
     own.line = lane.name.empty() ? 0 : std::hash<std::string>()(lane.name);
     return permits_.TakeAll(asker_, {&own, 1});
   }
-  const NextHopPlace& hop = *way.next_hop;
+  const NextHopLimits& hop = *route.next_hop;
   const std::array<PermitWant, 2> wants{
       own,
       PermitWant{hop.key, hop.limits, destination.WantsMore(lane.window.size()), false, hop.line}};
@@ -319,7 +319,7 @@ PermitsTaken Scheduler::Core::TakePermits(const Destination& destination, const 
 
 Lane* Scheduler::Core::FindWork(Destination& destination, absl::Time now,
                                 const TablesReader& reader) {
-  if (by_mailer_) return FindWorkInLanes(destination, now, reader);
+  if (by_originator_) return FindWorkInLanes(destination, now, reader);
   const size_t half = options_.window_units_per_destination_max / 2;
   if (destination.more && destination.window_units() <= half) {
     Refill(destination, std::nullopt, now, reader);
@@ -333,21 +333,21 @@ bool Scheduler::Core::WaitAt(Destination& destination, Lane& lane, const Permits
     lacking_[destination.key()] += destination.WantsMore();
     return true;
   }
-  const LimitKey& next_hop = destination.WayOf(lane).next_hop->key;
+  const LimitKey& next_hop = destination.RouteOf(lane).next_hop->key;
   lacking_[next_hop] += destination.WantsMore(lane.window.size());
   lane.waits = true;
   lane.waits_in = round_;
-  return !by_mailer_;
+  return !by_originator_;
 }
 
 Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::Time now,
                                                 const TablesReader& reader,
                                                 std::vector<Grant>* grants) {
   // Destinations behind the same next hop share one permit request.
-  const std::optional<NextHopPlace>& next_hop = destination.way().next_hop;
+  const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
   const auto full = next_hop ? lacking_.find(next_hop->key) : lacking_.end();
   const bool is_behind = full != lacking_.end();
-  const absl::Time begin = BeginOf(destination, destination.way(), now);
+  const absl::Time begin = BeginOf(destination, destination.route(), now);
   if (!is_behind && begin > now) {
     SweepAfter(begin, now);
     Deactivate(destination);
@@ -365,13 +365,13 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
       --window_units_;
       lane->waits = false;
       destination.served = lane->name;
-      grants->push_back(MakeGrant(destination, unit, destination.WayOf(*lane), taken));
+      grants->push_back(MakeGrant(destination, unit, destination.RouteOf(*lane), taken));
       destination.OnGrant();
       return Turn::kGranted;
     }
     if (WaitAt(destination, *lane, taken)) break;
   }
-  if (by_mailer_) {
+  if (by_originator_) {
     NoteClosed(destination, now);
     if (destination.HasPassed()) GrantExpired(destination, now, reader, grants);
   }

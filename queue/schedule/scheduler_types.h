@@ -26,7 +26,7 @@ struct DestinationLimits {
   // Messages per `rate_period`, in the whole cluster; 0: no limit.
   uint32_t rate_messages = 0;
   absl::Duration rate_period = absl::Minutes(1);
-  RestBounds rest;
+  BackoffBounds rest;
   // How long mail may wait, from its acceptance. Absent: as its rows say, which is what held then.
   std::optional<absl::Duration> expiry;
   // Of a destination's mail: when none of it may begin. nullptr: that was never so.
@@ -34,7 +34,7 @@ struct DestinationLimits {
 };
 
 // Where a destination's mail goes next, as far as that is known before an attempt.
-struct NextHopPlace {
+struct NextHopLimits {
   LimitKey key;
   // Its connections serve all destinations that are reached through it: "smtp.example:587".
   std::string host;
@@ -72,7 +72,7 @@ struct Grant {
   DestinationLimits limits;
   uint32_t slot = 0;  // See AttemptPermits; of no account without a connection.
   // Set when a permit of the next hop was taken too: that one's slot.
-  std::optional<NextHopPlace> next_hop;
+  std::optional<NextHopLimits> next_hop;
   uint32_t next_hop_slot = 0;
   // It probably finds a connection open, and is quick: an attempt ended in its slot a moment ago,
   // or will soon.

@@ -222,7 +222,7 @@ void GroupHost::Impl::EndTask() {
   if (stopping_) {
     SendOutbox();
     StopIfIdle(/*force=*/false);
-  } else if (outbox_.HasNews() && !std::exchange(sending_, true)) {
+  } else if (outbox_.HasUpdates() && !std::exchange(sending_, true)) {
     // Behind the tasks that wait already: what all of them have to say goes out together.
     contexts_.raft.Post([self = shared_from_this()] {
       self->sending_ = false;

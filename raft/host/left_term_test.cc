@@ -23,7 +23,7 @@ TEST(BlockMajoritiesTest, EachMajorityHasOneOfThem) {
   EXPECT_TRUE(Block({NodeId{2}}, 2));
 }
 
-TEST(BlockMajoritiesTest, StrangersDoNotCount) {
+TEST(BlockMajoritiesTest, UntrustedClientsDoNotCount) {
   EXPECT_FALSE(Block({NodeId{2}, NodeId{9}}, 3));
   EXPECT_FALSE(BlockMajorities({NodeId{1}}, {}, {}));
 }

@@ -28,7 +28,7 @@ class Outbox {
   // Releases all held appends. Called at each tick.
   void ReleaseHeld();
   // Whether Take() would return anything.
-  bool HasNews() const { return !now_.empty(); }
+  bool HasUpdates() const { return !now_.empty(); }
   // The batches to send now, in insertion order per peer, with held appends last.
   Batches Take();
 

@@ -28,7 +28,7 @@ std::optional<uint64_t> MissingLog(const rocksdb::Status& failure) {
 }
 
 // Allows reading a database, but not creating or removing files.
-class LookingOnly final : public rocksdb::FileSystemWrapper {
+class ReadOnlyFileSystem final : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "LookingOnly"; }
@@ -100,7 +100,7 @@ bool MissesNothingNeeded(const rocksdb::Status& failure, const rocksdb::DBOption
   const std::optional<uint64_t> missing = MissingLog(failure);
   if (!missing) return false;
   const std::unique_ptr<rocksdb::Env> env =
-      rocksdb::NewCompositeEnv(std::make_shared<LookingOnly>(options.env->GetFileSystem()));
+      rocksdb::NewCompositeEnv(std::make_shared<ReadOnlyFileSystem>(options.env->GetFileSystem()));
   OldestNeeded needed;
   rocksdb::DBOptions looking = options;
   looking.env = env.get();

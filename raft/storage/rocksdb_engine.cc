@@ -102,7 +102,7 @@ rocksdb::ColumnFamilyOptions BodyFamilyOptions(const StoreOptions& options,
   out.enable_blob_files = true;
   out.min_blob_size = options.blob_bytes_min;
   out.blob_file_size = options.blob_file_bytes;
-  // Ordinary compactions copy no bodies: SpaceKeeper says when that is worth it, and how many.
+  // Ordinary compactions copy no bodies: SpaceReclaimer says when that is worth it, and how many.
   out.enable_blob_garbage_collection = false;
   return out;
 }

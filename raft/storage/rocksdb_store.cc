@@ -21,7 +21,7 @@
 #include "raft/storage/rocksdb_log.h"
 #include "raft/storage/rocksdb_replica.h"
 #include "raft/storage/rocksdb_status.h"
-#include "raft/storage/space_keeper.h"
+#include "raft/storage/space_reclaimer.h"
 #include "raft/storage/store_keys.h"
 #include "raft/storage/store_records.h"
 #include "raft/storage/sync_meter.h"
@@ -104,7 +104,7 @@ class RocksDbStore final : public Store {
   const StoreOptions options_;
   const Clock& clock_;
   const std::shared_ptr<Engine> engine_;
-  SpaceKeeper space_;
+  SpaceReclaimer space_;
   StoreIdentity identity_;
 
   struct Replica {

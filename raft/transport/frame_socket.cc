@@ -80,9 +80,9 @@ Addresses Resolve(const HostAndPort& to, const std::atomic<bool>& cancelled) {
   } catch (const std::system_error&) {  // No more threads can be created.
     return nullptr;
   }
-  constexpr std::chrono::milliseconds kLook(50);
+  constexpr std::chrono::milliseconds kPollInterval(50);
   MutexLock lock(answer->mutex);
-  while (!answer->there && !cancelled) answer->changed.WaitFor(answer->mutex, kLook);
+  while (!answer->there && !cancelled) answer->changed.WaitFor(answer->mutex, kPollInterval);
   return answer->addresses;
 }
 
@@ -112,13 +112,13 @@ int Seconds(absl::Duration duration) {
 // A cancellable connect(): a socket that is not yet connected could miss a cancellation. Returns 0
 // or errno.
 int ConnectUntil(int fd, const addrinfo& to, const std::atomic<bool>& cancelled) {
-  constexpr int kLookMilliseconds = 50;
+  constexpr int kPollMilliseconds = 50;
   const int flags = fcntl(fd, F_GETFL);
   (void)fcntl(fd, F_SETFL, flags | O_NONBLOCK);
   int error = connect(fd, to.ai_addr, to.ai_addrlen) == 0 ? 0 : errno;
   if (error == EINPROGRESS) {
     pollfd one{fd, POLLOUT, 0};
-    while (!cancelled && poll(&one, 1, kLookMilliseconds) <= 0) continue;
+    while (!cancelled && poll(&one, 1, kPollMilliseconds) <= 0) continue;
     socklen_t size = sizeof error;
     if (cancelled || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = ECANCELED;
   }
@@ -288,7 +288,9 @@ absl::Status FrameSocket::SendAtOnce(const google::protobuf::MessageLite& frame)
   return sent;
 }
 
-absl::Status FrameSocket::SendRest() { return WriteToKernel(std::exchange(rest_, std::string())); }
+absl::Status FrameSocket::SendUnsent() {
+  return WriteToKernel(std::exchange(rest_, std::string()));
+}
 
 absl::Status FrameSocket::Send(const google::protobuf::MessageLite& frame) {
   HOLDFAST_CHECK(rest_.empty()) << "a frame before the rest of the last one";

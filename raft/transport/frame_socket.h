@@ -61,11 +61,11 @@ class FrameSocket {
   absl::Status Accept(int fd, SSL_CTX* tls);
 
   absl::Status Send(const google::protobuf::MessageLite& frame);
-  // Never blocks. Bytes that the kernel does not accept are buffered, and SendRest() must be called
+  // Never blocks. Bytes that the kernel does not accept are buffered, and SendUnsent() must be called
   // next.
   absl::Status SendAtOnce(const google::protobuf::MessageLite& frame);
-  bool HasRest() const { return !rest_.empty(); }
-  absl::Status SendRest();
+  bool HasUnsent() const { return !rest_.empty(); }
+  absl::Status SendUnsent();
   // Whether the kernel has sent everything that it accepted.
   bool HasSentAll() const;
   // The next frame, valid until the next call.

@@ -66,11 +66,11 @@ bool FrameStream::Write(const peer::Packet& packet) {
 
 bool FrameStream::WriteAtOnce(const peer::Packet& packet) {
   failure_ = socket_.SendAtOnce(packet);
-  return failure_.ok() && !socket_.HasRest();
+  return failure_.ok() && !socket_.HasUnsent();
 }
 
 bool FrameStream::Finish() {
-  if (failure_.ok()) failure_ = socket_.SendRest();
+  if (failure_.ok()) failure_ = socket_.SendUnsent();
   return failure_.ok();
 }
 

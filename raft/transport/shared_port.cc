@@ -25,7 +25,7 @@ namespace {
 
 constexpr int kBacklog = 128;
 // When descriptors run out, accept() fails immediately and repeatedly.
-constexpr int kRestMilliseconds = 100;
+constexpr int kRetryMilliseconds = 100;
 
 absl::Status NoPort(const HostAndPort& address, std::string_view why) {
   return MakeStatus(absl::StatusCode::kUnavailable, "can't listen on {}: {}", address.ToString(),
@@ -162,7 +162,7 @@ void SharedPort::TakeCalls(int listener) {
   while (true) {
     const int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) {
-      if (errno == EMFILE || errno == ENFILE) (void)poll(nullptr, 0, kRestMilliseconds);
+      if (errno == EMFILE || errno == ENFILE) (void)poll(nullptr, 0, kRetryMilliseconds);
       return;
     }
     if (undecided_.size() >= kUndecidedMax) {

@@ -46,15 +46,15 @@ TEST(DkimCanonicalTest, TheLastLineGetsItsEnd) {
 }
 
 TEST(DkimCanonicalTest, AnyCutGivesTheSame) {
-  Random luck(6376);
+  Random rng(6376);
   constexpr std::string_view kPieces[] = {"\r\n", " ", "\t", "word", ".", "\xc3\xa9", "\r\n"};
   for (int round = 0; round < 2000; ++round) {
     std::string body;
-    for (uint64_t i = luck.Below(40); i > 0; --i) body += kPieces[luck.Below(std::size(kPieces))];
+    for (uint64_t i = rng.Below(40); i > 0; --i) body += kPieces[rng.Below(std::size(kPieces))];
     std::string cut;
     RelaxedBody relaxed([&cut](std::string_view text) { cut.append(text); });
     for (std::string_view rest = body; !rest.empty();) {
-      const std::string_view piece = rest.substr(0, luck.Between(0, 5));
+      const std::string_view piece = rest.substr(0, rng.Between(0, 5));
       relaxed.Feed(piece);
       rest.remove_prefix(piece.size());
     }

@@ -24,16 +24,15 @@ std::string Signed(std::string_view content, Random* cut) {
 }
 
 TEST(DkimContentTest, AnyCutGivesTheSameSignature) {
-  Random luck(8301);
+  Random rng(8301);
   constexpr std::string_view kPieces[] = {
       "\r\n", "\r\n ", "\r", "\n", " ", "\t", ".", "word", "\r\n\r\n", "To: ", "\r\nFrom: a@b.c"};
   for (int round = 0; round < 300; ++round) {
     std::string content = "From: a@shop.example\r\n";
-    for (uint64_t i = luck.Below(60); i > 0; --i) {
-      content += kPieces[luck.Below(std::size(kPieces))];
+    for (uint64_t i = rng.Below(60); i > 0; --i) {
+      content += kPieces[rng.Below(std::size(kPieces))];
     }
-    ASSERT_EQ(Signed(content, &luck), Signed(content, nullptr))
-        << ::testing::PrintToString(content);
+    ASSERT_EQ(Signed(content, &rng), Signed(content, nullptr)) << ::testing::PrintToString(content);
   }
 }
 

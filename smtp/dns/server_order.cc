@@ -51,7 +51,7 @@ std::optional<size_t> ServerOrder::Decided(absl::Duration now) const {
   return all_unable ? std::optional<size_t>(servers_.size() - 1) : std::nullopt;
 }
 
-absl::Duration ServerOrder::NextLook(absl::Duration now) const {
+absl::Duration ServerOrder::NextCheck(absl::Duration now) const {
   absl::Duration next = absl::InfiniteDuration();
   for (const Server& server : servers_) {
     if (!server.asked || server.verdict) continue;

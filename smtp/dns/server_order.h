@@ -46,7 +46,7 @@ class ServerOrder {
   // The server whose answer applies; the last one if all failed. nullopt if undecided.
   std::optional<size_t> Decided(absl::Duration now) const;
   // When to call Next() and Decided() again if no answer arrives. May be infinite.
-  absl::Duration NextLook(absl::Duration now) const;
+  absl::Duration NextCheck(absl::Duration now) const;
   // Whether the server was queried and did not answer within `patience`.
   bool Missed(size_t server, absl::Duration now) const;
 

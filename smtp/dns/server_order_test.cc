@@ -37,7 +37,7 @@ TEST(ServerOrderTest, AServerThatFailsIsFollowedByTheNextAtOnce) {
 TEST(ServerOrderTest, ASilentServerHasItsTurnFirst) {
   ServerOrder order({false, false, false}, {});
   EXPECT_EQ(order.Next(At(0)), 0u);
-  EXPECT_EQ(order.NextLook(At(0)), At(5));
+  EXPECT_EQ(order.NextCheck(At(0)), At(5));
   EXPECT_EQ(order.Next(At(4.9)), kNobody);
   EXPECT_FALSE(order.Missed(0, At(4.9)));
   EXPECT_EQ(order.Next(At(5)), 1u);
@@ -54,7 +54,7 @@ TEST(ServerOrderTest, WhenAllFailTheLastOneSaysSo) {
   EXPECT_EQ(order.Next(At(5)), 1u);
   order.OnAnswer(1, Verdict::kUnable);
   EXPECT_EQ(order.Decided(At(6)), kNobody);  // The first may still come round.
-  EXPECT_EQ(order.NextLook(At(6)), absl::InfiniteDuration());
+  EXPECT_EQ(order.NextCheck(At(6)), absl::InfiniteDuration());
   order.OnAnswer(0, Verdict::kUnable);
   EXPECT_EQ(order.Decided(At(10)), 1u);
 }
@@ -62,7 +62,7 @@ TEST(ServerOrderTest, WhenAllFailTheLastOneSaysSo) {
 TEST(ServerOrderTest, AServerThatAnswersNobodyCostsLittle) {
   ServerOrder order({true, false}, {});
   EXPECT_EQ(order.Next(At(0)), 0u);
-  EXPECT_EQ(order.NextLook(At(0)), At(0.3));
+  EXPECT_EQ(order.NextCheck(At(0)), At(0.3));
   EXPECT_EQ(order.Next(At(0.3)), 1u);
   order.OnAnswer(1, Verdict::kRecords);
   EXPECT_EQ(order.Decided(At(0.4)), 1u);
@@ -75,7 +75,7 @@ TEST(ServerOrderTest, OnlyAWholeTurnOfSilenceLetsTheNextOneDenyAName) {
   EXPECT_EQ(order.Next(At(0.3)), 1u);
   order.OnAnswer(1, Verdict::kNothing);
   EXPECT_EQ(order.Decided(At(0.4)), kNobody);
-  EXPECT_EQ(order.NextLook(At(0.4)), At(5));
+  EXPECT_EQ(order.NextCheck(At(0.4)), At(5));
   ServerOrder back = order;
   back.OnAnswer(0, Verdict::kRecords);
   EXPECT_EQ(back.Decided(At(0.5)), 0u);

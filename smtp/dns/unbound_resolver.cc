@@ -86,8 +86,8 @@ struct UnboundResolver::Impl : std::enable_shared_from_this<UnboundResolver::Imp
   Impl(asio::any_io_executor on, const UnboundResolverOptions& with)
       : executor(std::move(on)),
         options(with),
-        conf_file(with.resolv_conf, with.look_interval),
-        hosts(with.hosts_file, with.look_interval) {}
+        conf_file(with.resolv_conf, with.check_interval),
+        hosts(with.hosts_file, with.check_interval) {}
 
   // Takes over the servers of a changed file. An error leaves the former ones.
   absl::Status FollowServers();
@@ -201,7 +201,7 @@ bool UnboundResolver::Impl::Lookup::Go(const std::string& name, int type) {
 
 absl::Duration UnboundResolver::Impl::Lookup::Pause() const {
   const absl::Duration now = Age();
-  return std::min(order.NextLook(now), impl.options.timeout) - now;
+  return std::min(order.NextCheck(now), impl.options.timeout) - now;
 }
 
 const UnboundServer::Question* UnboundResolver::Impl::Lookup::Answer() const {

@@ -2,7 +2,7 @@
 // A Resolver on libunbound (unbound_server.h), which asks the system's name servers as every
 // program of the machine does: those of resolv.conf in their order (server_order.h), or
 // `forwarders` instead of them. A changed resolv.conf or hosts file counts from the next question
-// that comes `look_interval` after the last look; questions under way end with the servers that
+// that comes `check_interval` after the last look; questions under way end with the servers that
 // they began with.
 //
 // Threads:  owned by the io context of `executor`. Make one per io context; it is not cheap.
@@ -31,7 +31,7 @@ struct UnboundResolverOptions {
   std::vector<Endpoint> forwarders;
   std::string resolv_conf = "/etc/resolv.conf";
   std::string hosts_file = "/etc/hosts";
-  absl::Duration look_interval = absl::Seconds(1);
+  absl::Duration check_interval = absl::Seconds(1);
   // DNSSEC trust anchors in zone file format, such as /usr/share/dns/root.key. Empty: nothing is
   // validated, and no answer is `secure`.
   std::string trust_anchor_file;

@@ -239,7 +239,7 @@ class NameServersTest : public UnboundResolverTest {
     UnboundResolverOptions options;
     options.resolv_conf = resolv_conf_;
     options.hosts_file = hosts_file_;
-    options.look_interval = absl::ZeroDuration();
+    options.check_interval = absl::ZeroDuration();
     options.on_servers = [this](const std::string& servers) { asked_ = servers; };
     auto resolver = UnboundResolver::Create(io_.get_executor(), options);
     ASSERT_TRUE(resolver.ok()) << resolver.status();

@@ -23,7 +23,7 @@ constexpr absl::Duration kSentPollMax = absl::Milliseconds(20);
 constexpr std::chrono::milliseconds kCancelAgainAfter(20);
 
 // How often a deadline of silence looks whether the peer has taken something.
-constexpr int kLooksPerSilence = 8;
+constexpr int kChecksPerSilence = 8;
 
 }  // namespace
 
@@ -102,7 +102,7 @@ void Stream::ExpireAfter(absl::Duration timeout) {
 }
 
 void Stream::ExpireAfterSilence(absl::Duration silence, absl::Duration at_most) {
-  ExpireAfter(std::min(silence / kLooksPerSilence, at_most));
+  ExpireAfter(std::min(silence / kChecksPerSilence, at_most));
   if (closed_) return;
   const TimerClock::time_point now = TimerClock::now();
   watchdog_->silence = absl::ToChronoNanoseconds(std::min(silence, kDeadlineMax));
@@ -121,7 +121,7 @@ bool Stream::IsExpired() const {
   watchdog.taken_bytes = taken_bytes;
   const auto end = std::min(watchdog.last_taken + watchdog.silence, watchdog.latest);
   if (end <= now) return true;
-  watchdog.deadline = std::min(end, now + watchdog.silence / kLooksPerSilence);
+  watchdog.deadline = std::min(end, now + watchdog.silence / kChecksPerSilence);
   return false;
 }
 

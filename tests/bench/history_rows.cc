@@ -45,26 +45,26 @@ class Filler {
         queue::QueueId::FromParts(static_cast<uint64_t>(absl::ToUnixMillis(at_)),
                                   static_cast<uint32_t>(number % 3) + 1, counter_++)
             .ToString();
-    const std::string sender = format("news{}@sender{}.example", luck_.Below(kSenders), 7);
-    const std::string message_id = format("<{:016x}.{:08x}@sender7.example>", luck_.Next(), number);
-    const std::string to = AddressOf(luck_.Below(kAddresses));
+    const std::string sender = format("news{}@sender{}.example", rng_.Below(kSenders), 7);
+    const std::string message_id = format("<{:016x}.{:08x}@sender7.example>", rng_.Next(), number);
+    const std::string to = AddressOf(rng_.Below(kAddresses));
     admin::MailEvent& accepted = NewEvent(group, "accepted", id, sender, message_id, to);
     accepted.set_client(
-        format("10.1.{}.{}:{}", luck_.Below(4), luck_.Below(250), 1024 + luck_.Below(60'000)));
+        format("10.1.{}.{}:{}", rng_.Below(4), rng_.Below(250), 1024 + rng_.Below(60'000)));
     accepted.set_ehlo("app.sender7.example");
     accepted.set_user("billing");
     accepted.set_client_tls("TLSv1.3 TLS_AES_256_GCM_SHA384");
     accepted.set_from_address(sender);
-    accepted.set_bytes(1000 + luck_.Below(80'000));
+    accepted.set_bytes(1000 + rng_.Below(80'000));
     accepted.set_node_id(number % 3 + 1);
     accepted.set_listener("192.0.2.7:587");
     admin::MailEvent& delivered = NewEvent(group, "delivered", id, sender, message_id, to);
     delivered.set_destination(to.substr(to.find('@') + 1));
     delivered.set_remote(
-        format("mx1.{} [203.0.113.{}]:25", delivered.destination(), luck_.Below(250)));
+        format("mx1.{} [203.0.113.{}]:25", delivered.destination(), rng_.Below(250)));
     delivered.set_code(250);
     delivered.set_enhanced("2.0.0");
-    delivered.set_text(format("2.0.0 Ok: queued as {:X}", luck_.Next() >> 20));
+    delivered.set_text(format("2.0.0 Ok: queued as {:X}", rng_.Next() >> 20));
     delivered.set_tls("TLSv1.3 TLS_AES_256_GCM_SHA384");
     delivered.set_local("192.0.2.11");
     delivered.set_dkim("hf2612._domainkey.sender7.example");
@@ -100,7 +100,7 @@ class Filler {
 
   HistoryStore& store_;
   absl::Time at_;
-  Random luck_{7};
+  Random rng_{7};
   uint64_t index_ = 0;
   uint32_t counter_ = 1;
   std::vector<GroupEvents> parts_;
@@ -108,12 +108,12 @@ class Filler {
 
 void Search(const HistoryStore& store, const char* when) {
   const SystemClock clock;
-  Random luck(11);
+  Random rng(11);
   std::vector<double> ms;
   size_t found = 0;
   for (int i = 0; i < 200; ++i) {
     const absl::Duration begin = clock.SinceBoot();
-    const Term to = *ReadTerm(TermKind::kTo, AddressOf(luck.Below(kAddresses)));
+    const Term to = *ReadTerm(TermKind::kTo, AddressOf(rng.Below(kAddresses)));
     const absl::Status status =
         store.Find(to, "", absl::InfinitePast(), [&](const std::string& id) {
           const auto message = store.ReadMessage(id, 100);

@@ -156,7 +156,7 @@ TEST_F(CliTest, DestinationListShowsSharesAndLimits) {
 
 TEST_F(CliTest, WhatHoldsUpADestinationIsSaidWithTheTime) {
   AddMessages(2);
-  backend_.LetRest("mx.example:587", "c.example");
+  backend_.StartBackoff("mx.example:587", "c.example");
   EXPECT_EQ(Run({"queue", "summary"}).out,
             "DESTINATION  TOTAL  <5m  <10m  10m+  WAITS UNTIL           WAITS FOR\n"
             "TOTAL            2    2     0     0  -                     -\n"
@@ -178,7 +178,7 @@ TEST_F(CliTest, WhatHoldsUpADestinationIsSaidWithTheTime) {
 
 TEST_F(CliTest, QueueListSaysWhyAMessageIsInItsState) {
   AddMessages(2);
-  backend_.LetRest("mx.example:587", "c.example");
+  backend_.StartBackoff("mx.example:587", "c.example");
   const std::string list = Run({"queue", "list"}).out;
   EXPECT_NE(list.find("LAST STATUS          REASON\n"), std::string::npos) << list;
   EXPECT_NE(list.find("b.example    451 4.7.1 try later  -\n"), std::string::npos) << list;

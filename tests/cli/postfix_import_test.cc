@@ -44,7 +44,7 @@ PostfixSource SourceOf(const std::string& name) {
 
 std::string Everything(const PostfixImport& result) {
   std::string text;
-  constexpr std::string_view kVerdicts[] = {"taken over", "no meaning", "NOT POSSIBLE",
+  constexpr std::string_view kVerdicts[] = {"converted", "no meaning", "NOT POSSIBLE",
                                             "not understood"};
   for (const PostfixFinding& finding : result.findings) {
     text +=

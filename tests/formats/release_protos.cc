@@ -89,7 +89,7 @@ void ReleaseProtos::Look(std::string_view name, std::string_view bytes) {
   Walk(*message);
 }
 
-void ReleaseProtos::LookAtRow(std::string_view key, std::string_view value) {
+void ReleaseProtos::InspectRow(std::string_view key, std::string_view value) {
   const auto found = RowNames().find(key.front());
   if (found == RowNames().end()) {
     ++unknown_[format("rows of kind {}", key.front())];

@@ -22,7 +22,7 @@ class ReleaseProtos {
   // `name` is a full message name, such as "holdfast.peer.Packet".
   void Look(std::string_view name, std::string_view bytes);
   // A row of a queue group.
-  void LookAtRow(std::string_view key, std::string_view value);
+  void InspectRow(std::string_view key, std::string_view value);
 
   // Occurrence counts, by keys such as "holdfast.command.Recipient: field 9".
   const std::map<std::string, uint64_t>& unknown() const { return unknown_; }

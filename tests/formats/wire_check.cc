@@ -182,7 +182,7 @@ absl::Status Judge::CheckRows(GroupId group, raft::LogIndex applied, uint64_t ro
   const absl::StatusOr<ReplayedLog::Rows> made = log_.RowsAt(group, applied);
   HOLDFAST_RETURN_IF_ERROR(made.status());
   if (group != kControlGroup) {
-    for (const auto& [key, value] : *made) protos_.LookAtRow(key, value);
+    for (const auto& [key, value] : *made) protos_.InspectRow(key, value);
   }
   RowsView view(*made);
   const absl::StatusOr<node::StateChecksum> sum = node::ChecksumOf(view, [] { return false; });

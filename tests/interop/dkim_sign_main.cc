@@ -25,12 +25,12 @@ int main(int argc, char** argv) {
     std::cerr << key.status() << "\n";
     return 1;
   }
-  holdfast::Random luck(2);
+  holdfast::Random rng(2);
   for (int i = 4; i < argc; ++i) {
     const std::string content = Read(argv[i]);
     DkimContent all(DkimContent::kAll);
     for (std::string_view rest = content; !rest.empty();) {
-      const std::string_view piece = rest.substr(0, luck.Between(1, 2000));
+      const std::string_view piece = rest.substr(0, rng.Between(1, 2000));
       (void)all.Feed(piece);
       rest.remove_prefix(piece.size());
     }

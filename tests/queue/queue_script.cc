@@ -14,7 +14,7 @@
 #include "queue/state/invariants.h"
 #include "queue/state/unconfirmed.h"
 #include "queue/testing/test_queue.h"
-#include "queue/testing/test_ways.h"
+#include "queue/testing/test_route_lookup.h"
 
 namespace holdfast::queue::testing {
 namespace {
@@ -71,7 +71,7 @@ command::Result ResultOf(const std::string& name) {
 
 class Script {
  public:
-  Script() : permits_({}, nullptr), scheduler_({}, ways_, permits_, 1) {}
+  Script() : permits_({}, nullptr), scheduler_({}, route_lookup_, permits_, 1) {}
 
   std::string Run(const std::string& text) {
     const Line line = Parse(text);
@@ -388,7 +388,7 @@ class Script {
 
   TestQueue queue_{false};
   AttemptPermits permits_;
-  TestWays ways_;
+  TestRouteLookup route_lookup_;
   Scheduler scheduler_;
   std::map<UnitKey, uint64_t> granted_;
   absl::Time now_ = absl::UnixEpoch();

@@ -7,10 +7,10 @@
 namespace holdfast::raft_test {
 
 void HostLeaves::Begin() {
-  const auto pause = absl::Milliseconds(static_cast<int64_t>(luck_.Between(20, 1500)));
+  const auto pause = absl::Milliseconds(static_cast<int64_t>(rng_.Between(20, 1500)));
   shared_.loop.After(pause, [this] {
     if (cluster_.is_over()) return;
-    AskAll(GroupId(static_cast<uint32_t>(luck_.Below(cluster_.queue_groups + 1))));
+    AskAll(GroupId(static_cast<uint32_t>(rng_.Below(cluster_.queue_groups + 1))));
     Begin();
   });
 }

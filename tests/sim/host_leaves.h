@@ -24,7 +24,7 @@ class HostLeaves {
   };
 
   HostLeaves(const SimShared& shared, uint64_t seed, Cluster cluster)
-      : shared_(shared), luck_(seed), cluster_(std::move(cluster)) {}
+      : shared_(shared), rng_(seed), cluster_(std::move(cluster)) {}
 
   void Begin();
   // Terms that enough voters have left.
@@ -40,7 +40,7 @@ class HostLeaves {
   void Take(const std::shared_ptr<Round>& round, HostNode& node, const raft::LeftTerm& left);
 
   const SimShared shared_;
-  Random luck_;
+  Random rng_;
   const Cluster cluster_;
   uint64_t left_ = 0;
 };

@@ -23,7 +23,7 @@
 #include "node/delivery/own_hosts.h"
 #include "node/dispatch/attempt_notes.h"
 #include "node/health/load_watch.h"
-#include "node/limits/place_limits.h"
+#include "node/limits/destination_limits.h"
 #include "node/peers/peer_gate.h"
 #include "node/relay/relay.h"
 #include "node/relay/relay_state.h"

@@ -43,13 +43,13 @@ std::string PartialFailure::Policy(PartialKind kind) {
 PartialFailure::PartialFailure(Parts parts, PartialKind kind, uint64_t seed)
     : parts_(std::move(parts)),
       kind_(kind),
-      luck_(seed ^ 0x7061727469616C),
-      victim_(*parts_.nodes[luck_.Below(parts_.nodes.size())]),
+      rng_(seed ^ 0x7061727469616C),
+      victim_(*parts_.nodes[rng_.Below(parts_.nodes.size())]),
       wall_at_start_(victim_.clock().Now()) {
   if (kind == PartialKind::kBandwidth) {
     // 20 to 100 Mbit/s for two followers, and a round trip of up to 100 ms.
-    links_.bits_per_second = luck_.Between(10, 50) * 1'000'000 * (parts_.nodes.size() - 1);
-    links_.delay = absl::Milliseconds(static_cast<int64_t>(luck_.Between(1, 50)));
+    links_.bits_per_second = rng_.Between(10, 50) * 1'000'000 * (parts_.nodes.size() - 1);
+    links_.delay = absl::Milliseconds(static_cast<int64_t>(rng_.Between(1, 50)));
   }
   links_.appends_overtake = parts_.mutation == node::NodeMutation::kAppendsOvertake;
   parts_.network.Limit(links_);
@@ -63,7 +63,7 @@ PartialFailure::PartialFailure(Parts parts, PartialKind kind, uint64_t seed)
 
 void PartialFailure::Run() {
   Await([this] { return AllGroupsAtHome(); }, kGroupsHomeMax, "the leaders are not spread");
-  RunFor(absl::Milliseconds(static_cast<int64_t>(luck_.Between(2000, 4000))));
+  RunFor(absl::Milliseconds(static_cast<int64_t>(rng_.Between(2000, 4000))));
   if (failed()) return;
   parts_.shared.trace.Note("partial failure", {static_cast<uint64_t>(kind_), victim_.id().value()});
   if (kind_ == PartialKind::kBandwidth) LimitBandwidth();
@@ -76,7 +76,7 @@ void PartialFailure::Run() {
 void PartialFailure::LimitBandwidth() {
   const uint64_t followers = parts_.nodes.size() - 1;
   // One copy per follower occupies the uplink for 4 s or more, which small mail must not wait for.
-  const uint64_t bytes = std::min(luck_.Between(4, 8) * links_.bits_per_second / 8 / followers,
+  const uint64_t bytes = std::min(rng_.Between(4, 8) * links_.bits_per_second / 8 / followers,
                                   parts_.clients.weather().large_bytes_max);
   const absl::Duration needed = absl::Seconds(static_cast<double>(bytes * followers * 8) /
                                               static_cast<double>(links_.bits_per_second));
@@ -105,13 +105,13 @@ void PartialFailure::LimitBandwidth() {
 
 void PartialFailure::CutLink() {
   const size_t count = parts_.nodes.size();
-  const NodeId other((victim_.id().value() + luck_.Below(count - 1)) % count + 1);
-  const bool one_way = luck_.OneIn(3);
+  const NodeId other((victim_.id().value() + rng_.Below(count - 1)) % count + 1);
+  const bool one_way = rng_.OneIn(3);
   parts_.shared.trace.Note("cuts a link", {victim_.id().value(), other.value(), one_way});
   parts_.network.Cut(victim_.id(), other);
   if (!one_way) parts_.network.Cut(other, victim_.id());
   const absl::Duration start = now() + kAcceptAfterCutMax;
-  const absl::Duration end = start + absl::Seconds(static_cast<int64_t>(luck_.Between(5, 20)));
+  const absl::Duration end = start + absl::Seconds(static_cast<int64_t>(rng_.Between(5, 20)));
   const absl::Duration commit_timeout = victim_.options().commit_timeout;
   ExpectAccepted(
       start, [&] { return now() >= end; }, commit_timeout);
@@ -120,8 +120,8 @@ void PartialFailure::CutLink() {
 }
 
 void PartialFailure::BlockOutbound() {
-  const auto how = static_cast<OutboundBlock>(luck_.Below(3));
-  const bool others_idle = luck_.OneIn(2);
+  const auto how = static_cast<OutboundBlock>(rng_.Below(3));
+  const bool others_idle = rng_.OneIn(2);
   const uint64_t number = victim_.id().value();
   parts_.shared.trace.Note("blocks outbound", {number, static_cast<uint64_t>(how), others_idle});
   parts_.clients.Pause(true);
@@ -140,7 +140,7 @@ void PartialFailure::BlockOutbound() {
   Await([this] { return parts_.mail.Open() == 0; }, kDeliverBacklogMax,
         format("the deferred mail of node {} is not delivered after the failover", number));
   // Longer than a group must stay where it is.
-  const absl::Duration end = now() + absl::Seconds(luck_.OneIn(3) ? 80 : 5);
+  const absl::Duration end = now() + absl::Seconds(rng_.OneIn(3) ? 80 : 5);
   while (!failed() && now() < end) {
     RunFor(kPartialPoll);
     if (!handed_over())
@@ -163,12 +163,12 @@ void PartialFailure::JumpClock() {
     RunFor(absl::Milliseconds(400));
   }
   const absl::Duration size =
-      absl::Hours(static_cast<int64_t>(luck_.Between(2, luck_.OneIn(2) ? 48 : 10'000)));
-  const absl::Duration by = luck_.OneIn(3) ? -size : size;
+      absl::Hours(static_cast<int64_t>(rng_.Between(2, rng_.OneIn(2) ? 48 : 10'000)));
+  const absl::Duration by = rng_.OneIn(3) ? -size : size;
   parts_.shared.trace.Note(
       "clock", {victim_.id().value(), by == size, static_cast<uint64_t>(absl::ToInt64Hours(size))});
   victim_.JumpClock(by);
-  RunFor(absl::Milliseconds(static_cast<int64_t>(luck_.Between(1000, 12'000))));
+  RunFor(absl::Milliseconds(static_cast<int64_t>(rng_.Between(1000, 12'000))));
   victim_.JumpClock(-by);
   parts_.remotes.Heal();
   Await([this] { return parts_.mail.Open() == 0; }, 2 * kDeliverBacklogMax,
@@ -181,7 +181,7 @@ void PartialFailure::StopReceiver() {
   RemoteTemper& temper = parts_.remotes.temper(0);
   uint64_t* const ways[] = {&temper.refuse_connection, &temper.mute_connection,
                             &temper.unknown_name};
-  const uint64_t how = luck_.Below(3);
+  const uint64_t how = rng_.Below(3);
   parts_.shared.trace.Note("stops a receiver", {how});
   *ways[how] = 1000;
   for (int sent = 0; sent < 5; ++sent) parts_.clients.Send(victim_, 0, [](const absl::Status&) {});

@@ -77,7 +77,7 @@ class PartialFailure {
 
   const Parts parts_;
   const PartialKind kind_;
-  Random luck_;
+  Random rng_;
   HostNode& victim_;
   LinkLimits links_;
   absl::Time wall_at_start_;  // The right time when the loop began.

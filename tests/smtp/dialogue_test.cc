@@ -34,7 +34,7 @@ std::string ReadFile(const std::string& path) {
   return text.str();
 }
 
-using Way = std::unique_ptr<Conversation> (*)(DialogueWorld&);
+using Route = std::unique_ptr<Conversation> (*)(DialogueWorld&);
 
 class DialogueTest : public testing::TestWithParam<std::tuple<std::string, std::string>> {};
 
@@ -46,7 +46,7 @@ TEST_P(DialogueTest, GoesAsWritten) {
   const std::vector<DialogueLine> lines = ParseDialogue(text);
   DialogueWorld world(lines);
   if (world.core_only && way != "Core") GTEST_SKIP() << "@only core";
-  const Way talk = way == "Core" ? TalkToCore : way == "Memory" ? TalkOverMemory : TalkOverSocket;
+  const Route talk = way == "Core" ? TalkToCore : way == "Memory" ? TalkOverMemory : TalkOverSocket;
   const std::unique_ptr<Conversation> conversation = talk(world);
   const std::string transcript = Replay(lines, world, *conversation);
   if (way == "Core" && std::getenv("HOLDFAST_REWRITE") != nullptr) {

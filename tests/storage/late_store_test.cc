@@ -344,24 +344,24 @@ std::string Scanned(const StateReader& reader, const std::string& from, const st
 
 // Rows of three ages, the newest in a batch that is not committed, look like one table.
 TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
-  Random luck(7);
+  Random rng(7);
   Model committed;
   LogIndex applied = 0;
   // Keys with the same first byte are grouped in memory; some of these bytes share a slot.
-  const auto any_key = [&luck] {
-    return holdfast::format("{}{:02}", "0123PQRp"[luck.Below(8)], luck.Below(90));
+  const auto any_key = [&rng] {
+    return holdfast::format("{}{:02}", "0123PQRp"[rng.Below(8)], rng.Below(90));
   };
   for (int round = 0; round < 60; ++round) {
     std::unique_ptr<StateBatch> batch = Batch();
     Model changed = committed;
-    for (uint64_t change = luck.Below(80); change > 0; --change) {
+    for (uint64_t change = rng.Below(80); change > 0; --change) {
       const std::string key = any_key();
-      if (luck.OneIn(3)) {
+      if (rng.OneIn(3)) {
         batch->Delete(key);
         changed.erase(key);
       } else {
         const bool is_new = !changed.contains(key);
-        changed[key] = std::to_string(luck.Below(1000));
+        changed[key] = std::to_string(rng.Below(1000));
         is_new ? batch->PutNew(key, changed[key]) : batch->Put(key, changed[key]);
       }
     }
@@ -370,10 +370,10 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
       EXPECT_EQ(batch->Get(key)->value_or(""), changed.contains(key) ? changed.at(key) : "");
     }
     for (int scan = 0; scan < 8; ++scan) {
-      const std::string from = luck.OneIn(3) ? "" : any_key();
-      std::string to = luck.OneIn(3) ? "" : any_key();
-      if (!from.empty() && luck.OneIn(4)) to = static_cast<char>(from[0] + 1);
-      const size_t rows_max = luck.OneIn(2) ? 1000 : luck.Below(400);
+      const std::string from = rng.OneIn(3) ? "" : any_key();
+      std::string to = rng.OneIn(3) ? "" : any_key();
+      if (!from.empty() && rng.OneIn(4)) to = static_cast<char>(from[0] + 1);
+      const size_t rows_max = rng.OneIn(2) ? 1000 : rng.Below(400);
       EXPECT_EQ(Scanned(*batch, from, to, rows_max), Expected(changed, from, to, rows_max));
       EXPECT_EQ(Scanned(*store_->Reader(kLateGroup), from, to, rows_max),
                 Expected(committed, from, to, rows_max));
@@ -381,7 +381,7 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
     Log(kLateGroup, ++applied);
     Commit(std::move(batch), applied);
     committed = changed;
-    if (luck.OneIn(6)) {
+    if (rng.OneIn(6)) {
       ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
     }
   }

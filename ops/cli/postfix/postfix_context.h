@@ -26,12 +26,12 @@ struct PostfixContext {
   PostfixContext With(const PostfixSettings& own) const {
     return {own, services, transports, read, notes, policy};
   }
-  // Notes a setting as taken over, if it is given.
+  // Notes a setting as converted, if it is given.
   void Take(std::string_view name) const {
     if (settings.IsGiven(name)) notes.Taken(settings.At(name));
   }
 
-  // Reads a setting's tables. Notes the setting as taken over, except for unusable entries.
+  // Reads a setting's tables. Notes the setting as converted, except for unusable entries.
   PostfixTables Tables(std::string_view name) const {
     PostfixTables tables = ReadPostfixTables(settings.Value(name), read);
     const PostfixEntry at = settings.At(name);

@@ -162,7 +162,7 @@ std::string NearestTo(const std::string& name) {
 }
 
 // Settings that have no verdict yet.
-void TellRest(const PostfixContext& context, const std::vector<PostfixEntry>& main) {
+void ReportRemaining(const PostfixContext& context, const std::vector<PostfixEntry>& main) {
   std::set<std::string, std::less<>> names = context.settings.NamesInValues();
   for (const PostfixService& service : context.services) {
     names.merge(PostfixSettings(service.overrides, "", "").NamesInValues());
@@ -224,7 +224,7 @@ void TellOverrides(const PostfixContext& context, const PostfixService& service)
   }
 }
 
-// A server counts as taken over only with all of its options.
+// A server counts as converted only with all of its options.
 void TellServices(const PostfixContext& context, const std::vector<PostfixServer>& servers) {
   for (const PostfixService& service : context.services) TellOverrides(context, service);
   for (const PostfixServer& server : servers) {
@@ -271,7 +271,7 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   WritePostfixNode(context, servers, &node);
   result.users = PostfixUserCommands(context);
   TellServices(context, servers);
-  TellRest(context, main);
+  ReportRemaining(context, main);
 
   result.policy = policy.Finish(
       kPolicyHead,

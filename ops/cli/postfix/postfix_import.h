@@ -1,6 +1,6 @@
 // ops/cli/postfix/postfix_import.h
 // Converts a Postfix configuration to a policy and a node file, and reports a verdict for every
-// setting: taken over, no meaning here, not possible, or not understood. No setting is dropped
+// setting: converted, no meaning here, not possible, or not understood. No setting is dropped
 // silently, because the omission might only show weeks later as lost mail.
 //
 // The policy passes the node's own reader. Passwords are never in it.

@@ -48,7 +48,7 @@ std::vector<PostfixFinding> PostfixNotes::Sorted() const {
     if (lost_.contains(part) &&
         lost.insert(KeyOf(setting.file, setting.line, setting.name)).second) {
       sorted.push_back({PostfixVerdict::kNotPossible, setting.file, setting.line, setting.name,
-                        "taken over except for the entries that are listed here"});
+                        "converted except for the entries that are listed here"});
     }
   }
   for (const PostfixFinding& finding : findings_) {

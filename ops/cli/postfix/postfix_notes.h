@@ -36,7 +36,7 @@ class PostfixNotes {
   void Add(PostfixVerdict verdict, const PostfixEntry& entry, std::string_view text);
 
   // `parts` are entries of the setting's tables. If one of them is not possible, the setting does
-  // not count as taken over.
+  // not count as converted.
   void AddParts(const PostfixEntry& setting, const std::vector<PostfixEntry>& parts);
 
   // Something of that line was noted as not possible or not understood.

@@ -43,7 +43,7 @@ bool AddProblems(const std::string& text, Response* response) {
 }
 
 template <typename Row>
-void SetRest(const std::string& next_hop, Row* row) {
+void SetBackoff(const std::string& next_hop, Row* row) {
   row->set_waits_for("next hop " + next_hop + ": 451 4.4.1 refused");
   row->mutable_waits_until()->set_seconds(kAcceptedSeconds + 60);
 }
@@ -104,7 +104,7 @@ void FakeAdminBackend::FailWith(absl::Status status) {
   failure_ = std::move(status);
 }
 
-void FakeAdminBackend::LetRest(const std::string& next_hop, const std::string& destination) {
+void FakeAdminBackend::StartBackoff(const std::string& next_hop, const std::string& destination) {
   MutexLock lock(mutex_);
   rests_[destination] = next_hop;
   for (auto& message : messages_) {
@@ -301,7 +301,7 @@ absl::Status FakeAdminBackend::DestinationList(const node::AdminCall& call,
     use.set_destination(next_hop);
     use.set_kind(admin::NEXT_HOP);
     use.set_limit(50);
-    SetRest(next_hop, &use);
+    SetBackoff(next_hop, &use);
   }
   std::set<std::string> names;
   for (const auto& message : messages_) names.insert(message.message().destination());
@@ -342,7 +342,7 @@ absl::Status FakeAdminBackend::QueueSummary(const node::AdminCall& call,
     admin::QueueSummaryRow& row = *response->add_rows();
     add(&row, destination, total);
     const auto rests = rests_.find(destination);
-    if (rests != rests_.end()) SetRest(rests->second, &row);
+    if (rests != rests_.end()) SetBackoff(rests->second, &row);
   }
   add(response->mutable_total(), "", messages_.size());
   return absl::OkStatus();

@@ -43,7 +43,7 @@ class FakeAdminBackend final : public node::AdminBackend {
   // Node 2, which is away at first, has come, and lacks nothing.
   void LetOtherNodeCome();
   // Mail for the destination waits a minute for that next hop.
-  void LetRest(const std::string& next_hop, const std::string& destination);
+  void StartBackoff(const std::string& next_hop, const std::string& destination);
   // The node may not know all of this group's messages.
   void SetLateGroup(uint32_t group, std::string reason);
   std::vector<SeenCall> calls() const;

@@ -1,0 +1,31 @@
+// node/services/content_service.h
+// The admin service that shows message content (proto/looks.proto). A request that cannot be
+// recorded in the audit log is refused.
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "node/admin/node_backend.h"
+#include "node/control/feature_level.h"
+#include "node/groups/groups.h"
+#include "node/services/stored_mail.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct ContentServiceParts {
+  const NodeBackend& backend;
+  StoredMail mail;
+  Groups& groups;
+  const FeatureLevel& level;
+  const Clock& clock;
+};
+
+std::unique_ptr<grpc::Service> MakeContentService(const ContentServiceParts& parts);
+
+}  // namespace holdfast::node

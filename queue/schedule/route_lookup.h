@@ -1,0 +1,46 @@
+// queue/schedule/route_lookup.h
+// RouteLookup tells the scheduler the route (Route) of a message. One destination can have several: a sender
+// may have its own route or credentials, or a pause may cover one user. The scheduler keeps a Lane
+// (destination.h) for each, so that a full or blocked route does not hold up other mail.
+// Threads: values; RouteLookup is called in the apply context.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "queue/schedule/scheduler_types.h"
+
+namespace holdfast::queue {
+
+// What a message's route may depend on besides its destination.
+struct Originator {
+  std::string sender;  // The reverse-path; empty for <>.
+  std::string user;    // The SMTP AUTH user, or empty.
+};
+
+struct Route {
+  DestinationLimits limits;
+  // nullopt if no attempt has looked it up yet, or if it has no limits of its own.
+  std::optional<NextHopLimits> next_hop;
+  // The key of the route's own backoff (RouteBackoffs), since other senders' mail may go elsewhere. If
+  // empty, a failure delays all mail for the destination.
+  std::string name;
+};
+
+class RouteLookup {
+ public:
+  virtual ~RouteLookup() = default;
+
+  // Whether mail for one destination may be routed or paused differently by sender or user.
+  virtual bool DependsOnOriginator() const = 0;
+  // The route and limits common to all senders.
+  virtual Route Of(std::string_view destination) const = 0;
+
+  // Called only while DependsOnOriginator(). Mail for a destination with the same result shares a lane.
+  // Never empty.
+  virtual std::string LaneOf(std::string_view destination, const Originator& originator) const = 0;
+  virtual Route Of(std::string_view destination, const Originator& originator) const = 0;
+};
+
+}  // namespace holdfast::queue

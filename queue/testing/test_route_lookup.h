@@ -1,0 +1,36 @@
+// queue/testing/test_route_lookup.h
+// RouteLookup as a test has them; by default all mail goes one way, with the usual limits.
+// Threads: one.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "queue/schedule/route_lookup.h"
+
+namespace holdfast::queue::testing {
+
+class TestRouteLookup final : public RouteLookup {
+ public:
+  DestinationLimits limits;
+  std::function<std::optional<NextHopLimits>(std::string_view destination)> next_hop_of;
+  // Of the sender's mail; set: ways depend on it, and nothing but `limits` holds for all.
+  std::function<Route(const std::string& sender)> route_of;
+
+  bool DependsOnOriginator() const override { return route_of != nullptr; }
+  Route Of(std::string_view destination) const override {
+    const bool is_known = next_hop_of && !route_of;
+    return {limits, is_known ? next_hop_of(destination) : std::nullopt, ""};
+  }
+  std::string LaneOf(std::string_view /*destination*/,
+                     const Originator& originator) const override {
+    return "of " + originator.sender;
+  }
+  Route Of(std::string_view /*destination*/, const Originator& originator) const override {
+    return route_of(originator.sender);
+  }
+};
+
+}  // namespace holdfast::queue::testing
