@@ -47,8 +47,8 @@ class RouteSelector final : public queue::RouteLookup {
 
 // Whether mail for one destination may be routed or paused differently by sender or user.
 bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now);
-// See queue::Route::name. Mail with the same name fails together if no host is found or the required
-// TLS is unavailable.
+// See queue::Route::name. Mail with the same name fails together if no host is found or the
+// required TLS is unavailable.
 std::string BackoffKey(const RouteSettings& route, std::string_view destination);
 queue::Originator MailerOf(const command::Envelope& envelope);
 

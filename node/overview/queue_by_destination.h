@@ -1,7 +1,7 @@
 // node/overview/queue_by_destination.h
-// QueueByDestination summarizes the queue by destination from this node's replicas. It reads one row for
-// each destination, so a million messages cost no more than ten. Mail in groups that this node
-// leads is also counted separately.
+// QueueByDestination summarizes the queue by destination from this node's replicas. It reads one
+// row for each destination, so a million messages cost no more than ten. Mail in groups that this
+// node leads is also counted separately.
 // Threads: pure functions; a reader belongs to one thread.
 // Errors:  those of the reader.
 // Limits:  kDestinationRowsMax rows and kHeldUnitsMax held units for each group.

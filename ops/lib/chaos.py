@@ -98,7 +98,7 @@ class Chaos:
         return [node.target for node in self.cluster.nodes]
 
     def run(self):
-        luck = random.Random(self.options.seed)
+        rng = random.Random(self.options.seed)
         kinds, left_out = chaos_faults.possible_kinds(self.cluster, self.options.only)
         if left_out:
             self.timeline.say(f"left out, for this machine can't do it: {', '.join(left_out)}")
@@ -109,8 +109,8 @@ class Chaos:
         number = 0
         while healthy and not self.stopping and time.monotonic() < end:
             number += 1
-            faults = chaos_faults.draw_faults(luck, self.cluster, kinds)
-            calm = luck.random() ** 2 * CALM_SECONDS_MAX
+            faults = chaos_faults.draw_faults(rng, self.cluster, kinds)
+            calm = rng.random() ** 2 * CALM_SECONDS_MAX
             name = f"fault {number}: " + ", ".join(fault.text() for fault in faults)
             healthy = self.counter.run(name, self.one_moment, faults)
             time.sleep(calm)

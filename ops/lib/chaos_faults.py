@@ -30,7 +30,7 @@ class Draw:
     victim: int  # Number of a node.
     other: int  # Another one.
     seconds: float
-    luck: float  # 0 to 1.
+    fraction: float  # 0 to 1.
 
 
 class Fault:
@@ -69,7 +69,7 @@ class Fault:
 
 
 class Kill(Fault):
-    """kill -9; with some luck once more while it recovers."""
+    """kill -9; sometimes once more while it recovers."""
 
     seconds_min, seconds_max = 0.2, 8.0
 
@@ -123,7 +123,7 @@ class CutOffFromAll(CutOff):
 
 
 class Deaf(LinkFault):
-    """One way: it hears no peer, and they hear it. With more luck the other way."""
+    """One way: it hears no peer, and they hear it. Or the reverse."""
 
     def text(self):
         return f"node {self.draw.victim} is {'deaf' if self.draw.fraction < 0.5 else 'mute'}"
@@ -135,7 +135,7 @@ class Deaf(LinkFault):
 
 
 class Bridge(LinkFault):
-    """Two nodes don't reach each other; all others reach both. With more luck only one way."""
+    """Two nodes don't reach each other; all others reach both. Sometimes in one direction only."""
 
     def harmed(self):
         return {self.draw.victim, self.draw.other}
@@ -464,19 +464,19 @@ def possible_kinds(cluster, only=()):
     return kinds, left_out
 
 
-def draw_faults(luck, cluster, kinds):
+def draw_faults(rng, cluster, kinds):
     """[Fault] for the next moment: one, or two that harm different nodes among five."""
     numbers = cluster.numbers()
     weights = [KINDS[kind][1] for kind in kinds]
     draws = []
-    victims = luck.sample(range(len(numbers)), len(numbers))
+    victims = rng.sample(range(len(numbers)), len(numbers))
     for place in range(2):
-        kind = luck.choices(kinds, weights)[0]
-        part, chance = luck.random(), luck.random()
+        kind = rng.choices(kinds, weights)[0]
+        part, chance = rng.random(), rng.random()
         limits = KINDS[kind][0]
         seconds = limits.seconds_min + part * (limits.seconds_max - limits.seconds_min)
         draws.append(Draw(kind, numbers[victims[place]], numbers[victims[2]], seconds, chance))
-    two = luck.random() < 0.5 and len(numbers) >= 5
+    two = rng.random() < 0.5 and len(numbers) >= 5
     first, second = (KINDS[draw.kind][0] for draw in draws)
     links = issubclass(first, LinkFault) + issubclass(second, LinkFault)
     if not two or first.alone or second.alone or links == 2:

@@ -32,9 +32,9 @@ class FakeCluster:
 
 
 def draws_of(seed, cluster, count=200):
-    luck = random.Random(seed)
+    rng = random.Random(seed)
     kinds, _ = chaos_faults.possible_kinds(cluster)
-    return [[fault.draw for fault in chaos_faults.draw_faults(luck, cluster, kinds)] for _ in range(count)]
+    return [[fault.draw for fault in chaos_faults.draw_faults(rng, cluster, kinds)] for _ in range(count)]
 
 
 def a_seed_draws_the_same_again():

@@ -173,8 +173,8 @@ class AttemptPermits {
   absl::Duration BackoffUntil(const LimitKey& key, const BackoffBounds& bounds) const;
   PermitWait WaitAt(const LimitKey& key, const DestinationLimits& limits) const;
 
-  // Nobody is let in by that login (NextHopLimits) until then, however well its host answers others.
-  // In the past: it may be tried.
+  // Nobody is let in by that login (NextHopLimits) until then, however well its host answers
+  // others. In the past: it may be tried.
   void Bar(const std::string& login, absl::Duration until, std::string why);
   // kBackoff while it is barred. The empty one never is.
   PermitWait BarOf(const std::string& login) const;

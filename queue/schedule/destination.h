@@ -3,10 +3,11 @@
 // units, and what is under way there. How many attempts it and its next hops bear AttemptPermits
 // knows, for all groups.
 //
-// Where the way of mail depends on its sender (route_lookup.h), the window has *lanes*. A unit is first put
-// into the lane without a name, and moved when its message has been looked at. What a lane that
-// can't go on has no room for stays in the tables; the lane remembers from where on, and the
-// reading goes on behind it. Where all mail goes one way, the lane without a name is the only one.
+// Where the way of mail depends on its sender (route_lookup.h), the window has *lanes*. A unit is
+// first put into the lane without a name, and moved when its message has been looked at. What a
+// lane that can't go on has no room for stays in the tables; the lane remembers from where on, and
+// the reading goes on behind it. Where all mail goes one way, the lane without a name is the only
+// one.
 //
 // Threads:  owned by the apply context; pure.
 // Lifetime: of the scheduler's map; a lane lives until DropLanes() or Clear().

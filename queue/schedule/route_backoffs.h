@@ -1,7 +1,7 @@
 // queue/schedule/route_backoffs.h
-// RouteBackoffs tracks the backoff of routes (route_lookup.h) that fail although their destination is healthy:
-// for example, a sender's smarthost is misspelt, or lacks the required TLS. They back off like
-// hosts (health.h), while other mail for the destination continues.
+// RouteBackoffs tracks the backoff of routes (route_lookup.h) that fail although their destination
+// is healthy: for example, a sender's smarthost is misspelt, or lacks the required TLS. They back
+// off like hosts (health.h), while other mail for the destination continues.
 // Threads: as its owner; pure.
 // Limits:  routes_max routes; further ones are not tracked.
 #pragma once

@@ -1,7 +1,7 @@
 // queue/schedule/route_lookup.h
-// RouteLookup tells the scheduler the route (Route) of a message. One destination can have several: a sender
-// may have its own route or credentials, or a pause may cover one user. The scheduler keeps a Lane
-// (destination.h) for each, so that a full or blocked route does not hold up other mail.
+// RouteLookup tells the scheduler the route of a message. One destination can have several: a
+// sender may have its own route or credentials, or a pause may cover one user. The scheduler keeps
+// a Lane (destination.h) for each, so that a full or blocked route does not hold up other mail.
 // Threads: values; RouteLookup is called in the apply context.
 #pragma once
 
@@ -23,8 +23,8 @@ struct Route {
   DestinationLimits limits;
   // nullopt if no attempt has looked it up yet, or if it has no limits of its own.
   std::optional<NextHopLimits> next_hop;
-  // The key of the route's own backoff (RouteBackoffs), since other senders' mail may go elsewhere. If
-  // empty, a failure delays all mail for the destination.
+  // The key of the route's own backoff (RouteBackoffs), since other senders' mail may go elsewhere.
+  // If empty, a failure delays all mail for the destination.
   std::string name;
 };
 
@@ -37,8 +37,8 @@ class RouteLookup {
   // The route and limits common to all senders.
   virtual Route Of(std::string_view destination) const = 0;
 
-  // Called only while DependsOnOriginator(). Mail for a destination with the same result shares a lane.
-  // Never empty.
+  // Called only while DependsOnOriginator(). Mail for a destination with the same result shares a
+  // lane. Never empty.
   virtual std::string LaneOf(std::string_view destination, const Originator& originator) const = 0;
   virtual Route Of(std::string_view destination, const Originator& originator) const = 0;
 };

@@ -13,8 +13,8 @@
 //
 // How many attempts at once a destination gets, and the next hop that it shares with others, and
 // who rests because nothing there answers, AttemptPermits says: it knows what all groups of the
-// node found out. Which way mail takes, RouteLookup says: of one destination's mail, what can't go its way
-// now keeps back nothing that can.
+// node found out. Which way mail takes, RouteLookup says: of one destination's mail, what can't go
+// its way now keeps back nothing that can.
 //
 // What it promises: a unit granted is not granted again before its OnAttemptEnded; destinations
 // take turns, one grant each, so a destination with a million messages delays nobody; a due

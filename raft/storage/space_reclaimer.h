@@ -1,7 +1,7 @@
 // raft/storage/space_reclaimer.h
-// SpaceReclaimer inspects a RocksDB store and carries out the result of PlanSpace(), so that the disk
-// space of deleted bodies and rows is reclaimed without new writes or a restart. It does not block
-// writes or syncs. Private to raft/storage: includes rocksdb.
+// SpaceReclaimer inspects a RocksDB store and carries out the result of PlanSpace(), so that the
+// disk space of deleted bodies and rows is reclaimed without new writes or a restart. It does not
+// block writes or syncs. Private to raft/storage: includes rocksdb.
 // Threads:  Tend() one caller at a time; the rest is thread-safe.
 // Lifetime: engine and clock outlive it.
 #pragma once

@@ -61,8 +61,8 @@ class FrameSocket {
   absl::Status Accept(int fd, SSL_CTX* tls);
 
   absl::Status Send(const google::protobuf::MessageLite& frame);
-  // Never blocks. Bytes that the kernel does not accept are buffered, and SendUnsent() must be called
-  // next.
+  // Never blocks. Bytes that the kernel does not accept are buffered, and SendUnsent() must be
+  // called next.
   absl::Status SendAtOnce(const google::protobuf::MessageLite& frame);
   bool HasUnsent() const { return !rest_.empty(); }
   absl::Status SendUnsent();

@@ -1,7 +1,7 @@
 // smtp/client/handshake_failures.h
-// HandshakeFailures remembers the hosts whose TLS handshake or EHLO has recently broken the connection.
-// It tells a persistent fault, which mail should work around, from a transient one, which a retry
-// resolves.
+// HandshakeFailures remembers the hosts whose TLS handshake or EHLO has recently broken the
+// connection. It tells a persistent fault, which mail should work around, from a transient one,
+// which a retry resolves.
 // Threads: thread-safe.
 // Limits:  kHostsMax hosts, evicted by age. A host is forgotten after kRemembered without a fault.
 #pragma once

@@ -160,7 +160,7 @@ def half_a_message(port, ending):
 
 
 def garbage():
-    luck = random.Random(GARBAGE_SEED)
+    rng = random.Random(GARBAGE_SEED)
     halves = (b"MAIL FROM:<a@back", b"EHLO x\r\nMAIL FROM:<a@back.test>\r\nRCPT TO:", b"\x16\x03\x01\x02\x00\x01",
               b"DATA\r\n.\r\n", b"BDAT 99999999999999999999\r\n", b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
               b"EHLO x\r\nMAIL FROM:<>\r\nRCPT TO:<u@one.test>\r\nBDAT 100000\r\nonly a few")
@@ -169,7 +169,7 @@ def garbage():
             client = socket.create_connection(("127.0.0.1", node.smtp_port), timeout=20)
             # The server may close in the middle of it, with every right.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                client.sendall(luck.randbytes(luck.randrange(1, 200_000)))
+                client.sendall(rng.randbytes(rng.randrange(1, 200_000)))
             (reset if number % 2 else socket.socket.close)(client)
         for half in halves:
             for ending in (reset, socket.socket.close):
@@ -310,8 +310,8 @@ class SmallDiskNode(harness.Node):
 
 def big_message(identity, recipient):
     """A mebibyte that does not compress."""
-    luck = random.Random(identity)
-    lines = b"".join(luck.randbytes(400).hex().encode() + b"\r\n" for _ in range(MEBIBYTE // 802))
+    rng = random.Random(identity)
+    lines = b"".join(rng.randbytes(400).hex().encode() + b"\r\n" for _ in range(MEBIBYTE // 802))
     return smtp_client.make_message(identity, "sender@back.test", recipient, 0) + lines
 
 

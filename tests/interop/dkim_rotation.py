@@ -78,12 +78,12 @@ class Mail:
             thread.join()
 
     def _run(self, node: harness.Node) -> None:
-        luck = random.Random(node.smtp_port)
+        rng = random.Random(node.smtp_port)
         while not self._end.is_set():
             with contextlib.suppress(smtplib.SMTPServerDisconnected), \
                     smtplib.SMTP("127.0.0.1", node.smtp_port) as client:
                 while not self._end.wait(self._wait):
-                    self._send(client, luck.choice(self._at.domains))
+                    self._send(client, rng.choice(self._at.domains))
 
     def _send(self, client: smtplib.SMTP, domain: str) -> None:
         content = MESSAGE.format(domain, f"{id(client)}-{self.sent}").encode()

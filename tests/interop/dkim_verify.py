@@ -24,11 +24,11 @@ FIELDS = [
 NEEDED = ["From: a@shop.example", "Date: Tue, 22 Dec 2026 18:00:00 +0000"]
 
 
-def message(luck: random.Random) -> bytes:
-    fields = NEEDED + [luck.choice(forms) for forms in luck.sample(FIELDS, luck.randint(0, len(FIELDS)))]
-    luck.shuffle(fields)
-    lines = [" ".join(luck.choices(WORDS, k=luck.randint(0, 5))) for _ in range(luck.choice([0, 1, 2, 5, 40]))]
-    lines += [""] * luck.choice([0, 0, 1, 5])
+def message(rng: random.Random) -> bytes:
+    fields = NEEDED + [rng.choice(forms) for forms in rng.sample(FIELDS, rng.randint(0, len(FIELDS)))]
+    rng.shuffle(fields)
+    lines = [" ".join(rng.choices(WORDS, k=rng.randint(0, 5))) for _ in range(rng.choice([0, 1, 2, 5, 40]))]
+    lines += [""] * rng.choice([0, 0, 1, 5])
     return "".join(line + "\r\n" for line in [*fields, "", *lines]).encode()
 
 
@@ -52,8 +52,8 @@ def sign(messages: list[bytes]) -> tuple[dict[str, str], dict[str, bytes]]:
 
 
 def all_verify() -> str:
-    luck = random.Random(SEED)
-    return dkim_oracles.verify(*sign([message(luck) for _ in range(150)]))
+    rng = random.Random(SEED)
+    return dkim_oracles.verify(*sign([message(rng) for _ in range(150)]))
 
 
 def changes_are_seen() -> None:

@@ -93,7 +93,7 @@ def three_at_once(nodes):
 
 
 def a_node_dies(nodes):
-    """The one that counts, if luck has it so; then it comes back."""
+    """The one that counts, by chance; then it comes back."""
     nodes.nodes[1].cli("user", "add", "dying", "--limit", "2000/1h", "--password-stdin", input_text=logins.PASSWORD)
     wait_until(lambda: all(len(node.cli_json("user", "list")["users"]) == 3 for node in nodes.nodes), 10, "the user")
     flood = Flood("dying", nodes.nodes)

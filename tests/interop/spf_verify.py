@@ -32,32 +32,32 @@ ENDS = ["", "-all", "~all", "?all", "+all", "redirect=a.example", "redirect=c.ex
 Zone = dict[tuple[str, str], list[str]]
 
 
-def draw(luck: random.Random) -> Zone:
+def draw(rng: random.Random) -> Zone:
     zone: Zone = {}
 
     def add(name: str, kind: str, value: str) -> None:
         zone.setdefault((name, kind), []).append(value)
     for domain in DOMAINS:
-        for _ in range(luck.choice([0, 1, 1, 1, 1, 1, 1, 2])):
+        for _ in range(rng.choice([0, 1, 1, 1, 1, 1, 1, 2])):
             # pyspf refuses a record that names itself before it looks at anything else in it.
             known = [term for term in TERMS if term not in (f"include:{domain}", f"?include:{domain}")]
             ends = [end for end in ENDS if end != f"redirect={domain}"]
-            terms = luck.sample(known, luck.choice([0, 1, 2, 3, 5, 9]))
-            if luck.random() < 0.08:
-                terms.append(luck.choice(WRONG))
-            add(domain, "TXT", " ".join(filter(None, ["v=spf1", *terms, luck.choice(ends)])))
-        if luck.random() < 0.3:
+            terms = rng.sample(known, rng.choice([0, 1, 2, 3, 5, 9]))
+            if rng.random() < 0.08:
+                terms.append(rng.choice(WRONG))
+            add(domain, "TXT", " ".join(filter(None, ["v=spf1", *terms, rng.choice(ends)])))
+        if rng.random() < 0.3:
             add(domain, "TXT", "v=spf10 -all")
-        for host in luck.sample(HOSTS, luck.randint(0, 2)):
+        for host in rng.sample(HOSTS, rng.randint(0, 2)):
             add(domain, "MX", f"10 {host}")
     for host in [*HOSTS[:2], *DOMAINS]:
-        for client in luck.sample(CLIENTS, luck.randint(0, 2)):
+        for client in rng.sample(CLIENTS, rng.randint(0, 2)):
             add(host, "AAAA" if ":" in client else "A", client)
     for name in ("192.0.2.11", "11.2.0.192.in-addr", "anna.a.example", "a.example.mx.a.example"):
-        if luck.random() < 0.5:
+        if rng.random() < 0.5:
             add(f"{name}.known.example", "A", "127.0.0.2")
-    if luck.random() < 0.5:
-        add("11.2.0.192.in-addr.arpa", "PTR", luck.choice(HOSTS))
+    if rng.random() < 0.5:
+        add("11.2.0.192.in-addr.arpa", "PTR", rng.choice(HOSTS))
     return zone
 
 
@@ -75,8 +75,8 @@ def ask_pyspf(zone: Zone, client: str, domain: str) -> str:
 
 
 def same_verdicts() -> str:
-    luck = random.Random(SEED)
-    zones = [draw(luck) for _ in range(ZONES)]
+    rng = random.Random(SEED)
+    zones = [draw(rng) for _ in range(ZONES)]
     lines = []
     for zone in zones:
         lines.append("=")
