@@ -234,10 +234,15 @@ def through_postfix(world: World, seed: int, configuration: Configuration) -> li
     return outcomes(world, f"postfix-{seed}", replies)
 
 
+def has_failed(entry: dict) -> bool:
+    """It was attempted, or its next hop is in backoff. A wait for a limit ends by itself, so it does not count."""
+    reason = entry.get("state_reason", "")
+    return bool(entry.get("last_status")) or (" until " in reason and " limit of " not in reason)
+
+
 def is_settled(node: harness.Node) -> bool:
     pages = node.cli("--output", "json", "queue", "list", "--limit", "0").stdout.splitlines()
-    return all(entry.get("last_status") or entry.get("state_reason")
-               for page in pages for entry in json.loads(page).get("messages", []))
+    return all(has_failed(entry) for page in pages for entry in json.loads(page).get("messages", []))
 
 
 def through_node(world: World, seed: int, configuration: Configuration) -> tuple[list[Outcome], list[dict], str]:
