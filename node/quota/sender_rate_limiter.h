@@ -87,7 +87,7 @@ class SenderRateLimiter {
   // ready.
   void Answer(const peer_call::SendAsks& asks, const Reply& reply);
 
-  // Adds the changes after `*seen` to `news`. False if there are none.
+  // Adds the changes after `*seen` to `updates`. False if there are none.
   bool Tell(uint64_t* seen, size_t max, peer_call::TrustNews* updates) const;
   void Learn(NodeId node, const peer_call::TrustNews& updates);
   // Changes whenever the connection counts change.

@@ -58,7 +58,7 @@ class Health {
  public:
   explicit Health(const HealthOptions& options) : concurrency_(options.concurrency_initial) {}
 
-  // All times are since boot. `began`: when the attempt got its permit; `luck`: 64 random bits.
+  // All times are since boot. `began`: when the attempt got its permit; `random_bits`: 64.
   // Each returns whether a backoff began or ended.
   bool OnAnswered(const HealthOptions& options, uint32_t limit, bool has_others,
                   absl::Duration now);

@@ -1,5 +1,5 @@
 // queue/testing/test_route_lookup.h
-// RouteLookup as a test has them; by default all mail goes one way, with the usual limits.
+// A RouteLookup for tests. By default all mail has one route, with the usual limits.
 // Threads: one.
 #pragma once
 
@@ -16,7 +16,7 @@ class TestRouteLookup final : public RouteLookup {
  public:
   DestinationLimits limits;
   std::function<std::optional<NextHopLimits>(std::string_view destination)> next_hop_of;
-  // Of the sender's mail; set: ways depend on it, and nothing but `limits` holds for all.
+  // Of the sender's mail; if set, only `limits` is common to all senders.
   std::function<Route(const std::string& sender)> route_of;
 
   bool DependsOnOriginator() const override { return route_of != nullptr; }

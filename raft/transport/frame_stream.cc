@@ -47,7 +47,7 @@ bool FrameStream::Read(peer::Packet* packet) {
   }
   if (frame->size() > static_cast<size_t>(std::numeric_limits<int>::max()) ||
       !packet->ParseFromArray(frame->data(), static_cast<int>(frame->size()))) {
-    failure_ = absl::InvalidArgumentError("not a packet");
+    failure_ = absl::InvalidArgumentError("the peer sent a malformed packet");
     return false;
   }
   if (!packet->has_end()) return true;

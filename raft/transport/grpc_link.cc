@@ -311,8 +311,10 @@ absl::Status GrpcLink::Greet(OutgoingStream& stream) {
   const bool read = stream.Read(&packet);
   const bool late = guard.Disarm();
   if (!read || late) {
-    return EndOf(stream, late ? absl::DeadlineExceededError("no hello in time")
-                              : absl::UnavailableError("closed instead of a hello"));
+    return EndOf(
+        stream,
+        late ? absl::DeadlineExceededError("timed out waiting for the peer's handshake")
+             : absl::UnavailableError("the peer closed the connection before the handshake"));
   }
   const absl::Status status = CheckGreeting(stream, packet);
   if (status.ok()) return status;
@@ -324,7 +326,8 @@ absl::Status GrpcLink::Greet(OutgoingStream& stream) {
 }
 
 absl::Status GrpcLink::CheckGreeting(const OutgoingStream& stream, const peer::Packet& packet) {
-  if (!packet.has_hello()) return absl::InvalidArgumentError("not a hello");
+  if (!packet.has_hello())
+    return absl::InvalidArgumentError("the peer did not begin with a handshake");
   const GrpcTransportOptions& options = environment_.options;
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<PeerIdentity> certified, stream.Certified());
   HOLDFAST_RETURN_IF_ERROR(

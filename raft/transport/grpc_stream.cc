@@ -4,7 +4,8 @@ namespace holdfast::raft {
 
 absl::Status GrpcOutgoing::Open(const peer::Packet& hello) {
   stream_ = stub_->Talk(&context_);
-  return stream_->Write(hello) ? absl::OkStatus() : absl::UnavailableError("no connection");
+  return stream_->Write(hello) ? absl::OkStatus()
+                               : absl::UnavailableError("cannot connect to the peer");
 }
 
 absl::Status GrpcOutgoing::End(const absl::Status& otherwise) {

@@ -37,12 +37,14 @@ absl::StatusOr<NodeId> IncomingStreams::Greet(PeerStream& stream, peer::StreamKi
   peer::Packet packet;
   Watchdog::Guard guard = watchdog_.Arm(options_.hello_timeout, [&stream] { stream.Cancel(); });
   const bool read = stream.Read(&packet);
-  if (guard.Disarm()) return absl::DeadlineExceededError("no hello in time");
-  if (!read) return absl::UnavailableError("closed instead of a hello");
-  if (!packet.has_hello()) return absl::InvalidArgumentError("not a hello");
+  if (guard.Disarm())
+    return absl::DeadlineExceededError("timed out waiting for the peer's handshake");
+  if (!read) return absl::UnavailableError("the peer closed the connection before the handshake");
+  if (!packet.has_hello())
+    return absl::InvalidArgumentError("the peer did not begin with a handshake");
   *kind = packet.hello().kind();
   if (*kind != peer::STREAM_CONTROL && *kind != peer::STREAM_BULK) {
-    return absl::InvalidArgumentError("neither a control nor a bulk stream");
+    return absl::InvalidArgumentError("the peer asked for an unknown kind of stream");
   }
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<PeerIdentity> certified, stream.Certified());
   HOLDFAST_ASSIGN_OR_RETURN(
@@ -59,7 +61,8 @@ absl::Status IncomingStreams::ReadFrames(PeerStream& stream, NodeId peer) {
     google::protobuf::Arena arena(memory.data(), memory.size());
     peer::Packet& packet = *google::protobuf::Arena::CreateMessage<peer::Packet>(&arena);
     if (!stream.Read(&packet)) return stream.Fault();
-    if (!packet.has_frame()) return absl::InvalidArgumentError("not a frame");
+    if (!packet.has_frame())
+      return absl::InvalidArgumentError("the peer sent a packet without a Raft frame");
     absl::StatusOr<std::vector<GroupMessage>> messages = DecodeFrame(packet.mutable_frame());
     if (!messages.ok()) return messages.status();
     // The stream that replaced this one, or Stop(), is waiting for it to end.

@@ -43,7 +43,7 @@ TEST_F(FollowedFileTest, FollowsFilesThatAreReplacedOrLinked) {
   ASSERT_EQ(std::rename((path_ + ".new").c_str(), path_.c_str()), 0);
   EXPECT_TRUE(file.Look(absl::ZeroDuration()));
   EXPECT_EQ(file.text(), "two");
-  Write(path_ + ".new", "two");  // Another file with the same words is no news.
+  Write(path_ + ".new", "two");  // A new file with the same content is no change.
   ASSERT_EQ(std::rename((path_ + ".new").c_str(), path_.c_str()), 0);
   EXPECT_FALSE(file.Look(absl::ZeroDuration()));
 }
