@@ -8,6 +8,7 @@
 #include "node/admin/admin_views.h"
 #include "node/admin/node_backend.h"
 #include "node/config/config_reader.h"
+#include "node/control/hosted_domains.h"
 #include "node/groups/propose_and_wait.h"
 #include "proto/admin.pb.h"
 #include "proto/command.pb.h"
@@ -61,6 +62,10 @@ std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const 
       continue;
     }
     AddProblems(policy.problems, response->mutable_problems());
+    if (policy.ok()) {
+      AddProblems(HostedConflicts(policy.settings, *parts.policy.Current()->hosted_domains()),
+                  response->mutable_problems());
+    }
     AddProblems(policy.warnings, response->mutable_warnings());
     return std::move(plain.text);
   }

@@ -7,6 +7,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
 #include "node/config/config_values.h"
+#include "node/config/domain_profile_reader.h"
 #include "node/config/network_hint.h"
 #include "node/config/trust_reader.h"
 #include "proto/config.pb.h"
@@ -60,6 +61,7 @@ class PolicyReader {
     ReadRecipientDelimiter();
     ReadPageLogin(root_, options_, &settings_.page_login);
     ReadTlsExceptions(root_, options_, &settings_);
+    settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
     return std::move(settings_);
   }
 
@@ -299,15 +301,6 @@ class PolicyReader {
           format("mail bounces after one attempt: expiry {} is shorter than the first wait, {}",
                  DurationText(retry->expiry), DurationText(retry->waits.front())));
     }
-  }
-
-  static void ReadTlsPolicy(const ConfigScope& scope, TlsPolicy* tls) {
-    const std::optional<int> given = scope.Enumerator("tls");
-    if (!given) return;
-    *tls = *given == config::TLS_NONE      ? TlsPolicy::kNone
-           : *given == config::TLS_ENCRYPT ? TlsPolicy::kEncrypt
-           : *given == config::TLS_VERIFY  ? TlsPolicy::kVerify
-                                           : TlsPolicy::kMay;
   }
 
   void ReadOutbound() {

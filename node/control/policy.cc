@@ -10,33 +10,13 @@
 #include "node/config/config_reader.h"
 #include "node/config/config_values.h"
 #include "node/config/sender_key.h"
+#include "node/control/domain_patterns.h"
+#include "node/control/hosted_domains.h"
 #include "node/control/sender_forms.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
-
-// The value of `key` itself, or of its nearest parent wildcard: for "a.b.example" also ".b.example"
-// and ".example". Null when there is none.
-template <typename Value>
-const Value* FindByDomain(const std::map<std::string, Value>& values, std::string_view key) {
-  if (const auto exact = values.find(std::string(key)); exact != values.end()) {
-    return &exact->second;
-  }
-  for (size_t dot = key.find('.'); dot != std::string_view::npos; dot = key.find('.', dot + 1)) {
-    const auto parent = values.find(std::string(key.substr(dot)));
-    if (parent != values.end()) return &parent->second;
-  }
-  return nullptr;
-}
-
-template <typename Value>
-const Value& FindByDomainOrStar(const std::map<std::string, Value>& values, std::string_view key) {
-  if (const Value* found = FindByDomain(values, key)) return *found;
-  const auto star = values.find("*");
-  HOLDFAST_CHECK(star != values.end()) << "settings without a general rule";
-  return star->second;
-}
 
 std::vector<std::string_view> SplitLines(std::string_view text) {
   std::vector<std::string_view> lines;
@@ -142,13 +122,19 @@ std::string Hunk(const std::vector<DiffLine>& lines, size_t begin, size_t end) {
 }  // namespace
 
 PolicySnapshot::PolicySnapshot(uint64_t version, PolicySettings settings,
-                               std::shared_ptr<const Pauses> pauses)
+                               std::shared_ptr<const Pauses> pauses,
+                               std::shared_ptr<const HostedDomains> hosted)
     : version_(version),
       settings_(std::move(settings)),
       pauses_(std::move(pauses)),
+      hosted_(hosted != nullptr ? std::move(hosted) : std::make_shared<const HostedDomains>()),
       routes_by_sender_(std::any_of(settings_.routes.begin(), settings_.routes.end(),
                                     [](const auto& one) { return !one.second.sender.empty(); })) {
   HOLDFAST_CHECK(settings_.routes.contains("*") && settings_.destinations.contains("*"));
+}
+
+const HostedDomain* PolicySnapshot::Hosted(std::string_view domain) const {
+  return hosted_->Find(domain);
 }
 
 bool PolicySnapshot::IsTrusted(std::string_view client) const {
@@ -159,12 +145,13 @@ bool PolicySnapshot::IsTrusted(std::string_view client) const {
 }
 
 const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination) const {
+  if (const HostedDomain* hosted = Hosted(destination)) return *hosted->route;
   return FindByDomainOrStar(settings_.routes, destination);
 }
 
 const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination,
                                               std::string_view sender) const {
-  if (!routes_by_sender_) return RouteFor(destination);
+  if (!routes_by_sender_ || Hosted(destination) != nullptr) return RouteFor(destination);
   std::vector<std::string> senders = SenderForms(sender);
   if (!senders.empty() && !settings_.recipient_delimiter.empty()) {
     // After the address itself, and before its domain.
@@ -187,6 +174,7 @@ const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination,
 }
 
 const DestinationSettings& PolicySnapshot::DestinationFor(std::string_view destination) const {
+  if (const HostedDomain* hosted = Hosted(destination)) return *hosted->destination;
   return FindByDomainOrStar(settings_.destinations, destination);
 }
 

@@ -21,12 +21,15 @@
 
 namespace holdfast::node {
 
+class HostedDomains;
 class Pauses;
+struct HostedDomain;
 
 class PolicySnapshot {
  public:
   PolicySnapshot(uint64_t version, PolicySettings settings,
-                 std::shared_ptr<const Pauses> pauses = nullptr);
+                 std::shared_ptr<const Pauses> pauses = nullptr,
+                 std::shared_ptr<const HostedDomains> hosted = nullptr);
 
   // 0: the default policy, before any was applied.
   uint64_t version() const { return version_; }
@@ -35,11 +38,18 @@ class PolicySnapshot {
   // place. They come and go without another version.
   const std::shared_ptr<const Pauses>& pauses() const { return pauses_; }
 
+  // Never nullptr (node/control/hosted_domains.h). Like pauses, they change without another
+  // version; the pointer differs then.
+  const std::shared_ptr<const HostedDomains>& hosted_domains() const { return hosted_; }
+  // nullptr: `domain`, in lower case A-labels, is not hosted.
+  const HostedDomain* Hosted(std::string_view domain) const;
+
   // `client` is an IP address; false for anything else. IPv4 addresses mapped into IPv6 count as
   // IPv4.
   bool IsTrusted(std::string_view client) const;
 
-  // Exact, then the nearest parent wildcard (".example.com"), then "*". Always answers.
+  // The primary of a hosted domain. Otherwise exact, then the nearest parent wildcard
+  // (".example.com"), then "*". Always answers.
   const RouteSettings& RouteFor(std::string_view destination) const;
   // The same for mail of `sender`, an address as received, empty for the null sender: of several
   // routes for one pattern that of the address, of its domain, or everybody's.
@@ -56,6 +66,7 @@ class PolicySnapshot {
   const uint64_t version_;
   const PolicySettings settings_;
   const std::shared_ptr<const Pauses> pauses_;
+  const std::shared_ptr<const HostedDomains> hosted_;
   const bool routes_by_sender_;  // Any.
 };
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/bounce/expiry.h"
+#include "node/control/hosted_domains.h"
 #include "node/delivery/attempt_finding.h"
 #include "node/delivery/mail_trust.h"
 #include "node/delivery/route_options.h"
@@ -244,10 +245,14 @@ void GroupDuties::RunScheduler(bool all_due) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const std::pair pauses(policy->pauses(), parts_.self_pause.changes());
   const bool other_pauses = std::exchange(pauses_, pauses) != pauses;
-  if (std::exchange(policy_version_, policy->version()) != policy->version()) {
+  const bool other_domains =
+      std::exchange(hosted_domains_, policy->hosted_domains()) != policy->hosted_domains();
+  // A new primary ends all backoffs, as a new policy does. Adding a domain must not.
+  const uint64_t routing = policy->version() + policy->hosted_domains()->reroutes();
+  if (std::exchange(policy_version_, routing) != routing) {
     scheduler_.OnPolicy();
     parts_.runner.AbortBehind(group_);
-  } else if (other_pauses) {
+  } else if (other_pauses || other_domains) {
     scheduler_.OnPauses();
     parts_.runner.AbortBehind(group_);
   }

@@ -234,6 +234,7 @@ class GroupDuties {
   uint64_t policy_version_ = 0;
   // When they were looked at last, with DestinationAutoPause::changes().
   std::pair<std::shared_ptr<const Pauses>, uint64_t> pauses_;
+  std::shared_ptr<const HostedDomains> hosted_domains_;
   uint32_t state_version_ = kFirstFeatureLevel;  // When it was read last.
   // Attempts of this life, from grant to recorded outcome, by attempt id.
   AttemptsUnderWay under_way_;

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "node/common/ask_context.h"
+#include "node/control/hosted_domains.h"
 #include "node/domains/domain_signer.h"
 #include "node/explain/known_answers.h"
 #include "node/limits/destination_limits.h"
@@ -83,7 +84,11 @@ std::string AdviceFor(const Limits& found) {
 }
 
 std::string RouteText(const RouteProbeReport& report, const PolicySnapshot& policy,
-                      const RouteSettings& route) {
+                      const RouteSettings& route, std::string_view destination) {
+  if (const HostedDomain* const hosted = policy.Hosted(destination)) {
+    return format("{}; hosted domain with the primary {} and the profile {}", report.route,
+                  hosted->primary, hosted->profile->name);
+  }
   return format("{}; policy {}{}", report.route, policy.version(),
                 route.line == 0 ? ", which has no route for it" : format(", line {}", route.line));
 }
@@ -192,7 +197,7 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   HOLDFAST_ASSIGN_OR_RETURN(const RouteProbeReport report, Probe(std::move(task), deadline));
   response->set_node_id(parts_.node.value());
   response->set_destination(question.destination);
-  AddLine("route", RouteText(report, *policy, route), "", response);
+  AddLine("route", RouteText(report, *policy, route, question.destination), "", response);
   if (!report.hosts.empty()) {
     AddLine("hosts", format("{}", fmt::join(report.hosts, "; ")), "", response);
   } else if (!report.steps.empty()) {

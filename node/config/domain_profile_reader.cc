@@ -1,0 +1,88 @@
+#include "node/config/domain_profile_reader.h"
+
+#include <limits>
+#include <utility>
+
+#include "base/text.h"
+#include "node/config/config_values.h"
+#include "node/config/domain_profiles.h"
+#include "proto/config.pb.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr DurationBounds kProfileIntervalBounds = {absl::Seconds(1), absl::Hours(24 * 365)};
+
+void ReadProfileVerification(const ConfigScope& scope, DomainProfile* profile) {
+  if (scope.Enumerator("verify") == config::ASK_PRIMARY) {
+    profile->verify = RecipientVerification::kAskPrimary;
+  }
+  scope.ReadNumber("unverified_per_hour_max", &profile->unverified_per_hour_max, 0, 1'000'000);
+  scope.ReadDuration("verify_refresh", &profile->verify_refresh, kProfileIntervalBounds);
+  scope.ReadDuration("verify_catch_all_interval", &profile->verify_catch_all_interval,
+                     kProfileIntervalBounds);
+  scope.ReadText("verify_sender", &profile->verify_sender);
+  const std::string& sender = profile->verify_sender;
+  if (!sender.empty() && sender != "<>" && !smtp::ParseMailbox(sender, smtp::PathRules{}).path) {
+    scope.Problem("verify_sender",
+                  format("`{}` is not a valid sender; expected an address, such as "
+                         "\"postmaster@example.com\", or \"<>\"",
+                         sender));
+  }
+}
+
+DomainProfile ReadProfile(const ConfigScope& scope, TlsPolicy outbound_tls) {
+  DomainProfile profile;
+  profile.name = scope.RequiredText("name");
+  if (!profile.name.empty() && !IsPlainName(profile.name)) {
+    scope.Problem("name", format("`{}` is not a valid profile name; expected 1 to 64 characters "
+                                 "of a-z A-Z 0-9 - _ .",
+                                 profile.name));
+  }
+  ReadProfileVerification(scope, &profile);
+  if (scope.Enumerator("dsn") == config::ALWAYS) profile.dsn = ProfileDsn::kAlways;
+  scope.ReadDuration("expiry", &profile.expiry, kProfileIntervalBounds);
+  scope.ReadNumber("queue_bytes_max", &profile.queue_bytes_max, 1024,
+                   std::numeric_limits<int64_t>::max());
+  scope.ReadDuration("keep_delivered", &profile.keep_delivered,
+                     {absl::ZeroDuration(), absl::Hours(24 * 365)});
+  profile.tls = outbound_tls;
+  profile.tls_given = scope.Has("tls");
+  ReadTlsPolicy(scope, &profile.tls);
+  return profile;
+}
+
+}  // namespace
+
+void ReadTlsPolicy(const ConfigScope& scope, TlsPolicy* tls) {
+  const std::optional<int> given = scope.Enumerator("tls");
+  if (!given) return;
+  *tls = *given == config::TLS_NONE      ? TlsPolicy::kNone
+         : *given == config::TLS_ENCRYPT ? TlsPolicy::kEncrypt
+         : *given == config::TLS_VERIFY  ? TlsPolicy::kVerify
+                                         : TlsPolicy::kMay;
+}
+
+std::shared_ptr<const DomainProfiles> ReadDomainProfiles(const ConfigScope& root,
+                                                         TlsPolicy outbound_tls) {
+  auto profiles = std::make_shared<DomainProfiles>();
+  for (int i = 0; i < root.CountOf("domain_profiles"); ++i) {
+    const ConfigScope scope = root.Nested("domain_profiles", i);
+    const DomainProfile profile = ReadProfile(scope, outbound_tls);
+    if (!profile.name.empty() && !profiles->by_name.emplace(profile.name, profile).second) {
+      scope.Problem("name", format("two profiles are named `{}`; keep one", profile.name));
+    }
+  }
+  for (const std::string_view name : {kDefaultProfile, kBackupProfile}) {
+    DomainProfile profile;
+    profile.name = name;
+    profile.built_in = true;
+    profile.tls = outbound_tls;
+    if (name == kBackupProfile) profile.verify = RecipientVerification::kAskPrimary;
+    profiles->by_name.emplace(name, std::move(profile));
+  }
+  return profiles;
+}
+
+}  // namespace holdfast::node
