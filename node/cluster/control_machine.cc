@@ -7,7 +7,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/config/config_reader.h"
+#include "node/control/hosted_domains.h"
 #include "node/control/pauses.h"
+#include "node/tables/table_store.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
@@ -68,100 +70,7 @@ void LogAudit(const AuditRow& row) {
        {"reason", row.reason}});
 }
 
-}  // namespace
-
-std::vector<NodeRow> ReadNodes(const raft::StateReader& rows) {
-  BatchTables tables(rows, nullptr);
-  return ControlState(tables).Nodes();
-}
-
-ControlMachine::ControlMachine(std::unique_ptr<raft::StateReader> reader, PolicyHolder& holder,
-                               RecordHolder& records, StsPolicyCache& destinations,
-                               Admission& admission, FeatureLevel& level, NodesCallback on_nodes)
-    : reader_(std::move(reader)),
-      holder_(holder),
-      records_(records),
-      destinations_(destinations),
-      admission_(admission),
-      level_(level),
-      on_nodes_(std::move(on_nodes)) {}
-
-absl::Status ControlMachine::Load() {
-  HOLDFAST_RETURN_IF_ERROR(level_.Check(StoredLevel(), kWhatIsAtALevel));
-  PublishLevel();
-  // Before the policy, which may name some.
-  PublishRecords();
-  PublishDestinations();
-  HOLDFAST_RETURN_IF_ERROR(Publish());
-  PublishNodes();
-  return absl::OkStatus();
-}
-
-void ControlMachine::PublishRecords() {
-  BatchTables tables(*reader_, nullptr);
-  records_.Publish(std::make_shared<const RecordSnapshot>(ControlState(tables).Records()));
-}
-
-void ControlMachine::PublishDestinations() {
-  BatchTables tables(*reader_, nullptr);
-  std::vector<StsPolicyCache::Row> rows;
-  for (auto& [domain, value] : ControlState(tables).KeptPolicies()) {
-    rows.emplace_back(std::move(domain), std::move(value));
-  }
-  destinations_.OnAllRows(rows);
-}
-
-void ControlMachine::PublishPauses() {
-  const std::shared_ptr<const PolicySnapshot> policy = holder_.Current();
-  std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
-  if (pauses == nullptr && policy->pauses() == nullptr) return;
-  holder_.Publish(std::make_shared<const PolicySnapshot>(policy->version(), policy->settings(),
-                                                         std::move(pauses)));
-}
-
-void ControlMachine::PublishNodes() {
-  BatchTables tables(*reader_, nullptr);
-  const ControlState state(tables);
-  on_nodes_(state.Nodes(), state.NodesVersion());
-}
-
-uint32_t ControlMachine::StoredLevel() const {
-  BatchTables tables(*reader_, nullptr);
-  return ControlState(tables).FeatureLevel();
-}
-
-void ControlMachine::PublishLevel() {
-  const uint32_t level = StoredLevel();
-  if (level != level_.agreed()) Log(LogLevel::kInfo, "feature_level", {{"feature_level", level}});
-  level_.Agree(level);
-}
-
-absl::Status ControlMachine::Apply(const raft::CommittedEntry& entry, raft::StateBatch& batch) {
-  command::Command command;
-  HOLDFAST_CHECK(
-      command.ParseFromArray(entry.command.data(), static_cast<int>(entry.command.size())))
-      << "control command at " << entry.index << " can't be parsed";
-  HOLDFAST_CHECK(ControlState::Knows(command))
-      << "control command at " << entry.index
-      << " is newer than this build: upgrade this node before the cluster uses new features";
-  BatchTables tables(batch, &batch);
-  if (ControlState(tables).Raises(command)) {
-    HOLDFAST_RETURN_IF_ERROR(
-        level_.CheckOrEnd(command.raise_feature_level().level(), kWhatIsAtALevel));
-  }
-  const ControlResult result =
-      ControlState(tables).Apply(command, static_cast<int64_t>(entry.index));
-  policy_changed_ |= result.policy_changed;
-  nodes_changed_ |= result.nodes_changed;
-  level_changed_ |= result.level_changed;
-  records_changed_ |= result.records_changed;
-  if (result.kept_policies_changed) {
-    for (const command::RecordChange& change : command.set_records().changes()) {
-      StsPolicyCache::Row& row = destinations_changed_.emplace_back(change.name(), std::nullopt);
-      if (change.has_value()) row.second = change.value();
-    }
-  }
-  if (result.audit) LogAudit(*result.audit);
+absl::Status StatusOfVerdict(const ControlResult& result) {
   switch (result.verdict) {
     case ControlVerdict::kApplied:
       return absl::OkStatus();
@@ -197,7 +106,112 @@ absl::Status ControlMachine::Apply(const raft::CommittedEntry& entry, raft::Stat
   return absl::InternalError("unknown verdict");
 }
 
-void ControlMachine::OnCommitted(raft::LogIndex /*last*/) {
+}  // namespace
+
+std::vector<NodeRow> ReadNodes(const raft::StateReader& rows) {
+  BatchTables tables(rows, nullptr);
+  return ControlState(tables).Nodes();
+}
+
+ControlMachine::ControlMachine(std::unique_ptr<raft::StateReader> reader, PolicyHolder& holder,
+                               RecordHolder& records, StsPolicyCache& destinations,
+                               Admission& admission, FeatureLevel& level, TableStore& tables,
+                               NodesCallback on_nodes)
+    : reader_(std::move(reader)),
+      holder_(holder),
+      records_(records),
+      destinations_(destinations),
+      admission_(admission),
+      level_(level),
+      tables_(tables),
+      on_nodes_(std::move(on_nodes)) {}
+
+absl::Status ControlMachine::Load() {
+  HOLDFAST_RETURN_IF_ERROR(level_.Check(StoredLevel(), kWhatIsAtALevel));
+  PublishLevel();
+  // Before the policy, which may name some.
+  PublishRecords();
+  PublishDestinations();
+  HOLDFAST_RETURN_IF_ERROR(Publish());
+  PublishNodes();
+  tables_.OnAllRows(raft::LogIndex{}, BatchTables(*reader_, nullptr));
+  return absl::OkStatus();
+}
+
+void ControlMachine::PublishRecords() {
+  BatchTables tables(*reader_, nullptr);
+  records_.Publish(std::make_shared<const RecordSnapshot>(ControlState(tables).Records()));
+}
+
+void ControlMachine::PublishDestinations() {
+  BatchTables tables(*reader_, nullptr);
+  std::vector<StsPolicyCache::Row> rows;
+  for (auto& [domain, value] : ControlState(tables).KeptPolicies()) {
+    rows.emplace_back(std::move(domain), std::move(value));
+  }
+  destinations_.OnAllRows(rows);
+}
+
+void ControlMachine::PublishPauses() {
+  const std::shared_ptr<const PolicySnapshot> policy = holder_.Current();
+  std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
+  if (pauses == nullptr && policy->pauses() == nullptr) return;
+  holder_.Publish(std::make_shared<const PolicySnapshot>(
+      policy->version(), policy->settings(), std::move(pauses), policy->hosted_domains()));
+}
+
+void ControlMachine::PublishNodes() {
+  BatchTables tables(*reader_, nullptr);
+  const ControlState state(tables);
+  on_nodes_(state.Nodes(), state.NodesVersion());
+}
+
+uint32_t ControlMachine::StoredLevel() const {
+  BatchTables tables(*reader_, nullptr);
+  return ControlState(tables).FeatureLevel();
+}
+
+void ControlMachine::PublishLevel() {
+  const uint32_t level = StoredLevel();
+  if (level != level_.agreed()) Log(LogLevel::kInfo, "feature_level", {{"feature_level", level}});
+  level_.Agree(level);
+}
+
+absl::Status ControlMachine::Apply(const raft::CommittedEntry& entry, raft::StateBatch& batch) {
+  command::Command command;
+  HOLDFAST_CHECK(
+      command.ParseFromArray(entry.command.data(), static_cast<int>(entry.command.size())))
+      << "control command at " << entry.index << " can't be parsed";
+  HOLDFAST_CHECK(ControlState::Knows(command))
+      << "control command at " << entry.index
+      << " is newer than this build: upgrade this node before the cluster uses new features";
+  BatchTables tables(batch, &batch);
+  if (ControlState(tables).Raises(command)) {
+    HOLDFAST_RETURN_IF_ERROR(
+        level_.CheckOrEnd(command.raise_feature_level().level(), kWhatIsAtALevel));
+  }
+  if (command.has_change_tables()) {
+    const absl::StatusOr<bool> changed =
+        tables_.Apply(command.change_tables(), entry.index, tables);
+    if (!changed.value_or(false)) return changed.status();
+  }
+  const ControlResult result =
+      ControlState(tables).Apply(command, static_cast<int64_t>(entry.index));
+  policy_changed_ |= result.policy_changed;
+  nodes_changed_ |= result.nodes_changed;
+  level_changed_ |= result.level_changed;
+  records_changed_ |= result.records_changed;
+  if (result.kept_policies_changed) {
+    for (const command::RecordChange& change : command.set_records().changes()) {
+      StsPolicyCache::Row& row = destinations_changed_.emplace_back(change.name(), std::nullopt);
+      if (change.has_value()) row.second = change.value();
+    }
+  }
+  if (result.audit) LogAudit(*result.audit);
+  return StatusOfVerdict(result);
+}
+
+void ControlMachine::OnCommitted(raft::LogIndex last) {
   if (std::exchange(records_changed_, false)) {
     PublishRecords();
     PublishPauses();
@@ -208,6 +222,7 @@ void ControlMachine::OnCommitted(raft::LogIndex /*last*/) {
   if (std::exchange(policy_changed_, false)) PublishOrLog();
   if (std::exchange(nodes_changed_, false)) PublishNodes();
   if (std::exchange(level_changed_, false)) PublishLevel();
+  tables_.OnCommitted(last, BatchTables(*reader_, nullptr));
 }
 
 absl::Status ControlMachine::LiveBodies(const raft::StateReader& /*rows*/,
@@ -215,7 +230,7 @@ absl::Status ControlMachine::LiveBodies(const raft::StateReader& /*rows*/,
   return absl::OkStatus();
 }
 
-void ControlMachine::OnSnapshotInstalled(raft::LogIndex /*last*/) {
+void ControlMachine::OnSnapshotInstalled(raft::LogIndex last) {
   policy_changed_ = false;
   nodes_changed_ = false;
   level_changed_ = false;
@@ -227,6 +242,7 @@ void ControlMachine::OnSnapshotInstalled(raft::LogIndex /*last*/) {
   PublishDestinations();
   PublishOrLog();
   PublishNodes();
+  tables_.OnAllRows(last, BatchTables(*reader_, nullptr));
 }
 
 void ControlMachine::PublishOrLog() {
@@ -255,8 +271,9 @@ absl::Status ControlMachine::Publish() {
     return MakeStatus(absl::StatusCode::kInvalidArgument, "policy version {}: {}", version,
                       policy.ProblemText("policy"));
   }
-  auto snapshot = std::make_shared<const PolicySnapshot>(version, policy.settings,
-                                                         ReadPauses(*records_.Current()));
+  auto snapshot = std::make_shared<const PolicySnapshot>(
+      version, policy.settings, ReadPauses(*records_.Current()),
+      holder_.Current()->hosted_domains()->Under(policy.settings));
   HOLDFAST_RETURN_IF_ERROR(admission_.OnPolicy(snapshot));
   holder_.Publish(std::move(snapshot));
   if (version != 0) Log(LogLevel::kInfo, "policy_in_effect", {{"version", version}});

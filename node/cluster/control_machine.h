@@ -1,9 +1,10 @@
 // node/cluster/control_machine.h
 // ControlMachine is the state machine of group 0: it feeds committed commands to ControlState,
-// with the group's rows as tables, and publishes the policy and the records that result.
+// with the group's rows as tables, and publishes the policy and the records that result. It passes
+// changes of the replicated tables to TableStore.
 // Threads:  owned by the apply context, but for the questions at the end, which read committed rows
 //           and are thread-safe.
-// Lifetime: reader, holders, admission and level outlive it.
+// Lifetime: reader, holders, admission, level and tables outlive it.
 // Errors:   a command that this build does not know ends the process (skipping it would fork the
 //           cluster), and so does a feature level that it does not speak (FeatureLevel); rows that
 //           can't be read do too.
@@ -25,6 +26,8 @@
 
 namespace holdfast::node {
 
+class TableStore;
+
 // The list of nodes that came and went, and its version.
 using NodesCallback = std::function<void(std::vector<NodeRow> nodes, uint64_t version)>;
 
@@ -38,7 +41,7 @@ class ControlMachine final : public raft::StateMachine {
   // when it changes.
   ControlMachine(std::unique_ptr<raft::StateReader> reader, PolicyHolder& holder,
                  RecordHolder& records, StsPolicyCache& destinations, Admission& admission,
-                 FeatureLevel& level, NodesCallback on_nodes);
+                 FeatureLevel& level, TableStore& tables, NodesCallback on_nodes);
 
   // Publishes the stored policy, or the default one, the records, the nodes and the feature level.
   // Before the host starts. kUnimplemented: this build does not speak that level.
@@ -79,6 +82,7 @@ class ControlMachine final : public raft::StateMachine {
   StsPolicyCache& destinations_;  // What they demand.
   Admission& admission_;
   FeatureLevel& level_;
+  TableStore& tables_;
   const NodesCallback on_nodes_;
   std::atomic<bool> leads_{false};
   bool policy_changed_ = false;

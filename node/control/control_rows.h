@@ -1,6 +1,6 @@
 // node/control/control_rows.h
 // How the control group's rows are written. Keys are words with slashes; numbers in them are eight
-// bytes, most significant first, so that they sort. Private to node/control.
+// bytes, most significant first, so that they sort. For node/control and node/tables.
 // Threads: values and functions of their arguments. Pure.
 // Errors:  rows are ours and were checksummed by the store: a malformed one fails a CHECK.
 #pragma once

@@ -131,6 +131,17 @@ bool HasUnknownFields(const google::protobuf::Message& message) {
   return !reflection->GetUnknownFields(message).empty();
 }
 
+bool KnowsTableChange(const command::ChangeTables& change) {
+  const auto knows_list = [](const command::TableListChange& list) {
+    return !HasUnknownFields(list) &&
+           std::none_of(list.conditions().begin(), list.conditions().end(), HasUnknownFields) &&
+           std::none_of(list.rows().begin(), list.rows().end(), HasUnknownFields);
+  };
+  return !HasUnknownFields(change) && command::ChangeTables::Step_IsValid(change.step()) &&
+         !HasUnknownFields(change.audit()) &&
+         std::all_of(change.lists().begin(), change.lists().end(), knows_list);
+}
+
 bool IsRise(const command::RaiseFeatureLevel& raise, uint32_t current, uint64_t list_version) {
   return raise.expected_level() == current && raise.level() > current &&
          raise.expected_list_version() == list_version + 1;
@@ -160,6 +171,8 @@ bool ControlState::Knows(const command::Command& command) {
       return !HasUnknownFields(command.set_records()) &&
              std::none_of(command.set_records().changes().begin(),
                           command.set_records().changes().end(), HasUnknownFields);
+    case command::Command::kChangeTables:
+      return KnowsTableChange(command.change_tables());
     default:
       return false;
   }
@@ -186,6 +199,10 @@ ControlResult ControlState::ApplyKind(const command::Command& command, int64_t i
       return ApplyLevel(command.raise_feature_level(), index);
     case command::Command::kSetRecords:
       return ApplyRecords(command.set_records(), index);
+    case command::Command::kChangeTables:
+      // node/tables has changed the rows, and passes on only commands that took effect.
+      if (command.change_tables().has_audit()) AppendAudit(command.change_tables().audit(), index);
+      return ControlResult{ControlVerdict::kApplied, CurrentPolicyVersion()};
     default:
       TellAudit(command.audit(), index);
       return ControlResult{ControlVerdict::kApplied, CurrentPolicyVersion()};

@@ -54,11 +54,14 @@ class FreshRows {
   // The groups of `groups` that may still lack something, in their order. Empty: all are fresh.
   std::vector<LateGroup> Wait(const std::vector<GroupId>& groups, absl::Duration timeout) const;
 
+  // Asks the group's leader once for a read index, without blocking. `set` runs on any thread, or
+  // inside the call.
+  using PointOrWhy = absl::StatusOr<raft::LogIndex>;
+  void Ask(GroupId group, absl::Duration timeout, std::function<void(PointOrWhy)> set) const;
+
  private:
   class Points;
-  using PointOrWhy = absl::StatusOr<raft::LogIndex>;
 
-  void Ask(GroupId group, absl::Duration timeout, std::function<void(PointOrWhy)> set) const;
   // Of each group, in the order of `groups`: asks until there are all, or no time is left.
   std::vector<PointOrWhy> FindPoints(const std::vector<GroupId>& groups,
                                      absl::Duration until) const;
