@@ -9,6 +9,7 @@
 #include "node/config/config_values.h"
 #include "node/config/domain_profile_reader.h"
 #include "node/config/network_hint.h"
+#include "node/config/primary.h"
 #include "node/config/trust_reader.h"
 #include "proto/config.pb.h"
 #include "smtp/protocol/address.h"
@@ -352,8 +353,33 @@ class PolicyReader {
     route->port = address.port;
   }
 
+  void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text,
+                       RouteSettings* route) const {
+    constexpr uint32_t kLmtpLevel = 3;
+    const absl::StatusOr<PrimaryAddress> store = PrimaryAddress::Parse(text);
+    if (!store.ok()) {
+      scope.Problem("next_hop", format("`{}` is not a valid LMTP host; expected "
+                                       "\"lmtp:[store.example.net]:24\" (TCP only)",
+                                       text));
+    } else if (options_.feature_level < kLmtpLevel) {
+      scope.Problem("next_hop", format("LMTP needs feature level {}; upgrade all nodes, then run "
+                                       "`holdfast cluster raise-level`",
+                                       kLmtpLevel));
+    } else if (scope.Has("port")) {
+      scope.Problem("port", "the port of an LMTP host belongs in next_hop: \"lmtp:[host]:24\"");
+    } else {
+      route->kind = NextHopKind::kHost;
+      route->host = store->host;
+      route->port = store->port;
+      route->lmtp = true;
+    }
+  }
+
   void ReadNextHop(const ConfigScope& scope, RouteSettings* route) const {
     const std::string text = scope.Text("next_hop");
+    if (smtp::EqualsIgnoreCase(text.substr(0, 5), "lmtp:")) {
+      return ReadLmtpNextHop(scope, text, route);
+    }
     if (smtp::EqualsIgnoreCase(text, "mx")) return;
     if (!text.starts_with('[')) {
       const std::optional<SocketAddress> address = SocketAddress::Parse(text, route->port);
