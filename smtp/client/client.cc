@@ -102,6 +102,8 @@ struct Connection::Impl {
   asio::awaitable<ClientStep> Handshake();
   // Of a session that could not be set up.
   SessionFailure Failure() const;
+  void BeginTransaction();
+  TransactionResult EndTransaction(const ClientStep& last);
   asio::awaitable<ClientStep> SendContent(BodySource& body, Fence& fence);
   // Whether the last bytes of the content can wait for the dot, and won't hold it up then.
   bool GoesWithDot(size_t bytes) const;
@@ -413,27 +415,42 @@ asio::awaitable<Connection::Opened> Connection::Open(asio::any_io_executor execu
 
 // --- mail ---
 
+void Connection::Impl::BeginTransaction() {
+  HOLDFAST_CHECK(ready && !sending);
+  sending = true;
+  content_bytes_sent = bytes_with_dot = 0;
+}
+
+TransactionResult Connection::Impl::EndTransaction(const ClientStep& last) {
+  HOLDFAST_CHECK(last.next == ClientStep::Next::kDone);
+  TransactionResult result = core.TakeResult();
+  result.remote = remote;
+  result.bytes_sent = content_bytes_sent + (broken ? 0 : bytes_with_dot);
+  sending = false;
+  if (aborting || broken) result.reusable = false;
+  ready = result.reusable;
+  // Otherwise it ends with QUIT, for which the result does not wait.
+  if (broken || !core.may_quit()) stream->Close();
+  return result;
+}
+
 asio::awaitable<TransactionResult> Connection::Send(Transaction transaction, BodySource& body,
                                                     Fence& fence) {
   Impl& impl = *impl_;
-  HOLDFAST_CHECK(impl.ready && !impl.sending);
-  impl.sending = true;
-  impl.content_bytes_sent = impl.bytes_with_dot = 0;
+  impl.BeginTransaction();
   ClientStep step = co_await impl.Converse(impl.core.Start(std::move(transaction)));
   if (step.next == ClientStep::Next::kContent) {
     step = co_await impl.SendContent(body, fence);
     step = co_await impl.Converse(std::move(step));
   }
-  HOLDFAST_CHECK(step.next == ClientStep::Next::kDone);
-  TransactionResult result = impl.core.TakeResult();
-  result.remote = impl.remote;
-  result.bytes_sent = impl.content_bytes_sent + (impl.broken ? 0 : impl.bytes_with_dot);
-  impl.sending = false;
-  if (impl.aborting || impl.broken) result.reusable = false;
-  impl.ready = result.reusable;
-  // Otherwise it ends with QUIT, for which the result does not wait.
-  if (impl.broken || !impl.core.may_quit()) impl.stream->Close();
-  co_return result;
+  co_return impl.EndTransaction(step);
+}
+
+asio::awaitable<TransactionResult> Connection::Verify(Transaction transaction) {
+  Impl& impl = *impl_;
+  impl.BeginTransaction();
+  ClientStep step = co_await impl.Converse(impl.core.StartVerification(std::move(transaction)));
+  co_return impl.EndTransaction(step);
 }
 
 bool Connection::AbortBeforeDot() {

@@ -141,6 +141,8 @@ class Connection {
   ~Connection();  // Closes.
 
   asio::awaitable<TransactionResult> Send(Transaction transaction, BodySource& body, Fence& fence);
+  // Sends MAIL and RCPT only; see ClientCore::StartVerification().
+  asio::awaitable<TransactionResult> Verify(Transaction transaction);
 
   // Ends a Send() in progress if its final dot has not been sent; its result then says not sent.
   // One past the dot goes on. Returns whether it will end.

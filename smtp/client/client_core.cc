@@ -100,6 +100,14 @@ ClientStep ClientCore::OnReply(const ReceivedReply& reply) {
 // --- what this remote can be given ---
 
 ClientStep ClientCore::Start(Transaction transaction) {
+  return StartTransaction(std::move(transaction), /*verifying=*/false);
+}
+
+ClientStep ClientCore::StartVerification(Transaction transaction) {
+  return StartTransaction(std::move(transaction), /*verifying=*/true);
+}
+
+ClientStep ClientCore::StartTransaction(Transaction transaction, bool verifying) {
   HOLDFAST_CHECK(ready_ && !in_transaction_ && pending_.empty());
   HOLDFAST_CHECK(!transaction.recipients.empty());
   transaction_ = std::move(transaction);
@@ -109,6 +117,7 @@ ClientStep ClientCore::Start(Transaction transaction) {
   decided_.assign(count, false);
   rcpt_to_.assign(count, std::string());
   in_transaction_ = true;
+  verifying_ = verifying;
   mail_sent_ = mail_refused_ = rcpt_limit_hit_ = data_sent_ = answered_ = dot_sent_ = false;
   next_rcpt_ = accepted_ = 0;
   ++messages_;
@@ -188,7 +197,8 @@ void ClientCore::PrepareRecipient(size_t index) {
 std::string ClientCore::MailCommand() const {
   const Transaction& mail = transaction_;
   std::string command = fmt::format(FMT_COMPILE("MAIL FROM:<{}>"), mail_from_);
-  if (capabilities_.size) command += fmt::format(FMT_COMPILE(" SIZE={}"), mail.content_bytes);
+  if (capabilities_.size && !verifying_)
+    command += fmt::format(FMT_COMPILE(" SIZE={}"), mail.content_bytes);
   // Whatever the client declared: some servers that offer 8BITMIME refuse it all the same, and then
   // at least what needs none of it passes.
   if (capabilities_.eight_bit_mime && mail.needs_8bit) command += " BODY=8BITMIME";
@@ -243,11 +253,11 @@ ClientStep ClientCore::SendCommands() {
     SkipDecided();
   }
   const bool all_sent = mail_sent_ && next_rcpt_ == decided_.size();
-  if (all_sent && pending_.empty() && accepted_ == 0) {
+  if (all_sent && pending_.empty() && (accepted_ == 0 || verifying_)) {
     needs_reset_ = true;  // MAIL stands open at the remote.
     return Finish(true);
   }
-  if (all_sent && pending_.size() < group_max) {
+  if (all_sent && !verifying_ && pending_.size() < group_max) {
     data_sent_ = true;
     AppendCommand(step, {Expect::kData}, "DATA\r\n");
   }
@@ -257,6 +267,7 @@ ClientStep ClientCore::SendCommands() {
 // --- replies ---
 
 ClientStep ClientCore::OnTransactionReply(Pending pending, const ReceivedReply& reply) {
+  if (options_.lmtp && pending.expect == Expect::kDot) return OnLmtpDot(reply);
   const bool first = !answered_;
   const bool refused_reset = pending.expect == Expect::kReset && !reply.positive();
   if (reply.code == kServiceClosing || refused_reset) {
@@ -307,6 +318,9 @@ void ClientCore::OnRcpt(size_t index, const ReceivedReply& reply) {
   if (mail_refused_) return;  // Its answer repeats, in one way or another, that of MAIL.
   if (reply.positive()) {
     ++accepted_;
+    if (verifying_) {
+      Decide(index, {About::kRecipient, OutcomeClass::kNotAttempted, false}, RemoteAnswer(reply));
+    }
     return;
   }
   // RFC 5321 4.5.3.1.10: 452 behind accepted recipients means "send those, then come again", and
@@ -327,6 +341,11 @@ ClientStep ClientCore::OnData(const ReceivedReply& reply) {
     if (accepted_ > 0) {
       phase_ = Phase::kContent;
       return {"", ClientStep::Next::kContent};
+    }
+    if (options_.lmtp) {
+      // RFC 2033 4.2 forbids this reply. Nobody knows how many replies a dot would get now.
+      listens_ = false;
+      return Finish(false);
     }
     // RFC 2920 3.1: DATA went out before its recipients were refused, and was accepted all the
     // same. An empty message ends it; there is nobody to whom it could be delivered.
@@ -367,6 +386,21 @@ ClientStep ClientCore::OnDot(const ReceivedReply& reply) {
   return Finish(true);
 }
 
+// RFC 2033 4.2: one reply for each accepted RCPT, in their order. These are the open recipients.
+ClientStep ClientCore::OnLmtpDot(const ReceivedReply& reply) {
+  if (reply.intermediate()) return OnLost(format("unexpected reply: {}", reply.ToString()));
+  const auto index =
+      static_cast<size_t>(std::find(decided_.begin(), decided_.end(), false) - decided_.begin());
+  if (reply.positive()) {
+    Decide(index, {About::kMessage, OutcomeClass::kDelivered, false}, RemoteAnswer(reply));
+  } else {
+    Refuse(index, reply);
+  }
+  if (reply.code == kServiceClosing) return OnLost(format("closed with {}", reply.ToString()));
+  if (--accepted_ == 0) return Finish(true);
+  return Await(Expect::kDot, "");
+}
+
 ClientStep ClientCore::OnNotSent(absl::Status why) {
   HOLDFAST_CHECK(in_transaction_ && !dot_sent_);
   phase_ = phase();
@@ -385,7 +419,7 @@ ClientStep ClientCore::OnLost(std::string_view why) {
     const bool may = options_.tls == TlsPolicy::kMay && !options_.implicit_tls;
     failure_.retry_without_tls = may && (phase_ == Phase::kStartTls || tls_active_);
     failure_.retry_with_helo = phase_ == Phase::kEhlo && !tls_active_ && !options_.helo_only &&
-                               (may || options_.tls == TlsPolicy::kNone);
+                               !options_.lmtp && (may || options_.tls == TlsPolicy::kNone);
     return FailSession(JudgeLoss(), std::move(answer));
   }
   if (IsRepliedByNobody()) {

@@ -10,6 +10,8 @@
 // It promises: nothing is used that this connection did not offer; every reply is checked, also in
 // a pipelined group; no content is sent without an accepted recipient; every recipient gets exactly
 // one outcome; and after OnContentSent() a lost connection means in doubt, before it never.
+// With LMTP (RFC 2033) the final dot is answered once for each accepted recipient, and only those
+// without a reply are in doubt.
 // Threads: thread-compatible.
 // Errors:  nonsense from the remote ends the conversation as a temporary failure. Calls in a wrong
 //          order are ours, and CHECKed.
@@ -47,6 +49,7 @@ struct ClientCoreOptions {
   std::string ehlo_name;  // Our FQDN, or an address literal (RFC 5321 4.1.4).
   TlsPolicy tls = TlsPolicy::kMay;
   bool implicit_tls = false;  // From the first byte (RFC 8314); not with kNone.
+  bool lmtp = false;          // RFC 2033: LHLO, never EHLO or HELO.
   // What earlier connections to this host broke at is left out. The session then lacks it, and says
   // so in lacks().
   bool helo_only = false;  // No EHLO.
@@ -99,6 +102,9 @@ class ClientCore {
 
   // After kReady or a reusable kDone. At least one recipient (CHECK).
   ClientStep Start(Transaction transaction);
+  // The same, but the transaction ends before DATA. A recipient that the remote accepts is
+  // kNotAttempted in Phase::kRcpt, with the 2yz reply as its answer.
+  ClientStep StartVerification(Transaction transaction);
   // All content has left, or leaves with the dot, and the fence allows that. The dot is step.send,
   // and from now on a loss means in doubt.
   ClientStep OnContentSent();
@@ -161,6 +167,7 @@ class ClientCore {
   ClientStep Await(Expect expect, std::string send);
 
   // --- transaction (client_core.cc) ---
+  ClientStep StartTransaction(Transaction transaction, bool verifying);
   // Decides recipients that this remote can't be given. What is left goes into rcpt_to_.
   void CheckAgainstOffers();
   void PrepareRecipient(size_t index);
@@ -178,6 +185,7 @@ class ClientCore {
   void OnRcpt(size_t index, const ReceivedReply& reply);
   ClientStep OnData(const ReceivedReply& reply);
   ClientStep OnDot(const ReceivedReply& reply);
+  ClientStep OnLmtpDot(const ReceivedReply& reply);
   ClientStep Finish(bool reusable);
   bool IsRepliedByNobody() const { return messages_ > 1 && !answered_; }
 
@@ -210,6 +218,7 @@ class ClientCore {
 
   std::deque<Pending> pending_;  // Commands whose reply is still to come, in order.
   bool in_transaction_ = false;
+  bool verifying_ = false;
   bool needs_reset_ = false;  // The last transaction may still stand open at the remote.
   Transaction transaction_;
   std::string mail_from_;             // As it goes out.

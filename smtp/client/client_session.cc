@@ -79,6 +79,7 @@ ClientStep ClientCore::OnGreeting(const ReceivedReply& reply) {
 ClientStep ClientCore::SayHello() {
   phase_ = Phase::kEhlo;
   capabilities_ = Capabilities{};
+  if (options_.lmtp) return Await(Expect::kEhlo, format("LHLO {}\r\n", options_.ehlo_name));
   if (options_.helo_only && !tls_active_) {
     return Await(Expect::kHelo, format("HELO {}\r\n", options_.ehlo_name));
   }
@@ -91,7 +92,7 @@ ClientStep ClientCore::OnHello(const ReceivedReply& reply, bool ehlo) {
     return AfterHello();
   }
   // RFC 5321 3.2: an old server knows only HELO. Which 5yz it chose to say so does not matter.
-  if (ehlo && reply.permanent() && !RequiresTls()) {
+  if (ehlo && reply.permanent() && !RequiresTls() && !options_.lmtp) {
     ehlo_refused_ = reply.code != kUnknownCommand && reply.code != kNotImplemented;
     return Await(Expect::kHelo, format("HELO {}\r\n", options_.ehlo_name));
   }

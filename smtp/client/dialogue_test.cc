@@ -71,6 +71,8 @@ ClientCoreOptions MakeOptions(const Words& words) {
       options.helo_only = true;
     } else if (key == "implicit_tls") {
       options.implicit_tls = true;
+    } else if (key == "lmtp") {
+      options.lmtp = true;
     } else if (key == "no_tls") {
       options.no_tls = true;
     } else if (key == "recipients_max") {
@@ -209,11 +211,12 @@ class Runner {
       Take(core().OnTls());
     } else if (verb == "@ready") {
       ASSERT_EQ(next_, Next::kReady);
-    } else if (verb == "@start") {
+    } else if (verb == "@start" || verb == "@verify") {
       Transaction transaction = MakeTransaction(ParseWords(rest));
       mailboxes_.clear();
       for (const auto& recipient : transaction.recipients) mailboxes_.push_back(recipient.mailbox);
-      Take(core().Start(std::move(transaction)));
+      Take(verb == "@start" ? core().Start(std::move(transaction))
+                            : core().StartVerification(std::move(transaction)));
     } else if (verb == "@content") {
       ASSERT_EQ(next_, Next::kContent);
       Take(core().OnContentSent());
