@@ -48,6 +48,11 @@ DomainProfile ReadProfile(const ConfigScope& scope, TlsPolicy outbound_tls) {
   scope.ReadDuration("keep_delivered", &profile.keep_delivered,
                      {absl::ZeroDuration(), absl::Hours(24 * 365)});
   profile.tls = outbound_tls;
+  scope.ReadDuration("down_after", &profile.down_after, kProfileIntervalBounds);
+  scope.ReadDuration("probe_interval", &profile.probe_interval, kProfileIntervalBounds);
+  scope.ReadDuration("ramp_interval", &profile.ramp_interval, kProfileIntervalBounds);
+  scope.ReadDuration("return_guard", &profile.return_guard, kProfileIntervalBounds);
+  scope.ReadDuration("expiry_warning", &profile.expiry_warning, kProfileIntervalBounds);
   profile.tls_given = scope.Has("tls");
   ReadTlsPolicy(scope, &profile.tls);
   return profile;

@@ -38,6 +38,11 @@ struct DomainProfile {
   absl::Duration keep_delivered;                  // Zero: no copies are kept.
   TlsPolicy tls = TlsPolicy::kMay;                // For connections to the primary.
   bool tls_given = false;                         // By the profile, not by `outbound`.
+  absl::Duration down_after = absl::Minutes(15);
+  absl::Duration probe_interval = absl::Minutes(1);
+  absl::Duration ramp_interval = absl::Seconds(10);
+  absl::Duration return_guard = absl::Hours(1);
+  absl::Duration expiry_warning = absl::Hours(48);
 };
 
 struct DomainProfiles {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/config/blocklist_reader.h"
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
 #include "node/config/config_values.h"
@@ -63,6 +64,7 @@ class PolicyReader {
     ReadPageLogin(root_, options_, &settings_.page_login);
     ReadTlsExceptions(root_, options_, &settings_);
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
+    settings_.blocklists = ReadBlocklists(root_, options_);
     return std::move(settings_);
   }
 
