@@ -126,6 +126,29 @@ class Session {
     return Accept(writer->Finish());
   }
 
+  // The same for requests that do not fit into memory together. `next` fills in one, or returns
+  // false at the end. Its error cancels the call, and is printed.
+  template <typename Stub, typename Request, typename Response, typename Next>
+  bool SendEach(Taking<Stub, Request, Response> method, Next next, Response* response) {
+    if (!Connect()) return false;
+    grpc::ClientContext context;
+    context.set_deadline(deadline_);
+    context.AddMetadata("holdfast-actor", Actor());
+    Stub stub(channel_);
+    const std::unique_ptr<grpc::ClientWriter<Request>> writer = (stub.*method)(&context, response);
+    absl::StatusOr<bool> more = true;
+    for (Request request; (more = next(&request)).value_or(false); request.Clear()) {
+      if (!writer->Write(request)) break;
+    }
+    if (more.ok()) {
+      writer->WritesDone();
+    } else {
+      context.TryCancel();
+    }
+    const grpc::Status status = writer->Finish();
+    return Check(more.status()) && Accept(status);
+  }
+
   // The same for who decides what a failure means: nothing is printed, and the exit code stays.
   template <typename Stub, typename Request, typename Response>
   grpc::Status Ask(Method<Stub, Request, Response> method, const Request& request,
@@ -253,5 +276,7 @@ void AddDkim(CLI::App& app, Session& session);
 void AddTrace(CLI::App& app, Session& session);
 void AddEvents(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
+void AddHosted(CLI::App& app, Session& session);
+void AddRecipients(CLI::App& app, Session& session);
 
 }  // namespace holdfast::cli
