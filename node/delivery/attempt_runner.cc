@@ -90,6 +90,7 @@ absl::StatusOr<smtp::ConnectionOptions> AttemptRunner::OptionsFor(const RouteSet
   options.core.ehlo_name = route.ehlo_name.empty() ? options_.hostname : route.ehlo_name;
   options.core.tls = TlsPolicyOf(route.tls);
   options.core.implicit_tls = route.implicit_tls;
+  options.core.lmtp = route.lmtp;
   options.timeouts.connect = attempts.connect_timeout;
   options.timeouts.greeting = attempts.greeting_timeout;
   options.timeouts.command = attempts.command_timeout;
@@ -147,6 +148,29 @@ void AttemptRunner::ProbeConnection(RouteProbeTask task, std::function<void(bool
                         });
 }
 
+void AttemptRunner::ProbePrimary(PrimaryProbeTask task,
+                                 std::function<void(PrimaryProbeReport)> done) {
+  auto start = [this, task = std::move(task), done = std::move(done)] {
+    absl::StatusOr<ProbeTarget> target = ProbeTargetFor({task.domain, std::nullopt, task.policy});
+    if (!target.ok()) return done({false, std::string(Message(target.status())), {}});
+    StartPrimaryProbe(*std::move(target), task, done);
+  };
+  boost::asio::post(lanes_.front()->executor, std::move(start));
+}
+
+void AttemptRunner::ProbePrimaryInSlot(const std::string& place, uint32_t slot,
+                                       PrimaryProbeTask task,
+                                       std::function<void(PrimaryProbeReport)> done) {
+  const absl::Duration until = clock_.SinceBoot() + task.timeout;
+  CloseSlot(place, slot,
+            [this, alive = std::weak_ptr<bool>(alive_), until, task = std::move(task),
+             done = std::move(done)]() mutable {
+              if (alive.expired()) return;
+              task.timeout = until - clock_.SinceBoot();
+              ProbePrimary(std::move(task), std::move(done));
+            });
+}
+
 namespace {
 
 boost::asio::awaitable<AttemptReport> RunConversation(std::shared_ptr<AttemptConversation> one) {
@@ -185,6 +209,7 @@ void AttemptRunner::Run(Lane& lane, const std::string& slot,
   auto finish = [this, &lane, one, number, slot](std::exception_ptr error, AttemptReport report) {
     HOLDFAST_CHECK(error == nullptr) << "an attempt threw an exception";
     const auto ended = lane.under_way.extract(number);
+    if (observer_) observer_(*ended.mapped().task, report);
     running_.fetch_sub(1, std::memory_order_relaxed);
     Lane::Slot& used = lane.slots.at(slot);
     --used.running;

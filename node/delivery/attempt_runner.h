@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -26,6 +27,7 @@
 #include "node/delivery/attempt.h"
 #include "node/delivery/attempt_edges.h"
 #include "node/delivery/own_hosts.h"
+#include "node/delivery/primary_probe.h"
 #include "node/delivery/route_probe.h"
 #include "node/outbound_auth/provider_auth_gate.h"
 #include "node/tls/client_certificates.h"
@@ -96,6 +98,15 @@ class AttemptRunner {
   void Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done);
   // RunConnectProbe(); `done` as for Probe().
   void ProbeConnection(RouteProbeTask task, std::function<void(bool)> done);
+  // StartPrimaryProbe(), from any thread; `done` as for Probe().
+  void ProbePrimary(PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done);
+  // The same for a caller that holds the permit of this slot: its idle connection is closed first.
+  void ProbePrimaryInSlot(const std::string& place, uint32_t slot, PrimaryProbeTask task,
+                          std::function<void(PrimaryProbeReport)> done);
+  // `observer` sees each attempt that ran to its end, on an io thread, and must be quick. Call
+  // before the first Start().
+  using Observer = std::function<void(const AttemptTask&, const AttemptReport&)>;
+  void SetObserver(Observer observer) { observer_ = std::move(observer); }
   uint32_t running() const { return running_.load(std::memory_order_relaxed); }
 
  private:
@@ -130,6 +141,9 @@ class AttemptRunner {
   IntentRecorder& intents_;
   const Clock& clock_;
   std::vector<std::unique_ptr<Lane>> lanes_;
+  Observer observer_;
+  // For callbacks that also run when the io contexts are destroyed, which is after this object.
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::atomic<uint32_t> running_{0};
   std::atomic<uint32_t> waiting_{0};  // Of these, for their slot.
   std::atomic<bool> draining_{false};

@@ -58,13 +58,13 @@ std::optional<smtp::Route> RouteOf(const RouteSettings& settings, const std::str
 
 bool IsRerouted(const PolicySnapshot& then, const PolicySnapshot& now,
                 const std::string& destination, std::string_view sender) {
-  return then.version() != now.version() &&
-         RouteOf(then.RouteFor(destination, sender), destination) !=
-             RouteOf(now.RouteFor(destination, sender), destination);
+  return &then != &now && RouteOf(then.RouteFor(destination, sender), destination) !=
+                              RouteOf(now.RouteFor(destination, sender), destination);
 }
 
 std::string IdentityOf(const RouteSettings& route) {
   std::string identity = route.ehlo_name;
+  if (route.lmtp) identity += " by LMTP";
   if (route.implicit_tls) identity += " by TLS";
   if (!route.client_certificate.empty()) identity += " with " + route.client_certificate;
   if (route.login) identity += " as " + LoginName(route);

@@ -140,6 +140,7 @@ std::string InWords(const RouteSettings& route) {
       break;
   }
   text += format(", port {}", route.port);
+  if (route.lmtp) text += ", by LMTP";
   if (route.login) text += format(", with the login {}", route.login->user);
   return text;
 }

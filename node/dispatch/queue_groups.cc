@@ -59,7 +59,9 @@ ShareExchange::Parts QueueGroups::ShareParts() {
           parts_.policy,
           parts_.apply,
           parts_.clock,
-          [this](uint32_t group) { duties_.at(group - 1)->Wake(); },
+          [this](uint32_t asker) {
+            if (asker != kProbeAsker) duties_.at(asker - 1)->Wake();
+          },
           [this](const queue::SurplusConnection& one, std::function<void()> done) {
             runner_->CloseSlot(one.key.text(), one.slot, std::move(done));
           }};

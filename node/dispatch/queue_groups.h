@@ -131,6 +131,8 @@ class QueueGroups final : public IntentRecorder {
   void Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done) {
     runner_->Probe(std::move(task), std::move(done));
   }
+  // Valid until Close().
+  AttemptRunner& runner() { return *runner_; }
   uint32_t attempts_running() const { return runner_->running(); }
   // The registry must not be read after this object is destroyed.
   void AddGauges(MetricRegistry& registry) const;
