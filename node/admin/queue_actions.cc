@@ -13,6 +13,7 @@
 #include "node/admin/next_hop_names.h"
 #include "node/admin/node_backend.h"
 #include "node/admin/queue_position.h"
+#include "node/bounce/backscatter.h"
 #include "node/bounce/notice_writer.h"
 #include "node/groups/group_tables.h"
 #include "node/groups/propose_and_wait.h"
@@ -101,7 +102,9 @@ command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCa
     }
   }
   const NoticeWriter writer(parts_.store, message.group, parts_.hostname, parts_.next_queue_id);
-  for (MadeNotice& made : writer.Make(message.view, facts, *parts_.policy.Current(), now)) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
+  for (MadeNotice& made : writer.Make(message.view, facts, *policy, now)) {
     command::Enqueue& enqueue = *bounce.add_notices()->mutable_enqueue();
     enqueue = made.enqueue;
     enqueue.set_first_body_ordinal(static_cast<uint32_t>(bodies->size()));

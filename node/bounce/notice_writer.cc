@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/bounce/backscatter.h"
 #include "node/bounce/reply_topic.h"
 #include "node/bounce/returned_content.h"
 #include "queue/dsn/report.h"
@@ -47,12 +48,17 @@ NoticeWriter::NoticeWriter(const raft::Store& store, GroupId group, std::string 
           std::move(hostname), std::move(next_queue_id)) {}
 
 NoticeWriter::Original NoticeWriter::ReadOriginal(const queue::MessageView& message,
-                                                  queue::NoticeKind kind,
+                                                  const queue::PlannedNotice& plan,
                                                   const PolicySnapshot& policy) const {
   Original original;
   const command::Envelope& envelope = message.row.envelope();
+  const bool header_only =
+      envelope.ret() == command::RETURN_HEADERS ||
+      std::any_of(plan.recipients.begin(), plan.recipients.end(), [&](uint32_t recipient) {
+        return DsnRestrictionFor(envelope, recipient, policy) != DsnRestriction::kNone;
+      });
   original.full = queue::ReturnsFullContent(
-      envelope.ret() == command::RETURN_HEADERS, kind, envelope.content_bytes(),
+      header_only, plan.kind, envelope.content_bytes(),
       std::min<uint64_t>(policy.settings().limits.notice_content_bytes_max,
                          queue::kReturnedContentBytesMax));
   for (const queue::rows::BodyRefRow& ref : message.row.bodies()) {
@@ -82,6 +88,10 @@ std::vector<MadeNotice> NoticeWriter::Make(const queue::MessageView& message,
     question.postmaster_address = policy.settings().postmaster_address;
   }
   for (const NoticeFact& fact : facts) {
+    if (DsnRestrictionFor(message.row.envelope(), fact.recipient, policy) ==
+        DsnRestriction::kWithheld) {
+      continue;
+    }
     const command::Recipient& recipient =
         message.row.envelope().recipients(static_cast<int>(fact.recipient));
     queue::NoticeSubject& subject = question.subjects.emplace_back();
@@ -143,7 +153,7 @@ std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& messag
       report.recipients.push_back(RecipientOf(message, fact, policy));
     }
   }
-  const Original original = ReadOriginal(message, plan.kind, policy);
+  const Original original = ReadOriginal(message, plan, policy);
   // Only a notice to an international address can return an original as it was.
   ReturnedContent returned{original.content, original.full};
   if (smtp::IsSevenBit(address)) returned = MakeReturnedContent(original.content, original.full);

@@ -61,7 +61,7 @@ class NoticeWriter {
     std::string content;
     bool full = false;
   };
-  Original ReadOriginal(const queue::MessageView& message, queue::NoticeKind kind,
+  Original ReadOriginal(const queue::MessageView& message, const queue::PlannedNotice& plan,
                         const PolicySnapshot& policy) const;
   std::optional<MadeNotice> MakeOne(const queue::MessageView& message,
                                     const queue::PlannedNotice& plan,

@@ -14,9 +14,7 @@
 #include "smtp/protocol/ip_address.h"
 
 namespace holdfast::node {
-namespace {
 
-// Empty: the field is invalid.
 std::string RequiredSecret(const ConfigScope& scope, std::string_view field,
                            const PolicyReadOptions& options) {
   std::string name = scope.RequiredText(field);
@@ -33,6 +31,8 @@ std::string RequiredSecret(const ConfigScope& scope, std::string_view field,
   }
   return name;
 }
+
+namespace {
 
 constexpr std::string_view kGoogleTokenUrl = "https://oauth2.googleapis.com/token";
 constexpr std::string_view kGoogleScope = "https://mail.google.com/";

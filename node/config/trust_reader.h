@@ -4,6 +4,8 @@
 #pragma once
 
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "node/config/config_reader.h"
@@ -15,6 +17,9 @@ namespace holdfast::node {
 // The port for implicit TLS (RFC 8314).
 inline constexpr uint16_t kImplicitTlsPort = 465;
 
+// The name of a secret that must exist. Empty: the field is invalid.
+std::string RequiredSecret(const ConfigScope& scope, std::string_view field,
+                           const PolicyReadOptions& options);
 // `sender`, `login`, `ehlo_name` and `implicit_tls`, once the route's port and TLS are known.
 void ReadRouteTrust(const ConfigScope& scope, const PolicyReadOptions& options,
                     RouteSettings* route);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/bounce/backscatter.h"
 #include "node/bounce/expiry.h"
 #include "node/limits/pause_lookup.h"
 #include "node/limits/route_selector.h"
@@ -288,6 +289,7 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
     }
   }
   if (!facts.empty()) made.notices = notices_.Make(message, facts, policy, report.ended);
+  MarkWithheldDsns(message.row.envelope(), facts, policy, &outcome);
   if (!delayed.empty() && MayReportDelay(message, unit, report, policy)) {
     AddOthersDelayed(message, unit, policy, &delayed);
     made.delay_notices = notices_.Make(message, delayed, policy, report.ended);
@@ -367,6 +369,7 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
     facts.push_back(std::move(fact));
   }
   if (!facts.empty()) made.notices = notices_.Make(message, facts, policy, now);
+  MarkWithheldDsns(message.row.envelope(), facts, policy, &outcome);
   return made;
 }
 

@@ -16,6 +16,9 @@ constexpr int64_t kLastSecond = 253'402'300'799;  // The end of 9999, the last y
 // The command that brought the message: its own, or one that caused a DSN.
 const command::Enqueue* FindEnqueue(std::string_view queue_id, const command::Command& command) {
   if (command.has_enqueue()) return &command.enqueue();
+  for (const command::Enqueue& redelivered : command.kept_copies().redeliver().messages()) {
+    if (redelivered.queue_id() == queue_id) return &redelivered;
+  }
   const auto among = [queue_id](const auto& notices) -> const command::Enqueue* {
     for (const command::Notice& notice : notices) {
       if (notice.enqueue().queue_id() == queue_id) return &notice.enqueue();
@@ -43,6 +46,7 @@ void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   event.set_from_address(envelope.from_address());
   event.set_subject(envelope.subject());
   event.set_verdict(envelope.verdict());
+  event.set_sender_spf(envelope.sender_spf());
   event.set_listener(envelope.listener());
   event.set_node_id(envelope.node_id());
 }
@@ -79,6 +83,7 @@ class Maker {
     SetReply(final.reply, event);
     event.set_attempts(final.attempts);
     event.set_actor(final.actor);
+    event.set_dsn_withheld(final.dsn_withheld);
     if (final.end != queue::RecipientEnd::kBounced) return;
     const std::string_view why = BounceClass(event.code(), event.enhanced(), event.text());
     event.set_bounce_class(why.data(), why.size());

@@ -49,6 +49,7 @@ void EncodeEnvelope(const smtp::Envelope& envelope, const smtp::FinalFacts& fact
   out->set_message_id(facts.message_id);
   out->set_content_bytes(facts.bytes);
   out->set_header_bytes(header_bytes);
+  out->set_sender_spf(envelope.sender_spf);
 }
 
 void EncodeOrigin(const smtp::Envelope& envelope, const smtp::FinalFacts& facts, NodeId node,

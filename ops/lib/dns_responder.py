@@ -25,6 +25,7 @@ class Answer:
 
     records: tuple = ()
     rcode: int = NOERROR
+    silent: bool = False  # The question gets no reply at all.
 
 
 def encode_name(name):
@@ -63,11 +64,13 @@ def encode_record(name, kind, data, ttl):
 
 
 def reply_to(packet, answers, ttl=TTL_SECONDS):
-    """(name, the reply to one question)."""
+    """(name, the reply to one question; empty if there is to be none)."""
     identity, flags = struct.unpack("!HH", packet[:4])
     name, end = decode_name(packet, 12)
     kind = struct.unpack("!H", packet[end:end + 2])[0]
     answer = answers.get(name, Answer(rcode=NXDOMAIN))
+    if answer.silent:
+        return name, b""
     found = [encode_record(name, have, encode_data(have, text), ttl) for have, text in answer.records
              if have in (kind, CNAME)]
     authority = []
@@ -116,4 +119,5 @@ class Responder:
                 return
             name, reply = reply_to(packet, self._answers, self._ttl)
             self._asked.append(name)
-            self._socket.sendto(reply, peer)
+            if reply:
+                self._socket.sendto(reply, peer)

@@ -239,6 +239,16 @@ groups:
             {{ $labels.next_hop }} rejects SMTP AUTH from {{ $labels.job }}: all mail on that route is deferred.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/providers.md#authentication-fails
 
+      - alert: HoldfastBlocklistDisabled
+        expr: max by (job, list) (holdfast_blocklist_disabled) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The DNS blocklist {{ $labels.list }} of {{ $labels.job }} is disabled: the clients that it lists are accepted.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/blocklists.md#a-blocklist-is-disabled
+
       - alert: HoldfastSecretEnds
         expr: min by (job, secret) (holdfast_secret_days_left) < 30
         labels:

@@ -219,6 +219,11 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastLoginRefused", CRITICAL,
               "smtp.example:587 rejects SMTP AUTH from holdfast: all mail on that route is deferred.",
               {"next_hop": "smtp.example:587"})]),
+    "one of two blocklists is disabled": (
+        World().put("holdfast_blocklist_disabled", 1, list="zen").put("holdfast_blocklist_disabled", 0, list="free"), [
+            Alert("HoldfastBlocklistDisabled", WARNING,
+                  "The DNS blocklist zen of holdfast is disabled: the clients that it lists are accepted.",
+                  {"list": "zen"})]),
     "one of two secrets ends": (secrets(m365=29.2, ses=200), [
         Alert("HoldfastSecretEnds", WARNING,
               "The secret m365 of holdfast expires in 29 days: set a new value with `holdfast secret set`.",

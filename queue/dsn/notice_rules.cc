@@ -15,8 +15,20 @@ bool SameAddress(std::string_view a, std::string_view b) {
   return true;
 }
 
-// Whether the sender wants to hear of it, given that there is a sender (RFC 3461 4.1).
-bool IsWanted(const NoticeSubject& subject) {
+NoticeKind KindFor(NoticeCause cause) {
+  switch (cause) {
+    case NoticeCause::kDelayed:
+      return NoticeKind::kDelayed;
+    case NoticeCause::kRelayed:
+      return NoticeKind::kRelayed;
+    default:
+      return NoticeKind::kFailed;
+  }
+}
+
+}  // namespace
+
+bool SenderWantsNotice(const NoticeSubject& subject) {
   switch (subject.cause) {
     case NoticeCause::kFailed:
       return subject.notify == 0 || (subject.notify & kNotifyFailure) != 0;
@@ -32,26 +44,13 @@ bool IsWanted(const NoticeSubject& subject) {
   return false;
 }
 
-NoticeKind KindFor(NoticeCause cause) {
-  switch (cause) {
-    case NoticeCause::kDelayed:
-      return NoticeKind::kDelayed;
-    case NoticeCause::kRelayed:
-      return NoticeKind::kRelayed;
-    default:
-      return NoticeKind::kFailed;
-  }
-}
-
-}  // namespace
-
 NoticePlan NoticesFor(const NoticeQuestion& question) {
   NoticePlan plan;
   std::map<NoticeKind, PlannedNotice> notices;
   const bool nobody_sent_it = question.is_notice || question.sender.empty();
   for (const NoticeSubject& subject : question.subjects) {
     if (!nobody_sent_it) {
-      if (!IsWanted(subject)) continue;
+      if (!SenderWantsNotice(subject)) continue;
       notices[KindFor(subject.cause)].recipients.push_back(subject.recipient);
       continue;
     }

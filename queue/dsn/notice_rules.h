@@ -57,6 +57,9 @@ struct NoticePlan {
   std::vector<uint32_t> untold;
 };
 
+// Whether the sender wants to hear of it, given that there is a sender (RFC 3461 4.1).
+bool SenderWantsNotice(const NoticeSubject& subject);
+
 NoticePlan NoticesFor(const NoticeQuestion& question);
 
 }  // namespace holdfast::queue

@@ -1,15 +1,21 @@
 #include "smtp/server/session.h"
 
 #include <algorithm>
+#include <boost/asio/co_spawn.hpp>
 #include <optional>
 #include <utility>
 
 #include "base/check.h"
+#include "base/status.h"
+#include "base/text.h"
+#include "smtp/stream/no_throw.h"
 
 namespace holdfast::smtp {
 namespace {
 
 constexpr size_t kReadBytes = 64 * 1024;
+// Earlier replies wait this long for a check, so that a pipelined group normally costs one write.
+constexpr absl::Duration kFlushDuringCheckAfter = absl::Milliseconds(100);
 
 SessionTls Summary(const TlsFacts& facts) { return {facts.active, facts.version, facts.cipher}; }
 
@@ -37,12 +43,23 @@ Session::~Session() = default;
 
 asio::awaitable<absl::Status> Session::Run() {
   services_.observer->OnConnect(core_.client());
+  if (services_.open_transcript) transcript_ = services_.open_transcript(core_.client());
+  core_.SetTranscript(transcript_.get());
   absl::Status why = co_await Converse();
+  if (transcript_ != nullptr) {
+    transcript_->Add(Transcript::Kind::kNote, why.ok()
+                                                  ? "connection closed"
+                                                  : format("connection closed: {}", Message(why)));
+  }
   for (const std::string& queue_id : unconfirmed_) services_.sink->Unconfirmed(queue_id);
   unconfirmed_.clear();
   submission_.reset();
+  if (check_running_) check_->Cancel();
   if (!stream_->closed()) co_await stream_->CloseGracefully(options_.limits.linger);
   stream_->Close();
+  while (check_running_) co_await WaitForCheck(options_.limits.check_timeout);
+  core_.SetChecks(nullptr);
+  check_.reset();
   services_.observer->OnDisconnect(core_.client(), why);
   co_return why;
 }
@@ -52,6 +69,7 @@ asio::awaitable<absl::Status> Session::Converse() {
     absl::Status shaken = co_await Handshake();
     if (!shaken.ok()) co_return shaken;
   }
+  OpenCheck();
   core_.Greet();
   absl::Status io;
   while (io.ok()) {
@@ -65,6 +83,9 @@ asio::awaitable<absl::Status> Session::Converse() {
         break;
       case SessionCore::Wants::kFlush:
         io = co_await Flush();
+        break;
+      case SessionCore::Wants::kCheck:
+        io = co_await Check();
         break;
       case SessionCore::Wants::kBegin:
         Begin();
@@ -142,15 +163,61 @@ absl::Duration Session::ReadTimeout() {
   return std::min(limits.data_block_timeout, content_end_ - now);
 }
 
+void Session::OpenCheck() {
+  if (services_.checks == nullptr) return;
+  const bool trusted = services_.policy->StandingOf(core_.client()).trusted;
+  check_ = services_.checks->Open(core_.client(), trusted, stream_->executor());
+  if (check_ == nullptr) return;
+  check_timer_.emplace(stream_->executor());
+  core_.SetChecks(check_.get());
+}
+
+// The check is a coroutine of its own, so that this one can answer the client at the deadline.
+// Run() does not return before the check has ended.
+asio::awaitable<absl::Status> Session::Check() {
+  check_running_ = true;
+  asio::co_spawn(stream_->executor(), check_->Check(core_.question()),
+                 [this](std::exception_ptr failure) {
+                   check_failure_ = std::move(failure);
+                   check_running_ = false;
+                   check_timer_->cancel();
+                 });
+  if (!core_.output().empty()) {
+    co_await WaitForCheck(kFlushDuringCheckAfter);
+    absl::Status io;
+    if (check_running_) io = co_await Flush();
+    if (!io.ok()) co_return io;
+  }
+  if (!stream_->closed()) co_await WaitForCheck(options_.limits.check_timeout);
+  if (stream_->closed()) co_return absl::CancelledError("the session was aborted");
+  if (check_running_) {
+    core_.OnCheckTimeout();
+    co_return absl::OkStatus();
+  }
+  if (check_failure_ != nullptr) std::rethrow_exception(check_failure_);
+  core_.OnChecked();
+  co_return absl::OkStatus();
+}
+
+asio::awaitable<void> Session::WaitForCheck(absl::Duration timeout) {
+  if (!check_running_) co_return;
+  check_timer_->expires_after(absl::ToChronoNanoseconds(timeout));
+  auto [cancelled] = co_await check_timer_->async_wait(NoThrow());
+  (void)cancelled;  // Callers look at `check_running_`.
+}
+
 void Session::Begin() {
   content_end_ = absl::InfiniteDuration();
-  absl::StatusOr<std::unique_ptr<Submission>> begun =
-      services_.sink->Begin(core_.TakeEnvelope(services_.clock->Now()));
+  std::shared_ptr<const Envelope> envelope = core_.TakeEnvelope(services_.clock->Now());
+  absl::StatusOr<std::unique_ptr<Submission>> begun = services_.sink->Begin(envelope);
   if (!begun.ok()) {
     core_.OnBegun(begun.status());
     return;
   }
   submission_ = *std::move(begun);
+  if (check_ != nullptr) {
+    submission_ = check_->Intercept(std::move(envelope), std::move(submission_));
+  }
   core_.OnBegun(submission_->queue_id());
   submission_->SetTraceHeaderBytes(core_.trace_header_bytes());
 }
@@ -158,7 +225,7 @@ void Session::Begin() {
 asio::awaitable<absl::Status> Session::WriteChunk() {
   HOLDFAST_CHECK(submission_ != nullptr) << "content without a submission";
   absl::Status written = co_await submission_->Write(core_.TakeChunk());
-  core_.OnWritten(written);
+  core_.OnWritten(written, submission_->refusal());
   co_return stream_->closed() ? absl::CancelledError("the session was aborted") : absl::OkStatus();
 }
 
@@ -169,7 +236,8 @@ asio::awaitable<absl::Status> Session::Commit() {
   if (!core_.output().empty()) io = co_await Flush();
   if (!io.ok()) co_return io;
   absl::StatusOr<std::string> queue_id = co_await submission_->Commit(core_.final_facts());
-  core_.OnCommitted(queue_id);
+  core_.SetVerdict(submission_->verdict());
+  core_.OnCommitted(queue_id, submission_->refusal());
   if (queue_id.ok()) {
     unconfirmed_.push_back(*queue_id);
     submission_.reset();
@@ -196,6 +264,11 @@ void Session::Stop() {
   if (core_.between_transactions()) stream_->StopReading();
 }
 
-void Session::Abort() { stream_->Close(); }
+void Session::Abort() {
+  stream_->Close();
+  if (check_ == nullptr) return;
+  check_->Cancel();
+  check_timer_->cancel();
+}
 
 }  // namespace holdfast::smtp

@@ -11,7 +11,10 @@
 
 #include <absl/status/status.h>
 
+#include <exception>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,11 +23,13 @@
 #include "smtp/server/envelope.h"
 #include "smtp/server/message_sink.h"
 #include "smtp/server/relay_policy.h"
+#include "smtp/server/session_check.h"
 #include "smtp/server/session_core.h"
 #include "smtp/server/session_limits.h"
 #include "smtp/server/session_observer.h"
 #include "smtp/stream/asio.h"
 #include "smtp/stream/stream.h"
+#include "smtp/stream/timer.h"
 #include "smtp/stream/tls_context.h"
 
 namespace holdfast::smtp {
@@ -35,7 +40,10 @@ struct SessionServices {
   AdmissionPolicy* policy = nullptr;
   SessionObserver* observer = nullptr;
   const Clock* clock = nullptr;
-  Authenticator* logins = nullptr;  // May stay so: then nobody can log in.
+  Authenticator* logins = nullptr;       // May stay so: then nobody can log in.
+  SessionCheckSource* checks = nullptr;  // May be null: then no decision waits.
+  // Asked at each connect. Empty, or a null result: nobody follows the dialogue.
+  std::function<std::shared_ptr<Transcript>(const ClientFacts&)> open_transcript = nullptr;
 };
 
 // What a session's stream should be made with.
@@ -55,7 +63,7 @@ class Session {
 
   // An open transaction goes on to its answer; then, or at once without one, 421 and the end.
   void Stop();
-  // Cuts the connection now. A commit in progress is still waited for, unheard.
+  // Cuts the connection now. A commit or check in progress is still waited for, unheard.
   void Abort();
 
  private:
@@ -63,6 +71,10 @@ class Session {
   asio::awaitable<absl::Status> Flush();
   asio::awaitable<absl::Status> Write(std::string output);
   asio::awaitable<absl::Status> ReadMore();
+  void OpenCheck();
+  asio::awaitable<absl::Status> Check();
+  // Returns when the running check has ended, after `timeout`, or at Abort().
+  asio::awaitable<void> WaitForCheck(absl::Duration timeout);
   void Begin();
   asio::awaitable<absl::Status> WriteChunk();
   asio::awaitable<absl::Status> Commit();
@@ -73,7 +85,12 @@ class Session {
   const SessionServices services_;
   const SessionOptions options_;
   const std::shared_ptr<const TlsContext> tls_;
+  std::shared_ptr<Transcript> transcript_;
   SessionCore core_;
+  std::unique_ptr<SessionCheck> check_;  // Null: none. It outlives `submission_`.
+  std::optional<Timer> check_timer_;
+  bool check_running_ = false;
+  std::exception_ptr check_failure_;
   std::unique_ptr<Submission> submission_;
   std::vector<std::string> unconfirmed_;  // Answered 250; the client hasn't gone on yet.
   absl::Duration session_end_;            // On Clock::SinceBoot().

@@ -76,21 +76,23 @@ void SessionCore::BeginContent(bool chunking) {
   sink_refusal_.reset();
   final_ = FinalFacts();
   phase_ = Phase::kBeginning;
+  if (checks_ == nullptr) return;
+  NewQuestion(CheckStage::kData);
+  Ask();
+}
+
+// Before any content was read. A refusal of BDAT is sent after its payload.
+void SessionCore::RefuseContent(const Reply& reply) {
+  if (!transaction_->chunking) return Answer(reply);
+  phase_ = Phase::kChunk;
+  bdat_refusal_ = reply;
 }
 
 void SessionCore::OnBegun(const absl::StatusOr<std::string>& queue_id) {
   HOLDFAST_CHECK(phase_ == Phase::kBeginning && transaction_) << "nothing to begin";
   const bool chunking = transaction_->chunking;
   phase_ = chunking ? Phase::kChunk : Phase::kData;
-  if (!queue_id.ok()) {
-    const Reply reply = ReplyForSubmission(queue_id.status(), "");
-    if (chunking) {  // Said when the payload is gone.
-      bdat_refusal_ = reply;
-    } else {
-      Answer(reply);
-    }
-    return;
-  }
+  if (!queue_id.ok()) return RefuseContent(ReplyForSubmission(queue_id.status(), ""));
   queue_id_ = *queue_id;
   submission_open_ = true;
   const uint64_t declared = envelope_->declared_bytes.value_or(0);
@@ -242,9 +244,9 @@ std::shared_ptr<const std::string> SessionCore::TakeChunk() {
   return chunk;
 }
 
-void SessionCore::OnWritten(const absl::Status& status) {
+void SessionCore::OnWritten(const absl::Status& status, const std::optional<Reply>& refusal) {
   if (status.ok()) return;
-  sink_refusal_ = ReplyForSubmission(status, "");
+  sink_refusal_ = refusal && !refusal->positive() ? *refusal : ReplyForSubmission(status, "");
   DropContent();
   if (ended_) Answer(*sink_refusal_);
 }
@@ -267,6 +269,7 @@ void SessionCore::EndPayload() {
 }
 
 void SessionCore::EndContent() {
+  if (transcript_ != nullptr) Note(format("message content, {} bytes", content_facts().bytes));
   headers_.Finish();
   if (const std::optional<Reply> refusal = ContentRefusal()) return Answer(*refusal);
   if (sink_refusal_) return Answer(*sink_refusal_);
@@ -285,10 +288,13 @@ void SessionCore::EndContent() {
   final_.received_fields = headers_.received_fields();
 }
 
-void SessionCore::OnCommitted(const absl::StatusOr<std::string>& queue_id) {
+void SessionCore::OnCommitted(const absl::StatusOr<std::string>& queue_id,
+                              const std::optional<Reply>& refusal) {
   HOLDFAST_CHECK(ended_ && submission_open_) << "nothing to commit";
   const std::string id = queue_id.ok() ? *queue_id : queue_id_;
-  const Reply reply = ReplyForSubmission(queue_id.status(), id);
+  if (!final_.verdict.empty()) Note(format("filters: {}", final_.verdict));
+  const bool own_words = !queue_id.ok() && refusal && !refusal->positive();
+  const Reply reply = own_words ? *refusal : ReplyForSubmission(queue_id.status(), id);
   if (reply.positive()) {
     observer_.OnAccepted(*envelope_, final_, id);
     errors_ = 0;
@@ -303,7 +309,7 @@ void SessionCore::Answer(const Reply& reply) {
   if (reply.positive()) {
     Say(reply);
   } else {
-    Refuse(reply);
+    RefuseByCheck(reply);
   }
   Forget();
 }

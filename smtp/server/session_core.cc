@@ -36,6 +36,12 @@ SessionCore::SessionCore(const SessionOptions& options, ClientFacts client, Admi
       lines_(options.limits.command_line_bytes_max) {}
 
 void SessionCore::Greet() {
+  if (checks_ == nullptr) return SayGreeting();
+  NewQuestion(CheckStage::kConnect);
+  Ask();
+}
+
+void SessionCore::SayGreeting() {
   Say(Reply::Plain(220, format("{} ESMTP Holdfast", options_.hostname)));
 }
 
@@ -66,6 +72,8 @@ SessionCore::Wants SessionCore::Advance(std::string_view bytes, size_t* used) {
         if (rest.empty() && !(phase_ == Phase::kChunk && chunk_.done())) return Wants::kInput;
         *used += phase_ == Phase::kData ? OnContent(rest) : OnPayload(rest);
         break;
+      case Phase::kChecking:
+        return Wants::kCheck;
       case Phase::kBeginning:
         return Wants::kBegin;
       case Phase::kHandshake:
@@ -77,8 +85,41 @@ SessionCore::Wants SessionCore::Advance(std::string_view bytes, size_t* used) {
   }
 }
 
+// A line that is no command may be a password or content that the client sent out of turn.
+void SessionCore::TranscribeLine() const {
+  const CommandLine command = ParseCommandLine(lines_.line());
+  std::string shown(lines_.line());
+  if (login_ != nullptr) {
+    shown = "[credentials]";
+  } else if (lines_.state() == LineAssembler::State::kTooLong) {
+    shown = "[line too long]";
+  } else if (command.verb == Verb::kUnknown || command.verb == Verb::kForeign) {
+    shown = format("[unrecognized command, {} bytes]", lines_.line().size());
+  } else if (command.verb == Verb::kAuth) {
+    shown = "AUTH [credentials]";
+    const std::string_view asked = command.arguments.substr(0, command.arguments.find(' '));
+    for (const std::string& mechanism : Mechanisms()) {
+      if (!EqualsIgnoreCase(mechanism, asked)) continue;
+      shown = format("AUTH {}{}", mechanism, asked == command.arguments ? "" : " [credentials]");
+    }
+  }
+  transcript_->Add(Transcript::Kind::kCommand, shown);
+}
+
+void SessionCore::Note(std::string_view note) const {
+  if (transcript_ != nullptr) transcript_->Add(Transcript::Kind::kNote, note);
+}
+
+void SessionCore::Say(const Reply& reply) {
+  reply.AppendTo(output_);
+  if (transcript_ == nullptr) return;
+  transcript_->AddLines(Transcript::Kind::kReply,
+                        reply.code() == 334 ? "334 [challenge]\r\n" : reply.Format());
+}
+
 void SessionCore::OnLine() {
   verb_ = "";
+  if (transcript_ != nullptr) TranscribeLine();
   if (lines_.bare_lf() && !policy_.StandingOf(client_).trusted) {
     Refuse(Reply(500, {5, 5, 2}, "Lines must end in CRLF; closing connection"));
     phase_ = Phase::kClosed;
@@ -132,8 +173,9 @@ void SessionCore::Dispatch(const CommandLine& command) {
       return OnStartTls(command.arguments);
     case Verb::kAuth:
       return OnAuth(command.arguments);
-    case Verb::kExpn:
     case Verb::kEtrn:
+      return OnEtrn(command.arguments);
+    case Verb::kExpn:
     case Verb::kAtrn:
     case Verb::kTurn:
       return Fail(Reply(502, {5, 5, 1}, "Command not implemented"));
@@ -157,8 +199,19 @@ void SessionCore::OnHello(const CommandLine& command) {
     return Fail(Reply(501, {5, 5, 4}, format("{} needs your host name", verb_)));
   }
   Forget();
-  client_.ehlo_name = Printable(command.arguments, kEhloNameBytesMax);
-  client_.esmtp = command.verb == Verb::kEhlo;
+  std::string name = Printable(command.arguments, kEhloNameBytesMax);
+  const bool esmtp = command.verb == Verb::kEhlo;
+  if (checks_ == nullptr) return AcceptHello(std::move(name), esmtp);
+  client_.ehlo_name.clear();  // After a refusal, MAIL needs another EHLO.
+  CheckQuestion& question = NewQuestion(CheckStage::kHello);
+  question.client.ehlo_name = std::move(name);
+  question.client.esmtp = esmtp;
+  Ask();
+}
+
+void SessionCore::AcceptHello(std::string name, bool esmtp) {
+  client_.ehlo_name = std::move(name);
+  client_.esmtp = esmtp;
   Say(client_.esmtp ? EhloReply() : Reply::Plain(250, options_.hostname));
 }
 
@@ -172,6 +225,7 @@ Reply SessionCore::EhloReply() const {
   reply.AddLine("DSN");
   reply.AddLine("SMTPUTF8");
   reply.AddLine("CHUNKING");
+  if (checks_ != nullptr && checks_->OffersEtrn()) reply.AddLine("ETRN");
   if (client_.tls.active) {
     std::string logins;
     for (const std::string& mechanism : Mechanisms()) logins += " " + mechanism;
@@ -197,6 +251,7 @@ void SessionCore::OnTls(const SessionTls& tls, ChannelBindings bindings) {
   Forget();
   lines_.Clear();
   client_.tls = tls;
+  if (transcript_ != nullptr) Note(format("{} {}", tls.version, tls.cipher));
   client_.ehlo_name.clear();
   client_.esmtp = false;
   client_.auth_user.clear();
@@ -217,6 +272,10 @@ void SessionCore::Fail(const Reply& reply) {
 
 void SessionCore::Refuse(const Reply& reply, std::string to) {
   Say(reply);
+  Report(reply, std::move(to));
+}
+
+void SessionCore::Report(const Reply& reply, std::string to) {
   Rejection rejection;
   rejection.command = verb_;
   if (transaction_) rejection.from = Printable(transaction_->mail.reverse_path.mailbox(), 1024);
@@ -239,6 +298,7 @@ void SessionCore::CloseWith421(EnhancedCode enhanced, std::string_view text) {
 }
 
 void SessionCore::Forget() {
+  if (transaction_ && checks_ != nullptr) checks_->OnTransactionEnd();
   transaction_.reset();
   if (std::exchange(submission_open_, false)) abandon_ = true;
   queue_id_.clear();

@@ -10,6 +10,7 @@
 //     switch (core.Advance(received, &used)) {
 //       case Wants::kInput:    write output(); read more; OnTimeout() and Stop() belong here
 //       case Wants::kFlush:    write output(), then go on
+//       case Wants::kCheck:    check.Check(core.question()), then core.OnChecked()
 //       case Wants::kBegin:    sink.Begin(core.TakeEnvelope(now)), then core.OnBegun(...)
 //       case Wants::kWrite:    submission.Write(core.TakeChunk()), then core.OnWritten(...)
 //       case Wants::kCommit:   submission.Commit(core.final_facts()), then core.OnCommitted(...)
@@ -35,6 +36,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -44,7 +46,9 @@
 #include "smtp/protocol/command_parser.h"
 #include "smtp/protocol/data_framing.h"
 #include "smtp/protocol/reply.h"
+#include "smtp/protocol/transcript.h"
 #include "smtp/server/authenticator.h"
+#include "smtp/server/check_question.h"
 #include "smtp/server/envelope.h"
 #include "smtp/server/relay_policy.h"
 #include "smtp/server/session_limits.h"
@@ -54,12 +58,17 @@ namespace holdfast::smtp {
 
 class SessionCore {
  public:
-  enum class Wants { kInput, kFlush, kBegin, kWrite, kCommit, kAbandon, kStartTls, kClose };
+  enum class Wants { kInput, kFlush, kCheck, kBegin, kWrite, kCommit, kAbandon, kStartTls, kClose };
 
   // `policy` and `observer` outlive it. `tls_available`: there is a certificate, so that STARTTLS
   // can be offered (if options say so too). `logins` outlives it, too; null: nobody can log in.
   SessionCore(const SessionOptions& options, ClientFacts client, AdmissionPolicy& policy,
               SessionObserver& observer, bool tls_available, Authenticator* logins = nullptr);
+
+  // Before Greet(). `checks` outlives all later calls. Without it, kCheck is never wanted.
+  void SetChecks(CheckSelector* checks) { checks_ = checks; }
+  // Before Greet(). `transcript` outlives the core; null: nobody follows the dialogue.
+  void SetTranscript(Transcript* transcript) { transcript_ = transcript; }
 
   // The greeting; once, first (behind the handshake on a port with implicit TLS).
   void Greet();
@@ -70,14 +79,23 @@ class SessionCore {
 
   // --- answers to what was wanted ---
 
+  // The caller writes the answer into it.
+  CheckQuestion& question() { return *question_; }
+  void OnChecked();
+  // No answer came in time: 421, then kClose. question() stays valid; no check is called again.
+  void OnCheckTimeout();
   std::shared_ptr<const Envelope> TakeEnvelope(absl::Time now);
   void OnBegun(const absl::StatusOr<std::string>& queue_id);
   // How many bytes of our own stand before the client's content; known after OnBegun().
   size_t trace_header_bytes() const { return final_.trace_header_bytes; }
   std::shared_ptr<const std::string> TakeChunk();
-  void OnWritten(const absl::Status& status);
+  // `refusal`, here and below: what the client gets for a failure, instead of the table's reply.
+  void OnWritten(const absl::Status& status, const std::optional<Reply>& refusal = std::nullopt);
   const FinalFacts& final_facts() const { return final_; }
-  void OnCommitted(const absl::StatusOr<std::string>& queue_id);
+  // What filters said of the content, for the observer. Before OnCommitted().
+  void SetVerdict(std::string verdict) { final_.verdict = std::move(verdict); }
+  void OnCommitted(const absl::StatusOr<std::string>& queue_id,
+                   const std::optional<Reply>& refusal = std::nullopt);
   void OnTls(const SessionTls& tls, ChannelBindings bindings = {});
 
   // --- events from outside, while kInput is wanted ---
@@ -101,6 +119,7 @@ class SessionCore {
  private:
   enum class Phase {
     kCommand,    // Lines.
+    kChecking,   // Waiting for OnChecked().
     kBeginning,  // Waiting for OnBegun().
     kData,       // Content behind 354.
     kChunk,      // Payload of BDAT.
@@ -116,25 +135,42 @@ class SessionCore {
     std::set<std::string> known;  // Local part and destination of each, to merge repeats.
     size_t envelope_bytes = 0;    // Of `recipients`; see envelope_bytes_max.
     bool chunking = false;        // A BDAT was accepted.
+    std::string sender_spf;
   };
 
   // session_core.cc: lines, and commands that belong to no transaction.
   void OnLine();
   void Dispatch(const CommandLine& command);
   void OnHello(const CommandLine& command);
+  void AcceptHello(std::string name, bool esmtp);
+  void SayGreeting();
   Reply EhloReply() const;
   void OnStartTls(std::string_view arguments);
   void OnVrfy(std::string_view arguments);
-  void Say(const Reply& reply) { reply.AppendTo(output_); }
+  void TranscribeLine() const;
+  void Note(std::string_view note) const;
+  void Say(const Reply& reply);
   // A refusal that counts towards errors_max.
   void Fail(const Reply& reply);
   // A refusal that doesn't. `to` is the recipient, for RCPT.
   void Refuse(const Reply& reply, std::string to = {});
+  // Tells the observer of a refusal.
+  void Report(const Reply& reply, std::string to);
   // The last reply.
   void Close(const Reply& reply);
   void CloseWith421(EnhancedCode enhanced, std::string_view text);
   // Ends the transaction, and with it the submission of an unfinished one.
   void Forget();
+
+  // session_checks.cc: decisions that may wait, and ETRN.
+  CheckQuestion& NewQuestion(CheckStage stage);
+  // Waits for the answer to question(), or goes on at once if no check wants it.
+  void Ask();
+  void OnConnectChecked(const CheckQuestion& question);
+  void OnRcptChecked(const CheckQuestion& question);
+  // Refuses, and ends the session if the code is 421.
+  void RefuseByCheck(const Reply& reply);
+  void OnEtrn(std::string_view arguments);
 
   // session_login.cc: AUTH.
   void OnAuth(std::string_view arguments);
@@ -155,7 +191,10 @@ class SessionCore {
   PathRules RulesOfPaths() const;
   void FailParameters(const ParameterResult& result);
   void RefuseRecipient(const Reply& reply, const Path& recipient);
-  void AddRecipient(const RcptCommand& rcpt, const RcptDecision& decision);
+  void RefuseTooMany(const Path& recipient);
+  // Adds `targets` for the recipient and says 250, unless the envelope would grow too large.
+  void AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> targets,
+                       const std::optional<std::string>& orcpt);
   std::string ProtocolName() const;
 
   // session_content.cc: DATA, BDAT and what becomes of the content.
@@ -163,6 +202,7 @@ class SessionCore {
   void OnBdat(std::string_view arguments);
   std::optional<Reply> BdatRefusal() const;
   void BeginContent(bool chunking);
+  void RefuseContent(const Reply& reply);
   std::string TraceHeader() const;
   size_t OnContent(std::string_view bytes);
   size_t OnPayload(std::string_view bytes);
@@ -189,6 +229,11 @@ class SessionCore {
   SessionObserver& observer_;
   const bool tls_available_;
   Authenticator* const logins_;
+
+  Transcript* transcript_ = nullptr;
+  CheckSelector* checks_ = nullptr;
+  std::unique_ptr<CheckQuestion> question_;  // The latest one.
+  RcptDecision rcpt_decision_;               // The policy's, while a kRcpt question is open.
 
   Phase phase_ = Phase::kCommand;
   LineAssembler lines_;

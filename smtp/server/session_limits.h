@@ -42,9 +42,9 @@ struct SessionLimits {
   absl::Duration data_block_timeout = absl::Minutes(3);
   absl::Duration data_timeout = absl::Hours(1);     // One message's content, all of it.
   absl::Duration session_timeout = absl::Hours(4);  // Then 421 between two transactions.
-  // For the checks of one command (session_check.h). A client waits two minutes for the reply to
-  // DATA, and longer for others (RFC 5321 4.5.3.2).
-  absl::Duration check_timeout = absl::Seconds(110);
+  // For the checks of one command (session_check.h). A client waits five minutes for the replies
+  // to MAIL and RCPT (RFC 5321 4.5.3.2).
+  absl::Duration check_timeout = absl::Minutes(4);
   absl::Duration tls_timeout = absl::Seconds(30);
   absl::Duration write_timeout = absl::Minutes(3);  // For a client that doesn't read.
   absl::Duration linger = absl::Seconds(2);  // For the last reply to arrive before the close.

@@ -22,16 +22,11 @@ Reply PathReply(PathError error, bool recipient) {
   }
 }
 
-const Path& Target(const RcptCommand& rcpt, const RcptDecision& decision) {
-  return decision.redirect ? *decision.redirect : rcpt.recipient;
-}
-
 // What a recipient adds to its envelope, framing and numbers included.
-size_t BytesOf(const RcptCommand& rcpt, const RcptDecision& decision) {
+size_t BytesOf(const Path& to, const std::optional<std::string>& orcpt) {
   constexpr size_t kFramingBytes = 32;
-  const Path& to = Target(rcpt, decision);
   return to.local_part.size() + to.domain.size() + to.domain_key.size() +
-         rcpt.parameters.orcpt.value_or("").size() + kFramingBytes;
+         (orcpt ? orcpt->size() : 0) + kFramingBytes;
 }
 
 }  // namespace
@@ -60,7 +55,9 @@ void SessionCore::OnMail(std::string_view arguments) {
   transaction_ = Transaction();
   transaction_->mail = std::move(mail);
   transaction_->decision = std::move(decision);
-  Say(Reply(250, {2, 1, 0}, "Ok"));
+  if (checks_ == nullptr) return Say(Reply(250, {2, 1, 0}, "Ok"));
+  NewQuestion(CheckStage::kMail);
+  Ask();
 }
 
 PathRules SessionCore::RulesOfPaths() const {
@@ -108,17 +105,26 @@ void SessionCore::OnRcpt(std::string_view arguments) {
 
   const Path& to = rcpt.recipient;
   rcpt.accepted = transaction_->recipients.size();
-  const RcptDecision decision = policy_.OnRcpt(client_, transaction_->mail, rcpt);
-  if (decision.refusal) return RefuseRecipient(WithLoginAdvice(*decision.refusal), to);
-  const size_t bytes = transaction_->envelope_bytes + BytesOf(rcpt, decision);
-  if (rcpt.accepted >= options_.limits.recipients_max ||
-      bytes > options_.limits.envelope_bytes_max) {
-    return Refuse(
-        Reply(452, {4, 5, 3}, "Too many recipients; send the rest in another transaction"),
-        Printable(to.mailbox(), 1024));
+  RcptDecision decision = policy_.OnRcpt(client_, transaction_->mail, rcpt);
+  if (decision.refusal && (checks_ == nullptr || !decision.unknown_domain)) {
+    return RefuseRecipient(WithLoginAdvice(*decision.refusal), to);
   }
-  AddRecipient(rcpt, decision);
-  Say(Reply(250, {2, 1, 5}, "Ok"));
+  if (rcpt.accepted >= options_.limits.recipients_max) return RefuseTooMany(to);
+  if (checks_ == nullptr) {
+    const Path& target = decision.redirect ? *decision.redirect : to;
+    return AcceptRecipient(rcpt, {&target, 1}, rcpt.parameters.orcpt);
+  }
+  CheckQuestion& question = NewQuestion(CheckStage::kRcpt);
+  question.rcpt = std::move(rcpt);
+  question.redirected = decision.redirect.has_value();
+  question.relay_denied = decision.refusal.has_value();
+  rcpt_decision_ = std::move(decision);
+  Ask();
+}
+
+void SessionCore::RefuseTooMany(const Path& recipient) {
+  Refuse(Reply(452, {4, 5, 3}, "Too many recipients; send the rest in another transaction"),
+         Printable(recipient.mailbox(), 1024));
 }
 
 bool SessionCore::ReadRcpt(std::string_view arguments, RcptCommand& rcpt) {
@@ -161,26 +167,38 @@ void SessionCore::FailParameters(const ParameterResult& result) {
 
 // Whoever guesses addresses gets tired of us before we of him (backscatter and harvesting).
 void SessionCore::RefuseRecipient(const Reply& reply, const Path& recipient) {
-  Refuse(reply, Printable(recipient.mailbox(), 1024));
-  if (transaction_->decision.trusted || !reply.permanent()) return;
-  if (++refused_recipients_ <= options_.limits.refused_recipients_max) return;
-  output_.resize(output_.size() - reply.Format().size());  // One reply to one command.
+  std::string to = Printable(recipient.mailbox(), 1024);
+  const bool counts = !transaction_->decision.trusted && reply.permanent();
+  if (!counts || ++refused_recipients_ <= options_.limits.refused_recipients_max) {
+    return Refuse(reply, std::move(to));
+  }
+  Report(reply, std::move(to));  // One reply to one command.
   CloseWith421({4, 7, 0}, "Too many refused recipients");
 }
 
 // The same mailbox twice is one recipient, with the parameters that it first had.
-void SessionCore::AddRecipient(const RcptCommand& rcpt, const RcptDecision& decision) {
-  const Path& to = Target(rcpt, decision);
-  if (!transaction_->known.insert(to.local_part + "@" + to.domain_key).second) return;
-  EnvelopeRecipient recipient;
-  recipient.mailbox = rcpt.recipient.mailbox();
-  recipient.local_part = to.local_part;
-  recipient.domain = to.domain;
-  recipient.destination = to.domain_key;
-  recipient.notify = rcpt.parameters.notify;
-  recipient.orcpt = rcpt.parameters.orcpt;
-  transaction_->recipients.push_back(std::move(recipient));
-  transaction_->envelope_bytes += BytesOf(rcpt, decision);
+void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> targets,
+                                  const std::optional<std::string>& orcpt) {
+  size_t bytes = transaction_->envelope_bytes;
+  for (const Path& to : targets) bytes += BytesOf(to, orcpt);
+  // The first recipient may expand beyond recipients_max, or it could never be accepted.
+  const size_t accepted = transaction_->recipients.size();
+  if (bytes > options_.limits.envelope_bytes_max ||
+      (accepted > 0 && accepted + targets.size() > options_.limits.recipients_max)) {
+    return RefuseTooMany(rcpt.recipient);
+  }
+  for (const Path& to : targets) {
+    if (!transaction_->known.insert(to.local_part + "@" + to.domain_key).second) continue;
+    EnvelopeRecipient& recipient = transaction_->recipients.emplace_back();
+    recipient.mailbox = rcpt.recipient.mailbox();
+    recipient.local_part = to.local_part;
+    recipient.domain = to.domain;
+    recipient.destination = to.domain_key;
+    recipient.notify = rcpt.parameters.notify;
+    recipient.orcpt = orcpt;
+    transaction_->envelope_bytes += BytesOf(to, orcpt);
+  }
+  Say(Reply(250, {2, 1, 5}, "Ok"));
 }
 
 std::string SessionCore::ProtocolName() const {
@@ -208,6 +226,7 @@ std::shared_ptr<const Envelope> SessionCore::TakeEnvelope(absl::Time now) {
   envelope->smtputf8 = mail.parameters.smtputf8;
   envelope->declared_bytes = mail.parameters.size_bytes;
   envelope->recipients = transaction_->recipients;
+  envelope->sender_spf = transaction_->sender_spf;
   envelope_ = envelope;
   return envelope;
 }

@@ -1,7 +1,9 @@
 // A whole conversation from arbitrary bytes. However cut, the server says the same and queues the
-// same; every reply is well formed; the session never wants what it can't.
+// same; every reply is well formed; the session never wants what it can't. All of this holds
+// with and without checks that make it wait.
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -71,10 +73,48 @@ void CheckReplies(std::string_view output) {
   }
 }
 
+// Decides by the first letter of what the client says. It is responsible for hosted.test.
+class LetterChecks final : public CheckSelector {
+ public:
+  bool Wants(const CheckQuestion& question) override {
+    return question.stage != CheckStage::kRcpt || question.relay_denied;
+  }
+  bool OffersEtrn() override { return true; }
+  void OnTransactionEnd() override { in_transaction_ = false; }
+
+  // False: no answer comes.
+  bool Answer(CheckQuestion& question) {
+    const CheckStage stage = question.stage;
+    HOLDFAST_CHECK(in_transaction_ == (stage == CheckStage::kRcpt || stage == CheckStage::kData));
+    in_transaction_ |= stage == CheckStage::kMail;
+    std::string word = question.mail.reverse_path.local_part;
+    if (stage == CheckStage::kHello) word = question.client.ehlo_name;
+    if (stage == CheckStage::kEtrn) question.reply = Reply(250, {2, 0, 0}, question.etrn_domain);
+    if (stage == CheckStage::kRcpt) {
+      if (question.rcpt.recipient.domain_key != "hosted.test") return true;
+      question.relay_denied = false;
+      word = question.rcpt.recipient.local_part;
+      if (word.starts_with('t')) {
+        question.targets = {question.rcpt.recipient, *ParseMailbox("a@hosted.test", {}).path};
+      }
+    }
+    if (word.starts_with('r') || (word.starts_with('d') && stage == CheckStage::kData)) {
+      question.reply = Reply(550, {5, 7, 1}, word);
+    }
+    if (word.starts_with('q')) question.reply = Reply(421, {4, 7, 0}, word);
+    return !word.starts_with('h');
+  }
+
+ private:
+  bool in_transaction_ = false;
+};
+
 class Talk {
  public:
-  explicit Talk(ClientFacts client)
+  Talk(ClientFacts client, bool checked)
       : core_(SmallOptions(), std::move(client), BackupMx(), observer_, /*tls_available=*/true) {
+    if (checked) checks_ = std::make_unique<LetterChecks>();
+    core_.SetChecks(checks_.get());
     core_.Greet();
   }
 
@@ -93,18 +133,12 @@ class Talk {
           return true;
         case Wants::kFlush:
           break;
-        case Wants::kBegin: {
-          HOLDFAST_CHECK(!open_);
-          const auto envelope = core_.TakeEnvelope(absl::UnixEpoch());
-          HOLDFAST_CHECK(!envelope->recipients.empty() && envelope->recipients.size() <= 3);
-          for (const EnvelopeRecipient& to : envelope->recipients) {
-            HOLDFAST_CHECK(envelope->trusted || to.destination == "backup.test") << to.mailbox;
-          }
-          open_ = true;
-          content_.clear();
-          core_.OnBegun(std::string("0TEST00000000001"));
+        case Wants::kCheck:
+          checks_->Answer(core_.question()) ? core_.OnChecked() : core_.OnCheckTimeout();
           break;
-        }
+        case Wants::kBegin:
+          Begin();
+          break;
         case Wants::kWrite: {
           HOLDFAST_CHECK(open_);
           const auto chunk = core_.TakeChunk();
@@ -137,17 +171,31 @@ class Talk {
   const std::string& queued() const { return queued_; }
 
  private:
+  void Begin() {
+    HOLDFAST_CHECK(!open_);
+    const auto envelope = core_.TakeEnvelope(absl::UnixEpoch());
+    HOLDFAST_CHECK(!envelope->recipients.empty() && envelope->recipients.size() <= 3);
+    for (const EnvelopeRecipient& to : envelope->recipients) {
+      const bool hosted = checks_ != nullptr && to.destination == "hosted.test";
+      HOLDFAST_CHECK(envelope->trusted || hosted || to.destination == "backup.test") << to.mailbox;
+    }
+    open_ = true;
+    content_.clear();
+    core_.OnBegun(std::string("0TEST00000000001"));
+  }
+
+  std::unique_ptr<LetterChecks> checks_;
   SessionObserver observer_;
   SessionCore core_;
   std::string said_, queued_, content_;
   bool open_ = false;
 };
 
-Talk Converse(std::string_view bytes, size_t piece, const char* address) {
+Talk Converse(std::string_view bytes, size_t piece, const char* address, bool checked) {
   ClientFacts client;
   client.address = *IpAddress::Parse(address);
   client.roles.mx = true;
-  Talk talk(std::move(client));
+  Talk talk(std::move(client), checked);
   bool open = true;
   for (size_t at = 0; open && at < bytes.size(); at += piece) {
     open = talk.Send(bytes.substr(at, piece));
@@ -164,9 +212,10 @@ Talk Converse(std::string_view bytes, size_t piece, const char* address) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
-  for (const char* address : {"203.0.113.9", "127.0.0.1"}) {
-    const auto whole = holdfast::smtp::Converse(bytes, size + 1, address);
-    const auto one = holdfast::smtp::Converse(bytes, 1, address);
+  for (const auto& [address, checked] :
+       {std::pair("203.0.113.9", false), {"127.0.0.1", false}, {"203.0.113.9", true}}) {
+    const auto whole = holdfast::smtp::Converse(bytes, size + 1, address, checked);
+    const auto one = holdfast::smtp::Converse(bytes, 1, address, checked);
     holdfast::smtp::CheckReplies(whole.said());
     HOLDFAST_CHECK(whole.said() == one.said()) << whole.said() << "\n---\n" << one.said();
     HOLDFAST_CHECK(whole.queued() == one.queued());

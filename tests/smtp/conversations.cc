@@ -49,7 +49,8 @@ std::shared_ptr<const TlsContext> ServerTls(const DialogueWorld& world) {
 }
 
 SessionServices Services(DialogueWorld& world) {
-  return {&world.sink, world.policy.get(), &world.observer, &world.clock, LoginsOf(world)};
+  return {&world.sink,  world.policy.get(), &world.observer,
+          &world.clock, LoginsOf(world),    world.checks ? &*world.checks : nullptr};
 }
 
 class CoreConversation final : public Conversation {
@@ -58,6 +59,7 @@ class CoreConversation final : public Conversation {
       : world_(world),
         core_(Options(world), Loopback(world), *world.policy, world.observer, world.tls,
               LoginsOf(world)) {
+    if (world.checks) core_.SetChecks(&*world.checks);
     core_.Greet();
     Run();
   }
@@ -93,7 +95,10 @@ class CoreConversation final : public Conversation {
       size_t used = 0;
       const Wants wants = core_.Advance(input_, &used);
       input_.erase(0, used);
-      if (wants == Wants::kBegin) {
+      if (wants == Wants::kCheck) {
+        const bool answered = world_.checks->Answer(core_.question());
+        answered ? core_.OnChecked() : core_.OnCheckTimeout();
+      } else if (wants == Wants::kBegin) {
         auto begun = world_.sink.BeginNow(core_.TakeEnvelope(world_.clock.Now()));
         if (begun.ok()) {
           message_ = *std::move(begun);
@@ -105,7 +110,7 @@ class CoreConversation final : public Conversation {
         core_.OnWritten(message_->WriteNow(*core_.TakeChunk()));
       } else if (wants == Wants::kCommit) {
         const absl::StatusOr<std::string> id = message_->CommitNow(core_.final_facts());
-        core_.OnCommitted(id);
+        core_.OnCommitted(id, message_->refusal());
       } else if (wants == Wants::kAbandon) {
         message_.reset();
       }

@@ -81,6 +81,7 @@ std::string ShowEnvelope(const std::optional<SunkMessage>& message) {
   if (envelope.smtputf8) text += " smtputf8";
   if (envelope.ret) text += *envelope.ret == DsnReturn::kFull ? " ret=full" : " ret=hdrs";
   if (envelope.envid) text += " envid=" + *envelope.envid;
+  if (!envelope.sender_spf.empty()) text += format(" spf={}", envelope.sender_spf);
   text += "\n";
   for (const EnvelopeRecipient& to : envelope.recipients) {
     text += format("E: to <{}> at {}", to.local_part + "@" + to.domain, to.destination);
@@ -146,6 +147,8 @@ void SetLimit(SessionLimits& limits, const std::string& name, int64_t value) {
     limits.chunk_bytes = static_cast<size_t>(value);
   } else if (name == "command_line_bytes_max") {
     limits.command_line_bytes_max = static_cast<size_t>(value);
+  } else if (name == "check_timeout_ms") {
+    limits.check_timeout = absl::Milliseconds(value);
   } else if (name == "command_timeout_ms") {
     limits.command_timeout = absl::Milliseconds(value);
   } else {
@@ -264,6 +267,10 @@ absl::StatusOr<std::string> ScriptedSink::Message::CommitNow(const FinalFacts& f
   MutexLock lock(sink_.mutex_);
   if (sink_.mode_ == "unavailable") return absl::UnavailableError("no quorum");
   if (sink_.mode_ == "unknown") return absl::DeadlineExceededError("no answer");
+  if (sink_.mode_ == "filter") {
+    refusal_ = Reply(554, {5, 7, 1}, "This looks like spam").AddLine("See https://filter.test/");
+    return absl::PermissionDeniedError("refused by a filter");
+  }
   if (sink_.mode_ == "repeat") return "0TESTFIRSTSEEN00";
   committed_ = true;
   message_.facts = facts;
@@ -359,6 +366,7 @@ DialogueWorld::DialogueWorld(const std::vector<DialogueLine>& lines)
     if (line.words[0] == "tls") tls = true;
     if (line.words[0] == "trusted") trusted = true;
     if (line.words[0] == "only") core_only = true;
+    if (line.words[0] == "checks") checks.emplace(/*refuse_connect=*/line.words.size() > 1);
     if (line.words[0] == "logins") {
       logins.emplace();
       users_only = line.words.size() > 1;
@@ -412,7 +420,7 @@ std::string Replay(const std::vector<DialogueLine>& lines, DialogueWorld& world,
       case Kind::kDirective: {
         const std::string& verb = line.words[0];
         const bool setup = verb == "tls" || verb == "trusted" || verb == "limit" ||
-                           verb == "only" || verb == "logins";
+                           verb == "only" || verb == "logins" || verb == "checks";
         if (!setup) exchange(i);
         if (verb == "closed" && !conversation.Closed()) {
           transcript += "@open\n";

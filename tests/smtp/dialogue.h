@@ -2,13 +2,14 @@
 // Dialogues are SMTP conversations as text, readable by any postmaster and replayed byte for byte:
 //
 //   # prose                       @tls | @trusted | @limit NAME N   set up, anywhere in the file
-//   C: a line of the client       @sink ok|unavailable|unknown|full|repeat|broken-write
+//   C: a line of the client       @sink ok|unavailable|unknown|full|repeat|broken-write|filter
 //   C- bytes without CRLF\r       @policy ok|no-quorum|disk-full|overloaded|refuse-bare-newlines
 //   C* 100 a line, repeated       @envelope     what was handed over last, as E: lines
 //   S: a line of the server       @handshake    TLS now     @eof  the client ends its direction
 //   @closed  the server closed    @stop  the server stops   @timeout  the client is silent
 //   @only core  not over a stream                 @logins  anna has the password secret
 //                                                 @logins only  and nobody else may send here
+//   @checks [refuse-connect]  decisions wait for those of scripted_checks.h
 //
 // C lines up to the next S or @ are sent at once. \r \n \0 \\ and \xHH are bytes. Replaying builds
 // the file anew from what happened; a test compares the two.
@@ -32,6 +33,7 @@
 #include "smtp/server/session_limits.h"
 #include "smtp/server/session_observer.h"
 #include "smtp/stream/tls_context.h"
+#include "tests/smtp/scripted_checks.h"
 
 namespace holdfast::smtp {
 
@@ -93,6 +95,7 @@ class ScriptedSink::Message final : public Submission {
   const std::string& queue_id() const override { return queue_id_; }
   asio::awaitable<absl::Status> Write(std::shared_ptr<const std::string> chunk) override;
   asio::awaitable<absl::StatusOr<std::string>> Commit(FinalFacts facts) override;
+  std::optional<Reply> refusal() const override { return refusal_; }
   absl::Status WriteNow(const std::string& chunk);
   absl::StatusOr<std::string> CommitNow(const FinalFacts& facts);
 
@@ -101,6 +104,7 @@ class ScriptedSink::Message final : public Submission {
   const std::string queue_id_;
   SunkMessage message_;
   bool committed_ = false;
+  std::optional<Reply> refusal_;
 };
 
 // RelayRules of a backup MX, with the state of a node in front. Thread-safe.
@@ -139,6 +143,7 @@ struct DialogueWorld {
   bool tls = false;
   bool core_only = false;
   std::optional<ScriptedLogins> logins;
+  std::optional<ScriptedChecks> checks;
   bool users_only = false;  // The port is for submission alone.
 };
 

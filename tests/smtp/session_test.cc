@@ -43,7 +43,8 @@ class SessionTest : public testing::Test {
   void Start() {
     session_ = std::make_unique<Session>(
         std::make_unique<Stream>(peer_.MakeTransport(io_.get_executor()), SessionStreamOptions()),
-        SessionServices{&world_.sink, world_.policy.get(), &world_.observer, &world_.clock},
+        SessionServices{&world_.sink, world_.policy.get(), &world_.observer, &world_.clock, nullptr,
+                        world_.checks ? &*world_.checks : nullptr},
         options_, client_, nullptr);
     asio::co_spawn(io_, RunOne(session_.get(), &end_), Rethrow);
     Poll();
@@ -100,6 +101,37 @@ TEST_F(SessionTest, LongMessagesGoInPiecesAndArriveWhole) {
   for (size_t i = 1; i < message.chunks.size(); ++i) {
     EXPECT_LE(message.chunks[i], 512u * 1024 + 64 * 1024);
   }
+}
+
+TEST_F(SessionTest, EarlierRepliesDoNotWaitForASlowCheckAndAbortEndsIt) {
+  world_.checks.emplace(false);
+  Start();
+  std::string said =
+      Say("HELO c.test\r\nMAIL FROM:<a@x.test>\r\nRCPT TO:<hang@hosted.test>\r\nQUIT\r\n");
+  while (!said.ends_with("250 2.1.0 Ok\r\n") && io_.run_one_for(std::chrono::seconds(20)) > 0) {
+    said += peer_.TakeWritten();
+  }
+  EXPECT_EQ(said, "220 relay.test ESMTP Holdfast\r\n250 relay.test\r\n250 2.1.0 Ok\r\n");
+  Poll();
+  EXPECT_FALSE(end_.ended);
+  session_->Abort();
+  Poll();
+  EXPECT_TRUE(end_.ended);
+  EXPECT_TRUE(absl::IsCancelled(end_.why)) << end_.why;
+  EXPECT_EQ(peer_.TakeWritten(), "");
+}
+
+TEST_F(SessionTest, ChecksHearOfTheEndOfEachTransactionOnce) {
+  world_.checks.emplace(false);
+  Start();
+  Say(kUpToData);
+  EXPECT_EQ(world_.checks->transactions_ended(), 0);
+  Say("hi\r\n.\r\nRSET\r\n");
+  EXPECT_EQ(world_.checks->transactions_ended(), 1);
+  Say("MAIL FROM:<a@x.test>\r\nRSET\r\nMAIL FROM:<refused@x.test>\r\n");
+  EXPECT_EQ(world_.checks->transactions_ended(), 3);
+  Say("MAIL FROM:<a@x.test>\r\nEHLO c.test\r\n");
+  EXPECT_EQ(world_.checks->transactions_ended(), 4);
 }
 
 TEST_F(SessionTest, ConfirmsWhenTheClientGoesOn) {

@@ -43,6 +43,7 @@ void AddAcceptance(const admin::MailEvent& event, Line& line) {
   line.Add("to", to);
   if (!event.about().empty()) line.Add("DSN for", event.about());
   line.Add("client", event.client());
+  line.Add("SPF", event.sender_spf());
   line.Add("user", event.user());
   line.Add("policy client", event.policy_client());
   if (event.from_address() != event.sender()) line.Add("From:", event.from_address());
@@ -61,6 +62,7 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
   line.Add("", answer + event.text(), kAnswerCharactersMax);
   line.Add("reason", event.bounce_class());
   line.Add("by", event.actor());
+  if (event.dsn_withheld()) line.Add("", "sender not told (SPF did not pass)");
   line.Add("sent from", event.local());
   line.Add("", TlsText(event.tls()));
   line.Add("DKIM", std::string_view(event.dkim()).substr(0, event.dkim().find('.')));
