@@ -44,6 +44,9 @@ AttemptConversation::AttemptConversation(AttemptRunner& runner, AttemptPlace pla
       sts_enforcement_(runner.sts_, task_->policy->settings(), route_, task_->destination,
                        runner.clock_) {
   report_.started = runner_.clock_.Now();
+  if (runner_.watches_ != nullptr) {
+    transcript_ = runner_.watches_->ForAttempt(task_->destination, task_->queue_id);
+  }
 }
 
 bool AttemptConversation::AbortBeforeDot() {
@@ -102,6 +105,7 @@ absl::StatusOr<smtp::ConnectionOptions> AttemptConversation::MakeConnectionOptio
       task_->policy->DestinationFor(task_->destination).recipients_per_transaction_max;
   options.core.messages_max = task_->slot.messages_max;
   options.stop = stop_;
+  options.transcript = transcript_;
   return options;
 }
 
@@ -237,6 +241,10 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   if (route_.login) options->core.credentials = CredentialsOf(*route_.login, pass.secret.value);
   smtp::HandshakeFailures& troubles = runner_.troubles_;
   options->settle_for_less = troubles.IsLasting(hop.endpoint, runner_.clock_.Now());
+  if (transcript_ != nullptr) {
+    transcript_->Add(smtp::Transcript::Kind::kNote,
+                     format("connecting to {}", RemoteText({hop.host, hop.endpoint, {}, {}})));
+  }
   std::vector<smtp::NextHop> hops(1, hop);
   smtp::Connection::Opened opened =
       co_await smtp::Connection::Open(place_.executor, std::move(hops), *std::move(options));
@@ -246,6 +254,9 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
     const smtp::HopFailure& failure = opened.failures.back();
     if (!aborted_ && (failure.failure.retry_without_tls || failure.failure.retry_with_helo)) {
       troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
+    }
+    if (transcript_ != nullptr && !failure.failure.answer.from_remote) {
+      transcript_->Add(smtp::Transcript::Kind::kNote, failure.failure.answer.ToString());
     }
     NoteHost(failure.remote);
     sts_enforcement_.OnNoSession(failure.failure);
@@ -297,6 +308,7 @@ boost::asio::awaitable<void> AttemptConversation::LeaveHost() {
 }
 
 boost::asio::awaitable<void> AttemptConversation::SendOnce() {
+  connection_->SetTranscript(transcript_);
   const std::vector<size_t> positions = host_failover_.Due();
   smtp::Transaction transaction = task_->transaction;
   for (const size_t position : positions) {

@@ -82,6 +82,7 @@ class AttemptConversation final : public smtp::Fence {
   HostFailover host_failover_;
   SlotConnections connections_;
   StsEnforcement sts_enforcement_;
+  std::shared_ptr<smtp::Transcript> transcript_;  // Null: nobody follows this attempt.
   std::unique_ptr<smtp::Connection> connection_;
   bool planned_ = false;
   bool incomplete_ = false;  // DNS did not answer for some of the hosts.

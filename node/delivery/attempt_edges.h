@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/common/dialogue_watches.h"
 #include "node/common/io_pool.h"
 #include "node/config/settings.h"
 #include "node/dkim/dkim_keys.h"
@@ -45,6 +46,8 @@ struct AttemptEdges {
   DkimKeys* dkim = nullptr;
   // Outlives all attempts. Null: nobody asks for MTA-STS policies.
   StsPolicyFetcher* sts = nullptr;
+  // Outlives all attempts. Null: no dialogue can be followed.
+  DialogueWatches* watches = nullptr;
   // Of what attempts draw by lot, as the order of equal hosts. Set by QueueGroups.
   uint64_t seed = 0;
 };

@@ -275,6 +275,7 @@ void HoldMailOf(const std::string& user, const std::string& reason, Session& ses
 void AddDkim(CLI::App& app, Session& session);
 void AddTrace(CLI::App& app, Session& session);
 void AddEvents(CLI::App& app, Session& session);
+void AddDebug(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
 void AddHosted(CLI::App& app, Session& session);
 void AddRecipients(CLI::App& app, Session& session);
