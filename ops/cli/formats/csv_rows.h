@@ -1,0 +1,47 @@
+// ops/cli/formats/csv_rows.h
+// Reads CSV (RFC 4180) with libcsv, and finds the separator and the header of a file.
+// Threads: pure functions. The text is the result of DecodeListText().
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/cli/formats/list_text.h"
+
+namespace holdfast::cli {
+
+inline constexpr std::string_view kCsvSeparators = ",;\t|";
+
+struct CsvLayout {
+  char separator = ',';
+  size_t header_line = 0;  // 0: the file has no header.
+  std::vector<std::string> header;
+};
+
+// The cells of one line, without quotes and surrounding blanks.
+std::vector<std::string> SplitCsvLine(std::string_view line, char separator);
+
+// A column name for comparisons, in lower case and without punctuation: "email" for "E-Mail".
+std::string CsvColumnKey(std::string_view name);
+
+// Looks for the header among the lines before the first for which `is_entry` holds; the other
+// lines before it are titles. `rank` says how certainly a column key is that of a header (0: not).
+std::optional<CsvLayout> FindCsvHeader(std::string_view text,
+                                       const std::function<bool(std::string_view line)>& is_entry,
+                                       const std::function<int(const std::string& key)>& rank);
+
+// Calls `take` for each row below the header, with the line in which the row begins. Empty rows,
+// comments, repetitions of the header and Excel's "sep=" line are skipped. A quote that is not
+// closed is a problem, because it would hide the rows after it.
+using TakeCsvRow = std::function<void(size_t line, const std::vector<std::string>& cells)>;
+void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRow& take,
+                 ListProblems* problems);
+
+// A cell for a comma-separated file, quoted if necessary.
+std::string CsvCell(std::string_view text);
+
+}  // namespace holdfast::cli

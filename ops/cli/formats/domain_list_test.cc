@@ -1,0 +1,48 @@
+#include "ops/cli/formats/domain_list.h"
+
+#include <gtest/gtest.h>
+
+#include "base/text.h"
+
+namespace holdfast::cli {
+namespace {
+
+// The rows as CSV, or else the first problem as "LINE: text".
+std::string DomainsIn(std::string_view bytes) {
+  const DomainFile file = ReadDomainFile(bytes);
+  if (!file.problems.empty()) {
+    return format("{}: {}", file.problems.first()[0].line, file.problems.first()[0].text);
+  }
+  std::string text;
+  for (const DomainRow& row : file.rows) text += DomainFileLine(row);
+  return text;
+}
+
+TEST(DomainFileTest, CsvAndTransportMapsAreRead) {
+  constexpr std::string_view kRows = "a.example,[mx.a.example]:25,backup,\nb.example,b.example,,\n";
+  for (const std::string& file : std::initializer_list<std::string>{
+           std::string(kRows),
+           format("{}{}", kDomainFileHeader, kRows),
+           "Customers\r\nProfile;Name;Domain;Primary\r\nbackup;A;A.Example.;[mx.a.example]:25\r\n"
+           ";;;\r\n;\"B; Inc.\";b.example;b.example\r\n",
+           "a.example smtp:[mx.a.example]:25 backup # A, Inc.\nb.example\trelay:b.example\n",
+       }) {
+    EXPECT_EQ(DomainsIn(file), kRows) << file;
+  }
+  EXPECT_EQ(DomainsIn("bücher.example\n"), "xn--bcher-kva.example,,,\n");
+}
+
+TEST(DomainFileTest, AnEmptyCellBetweenTabsKeepsItsPlace) {
+  EXPECT_EQ(DomainsIn("a.example\t[mx]\t\tit@b.example\n"), "a.example,[mx],,it@b.example\n");
+  EXPECT_EQ(DomainsIn("a.example\t\t[mx]\n"), "a.example,[mx],,\n");
+}
+
+TEST(DomainFileTest, ProblemsNameTheirLine) {
+  EXPECT_TRUE(DomainsIn("a.example\n.b.example\n").starts_with("2: `.b.example` is not a domain"));
+  EXPECT_TRUE(DomainsIn("a.example x\nA.example y\n").starts_with("2: a.example has other"));
+  EXPECT_TRUE(DomainsIn("domain,primary\na.example,x,y\n").starts_with("2: the row has 3 cells"));
+  EXPECT_TRUE(DomainsIn("a.example \xFF\n").starts_with("1: `?` is not valid UTF-8"));
+}
+
+}  // namespace
+}  // namespace holdfast::cli

@@ -1,0 +1,88 @@
+// ops/cli/formats/list_text.h
+// What the readers of domain, recipient and alias lists share: decoding, lines, addresses, and
+// problems with their line numbers.
+// Threads: pure functions and values.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace holdfast::cli {
+
+struct ListProblem {
+  size_t line = 0;  // From 1; 0 for a problem of the whole file.
+  std::string text;
+};
+
+// Counts all problems of a file and keeps the first kKeptMax.
+class ListProblems {
+ public:
+  static constexpr size_t kKeptMax = 20;
+
+  void Add(size_t line, std::string text);
+  bool empty() const { return count_ == 0; }
+  size_t count() const { return count_; }
+  const std::vector<ListProblem>& first() const { return first_; }
+
+ private:
+  std::vector<ListProblem> first_;
+  size_t count_ = 0;
+};
+
+// Converts UTF-16 to UTF-8, CRLF and CR to LF, and non-breaking spaces to spaces, and removes byte
+// order marks. Other encodings are not guessed: their bytes stay, and matter only in an address.
+// The result is empty, with a problem, if the file is not text.
+std::string DecodeListText(std::string_view bytes, ListProblems* problems);
+
+// Iterates over the lines of decoded text. Lifetime: the text outlives it.
+class ListLines {
+ public:
+  explicit ListLines(std::string_view text) : rest_(text) {}
+
+  // False at the end of the text.
+  bool Next();
+  // Like Next(), but skips blank lines and lines whose first visible character is '#'.
+  bool NextEntry();
+  std::string_view line() const { return line_; }
+  size_t number() const { return number_; }
+
+ private:
+  std::string_view rest_;
+  std::string_view line_;
+  size_t number_ = 0;
+};
+
+// Removes the first word from `text`. A word ends at one of `ends`, except within double quotes.
+std::string_view TakeListWord(std::string_view* text, std::string_view ends);
+
+// An address in the form in which it is compared: lower case, unquoted, the domain in A-labels.
+struct ListAddress {
+  std::string local_part;  // Empty for "@domain".
+  std::string domain;
+
+  std::string Text() const;  // With QuotedLocalPart().
+  auto operator<=>(const ListAddress&) const = default;
+};
+
+// An unquoted local part in the form for SMTP and for lists: in quotes if it needs them.
+std::string QuotedLocalPart(std::string local_part);
+
+// Reads "user@domain" or "@domain", also in angle brackets or quotes, after "smtp:" or "mailto:",
+// and with a final dot. A name without "@" belongs to `default_domain`, unless that is empty.
+std::optional<ListAddress> ReadListAddress(std::string_view text,
+                                           std::string_view default_domain = "");
+// Explains why ReadListAddress() refuses `text`.
+std::string InvalidAddressText(std::string_view text);
+
+// The domain in lower case and A-labels, without a final dot. Address literals are refused.
+std::optional<std::string> ReadListDomain(std::string_view text);
+
+// `text` in backquotes for a message: valid UTF-8, and cut if it is long.
+std::string ListExcerpt(std::string_view text);
+
+bool StartsWithIgnoringCase(std::string_view text, std::string_view prefix);
+
+}  // namespace holdfast::cli

@@ -1,0 +1,48 @@
+// ops/cli/formats/recipient_list.h
+// Reads the valid recipients of domains from a file, whose format is detected:
+//
+//   list   one address a line; whatever follows a blank or a colon is ignored, which covers
+//          Postfix maps ("user@domain OK") and password files ("user@domain:hash")
+//   CSV    separated by commas, semicolons, tabs or bars, with or without a header
+//   LDIF   RFC 2849, with the address attributes of Active Directory and common schemas
+//
+// Only addresses are returned, and no problem quotes the text after an address, which may be a
+// password hash. Input that could be read in two ways is a problem, because a missing address
+// makes the cluster refuse real mail permanently.
+// Threads: pure. Limits: linear in the size of the file, plus sorting each domain's list.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/cli/formats/list_text.h"
+
+namespace holdfast::cli {
+
+struct RecipientFileOptions {
+  // The domain of names without "@". Empty: such names are problems.
+  std::string default_domain;
+  // The CSV columns (names, or numbers from 1) or LDIF attributes to read. Empty: detected.
+  std::vector<std::string> columns;
+};
+
+struct DomainRecipients {
+  size_t first_line = 0;
+  std::vector<std::string> local_parts;  // Sorted and unique, as in ListAddress.
+  bool accepts_all = false;              // The file has the entry "@domain".
+};
+
+struct RecipientFile {
+  std::map<std::string, DomainRecipients, std::less<>> domains;
+  std::string format;              // How it was read: "CSV, column `Email`".
+  std::vector<std::string> notes;  // What was skipped.
+  ListProblems problems;           // If there are any, `domains` is incomplete.
+};
+
+RecipientFile ReadRecipientFile(std::string_view bytes, const RecipientFileOptions& options = {});
+
+}  // namespace holdfast::cli

@@ -1,0 +1,56 @@
+// ops/cli/list_input.h
+// What `holdfast hosted` and `holdfast recipients` share: reading a large file, and reporting its
+// problems by line.
+// Threads: one. Errors: printed through Session::Fail().
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/text.h"
+#include "ops/cli/formats/list_text.h"
+#include "ops/cli/session.h"
+#include "proto/hosted.grpc.pb.h"
+
+namespace holdfast::cli {
+
+using HostedStub = admin::Hosted::Stub;
+
+// Reads a file of at most 1 GiB; "-" is standard input.
+std::optional<std::string> ReadListFile(Session& session, const std::string& path);
+
+// "addresses.txt:12"; without a number if `line` is 0.
+std::string ListPlace(const std::string& path, size_t line);
+
+// Restarts the time limit, because reading may have taken long. Unless --timeout was given, the
+// limit is long enough for millions of entries.
+void AllowTimeForLists(const CLI::App& app, Session& session);
+
+// Adds the problems of a file to a HostedChangeResponse or RecipientsChangeResponse.
+template <typename Response>
+void AddListProblems(const std::string& path, const ListProblems& problems, Response* response) {
+  for (const ListProblem& problem : problems.first()) {
+    response->add_problems()->set_text(
+        format("{}: {}", ListPlace(path, problem.line), problem.text));
+  }
+  response->set_problem_count(static_cast<uint32_t>(problems.count()));
+}
+
+// Prints the response if JSON was requested, and fails if it has problems. True if the caller
+// should now describe the result as text.
+template <typename Response>
+bool ReportListChange(Session& session, const Response& response) {
+  if (session.json()) session.PrintJson(response);
+  if (response.problems().empty()) return !session.json();
+  for (const admin::HostedProblem& problem : response.problems()) session.Fail(problem.text());
+  const auto shown = static_cast<uint32_t>(response.problems_size());
+  session.Fail(response.problem_count() > shown
+                   ? format("nothing was changed; {} of {} problems are shown", shown,
+                            response.problem_count())
+                   : "nothing was changed");
+  return false;
+}
+
+}  // namespace holdfast::cli
