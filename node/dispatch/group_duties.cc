@@ -10,6 +10,8 @@
 #include "node/delivery/attempt_finding.h"
 #include "node/delivery/mail_trust.h"
 #include "node/delivery/route_options.h"
+#include "node/dispatch/keep_stamp.h"
+#include "node/outage/outage_service.h"
 #include "node/submit/envelope_codec.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
@@ -112,6 +114,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
 
 void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   views_.OnEvents(events);
+  if (parts_.outages != nullptr) parts_.outages->OnEvents(group_, events);
   for (const queue::Event& event : events) {
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
@@ -128,6 +131,10 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   if (!leads_) return;
   recorder_->OnEvents(events);
   scheduler_.OnEvents(events, parts_.clock.Now());
+}
+
+void GroupDuties::OnSnapshot() {
+  if (parts_.outages != nullptr) parts_.outages->OnSnapshot(group_);
 }
 
 bool GroupDuties::idle() const { return under_way_.empty() && recorder_->outcomes_waiting() == 0; }
@@ -243,7 +250,8 @@ void GroupDuties::RunScheduler(bool all_due) {
   }
   // Before it grants by the old one.
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const std::pair pauses(policy->pauses(), parts_.self_pause.changes());
+  const std::pair pauses(policy->pauses(),
+                         parts_.self_pause.changes() + parts_.next_hops.ramp_changes());
   const bool other_pauses = std::exchange(pauses_, pauses) != pauses;
   const bool other_domains =
       std::exchange(hosted_domains_, policy->hosted_domains()) != policy->hosted_domains();
@@ -478,14 +486,26 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
     });
   } else {
     parts_.self_stop.Hear(view->row.envelope().auth_user(), report);
-    auto judged = parts_.self_pause.Judge(task->destination, task->mailer.sender, report);
-    if (auto kept = CheckOutbound(*task, report, *view)) judged = std::move(kept);
+    const std::optional<AttemptReport> judged = Judge(*task, report, *view);
     const AttemptReport& result = judged ? *judged : report;
     if (outcomes_.MayReportDelay(*view, task->unit, result, *parts_.policy.Current())) {
       view = views_.ShowAll(GroupReader(*rows_), *id, parts_.clock.Now());
     }
     RecordOutcome(*task, result, *view, found);
   }
+}
+
+std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
+                                                const AttemptReport& report,
+                                                const queue::MessageView& view) {
+  // First, or a reinstalled primary that denies relaying would have each of its domains paused.
+  std::optional<AttemptReport> judged;
+  if (parts_.outages != nullptr) judged = parts_.outages->Judge(task, view, report);
+  auto paused =
+      parts_.self_pause.Judge(task.destination, task.mailer.sender, judged ? *judged : report);
+  if (paused) judged = std::move(paused);
+  if (auto kept = CheckOutbound(task, report, view)) judged = std::move(kept);
+  return judged;
 }
 
 std::optional<AttemptReport> GroupDuties::CheckOutbound(const AttemptTask& task,
@@ -536,8 +556,9 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   MadeOutcome made = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                     *policy, random_.Next());
   // An older build ends at fields that it does not know.
-  if (state_version_ < 2) state_version_ = StateVersion();
+  if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
+  if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());
@@ -566,66 +587,6 @@ void GroupDuties::ProposeRetry(const std::set<std::string>& queue_ids) {
   retry.mutable_retry()->set_actor(std::string(queue::kQueueActor));
   retry.mutable_retry()->set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   recorder_->Propose(std::move(retry), {});
-}
-
-UnreadableUnits::Parts GroupDuties::UnreadableParts() {
-  return {parts_.apply,
-          parts_.clock,
-          [this](const raft::BodyRef& ref, std::function<bool()> wanted,
-                 std::function<void(const absl::Status&)> done) {
-            parts_.host.MendBody(ref, std::move(wanted), std::move(done));
-          },
-          [this](const queue::UnitKey& key) { return StateOf(key); },
-          [this](const queue::UnitKey& key, const std::string& reason) {
-            holds_.Propose(key.queue_id, "store", "its content is lost: " + reason);
-          },
-          [this](const queue::UnitKey& key, uint64_t attempt) { PutOffUnreadable(key, attempt); },
-          [this](const queue::UnitKey& key, uint64_t attempt) {
-            EndGrant(key, attempt, queue::AttemptEnded::Kind::kGone, "");
-          }};
-}
-
-UnreadableUnits::State GroupDuties::StateOf(const queue::UnitKey& key) const {
-  const UnitViews::View view = Show(key);
-  if (view == nullptr || key.unit >= view->units.size() || view->units[key.unit].ended) {
-    return UnreadableUnits::State::kGone;
-  }
-  return view->row.held() || view->units[key.unit].row.held() ? UnreadableUnits::State::kHeld
-                                                              : UnreadableUnits::State::kWaits;
-}
-
-void GroupDuties::PutOffUnreadable(const queue::UnitKey& key, uint64_t attempt_id) {
-  const auto end = [this, key, attempt_id] {
-    EndGrant(key, attempt_id, queue::AttemptEnded::Kind::kGone, "");
-  };
-  const UnitViews::View view =
-      views_.ShowAll(GroupReader(*rows_), key.queue_id, parts_.clock.Now());
-  if (view == nullptr || StateOf(key) != UnreadableUnits::State::kWaits) return end();
-  AttemptReport report;
-  report.started = parts_.clock.Now();
-  report.ended = report.started;
-  // Past its expiry the failure would be final: a bounce for what is not the message's fault.
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  if (report.ended >=
-      ExpiryOf(*view, view->units[key.unit].row.destination(), *policy, parts_.next_hops)) {
-    holds_.Propose(key.queue_id, "store",
-                   "its content can't be read here, and the nodes that may have it don't answer");
-    return end();
-  }
-  std::vector<AttemptRecipient> recipients;
-  for (const queue::rows::RecipientRow& row : view->units[key.unit].row.recipients()) {
-    if (row.end() != queue::rows::RecipientRow::OPEN) continue;
-    recipients.push_back({row.recipient(), {}});
-    smtp::RecipientOutcome& outcome = report.outcomes.emplace_back();
-    outcome.outcome = smtp::OutcomeClass::kTemporary;
-    outcome.phase = smtp::Phase::kContent;
-    outcome.answer.enhanced = {4, 3, 0};
-    outcome.answer.lines = {"The stored message cannot be read at the moment"};
-  }
-  if (recipients.empty()) return end();
-  // Without a number: that of the attempt is used up if it had made its intent early.
-  recorder_->Outcome(
-      outcomes_.Make(*view, key.unit, KeyOf(0), recipients, report, *policy, random_.Next()), end);
 }
 
 void GroupDuties::RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done) {

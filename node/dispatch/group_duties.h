@@ -61,6 +61,8 @@
 
 namespace holdfast::node {
 
+class OutageService;
+
 struct DutyParts {
   raft::GroupHost& host;
   Groups& groups;
@@ -84,6 +86,7 @@ struct DutyParts {
   UserAutoSuspend& self_stop;
   OutboundMonitor& outbound;
   std::function<std::string()> next_queue_id;
+  OutageService* outages = nullptr;  // May be null.
 };
 
 struct DutyOptions {
@@ -109,6 +112,8 @@ class GroupDuties {
   void OnLeaderChange(bool leads);
   // Of a committed batch, which readers see.
   void OnEvents(const std::vector<queue::Event>& events);
+  // A snapshot has replaced the group's rows.
+  void OnSnapshot();
   // Lets the scheduler grant what can start; after events, which told it what is due: the index of
   // due destinations is looked at with each tick.
   void Run() { RunScheduler(false); }
@@ -171,6 +176,9 @@ class GroupDuties {
                   std::function<void()> end);
   void AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
                     const raft::BodyRef& missing);
+  // Returns the report to record instead, if refusals are to be temporary or mail must not expire.
+  std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report,
+                                     const queue::MessageView& view);
   // Tells the OutboundMonitor. Returns the report to record instead, if mail must not expire yet.
   std::optional<AttemptReport> CheckOutbound(const AttemptTask& task, const AttemptReport& report,
                                              const queue::MessageView& view);
@@ -232,7 +240,7 @@ class GroupDuties {
   bool waking_ = false;
   bool clock_off_ = false;
   uint64_t policy_version_ = 0;
-  // When they were looked at last, with DestinationAutoPause::changes().
+  // When they were looked at last, with the count of changes to limits.
   std::pair<std::shared_ptr<const Pauses>, uint64_t> pauses_;
   std::shared_ptr<const HostedDomains> hosted_domains_;
   uint32_t state_version_ = kFirstFeatureLevel;  // When it was read last.

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "node/outage/outage_service.h"
+
 namespace holdfast::node {
 namespace {
 
@@ -48,6 +50,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
+  MakeOutageService();
   MakeDuties(rng);
 }
 
@@ -76,6 +79,17 @@ OutboundMonitor::Parts QueueGroups::OutboundParts() {
   return parts;
 }
 
+void QueueGroups::MakeOutageService() {
+  if (parts_.tables == nullptr || parts_.outages == nullptr) return;
+  const auto probe = [this](PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done) {
+    runner_->ProbePrimary(std::move(task), std::move(done));
+  };
+  outages_ = std::make_unique<OutageService>(
+      OutageParts{parts_.groups, *parts_.tables, parts_.apply, parts_.policy, parts_.clock,
+                  *parts_.outages, probe, options_.hostname, options_.queue_groups},
+      shares_.permits(), shares_.next_hops());
+}
+
 void QueueGroups::MakeDuties(Random& rng) {
   const DutyParts parts{parts_.host,
                         parts_.groups,
@@ -96,7 +110,8 @@ void QueueGroups::MakeDuties(Random& rng) {
                         destination_auto_pause_,
                         user_auto_suspend_,
                         outbound_,
-                        parts_.next_queue_id};
+                        parts_.next_queue_id,
+                        outages_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -156,6 +171,7 @@ void QueueGroups::Tick() {
     shares_.Tick();
     logins_.Tick();
     outbound_.Tick();
+    if (outages_ != nullptr) outages_->Tick();
     for (const auto& duties : duties_) duties->Tick();
     runner_->Tick();
   });
@@ -201,6 +217,7 @@ void QueueGroups::Close() {
   logins_.Close();
   machines_.clear();
   duties_.clear();
+  outages_.reset();
   runner_.reset();
 }
 

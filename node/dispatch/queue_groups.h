@@ -53,6 +53,9 @@
 
 namespace holdfast::node {
 
+class OutageStatus;
+class TableStore;
+
 class QueueGroups final : public IntentRecorder {
  public:
   struct Parts {
@@ -71,6 +74,9 @@ class QueueGroups final : public IntentRecorder {
     OwnHostRegistry& own_hosts;
     std::function<std::string()> next_queue_id;
     AppliedListener* applied = nullptr;  // Observes what all groups apply. May be null.
+    // Outages of primaries are handled if both are set.
+    TableStore* tables = nullptr;
+    OutageStatus* outages = nullptr;
   };
   struct Options {
     NodeId self;
@@ -141,6 +147,7 @@ class QueueGroups final : public IntentRecorder {
   static size_t Place(GroupId group) { return group.value() - 1; }
   ShareExchange::Parts ShareParts();
   OutboundMonitor::Parts OutboundParts();
+  void MakeOutageService();
   void MakeDuties(Random& rng);
 
   const Parts parts_;
@@ -154,6 +161,7 @@ class QueueGroups final : public IntentRecorder {
   OutboundMonitor outbound_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
+  std::unique_ptr<OutageService> outages_;
   // Index i belongs to queue group i + 1.
   std::vector<std::unique_ptr<GroupDuties>> duties_;
   std::vector<std::unique_ptr<QueueMachine>> machines_;

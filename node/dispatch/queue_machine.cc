@@ -99,6 +99,7 @@ void QueueMachine::OnSnapshotInstalled(raft::LogIndex last) {
   HOLDFAST_CHECK(!duties_.leads()) << "group " << group_ << ": a leader was sent a snapshot";
   batch_ = {};
   messages_.Clear();
+  duties_.OnSnapshot();
   if (listener_ != nullptr) listener_->OnReplaced(group_, last);
   // Returns where the node takes a moment to end.
   (void)level_.CheckOrEnd(duties_.StateVersion(), Name());

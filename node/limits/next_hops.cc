@@ -1,5 +1,6 @@
 #include "node/limits/next_hops.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -29,12 +30,17 @@ std::optional<std::string> Question(const RouteSettings& route, std::string_view
   return format("{}:{}", name, route.port);
 }
 
-std::optional<queue::NextHopLimits> NextHopLimitsBy(const RouteSettings& route,
-                                                    const PolicySnapshot& policy,
-                                                    std::string_view destination,
-                                                    const NextHopSite& site) {
+}  // namespace
+
+std::optional<queue::NextHopLimits> NextHops::LimitsBy(const RouteSettings& route,
+                                                       const PolicySnapshot& policy,
+                                                       std::string_view destination,
+                                                       const NextHopSite& site) const {
   std::optional<queue::NextHopLimits> place = PlaceOf(policy, destination, site);
   if (!place) return place;
+  if (!ramps_.empty() && route.kind != NextHopKind::kMx) {
+    place->limits = Ramped(HostPortName(route.host, route.port), std::move(place->limits));
+  }
   if (route.login) place->login = LoginName(route);
   place->line = std::hash<std::string>()(format("{} {} {} {} {}", place->host, route.ehlo_name,
                                                 static_cast<int>(route.tls), route.implicit_tls,
@@ -42,7 +48,18 @@ std::optional<queue::NextHopLimits> NextHopLimitsBy(const RouteSettings& route,
   return place;
 }
 
-}  // namespace
+void NextHops::SetRamps(Ramps ramps) {
+  if (ramps == ramps_) return;
+  ramps_ = std::move(ramps);
+  ++ramp_changes_;
+}
+
+queue::DestinationLimits NextHops::Ramped(std::string_view name,
+                                          queue::DestinationLimits limits) const {
+  const auto ramp = ramps_.find(name);
+  if (ramp != ramps_.end()) limits.concurrency_max = std::min(limits.concurrency_max, ramp->second);
+  return limits;
+}
 
 std::string NextHopSite::Name() const { return HostPortName(host, port); }
 
@@ -65,7 +82,7 @@ std::optional<queue::NextHopLimits> NextHops::For(const PolicySnapshot& policy,
                                                   const RouteSettings& route,
                                                   std::string_view destination) const {
   const std::optional<NextHopSite> site = SiteOf(route, destination);
-  return site ? NextHopLimitsBy(route, policy, destination, *site) : std::nullopt;
+  return site ? LimitsBy(route, policy, destination, *site) : std::nullopt;
 }
 
 std::optional<queue::NextHopLimits> NextHops::Learn(const PolicySnapshot& policy,
@@ -74,14 +91,14 @@ std::optional<queue::NextHopLimits> NextHops::Learn(const PolicySnapshot& policy
                                                     NextHopSite site) {
   NextHopSite known;
   const std::optional<std::string> question = Question(route, destination, &known);
-  if (!question) return NextHopLimitsBy(route, policy, destination, known);
+  if (!question) return LimitsBy(route, policy, destination, known);
   if (now_ >= young_since_ + options_.lifetime || young_.size() >= options_.sites_max / 2) {
     old_ = std::exchange(young_, {});
     young_since_ = now_;
   }
   // All destinations routed to a smarthost's domain have the same hosts.
   if (route.kind == NextHopKind::kMxOf) site.has_others = false;
-  std::optional<queue::NextHopLimits> place = NextHopLimitsBy(route, policy, destination, site);
+  std::optional<queue::NextHopLimits> place = LimitsBy(route, policy, destination, site);
   young_[*question] = std::move(site);
   return place;
 }

@@ -15,6 +15,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -72,13 +73,29 @@ class NextHops {
 
   size_t sites() const { return young_.size() + old_.size(); }
 
+  // Lower connection limits for primaries that are returning from an outage, by the
+  // HostPortName() of their routes. For() and Learn() apply them.
+  using Ramps = std::map<std::string, uint32_t, std::less<>>;
+  void SetRamps(Ramps ramps);
+  // Increases whenever they change.
+  uint64_t ramp_changes() const { return ramp_changes_; }
+  // `limits`, lowered by the ramp of that next hop.
+  queue::DestinationLimits Ramped(std::string_view name, queue::DestinationLimits limits) const;
+
  private:
+  std::optional<queue::NextHopLimits> LimitsBy(const RouteSettings& route,
+                                               const PolicySnapshot& policy,
+                                               std::string_view destination,
+                                               const NextHopSite& site) const;
+
   const NextHopsOptions options_;
   absl::Duration now_;
   absl::Duration young_since_ = -absl::InfiniteDuration();
   // By lookup name. `old_` is dropped when `young_` gets too old or too large.
   std::map<std::string, NextHopSite, std::less<>> young_;
   std::map<std::string, NextHopSite, std::less<>> old_;
+  Ramps ramps_;
+  uint64_t ramp_changes_ = 0;
 };
 
 }  // namespace holdfast::node

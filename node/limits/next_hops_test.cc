@@ -38,6 +38,21 @@ routes { destination: "six.test" next_hop: "[2001:db8::7]:26" }
   EXPECT_EQ(KeyText(hops.For(policy, "six.test")), "[2001:db8::7]:26/next-hop");
 }
 
+TEST(NextHopsTest, ARampLowersTheLimitOfOneServer) {
+  const PolicySnapshot policy = Policy(R"(
+routes { destination: "a.test" next_hop: "[192.0.2.7]:26" }
+routes { destination: "b.test" next_hop: "[192.0.2.7]" }
+)");
+  NextHops hops;
+  hops.SetRamps({{"192.0.2.7:26", 2}});
+  hops.SetRamps({{"192.0.2.7:26", 2}});
+  EXPECT_EQ(hops.ramp_changes(), 1u);
+  EXPECT_EQ(hops.For(policy, "a.test")->limits.concurrency_max, 2u);
+  EXPECT_EQ(hops.For(policy, "b.test")->limits.concurrency_max, 20u);
+  hops.SetRamps({{"192.0.2.7:26", 32}});
+  EXPECT_EQ(hops.For(policy, "a.test")->limits.concurrency_max, 20u);
+}
+
 TEST(NextHopsTest, WhatMxRecordsSaidIsRememberedForAWhile) {
   const PolicySnapshot policy = Policy("");
   NextHops hops;

@@ -4,12 +4,21 @@
 #include <utility>
 #include <vector>
 
+#include "node/limits/destination_limits.h"
+
 namespace holdfast::node {
 namespace {
 
 const Pause* Longer(const Pause* one, const Pause* other) {
   if (one == nullptr || other == nullptr) return one == nullptr ? other : one;
   return one->until >= other->until ? one : other;
+}
+
+// The pause that names the route's next hop as the route does, with its port. Unlike a pause of a
+// host, it needs no DNS and spares other servers on the same machine.
+const Pause* PauseOfRoute(const Pauses& pauses, const RouteSettings& route) {
+  if (route.kind == NextHopKind::kMx) return nullptr;
+  return pauses.Find({PausedKind::kNextHop, HostPortName(route.host, route.port)});
 }
 
 }  // namespace
@@ -23,8 +32,9 @@ std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& po
   const Pauses& pauses = *policy.pauses();
   std::vector<queue::PausedSpan> spans;
   pauses.AddSpans(PausedKind::kDestination, destination, by_node, &spans);
-  if (const std::optional<NextHopSite> site =
-          next_hops.SiteOf(policy.RouteFor(destination, originator.sender), destination)) {
+  const RouteSettings& route = policy.RouteFor(destination, originator.sender);
+  if (const Pause* const pause = PauseOfRoute(pauses, route)) pause->AddSpans(by_node, &spans);
+  if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
     pauses.AddSpans(PausedKind::kNextHop, site->host, by_node, &spans);
     if (site->address != site->host) {
       pauses.AddSpans(PausedKind::kNextHop, site->address, by_node, &spans);
@@ -47,6 +57,9 @@ const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
   if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
     pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->host, now));
     pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->address, now));
+  }
+  if (const Pause* const own = PauseOfRoute(pauses, route); own != nullptr && own->Holds(now)) {
+    pause = Longer(pause, own);
   }
   if (originator == nullptr) return pause;
   for (const Pause* one : pauses.OfMailer(*originator, destination)) {

@@ -213,8 +213,9 @@ peer_call::Answer ShareExchange::Answer(NodeId peer, const peer_call::Shares& as
       }
     }
     if (place->second == nullptr) continue;
-    const std::optional<ShareGrant> grant =
-        place->second->OnAsk(peer, ask, LimitsOf(*policy, ask.key), now);
+    queue::DestinationLimits limits = LimitsOf(*policy, ask.key);
+    if (ask.key.is_next_hop()) limits = next_hops_.Ramped(ask.key.name(), std::move(limits));
+    const std::optional<ShareGrant> grant = place->second->OnAsk(peer, ask, limits, now);
     if (grant) PutGrant(*grant, grants.add_grants());
   }
   return answer;

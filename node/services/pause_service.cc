@@ -13,6 +13,7 @@
 #include "node/admin/admin_views.h"
 #include "node/auth/users.h"
 #include "node/config/config_values.h"
+#include "node/config/primary.h"
 #include "node/config/written_names.h"
 #include "node/control/pauses.h"
 #include "node/limits/destination_limits.h"
@@ -33,6 +34,11 @@ using NewPauseRecord = std::pair<std::string, std::string>;
 
 absl::StatusOr<std::string> ReadPauseTarget(const std::string& written, bool is_hop) {
   std::string text(Trimmed(written));
+  // With a port, it names one server on a host: "mail.example:2525", "[192.0.2.1]:2525".
+  if (const auto server = PrimaryAddress::Parse(text);
+      is_hop && server.ok() && server->port != 25) {
+    return HostPortName(server->host, server->port);
+  }
   if (is_hop) {  // Route syntax: "[smtp.example]", "[192.0.2.1]".
     if (std::optional<std::string> address = AddressOfLiteral(text)) text = *std::move(address);
     if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
@@ -150,6 +156,7 @@ class PauseService final : public admin::Pauses::Service {
     if (mail.kind == PausedKind::kDestination && mail.is_everybodys()) {
       AddAutomaticPauses(mail.place, &ended);
     }
+    if (mail.is_everybodys()) AddPrimaryPauses(mail, &ended);
     std::erase_if(ended, [&](const std::string& one) {
       const record::Pause pause = Stored(records->Find(kPauseKind, one));
       return absl::FromUnixMicros(pause.until_us()) <= clock_.Now();
@@ -177,6 +184,22 @@ class PauseService final : public admin::Pauses::Service {
       const bool is_there = pause.mail.place == destination && !pause.mail.is_everybodys();
       if (is_there && pause.actor == kPausedByNode && names->size() < kEndedAtOnce) {
         names->push_back(pause.mail.RecordName());
+      }
+    }
+  }
+
+  // Adds the automatic pauses of primaries on this host, so that its name alone resumes them.
+  void AddPrimaryPauses(const PausedMail& asked, std::vector<std::string>* names) const {
+    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
+    if (pauses == nullptr) return;
+    for (const Pause& pause : pauses->all()) {
+      if (pause.mail.kind != PausedKind::kNextHop || pause.actor != kPausedByNode) continue;
+      const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(pause.mail.place);
+      const bool is_there =
+          pause.mail.place == asked.place || (server.ok() && server->host == asked.place);
+      const std::string name = pause.mail.RecordName();
+      if (is_there && name != asked.RecordName() && names->size() < kEndedAtOnce) {
+        names->push_back(name);
       }
     }
   }

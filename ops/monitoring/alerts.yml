@@ -219,6 +219,40 @@ groups:
             Delivery is paused because a receiver rejects all mail: {{ $labels.mail }}. See `holdfast status`.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/refused-mail.md
 
+      - alert: HoldfastPrimaryDown
+        # The value is the time until the first message expires.
+        expr: >-
+          min by (job, primary) (holdfast_primary_first_expiry_timestamp_seconds - time())
+          and on (job, primary) holdfast_primary_down_since_timestamp_seconds
+          unless on (job, primary) holdfast_primary_paused_domains > 0
+          unless on (job) holdfast_primaries_network_suspected == 1
+        labels:
+          severity: '{{ if lt $value 172800.0 }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: >-
+            The primary {{ $labels.primary }} is down. Its first queued message expires in
+            {{ $value | humanizeDuration }}.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-is-down
+
+      - alert: HoldfastPrimariesFailTogether
+        expr: max by (job) (holdfast_primaries_network_suspected) == 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Most primaries of {{ $labels.job }} fail at once. Check its network and DNS; the contacts were not told.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-is-down
+
+      - alert: HoldfastPrimaryPaused
+        expr: max by (job, primary) (holdfast_primary_paused_domains) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The primary {{ $labels.primary }} refuses known recipients after an outage. Paused domains: {{ $value }}.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-returns-without-its-mailboxes
+
       - alert: HoldfastDkimRecordMissing
         expr: max by (job, domain) (holdfast_dkim_records_missing) > 0
         for: 10m

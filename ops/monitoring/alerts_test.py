@@ -123,6 +123,15 @@ def secrets(**days: float) -> World:
     return world
 
 
+PRIMARY = {"primary": "[mail.example]"}
+
+
+def primary_down(days_left: int) -> World:
+    world = World().put("holdfast_primary_down_since_timestamp_seconds", 60, None, **PRIMARY)
+    expiry = LOOK * 60 + days_left * 86400
+    return world.put("holdfast_primary_first_expiry_timestamp_seconds", expiry, None, **PRIMARY)
+
+
 def node(number: int) -> dict[str, str]:
     return {"instance": f"mx{number}:7080"}
 
@@ -211,6 +220,18 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastReceiverRefusesUs", WARNING,
               "Delivery is paused because a receiver rejects all mail: big.example. See `holdfast status`.",
               {"mail": "big.example"})]),
+    "a primary is down": (primary_down(20), [
+        Alert("HoldfastPrimaryDown", WARNING,
+              "The primary [mail.example] is down. Its first queued message expires in 20d 0h 0m 0s.", PRIMARY)]),
+    "a primary's mail expires tomorrow": (primary_down(1), [
+        Alert("HoldfastPrimaryDown", CRITICAL,
+              "The primary [mail.example] is down. Its first queued message expires in 1d 0h 0m 0s.", PRIMARY)]),
+    "most primaries fail together": (primary_down(20).put("holdfast_primaries_network_suspected", 1), [
+        Alert("HoldfastPrimariesFailTogether", CRITICAL,
+              "Most primaries of holdfast fail at once. Check its network and DNS; the contacts were not told.")]),
+    "a primary has returned empty": (primary_down(20).put("holdfast_primary_paused_domains", 7, None, **PRIMARY), [
+        Alert("HoldfastPrimaryPaused", CRITICAL,
+              "The primary [mail.example] refuses known recipients after an outage. Paused domains: 7.", PRIMARY)]),
     "a DKIM record is gone": (World().put("holdfast_dkim_records_missing", 1, domain="shop.example"), [
         Alert("HoldfastDkimRecordMissing", WARNING,
               "The DKIM record of shop.example is missing from DNS: large receivers may reject its mail.",
