@@ -9,6 +9,7 @@
 #include "node/config/config_text.h"
 #include "node/config/config_values.h"
 #include "node/config/domain_profile_reader.h"
+#include "node/config/milter_reader.h"
 #include "node/config/network_hint.h"
 #include "node/config/primary.h"
 #include "node/config/trust_reader.h"
@@ -63,6 +64,7 @@ class PolicyReader {
     ReadRecipientDelimiter();
     ReadPageLogin(root_, options_, &settings_.page_login);
     ReadTlsExceptions(root_, options_, &settings_);
+    settings_.milters = ReadMilters(root_);
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
     settings_.blocklists = ReadBlocklists(root_, options_);
     return std::move(settings_);

@@ -16,7 +16,7 @@ constexpr size_t kLongPieceBytes = 64 * 1024;
 
 bool HasSignature(const std::vector<smtp::DkimHeaderField>& fields) {
   return std::any_of(fields.begin(), fields.end(), [](const smtp::DkimHeaderField& field) {
-    return field.name == "dkim-signature";
+    return field.name == "dkim-signature" || field.name == "arc-message-signature";
   });
 }
 
@@ -55,7 +55,8 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
     Log(LogLevel::kWarn, "signature_broken",
         {{"queue_id", mail.queue_id},
          {"reason",
-          "the content had to be converted for the next hop, which breaks the sender's signature"},
+          "the content had to be converted for the next hop, which breaks its DKIM signature or "
+          "ARC seal"},
          {"converted", converted}});
   }
   const std::string domain = may_sign ? smtp::FromDomain(fields) : "";

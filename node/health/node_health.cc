@@ -46,8 +46,17 @@ std::string NodeHealth::cannot_lead() const {
   return no_secrets_.empty() ? no_outbound_path_ : no_secrets_;
 }
 
+void NodeHealth::SetFilterDown(std::string why) {
+  MutexLock lock(mutex_);
+  filter_down_ = std::move(why);
+}
+
 absl::Status NodeHealth::Ready() const {
   HOLDFAST_RETURN_IF_ERROR(MayAccept());
+  {
+    MutexLock lock(mutex_);
+    if (!filter_down_.empty()) return absl::UnavailableError(ToAbsl(filter_down_));
+  }
   if (!sessions_full_.load(std::memory_order_relaxed)) return absl::OkStatus();
   return absl::AbortedError("all SMTP sessions are in use (sessions.sessions_max)");
 }

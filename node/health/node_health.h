@@ -55,6 +55,9 @@ class NodeHealth {
   void SetNoOutboundPath(std::string why);
   // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
   std::string cannot_lead() const;
+  // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
+  // that the milter does not filter, and still leads its groups.
+  void SetFilterDown(std::string why);
   // New connections get 421, because all sessions are in use.
   void SetSessionsFull(bool full) { sessions_full_.store(full, std::memory_order_relaxed); }
   bool removed() const { return removed_.load(std::memory_order_relaxed); }
@@ -90,6 +93,7 @@ class NodeHealth {
   std::string clock_off_ ABSL_GUARDED_BY(mutex_);
   std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
   std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
+  std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

@@ -16,6 +16,18 @@ TEST(NodeHealthTest, RefusesWithoutALeaderWithTheReason) {
   EXPECT_TRUE(health.MayAccept().ok());
 }
 
+TEST(NodeHealthTest, AFilterThatIsDownAffectsOnlyReadiness) {
+  LeaderTable leaders(1);
+  leaders.Set(GroupId{1}, true);
+  NodeHealth health(leaders, 100);
+  health.SetFilterDown("milter a is down");
+  EXPECT_EQ(Message(health.Ready()), "milter a is down");
+  EXPECT_TRUE(health.MayAccept().ok());
+  EXPECT_EQ(health.cannot_lead(), "");
+  health.SetFilterDown("");
+  EXPECT_TRUE(health.Ready().ok());
+}
+
 TEST(NodeHealthTest, FullDiskIsTemporaryAndRecoversByItself) {
   LeaderTable leaders(1);
   leaders.Set(GroupId{1}, true);

@@ -9,6 +9,7 @@
 #include "node/common/await_callback.h"
 #include "node/groups/group_tables.h"
 #include "node/replay/fingerprint.h"
+#include "node/submit/discard_command.h"
 #include "node/submit/envelope_codec.h"
 #include "node/submit/pending_chunks.h"
 #include "proto/command.pb.h"
@@ -97,6 +98,9 @@ class GroupSubmission final : public smtp::Submission {
   // The message that this one repeats, if anybody knows one; kUnavailable: it can't be known now.
   boost::asio::awaitable<absl::StatusOr<std::optional<SeenMessage>>> FindReplayed(
       const smtp::FinalFacts& facts);
+
+  // Ends the message that was just enqueued as held. If that fails, it stays held.
+  boost::asio::awaitable<void> Discard(std::string reason);
 
   // The client hears only that it should come again. Returns `why`.
   absl::Status LogWhy(absl::Status why, const smtp::FinalFacts& facts) const;
@@ -258,15 +262,21 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   command::Command command;
   command::Enqueue& enqueue = *command.mutable_enqueue();
   enqueue.set_queue_id(queue_id_);
-  EncodeEnvelope(*envelope_, facts, header_bytes_, enqueue.mutable_envelope());
+  const smtp::Envelope& envelope = facts.filtered ? *facts.filtered->envelope : *envelope_;
+  EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
   if (path_.IsAtLevelTwo(group_)) {
-    EncodeOrigin(*envelope_, facts, path_.node_, enqueue.mutable_envelope());
+    EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
   }
   enqueue.set_accepted_us(absl::ToUnixMicros(now));
   const RetrySettings& retry = policy->settings().destinations.at("*").retry;
   enqueue.set_expires_us(absl::ToUnixMicros(
-      now + (envelope_->reverse_path.empty() ? retry.null_sender_expiry : retry.expiry)));
+      now + (envelope.reverse_path.empty() ? retry.null_sender_expiry : retry.expiry)));
   enqueue.set_due_us(enqueue.accepted_us());
+  if (facts.filtered) {
+    const std::string& discard = facts.filtered->discard_reason;
+    enqueue.set_held_reason(discard.empty() ? facts.filtered->hold_reason : discard);
+    enqueue.set_held(!enqueue.held_reason().empty());
+  }
   enqueue.set_chunk_count(chunks_);
   enqueue.set_body_count(held_ == nullptr ? 0 : 1);
   if (!sha256_.empty()) {
@@ -289,6 +299,7 @@ void GroupSubmission::AddToFingerprint(std::string_view piece) {
 std::string GroupSubmission::FinishFingerprint(const smtp::FinalFacts& facts) {
   const bool identified = !facts.message_id.empty() && !facts.message_id_is_ours && facts.has_date;
   if (!fingerprint_ || !identified) return "";
+  if (facts.filtered) return facts.filtered->fingerprint;
   if (held_ != nullptr) AddToFingerprint(*held_);
   return fingerprint_->Finish();
 }
@@ -340,6 +351,18 @@ boost::asio::awaitable<absl::Status> GroupSubmission::TakeFromLimit(absl::Durati
   co_return taken;
 }
 
+boost::asio::awaitable<void> GroupSubmission::Discard(std::string reason) {
+  const Clock& clock = path_.parts_.clock;
+  command::Command command =
+      DiscardCommand(queue_id_, *envelope_, reason, path_.node_, clock.Now());
+  std::vector<raft::Body> none;
+  const absl::Status status = co_await Propose(std::move(command), std::move(none),
+                                               clock.SinceBoot() + path_.parts_.commit_timeout);
+  if (status.ok()) co_return;
+  Log(LogLevel::kWarn, "discard_incomplete",
+      {{"queue_id", queue_id_}, {"reason", Message(status)}});
+}
+
 boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
     smtp::FinalFacts facts) {
   if (pending_ != nullptr) {
@@ -374,6 +397,9 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   path_.parts_.metrics.commit_seconds.Observe(
       absl::ToDoubleSeconds(path_.parts_.clock.SinceBoot() - start));
   held_.reset();
+  if (status.ok() && facts.filtered && !facts.filtered->discard_reason.empty()) {
+    co_await Discard(facts.filtered->discard_reason);
+  }
   if (status.ok()) co_return queue_id_;
   // Nothing happened, for sure: what was sent in chunks is to be freed.
   decided_ = status.code() == absl::StatusCode::kDeadlineExceeded;

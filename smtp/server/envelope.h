@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -79,6 +80,15 @@ struct Envelope {
   std::string sender_spf;
 };
 
+// What filters decided about a message whose content they may have changed.
+struct FilterOutcome {
+  std::shared_ptr<const Envelope> envelope;  // With their changes. Never null.
+  // Of the submission as the client sent it, by which a duplicate is recognised.
+  std::string fingerprint;
+  std::string hold_reason;     // Not empty: the message is held.
+  std::string discard_reason;  // Not empty: it is recorded, and delivered to nobody.
+};
+
 // What was learnt while the content passed by.
 struct FinalFacts {
   uint64_t bytes = 0;               // Given to Submission::Write() in all.
@@ -94,6 +104,7 @@ struct FinalFacts {
   std::string from_address;  // The first one in From, Printable().
   std::string subject;       // Printable(); only if MailDecision::keep_subject.
   std::string verdict;       // What the filters said of the content; empty: none was asked.
+  std::optional<FilterOutcome> filtered;  // Set by a filter, never by the session.
 };
 
 }  // namespace holdfast::smtp

@@ -49,6 +49,8 @@ class Submission {
   // After Write() or Commit() has failed: the refusal that the client gets instead of the table's,
   // such as a filter's own words. 421 ends the session.
   virtual std::optional<Reply> refusal() const { return std::nullopt; }
+  // After Commit() has succeeded: FinalFacts::verdict, for the session's observer.
+  virtual std::string verdict() const { return {}; }
 };
 
 // Threads:  thread-safe; sessions on several io threads call it.

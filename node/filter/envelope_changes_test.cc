@@ -1,0 +1,54 @@
+#include "node/filter/envelope_changes.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::node {
+namespace {
+
+using ChangeKind = smtp::MilterChange::Kind;
+
+smtp::Envelope EnvelopeWithAlias() {
+  smtp::Envelope envelope;
+  envelope.reverse_path = "a@from.example";
+  envelope.sender_spf = "pass";
+  envelope.recipients = {{"all@to.example", "x", "to.example", "to.example", {}, {}},
+                         {"all@to.example", "y", "to.example", "to.example", {}, {}}};
+  return envelope;
+}
+
+TEST(EnvelopeChangesTest, DeletingAnAliasDeletesItsTargets) {
+  EXPECT_TRUE(WithMilterChanges(EnvelopeWithAlias(),
+                                {{ChangeKind::kDeleteRecipient, 0, "<all@to.example>", ""}})
+                  ->recipients.empty());
+}
+
+TEST(EnvelopeChangesTest, AnAddedRecipientIsAddedOnceAndCausesNoDsnByDefault) {
+  const absl::StatusOr<smtp::Envelope> changed = WithMilterChanges(
+      EnvelopeWithAlias(), {{ChangeKind::kAddRecipient, 0, "x@TO.example", ""},
+                            {ChangeKind::kAddRecipient, 0, "<copy@Archive.example>", ""},
+                            {ChangeKind::kAddRecipient, 0, "z@to.example", "NOTIFY=FAILURE"}});
+  ASSERT_TRUE(changed.ok());
+  ASSERT_EQ(changed->recipients.size(), 4U);
+  EXPECT_EQ(changed->recipients[2].destination, "archive.example");
+  EXPECT_EQ(changed->recipients[2].notify, smtp::NotifySet{.never = true});
+  EXPECT_EQ(changed->recipients[3].notify, smtp::NotifySet{.failure = true});
+}
+
+TEST(EnvelopeChangesTest, ANewSenderDoesNotInheritTheSpfResult) {
+  const absl::StatusOr<smtp::Envelope> changed =
+      WithMilterChanges(EnvelopeWithAlias(), {{ChangeKind::kChangeSender, 0, "b@new.example", ""}});
+  ASSERT_TRUE(changed.ok());
+  EXPECT_EQ(changed->reverse_path_key, "new.example");
+  EXPECT_EQ(changed->sender_spf, "none");
+}
+
+TEST(EnvelopeChangesTest, InvalidAddressesAreRefused) {
+  for (const char* address : {"", "<>", "local", "a@b.example> x", "a@b.example\r\nDATA"}) {
+    EXPECT_FALSE(
+        WithMilterChanges(EnvelopeWithAlias(), {{ChangeKind::kAddRecipient, 0, address, ""}}).ok())
+        << address;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::node
