@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -23,6 +24,7 @@
 #include "node/records/record_store.h"
 #include "node/services/audit_service.h"
 #include "node/services/restore_plan.h"
+#include "node/services/table_backup.h"
 #include "proto/admin.pb.h"
 #include "proto/backup.grpc.pb.h"
 #include "queue/state/command_codec.h"
@@ -48,13 +50,19 @@ std::string FirstNames(std::span<const std::string> names) {
                 names.size() - kNamedMax);
 }
 
+std::string BackupText(const admin::Backup& backup) {
+  return format("backup of {}, {}", backup.cluster_id(),
+                absl::FormatTime("%Y-%m-%d %H:%MZ", absl::FromUnixSeconds(backup.made().seconds()),
+                                 absl::UTCTimeZone()));
+}
+
 class BackupService final : public admin::Backups::Service {
  public:
   explicit BackupService(const BackupServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status BackupMake(grpc::ServerContext* context, const admin::BackupMakeRequest*,
+  grpc::Status BackupMake(grpc::ServerContext* context, const admin::BackupMakeRequest* request,
                           grpc::ServerWriter<admin::BackupPiece>* writer) override {
-    return ToGrpc(Make(CallOf(*context), *writer));
+    return ToGrpc(Make(CallOf(*context), request->with_tables(), *writer));
   }
 
   grpc::Status BackupRestore(grpc::ServerContext* context,
@@ -69,15 +77,19 @@ class BackupService final : public admin::Backups::Service {
   }
 
  private:
-  absl::Status Make(const AdminCall& call, grpc::ServerWriter<admin::BackupPiece>& writer) const;
+  absl::Status Make(const AdminCall& call, bool with_tables,
+                    grpc::ServerWriter<admin::BackupPiece>& writer) const;
   void FillPolicies(admin::Backup* backup) const;
   void FillAudit(admin::Backup* backup) const;
 
   absl::Status ReadAndRestore(const AdminCall& call,
                               grpc::ServerReader<admin::BackupRestoreRequest>& reader,
                               admin::BackupRestoreResponse* response) const;
+  // Gives the rows that follow the Backup message to a TableRestore.
+  using RowSource = std::function<absl::Status(TableRestore&)>;
   absl::Status Restore(const AdminCall& call, const admin::BackupRestoreRequest& request,
-                       const admin::Backup& backup, admin::BackupRestoreResponse* response) const;
+                       const admin::Backup& backup, const RowSource& read_rows,
+                       admin::BackupRestoreResponse* response) const;
   // Checks that this node can use the backup.
   absl::Status CheckBackup(const admin::Backup& backup, PolicySettings* policy) const;
   absl::Status CheckKeys(const admin::Backup& backup) const;
@@ -88,7 +100,7 @@ class BackupService final : public admin::Backups::Service {
   std::atomic<bool> restoring_{false};
 };
 
-absl::Status BackupService::Make(const AdminCall& call,
+absl::Status BackupService::Make(const AdminCall& call, bool with_tables,
                                  grpc::ServerWriter<admin::BackupPiece>& writer) const {
   if (!parts_.policy.known()) {
     return absl::UnavailableError(
@@ -125,13 +137,18 @@ absl::Status BackupService::Make(const AdminCall& call,
   }
   backup.mutable_secrets_keys()->Assign(keys.begin(), keys.end());
   FillAudit(&backup);
+  if (with_tables) HOLDFAST_RETURN_IF_ERROR(ListBackupTables(parts_.tables.reader(), &backup));
   const std::string bytes = backup.SerializeAsString();
   for (size_t sent = 0; sent < bytes.size(); sent += kBackupPieceBytes) {
     piece.set_content(bytes.substr(sent, kBackupPieceBytes));
     if (!writer.Write(piece)) return absl::CancelledError("the client disconnected");
     piece.Clear();
   }
-  return absl::OkStatus();
+  if (backup.tables().empty()) return absl::OkStatus();
+  return SendBackupRows(parts_.tables.reader(), [&](std::string rows) {
+    piece.set_rows(std::move(rows));
+    return writer.Write(piece) ? absl::OkStatus() : absl::CancelledError("the client disconnected");
+  });
 }
 
 void BackupService::FillPolicies(admin::Backup* backup) const {
@@ -167,7 +184,8 @@ absl::Status BackupService::ReadAndRestore(const AdminCall& call,
   std::string bytes;
   if (!reader.Read(&request)) return absl::InvalidArgumentError("the request contains no backup");
   bytes = std::move(*request.mutable_content());
-  for (admin::BackupRestoreRequest more; reader.Read(&more);) {
+  admin::BackupRestoreRequest more;
+  while (reader.Read(&more) && more.rows().empty() && !more.rows_complete()) {
     if (bytes.size() + more.content().size() > kBackupBytesMax) {
       return MakeStatus(StatusCode::kInvalidArgument, "the backup has more than {} bytes",
                         kBackupBytesMax);
@@ -178,12 +196,19 @@ absl::Status BackupService::ReadAndRestore(const AdminCall& call,
   if (!backup.ParseFromString(bytes) || !backup.has_made()) {
     return absl::InvalidArgumentError("the file is not a Holdfast backup");
   }
-  return Restore(call, request, backup, response);
+  const auto read_rows = [&](TableRestore& tables) {
+    do {
+      HOLDFAST_RETURN_IF_ERROR(tables.Add(more.rows()));
+      if (more.rows_complete()) return tables.Finish();
+    } while (reader.Read(&more));
+    return absl::InvalidArgumentError("the backup's tables are incomplete; nothing was changed");
+  };
+  return Restore(call, request, backup, read_rows, response);
 }
 
 absl::Status BackupService::Restore(const AdminCall& call,
                                     const admin::BackupRestoreRequest& request,
-                                    const admin::Backup& backup,
+                                    const admin::Backup& backup, const RowSource& read_rows,
                                     admin::BackupRestoreResponse* response) const {
   HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRecordsLevel));
   HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
@@ -215,7 +240,16 @@ absl::Status BackupService::Restore(const AdminCall& call,
   for (std::string& line : LeftToDo(backup, policy, hosts)) {
     response->add_left_to_do(std::move(line));
   }
-  return request.dry_run() ? absl::OkStatus() : CarryOut(call, request.reason(), plan, backup);
+  // The rows are staged first, so that a damaged file changes nothing, and are switched last,
+  // because hosted domains name profiles of the policy.
+  TableRestore tables(parts_.tables, {.force = request.force(), .dry_run = request.dry_run()},
+                      response);
+  if (!backup.tables().empty()) HOLDFAST_RETURN_IF_ERROR(read_rows(tables));
+  if (request.dry_run()) return absl::OkStatus();
+  HOLDFAST_RETURN_IF_ERROR(CarryOut(call, request.reason(), plan, backup));
+  return Annotate(tables.Commit({call.Audited(), "restore", request.reason(),
+                                 format("tables of the {}", BackupText(backup))}),
+                  "the tables were not restored; repeat the command");
 }
 
 absl::Status BackupService::CheckBackup(const admin::Backup& backup, PolicySettings* policy) const {
@@ -265,10 +299,7 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
   head.set_verb("restore");
   head.set_reason(reason);
   head.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  const std::string what =
-      format("backup of {}, {}", backup.cluster_id(),
-             absl::FormatTime("%Y-%m-%d %H:%MZ", absl::FromUnixSeconds(backup.made().seconds()),
-                              absl::UTCTimeZone()));
+  const std::string what = BackupText(backup);
   // Leaves room for the log entry's overhead.
   constexpr size_t kBytesMax = kChangeBytesMax - 4096;
   const std::vector<command::SetRecords> commands = RestoreCommands(plan.changes, head, kBytesMax);

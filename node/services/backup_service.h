@@ -1,9 +1,9 @@
 // node/services/backup_service.h
-// The admin service that backs up and restores policy, users, keys and secrets
-// (proto/backup.proto). restore_plan.h defines the changes and their order.
+// The admin service that backs up and restores policy, users, keys, secrets and tables
+// (proto/backup.proto). restore_plan.h and table_backup.h define the changes.
 // Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
 // Errors:   an interrupted restore can be repeated on any node, and continues where it stopped.
-// Limits:   one restore at a time, of at most 256 MiB.
+// Limits:   one restore at a time, of at most 256 MiB plus the tables, which are streamed.
 #pragma once
 
 #include <memory>
@@ -18,6 +18,7 @@
 #include "node/groups/groups.h"
 #include "node/health/node_health.h"
 #include "node/records/secret_keys.h"
+#include "node/tables/table_store.h"
 
 namespace grpc {
 class Service;
@@ -36,6 +37,7 @@ struct BackupServiceParts {
   const NodeHealth& health;
   const Clock& clock;
   FreshRows fresh;
+  TableStore& tables;
 };
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);

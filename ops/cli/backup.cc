@@ -1,4 +1,4 @@
-// `holdfast backup` and `holdfast restore`: policy, users, keys and secrets in a file.
+// `holdfast backup` and `holdfast restore`: policy, users, keys, secrets and tables in a file.
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -6,8 +6,8 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,7 +25,10 @@ namespace {
 
 using BackupStub = admin::Backups::Stub;
 
+constexpr double kBackupSeconds = 300;
 constexpr double kRestoreSeconds = 300;
+// A restore gets a second more for this many rows of tables.
+constexpr double kRestoredRowsPerSecond = 5000;
 // Well below the message size limit of the admin socket.
 constexpr size_t kPieceBytes = 256 << 10;
 
@@ -37,61 +40,107 @@ struct BackupArguments {
   uint64_t policy_version = 0;
 };
 
-// Returns false after printing the error.
-bool Make(Session& session, std::string* content) {
-  return session.Stream<BackupStub, admin::BackupMakeRequest, admin::BackupPiece>(
-      &BackupStub::BackupMake, admin::BackupMakeRequest(), [&](const admin::BackupPiece& piece) {
+// Passes the bytes of a backup file to `append`. kCancelled: the error is printed already.
+absl::Status StreamBackup(Session& session, const AppendToFile& append) {
+  admin::BackupMakeRequest request;
+  request.set_with_tables(true);
+  BackupFileWriter writer;
+  std::string content;
+  bool has_rows = false;
+  absl::Status written;
+  const bool received = session.Stream<BackupStub, admin::BackupMakeRequest, admin::BackupPiece>(
+      &BackupStub::BackupMake, request, [&](const admin::BackupPiece& piece) {
         session.NoteLate(piece.late_groups());
-        *content += piece.content();
+        content += piece.content();
+        if (piece.rows().empty() || !written.ok()) return;
+        if (!std::exchange(has_rows, true)) written = append(writer.Content(content, true));
+        if (written.ok()) written = append(writer.Rows(piece.rows()));
       });
+  if (!received) return absl::CancelledError();
+  HOLDFAST_RETURN_IF_ERROR(written);
+  return append(has_rows ? writer.Rows("") : writer.Content(content, false));
 }
 
-// Reads, verifies and parses a backup file.
-bool Read(Session& session, const std::string& path, admin::Backup* backup) {
-  std::string bytes;
-  if (path == "-") {
-    bytes.assign(std::istreambuf_iterator<char>(session.in()), std::istreambuf_iterator<char>());
-  } else {
-    std::error_code none;
-    const bool is_folder = std::filesystem::is_directory(path, none);
-    errno = 0;
-    std::ifstream file(path, std::ios::binary);
-    if (is_folder || !file.is_open()) {
-      session.Fail(format("cannot read {}: {}", path, std::strerror(is_folder ? EISDIR : errno)));
-      return false;
-    }
-    bytes.assign(std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>());
-  }
-  const std::string_view name = path == "-" ? "standard input" : std::string_view(path);
-  const auto content = ReadBackupFile(bytes);
-  if (!content.ok()) {
-    session.Fail(format("{} {}", name, Message(content.status())));
-    return false;
-  }
-  if (!backup->ParseFromArray(content->data(), static_cast<int>(content->size()))) {
-    session.Fail(
-        format("{} was created by another program or by a newer version of Holdfast", name));
-    return false;
-  }
-  return true;
+// Returns the size of the file; nullopt after printing the error.
+std::optional<uint64_t> WriteBackup(Session& session, const std::string& path) {
+  uint64_t bytes = 0;
+  const auto produce = [&](const AppendToFile& append) {
+    return StreamBackup(session, [&](std::string_view piece) {
+      bytes += piece.size();
+      return append(piece);
+    });
+  };
+  const auto print = [&session](std::string_view piece) {
+    session.out() << piece;
+    return absl::OkStatus();
+  };
+  const absl::Status written =
+      path == "-" ? produce(print) : StreamNewFile(path, produce, {.secret = true});
+  if (absl::IsCancelled(written) || !session.Check(written)) return std::nullopt;
+  return bytes;
 }
+
+// A backup file that is being read. Its methods print their errors.
+class BackupInput {
+ public:
+  BackupInput(Session& session, const std::string& path)
+      : session_(session), path_(path), reader_(path == "-" ? session.in() : file_) {}
+
+  // Reads, verifies and parses what precedes the rows of the tables.
+  bool Read(admin::Backup* backup) {
+    if (path_ != "-") {
+      std::error_code none;
+      const bool is_folder = std::filesystem::is_directory(path_, none);
+      errno = 0;
+      file_.open(path_, std::ios::binary);
+      if (is_folder || !file_.is_open()) {
+        session_.Fail(
+            format("cannot read {}: {}", path_, std::strerror(is_folder ? EISDIR : errno)));
+        return false;
+      }
+    }
+    const absl::StatusOr<std::string> content = reader_.Content();
+    if (!content.ok()) return session_.Check(Named(content.status()));
+    if (backup->ParseFromString(*content)) return true;
+    return session_.Check(Named(absl::InvalidArgumentError(
+        "was created by another program or by a newer version of Holdfast")));
+  }
+
+  // Empty at the end. The error is for the caller to print.
+  absl::StatusOr<std::string> NextRows() {
+    absl::StatusOr<std::string> rows = reader_.Rows();
+    if (!rows.ok()) return Named(rows.status());
+    return rows;
+  }
+
+  bool VerifyRows() {
+    while (true) {
+      const absl::StatusOr<std::string> rows = NextRows();
+      if (!rows.ok() || rows->empty()) return session_.Check(rows.status());
+    }
+  }
+
+ private:
+  absl::Status Named(const absl::Status& problem) const {
+    return MakeStatus(problem.code(), "{} {}", path_ == "-" ? "standard input" : path_,
+                      Message(problem));
+  }
+
+  Session& session_;
+  const std::string path_;
+  std::ifstream file_;
+  BackupFileReader reader_;
+};
 
 void MakeFile(Session& session, const std::string& path) {
   if (path != "-" && FileExists(path)) {
     return session.Fail(format("{} already exists: a backup is never overwritten", path));
   }
-  std::string content;
-  if (!Make(session, &content)) return;
-  const std::string file = WriteBackupFile(content);
-  if (path == "-") {
-    session.out() << file;
-    return;
-  }
-  const absl::Status written = WriteNewFile(path, file, {.secret = true});
-  if (!written.ok()) return session.Fail(Message(written));
+  const std::optional<uint64_t> bytes = WriteBackup(session, path);
+  if (!bytes || path == "-") return;
   session.out() << format(
       "wrote {}, {}. Restoring it requires secrets.key: keep a copy of that in another place\n",
-      path, BytesText(file.size()));
+      path, BytesText(*bytes));
 }
 
 // Adds a backup to a directory of scheduled backups and deletes the oldest.
@@ -103,12 +152,8 @@ void MakeInFolder(Session& session, const std::string& folder, uint32_t keep) {
         << "note: no backup was made, because this node is waiting for its cluster to form\n";
     return;
   }
-  std::string content;
-  if (!Make(session, &content)) return;
-  absl::Status done = MakeDirectory(folder);
   const std::string path = format("{}/{}", folder, BackupName(SystemClock().Now()));
-  if (done.ok()) done = WriteNewFile(path, WriteBackupFile(content), {.secret = true});
-  if (!done.ok()) return session.Fail(Message(done));
+  if (!session.Check(MakeDirectory(folder)) || !WriteBackup(session, path)) return;
   session.out() << path << " written\n";
   std::vector<std::string> names;
   std::error_code error;
@@ -143,6 +188,7 @@ admin::BackupContents ContentsOf(const admin::Backup& backup) {
   }
   *contents.mutable_secrets_keys() = backup.secrets_keys();
   *contents.mutable_audit() = backup.audit();
+  *contents.mutable_tables() = backup.tables();
   return contents;
 }
 
@@ -164,7 +210,8 @@ void AddNames(std::string_view what, const google::protobuf::RepeatedPtrField<st
 
 void ShowBackup(Session& session, const BackupArguments& wanted) {
   admin::Backup backup;
-  if (!Read(session, wanted.shown, &backup)) return;
+  BackupInput input(session, wanted.shown);
+  if (!input.Read(&backup) || !input.VerifyRows()) return;
   if (wanted.policy_version != 0) return ShowPolicy(session, backup, wanted.policy_version);
   const admin::BackupContents contents = ContentsOf(backup);
   if (session.json()) return session.PrintJson(contents);
@@ -182,6 +229,9 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   AddNames("users", contents.users(), &table);
   AddNames("DKIM keys", contents.dkim_keys(), &table);
   AddNames("pauses", contents.pauses(), &table);
+  for (const admin::BackupTable& one : contents.tables()) {
+    table.AddRow({"table rows", CountText(one.rows()), Shown(one.name())});
+  }
   AddNames("nodes", nodes, &table);
   AddNames("required secrets keys", contents.secrets_keys(), &table);
   table.AddRow({"audit entries", CountText(static_cast<uint64_t>(contents.audit_size())),
@@ -203,6 +253,9 @@ void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer,
   }
   out << format("  secrets    {}\n  users      {}\n  DKIM keys  {}\n  pauses     {}\n",
                 answer.secrets(), answer.users(), answer.dkim_keys(), answer.pauses());
+  for (const admin::BackupTable& table : answer.tables()) {
+    out << format("  table      {}: {}\n", Shown(table.name()), CountOf(table.rows(), "row"));
+  }
   for (const std::string& name : answer.replaced()) {
     out << format("  {} {}\n", dry_run ? "would replace" : "replaced", Shown(name));
   }
@@ -211,27 +264,43 @@ void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer,
   for (const std::string& line : answer.left_to_do()) out << "- " << Shown(line) << '\n';
 }
 
-void Restore(Session& session, const std::string& path, admin::BackupRestoreRequest request) {
+void Restore(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
+             bool has_timeout) {
   admin::Backup backup;
-  if (!Read(session, path, &backup)) return;
+  BackupInput input(session, path);
+  if (!input.Read(&backup)) return;
   // The audit log is not restored: this cluster has its own.
   backup.clear_audit();
   const std::string bytes = backup.SerializeAsString();
-  const bool dry_run = request.dry_run();
-  std::vector<admin::BackupRestoreRequest> requests;
-  for (size_t sent = 0; sent < bytes.size() || requests.empty(); sent += kPieceBytes) {
-    request.set_content(bytes.substr(sent, kPieceBytes));
-    requests.push_back(std::exchange(request, {}));
-  }
+  double rows = 0;
+  for (const admin::BackupTable& table : backup.tables()) rows += static_cast<double>(table.rows());
+  if (!has_timeout) session.AllowSeconds(kRestoreSeconds + rows / kRestoredRowsPerSecond);
+  const bool dry_run = first.dry_run();
+  size_t sent = 0;
+  bool complete = backup.tables().empty();
+  const auto next = [&](admin::BackupRestoreRequest* request) -> absl::StatusOr<bool> {
+    if (sent == 0) *request = first;
+    if (sent == 0 || sent < bytes.size()) {
+      request->set_content(bytes.substr(sent, kPieceBytes));
+      sent += kPieceBytes;
+      return true;
+    }
+    if (complete) return false;
+    HOLDFAST_ASSIGN_OR_RETURN(*request->mutable_rows(), input.NextRows());
+    complete = request->rows().empty();
+    request->set_rows_complete(complete);
+    return true;
+  };
   admin::BackupRestoreResponse answer;
-  if (!session.Send(&BackupStub::BackupRestore, requests, &answer)) return;
+  if (!session.SendEach(&BackupStub::BackupRestore, next, &answer)) return;
   if (session.json()) return session.PrintJson(answer);
   PrintRestored(session, answer, dry_run);
   if (!dry_run) session.TellWhere();
 }
 
 void AddMake(CLI::App& app, Session& session) {
-  CLI::App* const backup = app.add_subcommand("backup", "Back up policy, users, keys and secrets");
+  CLI::App* const backup =
+      app.add_subcommand("backup", "Back up policy, users, keys, secrets and hosted domains");
   const auto wanted = std::make_shared<BackupArguments>();
   CLI::Option* const file =
       backup->add_option("FILE", wanted->file, "file to create; - for standard output");
@@ -260,7 +329,8 @@ void AddMake(CLI::App& app, Session& session) {
       "Examples:\n"
       "  holdfast backup holdfast.backup\n"
       "  holdfast backup --into /srv/backups --keep 30");
-  session.OnRun(backup, [&session, wanted, show] {
+  session.OnRun(backup, [&session, &app, wanted, show] {
+    if (app.count("--timeout") == 0) session.AllowSeconds(kBackupSeconds);
     if (show->parsed()) return ShowBackup(session, *wanted);
     if (!wanted->folder.empty()) return MakeInFolder(session, wanted->folder, wanted->keep);
     if (wanted->file.empty()) throw CLI::ValidationError("FILE", "specify a file or --into DIR");
@@ -286,8 +356,7 @@ void AddRestore(CLI::App& app, Session& session) {
       "  holdfast restore holdfast.backup --dry-run\n"
       "  holdfast restore holdfast.backup --reason \"new machines\"");
   session.OnRun(verb, [&session, &app, file, request] {
-    if (app.count("--timeout") == 0) session.AllowSeconds(kRestoreSeconds);
-    Restore(session, *file, *request);
+    Restore(session, *file, *request, app.count("--timeout") != 0);
   });
 }
 

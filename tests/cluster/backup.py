@@ -196,7 +196,7 @@ def broken_files_are_named(world: World) -> str:
     broken = world.folder / "broken"
     for content, why in ((b"", "is empty"), (whole[:-100], "is truncated: "), (whole[:-1] + b"?", "is damaged: "),
                          (b"postmaster_address: 'me'\n", "is not a Holdfast backup"),
-                         (b"holdfast backup 2 x\n", "was created by a newer version of Holdfast")):
+                         (b"holdfast backup 3 x\n", "was created by a newer version of Holdfast")):
         broken.write_bytes(content)
         for verb in (("restore",), ("backup", "show")):
             said = refusal(node, *verb, str(broken))

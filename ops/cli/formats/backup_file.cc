@@ -10,8 +10,14 @@ namespace holdfast::cli {
 namespace {
 
 constexpr std::string_view kMagic = "holdfast backup ";
-constexpr uint64_t kFormat = 1;
-// An upper bound for the first line.
+constexpr uint64_t kPlainFormat = 1;
+constexpr uint64_t kFormatWithRows = 2;
+constexpr std::string_view kRowsWord = "rows ";
+// Far more than a node writes, and less than it accepts in a message.
+constexpr uint64_t kRowsBytesMax = 2 << 20;
+// A damaged length must not decide how much memory is allocated.
+constexpr uint64_t kBackupReadBytes = 1 << 20;
+// An upper bound for the first line, and for those of sections.
 constexpr size_t kLineBytesMax = 80;
 
 constexpr std::string_view kNameBegin = "holdfast-";
@@ -42,44 +48,89 @@ bool IsBackupName(std::string_view name) {
 
 }  // namespace
 
-std::string WriteBackupFile(std::string_view content) {
-  return format("{}{} {} {:08x}\n{}", kMagic, kFormat, content.size(), Crc32c(content), content);
+std::string BackupFileWriter::Content(std::string_view content, bool has_rows) {
+  checksum_ = Crc32c(content);
+  return format("{}{} {} {:08x}\n{}", kMagic, has_rows ? kFormatWithRows : kPlainFormat,
+                content.size(), checksum_, content);
 }
 
-absl::StatusOr<std::string_view> ReadBackupFile(std::string_view file) {
-  if (file.empty()) return Wrong("is empty");
-  const std::string_view beginning = file.substr(0, kMagic.size());
-  if (beginning != kMagic) {
-    return Wrong(kMagic.starts_with(beginning) ? "is truncated in its first line"
-                                               : "is not a Holdfast backup");
+std::string BackupFileWriter::Rows(std::string_view rows) {
+  checksum_ = Crc32c(rows, checksum_);
+  return format("{}{} {:08x}\n{}", kRowsWord, rows.size(), checksum_, rows);
+}
+
+std::string BackupFileReader::Line() {
+  std::string line;
+  for (char c = 0; c != '\n' && line.size() < kMagic.size() + kLineBytesMax && in_.get(c);) {
+    line += c;
   }
-  std::string_view rest = file.substr(kMagic.size());
+  return line;
+}
+
+absl::StatusOr<std::string> BackupFileReader::Checked(uint64_t bytes, uint64_t checksum) {
+  std::string read;
+  while (read.size() < bytes && in_) {
+    const size_t before = read.size();
+    read.resize(before + std::min(bytes - before, kBackupReadBytes));
+    in_.read(read.data() + before, static_cast<std::streamsize>(read.size() - before));
+    read.resize(before + static_cast<size_t>(in_.gcount()));
+  }
+  if (read.size() < bytes) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "is truncated: it has {} of {} bytes; copy it again", read.size(), bytes);
+  }
+  checksum_ = Crc32c(read, checksum_);
+  if (checksum_ != checksum || (ended_ && in_.peek() != std::istream::traits_type::eof())) {
+    return Wrong("is damaged: the checksum does not match; copy it again");
+  }
+  return read;
+}
+
+absl::StatusOr<std::string> BackupFileReader::Content() {
+  const std::string line = Line();
+  if (line.empty()) return Wrong("is empty");
+  if (!line.starts_with(kMagic)) {
+    return Wrong(kMagic.starts_with(line) ? "is truncated in its first line"
+                                          : "is not a Holdfast backup");
+  }
+  std::string_view rest = std::string_view(line).substr(kMagic.size());
   uint64_t format_number = 0;
   uint64_t bytes = 0;
   uint64_t checksum = 0;
-  if (rest.substr(0, kLineBytesMax).find('\n') == std::string_view::npos) {
+  if (!rest.ends_with('\n')) {
     return Wrong(rest.size() < kLineBytesMax ? "is truncated in its first line"
                                              : "is damaged in its first line");
   }
   if (!TakeNumber(&rest, 10, ' ', &format_number)) return Wrong("is damaged in its first line");
-  if (format_number > kFormat) {
+  if (format_number > kFormatWithRows) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "was created by a newer version of Holdfast (format {}): use the `holdfast` "
                       "program of that version",
                       format_number);
   }
-  if (format_number != kFormat || !TakeNumber(&rest, 10, ' ', &bytes) ||
+  if (format_number < kPlainFormat || !TakeNumber(&rest, 10, ' ', &bytes) ||
       !TakeNumber(&rest, 16, '\n', &checksum)) {
     return Wrong("is damaged in its first line");
   }
-  if (rest.size() < bytes) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "is truncated: it has {} of {} bytes; copy it again", rest.size(), bytes);
+  ended_ = format_number == kPlainFormat;
+  return Checked(bytes, checksum);
+}
+
+absl::StatusOr<std::string> BackupFileReader::Rows() {
+  if (ended_) return std::string();
+  const std::string line = Line();
+  std::string_view rest = std::string_view(line).substr(std::min(line.size(), kRowsWord.size()));
+  uint64_t bytes = 0;
+  uint64_t checksum = 0;
+  const bool has_line = line.starts_with(kRowsWord) && TakeNumber(&rest, 10, ' ', &bytes) &&
+                        TakeNumber(&rest, 16, '\n', &checksum) && bytes <= kRowsBytesMax;
+  absl::StatusOr<std::string> rows = Wrong("is damaged in its tables; copy it again");
+  if (has_line) {
+    ended_ = bytes == 0;
+    rows = Checked(bytes, checksum);
   }
-  if (rest.size() > bytes || Crc32c(rest) != checksum) {
-    return Wrong("is damaged: the checksum does not match; copy it again");
-  }
-  return rest;
+  if (!rows.ok() && in_.fail()) return Wrong("is truncated in its tables; copy it again");
+  return rows;
 }
 
 std::string BackupName(absl::Time made) {

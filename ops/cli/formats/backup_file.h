@@ -3,15 +3,23 @@
 //
 //   holdfast backup 1 48213 9d1f03ac
 //
-// The numbers are the format version, the length of the content, and its CRC-32C. Also defines the
+// The numbers are the format version, the length of the content, and its CRC-32C. Format 2 is used
+// only for a backup with replicated tables. Its content is followed by sections, each with a line
+// and a serialized BackupRows, so that it can be written and read in bounded memory:
+//
+//   rows 262190 5be0cd19
+//
+// Each checksum continues the previous one. A section of length 0 ends the file. Also defines the
 // file names of scheduled backups.
-// Threads: pure functions.
+// Threads: thread-compatible.
 // Errors:  kInvalidArgument, with a text that is meant to follow the file name.
 #pragma once
 
 #include <absl/time/time.h>
 
 #include <cstddef>
+#include <cstdint>
+#include <istream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,9 +28,36 @@
 
 namespace holdfast::cli {
 
-std::string WriteBackupFile(std::string_view content);
-// The content lives as long as `file`.
-absl::StatusOr<std::string_view> ReadBackupFile(std::string_view file);
+// Makes the bytes of a file, piece by piece.
+class BackupFileWriter {
+ public:
+  // The beginning; without `has_rows`, the whole file.
+  std::string Content(std::string_view content, bool has_rows);
+  // A section. Empty `rows` end the file.
+  std::string Rows(std::string_view rows);
+
+ private:
+  uint32_t checksum_ = 0;
+};
+
+class BackupFileReader {
+ public:
+  explicit BackupFileReader(std::istream& in) : in_(in) {}
+
+  // Call it first, and once.
+  absl::StatusOr<std::string> Content();
+  // The next section. Empty: the file has ended, and all of it was intact.
+  absl::StatusOr<std::string> Rows();
+
+ private:
+  // Up to and including the line's end, but of bounded length.
+  std::string Line();
+  absl::StatusOr<std::string> Checked(uint64_t bytes, uint64_t checksum);
+
+  std::istream& in_;
+  uint32_t checksum_ = 0;
+  bool ended_ = false;
+};
 
 // "holdfast-20261223-031104.backup", in UTC, so that names sort by age.
 std::string BackupName(absl::Time made);

@@ -2,8 +2,32 @@
 
 #include <gtest/gtest.h>
 
+#include <sstream>
+
 namespace holdfast::cli {
 namespace {
+
+std::string WriteBackupFile(std::string_view content) {
+  return BackupFileWriter().Content(content, /*has_rows=*/false);
+}
+
+// The content, followed by "|" and each section.
+absl::StatusOr<std::string> ReadBackupFile(std::string_view file) {
+  std::istringstream in{std::string(file)};
+  BackupFileReader reader(in);
+  HOLDFAST_ASSIGN_OR_RETURN(std::string all, reader.Content());
+  while (true) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string rows, reader.Rows());
+    if (rows.empty()) return all;
+    all.append("|").append(rows);
+  }
+}
+
+std::vector<std::string> PiecesWithRows() {
+  BackupFileWriter writer;
+  return {writer.Content("content", /*has_rows=*/true), writer.Rows("first"),
+          writer.Rows("second\n"), writer.Rows("")};
+}
 
 std::string Problem(std::string_view file) {
   return std::string(Message(ReadBackupFile(file).status()));
@@ -25,8 +49,8 @@ TEST(BackupFileTest, SaysWhatIsWrongWithAFile) {
   EXPECT_EQ(Problem(""), "is empty");
   EXPECT_EQ(Problem("postmaster_address: \"ops@example.com\"\n"), "is not a Holdfast backup");
   EXPECT_EQ(Problem(std::string(5000, '\0')), "is not a Holdfast backup");
-  EXPECT_EQ(Problem("holdfast backup 2 something else\nand more"),
-            "was created by a newer version of Holdfast (format 2): use the `holdfast` program of "
+  EXPECT_EQ(Problem("holdfast backup 3 something else\nand more"),
+            "was created by a newer version of Holdfast (format 3): use the `holdfast` program of "
             "that version");
   EXPECT_EQ(Problem(file.substr(0, 9)), "is truncated in its first line");
   EXPECT_EQ(Problem(file.substr(0, 25)), "is truncated in its first line");
@@ -42,13 +66,30 @@ TEST(BackupFileTest, SaysWhatIsWrongWithAFile) {
 }
 
 TEST(BackupFileTest, NoByteMayChange) {
-  const std::string file = WriteBackupFile("content");
-  for (size_t i = 0; i < file.size(); ++i) {
-    std::string changed = file;
-    changed[i] = static_cast<char>(changed[i] ^ 1);
-    EXPECT_FALSE(ReadBackupFile(changed).ok()) << changed;
-    EXPECT_FALSE(ReadBackupFile(file.substr(0, i)).ok()) << i;
+  const std::vector<std::string> pieces = PiecesWithRows();
+  for (const std::string& file :
+       {WriteBackupFile("content"), pieces[0] + pieces[1] + pieces[2] + pieces[3]}) {
+    ASSERT_TRUE(ReadBackupFile(file).ok());
+    for (size_t i = 0; i < file.size(); ++i) {
+      std::string changed = file;
+      changed[i] = static_cast<char>(changed[i] ^ 1);
+      EXPECT_FALSE(ReadBackupFile(changed).ok()) << changed;
+      EXPECT_FALSE(ReadBackupFile(file.substr(0, i)).ok()) << i;
+    }
   }
+}
+
+TEST(BackupFileTest, SectionsMustBeCompleteAndInOrder) {
+  const std::vector<std::string> pieces = PiecesWithRows();
+  const std::string file = pieces[0] + pieces[1] + pieces[2] + pieces[3];
+  EXPECT_EQ(ReadBackupFile(file).value_or(""), "content|first|second\n");
+  EXPECT_EQ(Problem(pieces[0] + pieces[1]), "is truncated in its tables; copy it again");
+  const std::string damaged = "is damaged: the checksum does not match; copy it again";
+  EXPECT_EQ(Problem(pieces[0] + pieces[1] + pieces[3]), damaged);
+  EXPECT_EQ(Problem(pieces[0] + pieces[2] + pieces[1] + pieces[3]), damaged);
+  EXPECT_EQ(Problem(file + "\n"), damaged);
+  EXPECT_EQ(Problem(pieces[0] + "rows 99999999999 0\nx"),
+            "is damaged in its tables; copy it again");
 }
 
 TEST(BackupFileTest, TheNewestOfAFolderStay) {

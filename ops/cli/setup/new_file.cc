@@ -36,7 +36,6 @@ absl::Status WriteAll(int file, std::string_view bytes, const std::string& path)
     if (written < 0) return Refused("write", path);
     bytes.remove_prefix(static_cast<size_t>(written));
   }
-  if (fsync(file) != 0) return Refused("sync", path);
   return absl::OkStatus();
 }
 
@@ -85,11 +84,20 @@ absl::Status SyncDirectoryOf(const std::string& path) {
 
 absl::Status WriteNewFile(const std::string& path, std::string_view bytes,
                           const NewFileOptions& options) {
+  return StreamNewFile(
+      path, [bytes](const AppendToFile& append) { return append(bytes); }, options);
+}
+
+absl::Status StreamNewFile(const std::string& path,
+                           const std::function<absl::Status(const AppendToFile& append)>& produce,
+                           const NewFileOptions& options) {
   std::string temporary = path + ".new-XXXXXX";
   // Exclusive, and 0600 from the beginning.
   const int file = mkostemp(temporary.data(), O_CLOEXEC);
   if (file < 0) return Refused("create", path);
-  absl::Status status = WriteAll(file, bytes, path);
+  absl::Status status =
+      produce([file, &path](std::string_view bytes) { return WriteAll(file, bytes, path); });
+  if (status.ok() && fsync(file) != 0) status = Refused("sync", path);
   if (status.ok()) status = SetRights(file, path, options);
   if (close(file) != 0 && status.ok()) status = Refused("write", path);
   if (status.ok()) status = Publish(temporary, path, options.replace);

@@ -6,6 +6,7 @@
 //          refused; the message has the path and the reason.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -26,6 +27,13 @@ struct NewFileOptions {
 
 absl::Status WriteNewFile(const std::string& path, std::string_view bytes,
                           const NewFileOptions& options);
+
+// The same for content that is too large for memory: `produce` passes it to `append` in pieces. If
+// it returns an error, so does this function, and no file is left.
+using AppendToFile = std::function<absl::Status(std::string_view bytes)>;
+absl::Status StreamNewFile(const std::string& path,
+                           const std::function<absl::Status(const AppendToFile& append)>& produce,
+                           const NewFileOptions& options);
 
 // Makes the directory (0700) unless it is there. Its parent must be.
 absl::Status MakeDirectory(const std::string& path);
