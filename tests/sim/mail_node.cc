@@ -233,6 +233,8 @@ MailNode::MailNode(HostNode& node, const MailCluster& cluster, const std::vector
   const bool has_file = !joined && node.id().value() % 2 == 1;
   options.seed_policy_text = has_file ? cluster.policy_text : "";
   options.mutation = cluster.mutation;
+  options.tables = cluster.tables;
+  options.table_reads = &node.io_context();
   options.watch_intents = [this](node::IntentRecorder& intents) {
     return std::make_unique<WatchedFence>(node_, *this, cluster_, intents);
   };

@@ -45,6 +45,7 @@ struct MailCluster {
   uint32_t queue_groups = 1;
   node::TimingSettings timing;
   node::AttemptSettings attempts;
+  node::TableStore::Options tables;
   uint64_t submission_memory_bytes = uint64_t{4} << 20;
   std::string policy_text;
   std::string notes_directory;
@@ -88,6 +89,7 @@ class MailNode final : public NodeInside {
   void HangsUp(const std::string& queue_id) { relay_->submit().Unconfirmed(queue_id); }
   bool leads(GroupId group) const { return state_.leaders.Leads(group); }
   const node::FeatureLevel& level() const { return state_.level; }
+  node::TableStore& tables() { return relay_->tables(); }
   std::vector<NodeId> AllMembers() const;
   std::vector<node::SpokenLevels> WhatMembersSpeak() const;
   void HandOver(GroupId group, NodeId target);

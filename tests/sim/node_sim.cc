@@ -90,9 +90,10 @@ NodeSim::NodeSim(const NodeSimOptions& options)
   cluster_->tls = *std::move(tls);
   DrawAttempts();
   if (partial_kind_ != PartialKind::kNone) UsePartialSettings(count);
+  DrawTables();
   MakeNodes(count);
   if (members_change_) BeginMembers();
-  BeginLevels();
+  if (tables_ == nullptr) BeginLevels();
   network_->SetApart([this](NodeId a, NodeId b) {
     return (members_ != nullptr && members_->Apart(a, b)) ||
            (levels_ != nullptr && levels_->Apart(a, b));
@@ -504,6 +505,7 @@ void NodeSim::Heal() {
   HandOverInOrder();
   HandOverBeyondDots();
   clients_->End();
+  if (tables_ != nullptr) tables_->Finish();
   Settle();
 }
 
@@ -569,6 +571,7 @@ std::string NodeSim::Unsettled() {
   }
   if (members_ != nullptr) all += members_->Unsettled();
   if (levels_ != nullptr) all += levels_->Unsettled();
+  if (tables_ != nullptr && all.empty()) all += tables_->Unsettled();
   for (const auto& node : nodes_) {
     if (node->lost() || node->retired()) continue;
     if (!node->running()) {
@@ -666,6 +669,7 @@ NodeSimResult NodeSim::Run() {
     result.raises = levels_->raises();
     result.raises_refused = levels_->refusals();
   }
+  if (tables_ != nullptr) result.tables = tables_->counts();
   result.simulated_seconds = absl::ToDoubleSeconds(loop_.now());
   return result;
 }

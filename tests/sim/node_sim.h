@@ -20,6 +20,7 @@
 #include "tests/sim/mail_faults.h"
 #include "tests/sim/mail_levels.h"
 #include "tests/sim/mail_members.h"
+#include "tests/sim/mail_tables.h"
 #include "tests/sim/partial_failure.h"
 
 namespace holdfast::raft_test {
@@ -47,6 +48,11 @@ struct NodeSimOptions {
   // kPartialFromSeed on.
   std::optional<PartialKind> partial;
   static constexpr uint64_t kPartialFromSeed = 1000;
+  // Whether the replicated tables are used (MailTables), instead of upgrades. kBySeed: in one seed
+  // in twenty from kTablesFromSeed on. kLoseRows: with a bug that the checks must find.
+  enum class Tables { kBySeed, kUse, kLoseRows };
+  Tables tables = Tables::kBySeed;
+  static constexpr uint64_t kTablesFromSeed = 1000;
   bool trace = false;
   node::NodeMutation mutation = node::NodeMutation::kNone;
 };
@@ -79,6 +85,7 @@ struct NodeSimResult {
   uint64_t installs = 0;  // Of other builds.
   uint64_t raises = 0;    // Of the feature level.
   uint64_t raises_refused = 0;
+  MailTables::Counts tables;
   double simulated_seconds = 0;
 };
 
@@ -133,6 +140,7 @@ class NodeSim {
   HostNode& AddNode(const std::vector<NodeId>& voters, const std::vector<NodeId>& peers);
   void BeginMembers();
   void BeginLevels();
+  void DrawTables();
   void DrawWipes();
   void WipeOne();
   void DriftClocks();
@@ -187,6 +195,7 @@ class NodeSim {
   bool clocks_drift_ = false;
   std::unique_ptr<MailMembers> members_;     // Null: they stay.
   std::unique_ptr<MailLevels> levels_;       // Null: one build.
+  std::unique_ptr<MailTables> tables_;       // Null: no tables.
   std::unique_ptr<PartialFailure> partial_;  // Null: random faults.
   bool healing_ = false;
   uint64_t limit_max_ = 0;  // Of connections at a destination, in any policy so far.

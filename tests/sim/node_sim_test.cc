@@ -75,6 +75,37 @@ TEST(NodeSimTest, KeepsWorkingDuringPartialFailures) {
   }
 }
 
+TEST(NodeSimTest, TablesStayWholeAndEqualUnderFaults) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kUse;
+  MailTables::Counts sum;
+  // From 11 on members change, and disks may be bad.
+  for (options.seed = 8; options.seed <= 15; ++options.seed) {
+    const NodeSimResult result = RunNodeSim(options);
+    ASSERT_EQ(result.error, "") << "seed " << options.seed;
+    sum.loads += result.tables.loads;
+    sum.abandoned += result.tables.abandoned;
+    sum.snapshots += result.tables.snapshots;
+    sum.increments += result.tables.increments;
+    sum.conflicts += result.tables.conflicts;
+    sum.current_reads += result.tables.current_reads;
+  }
+  EXPECT_GT(sum.loads, 100u);
+  EXPECT_GT(sum.abandoned, 20u);
+  EXPECT_GT(sum.snapshots, 5u);
+  EXPECT_GT(sum.increments, 100u);
+  EXPECT_GT(sum.conflicts, 20u);
+  EXPECT_GT(sum.current_reads, 100u);
+}
+
+TEST(NodeSimTest, FindsAHalfLoadedList) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kLoseRows;
+  EXPECT_NE(RunNodeSim(options).error.find("not a whole committed load"), std::string::npos);
+}
+
 TEST(NodeSimTest, EqualSeedsGiveEqualRuns) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
