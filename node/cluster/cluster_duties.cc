@@ -138,7 +138,9 @@ void ClusterDuties::FollowPolicy(const std::vector<raft::GroupStatus>& groups) {
   const bool none = parts_.policy.Current()->version() == 0;
   const bool to_seed = none && !options_.seed_policy_text.empty();
   const bool begun = HasBegun();
-  const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups)));
+  // Domains may have been added while this node was down. Their mail must not follow other routes.
+  const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups))) &&
+                     (parts_.policy.known() || options_.knows_hosted_domains());
   parts_.policy.SetKnown(known);
   parts_.health.SetPolicyPending(!known);
   if (begun && to_seed && !clock_off_) SeedPolicy();

@@ -72,6 +72,8 @@ class ClusterDuties {
     // `on_begun` hears, on the ticker's thread, that there is nothing left to agree.
     uint32_t first_level = kFirstFeatureLevel;
     std::function<void()> on_begun = [] {};
+    // Whether this node's hosted domains are current. Asked after a start, until they are.
+    std::function<bool()> knows_hosted_domains = [] { return true; };
   };
 
   ClusterDuties(const Parts& parts, Options options);

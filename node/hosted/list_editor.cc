@@ -294,11 +294,11 @@ absl::Status ListLoad::Finish(absl::Time deadline) {
 }
 
 absl::Status ListLoad::Commit(absl::Time deadline) {
-  std::optional<TableAudit> audit =
-      TableAudit{call_.actor, "recipients load", call_.reason,
-                 format("{}{}{} domains, +{} -{}{}{}", source_, source_.empty() ? "" : ": ",
-                        response_->domains(), response_->added(), response_->removed(),
-                        aliases_ ? " aliases" : "", force_ ? ", forced" : "")};
+  std::optional<TableAudit> audit = TableAudit{
+      call_.actor, "recipients load", call_.reason,
+      format("{}{}{} domain{}, +{} -{}{}{}", source_, source_.empty() ? "" : ": ",
+             response_->domains(), response_->domains() == 1 ? "" : "s", response_->added(),
+             response_->removed(), aliases_ ? " aliases" : "", force_ ? ", forced" : "")};
   if (response_->domains_changed() > deleted_.size()) {
     HOLDFAST_RETURN_IF_ERROR(load_.Commit(std::exchange(audit, std::nullopt)));
   }

@@ -41,7 +41,7 @@ TEST_F(ListEditorTest, ALoadReplacesTheListsItNamesAndWritesOneAuditLine) {
   EXPECT_EQ(response.entries(), 3u);
   EXPECT_TRUE(Listed("w") && Listed("y") && !Listed("x") && Listed("x", "b.example"));
   ASSERT_EQ(fake_.audit.size(), 2u);
-  EXPECT_EQ(fake_.audit[1].detail(), "1 domains, +2 -1");
+  EXPECT_EQ(fake_.audit[1].detail(), "1 domain, +2 -1");
 }
 
 TEST_F(ListEditorTest, ADryRunAndAnUnchangedListWriteNothing) {

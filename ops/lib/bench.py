@@ -15,6 +15,7 @@ import time
 from types import ModuleType
 from typing import Any
 
+import bench_hosted
 import bench_idle
 import bench_latency
 import bench_links
@@ -43,6 +44,8 @@ OPTIONS = {
     "queued": "messages",
     "mbit": "each node's uplink, in Mbit/s",
     "round-trip": "milliseconds between two nodes; 1 adds no delay",
+    "domains": "hosted domains",
+    "addresses": "recipients of all hosted domains together",
     "relayed": "messages before the second measurement",
 }
 
@@ -69,6 +72,9 @@ MEASUREMENTS = {
                         {"nodes": 3, **MAIL, "messages": 5000, "relayed": 50_000, "runs": 1}),
     "queue": Measurement(bench_queue, "memory, other mail's CPU time and the restart with a long queue",
                          {"queued": 100_000, "messages": 5000, "bytes": 4096, "sessions": 20}),
+    "hosted": Measurement(bench_hosted, "load time, memory and CPU time a message with large recipient tables",
+                          {"nodes": 3, **MAIL, "messages": 20_000, "domains": 10_000, "addresses": 2_000_000,
+                           "runs": 3}),
     "survive": Measurement(survive, "how long accepting stops when a node is killed, and when its mail goes on",
                            {"rate": 300, "bytes": 1024, "sessions": 50, "seconds": 10, "runs": 5}),
     "links": Measurement(bench_links, "time and traffic of a large message over narrow links between the nodes",

@@ -1,0 +1,37 @@
+#include <gtest/gtest.h>
+
+#include "node/config/config_reader.h"
+#include "node/config/domain_profiles.h"
+
+namespace holdfast::node {
+namespace {
+
+TEST(DomainProfileReaderTest, AProfileHasItsOwnValuesAndTheTlsOfOutbound) {
+  const auto policy = ReadPolicy(R"(
+      outbound { tls: TLS_ENCRYPT }
+      domain_profiles { name: "p" verify: ASK_PRIMARY dsn: ALWAYS queue_bytes_max: 4096
+                        keep_delivered: "7d" unverified_per_hour_max: 0 })");
+  ASSERT_TRUE(policy.ok()) << policy.ProblemText("policy");
+  const auto& profiles = policy.settings.domain_profiles->by_name;
+  const DomainProfile& profile = profiles.at("p");
+  EXPECT_EQ(profile.verify, RecipientVerification::kAskPrimary);
+  EXPECT_EQ(profile.dsn, ProfileDsn::kAlways);
+  EXPECT_EQ(profile.queue_bytes_max, 4096u);
+  EXPECT_EQ(profile.keep_delivered, absl::Hours(7 * 24));
+  EXPECT_EQ(profile.unverified_per_hour_max, 0u);
+  EXPECT_EQ(profile.tls, TlsPolicy::kEncrypt);
+  EXPECT_EQ(profiles.at("default").tls, TlsPolicy::kEncrypt);
+}
+
+TEST(DomainProfileReaderTest, InvalidProfilesAreRefused) {
+  for (const char* text : {R"(domain_profiles {})", R"(domain_profiles { name: "a b" })",
+                           R"(domain_profiles { name: "p" } domain_profiles { name: "p" })",
+                           R"(domain_profiles { name: "p" expiry: "0s" })",
+                           R"(domain_profiles { name: "p" verify_sender: "nobody" })"}) {
+    EXPECT_FALSE(ReadPolicy(text).ok()) << text;
+  }
+  EXPECT_FALSE(ReadPolicy(R"(domain_profiles { name: "p" })", {.feature_level = 2}).ok());
+}
+
+}  // namespace
+}  // namespace holdfast::node

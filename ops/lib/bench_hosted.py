@@ -1,0 +1,85 @@
+"""What large tables of hosted domains and recipients cost: load time, memory, and CPU time for each message.
+
+Two clusters take turns with the same mail from an untrusted client. One has a wildcard in relay_domains and no tables.
+The other hosts the domains, and finds each recipient in its domain's list. The CPU time is that of all nodes together,
+and includes delivery. The profile has `dsn: ALWAYS`, so that neither cluster evaluates SPF.
+"""
+
+import argparse
+import dataclasses
+import pathlib
+import statistics
+import sys
+import time
+
+import cases
+import cpu
+import holdfast_bench
+from bench_queue import resident_mib
+from mail_run import DRAIN_SECONDS, Mail, offer
+from relays import Holdfast, to_sink
+
+UNTRUSTED = 'trusted_networks: "192.0.2.0/24"\n'
+SETTLE_SECONDS = 10
+
+
+def memory(relay: Holdfast) -> str:
+    return ", ".join(f"{resident_mib(pid):.0f}" for pid in relay.pids()) + " MiB resident"
+
+
+def timed(relay: Holdfast, *arguments: str) -> float:
+    begin = time.monotonic()
+    relay.nodes[0].cli(*arguments, timeout=DRAIN_SECONDS)
+    return time.monotonic() - begin
+
+
+def load_tables(relay: Holdfast, domains: list[str], addresses: int, primary: str) -> None:
+    """The addresses are those that holdfast-bench sends to."""
+    folder: pathlib.Path = relay.nodes[0].directory
+    (folder / "domains.txt").write_text("".join(f"{domain}\n" for domain in domains))
+    with open(folder / "addresses.txt", "w", encoding="ascii") as file:
+        file.writelines(f"u{number}.0@{domains[number % len(domains)]}\n" for number in range(addresses))
+    print(f"before the load: {memory(relay)}", flush=True)
+    seconds = timed(relay, "hosted", "load", str(folder / "domains.txt"), "--primary", primary, "--profile", "bench")
+    print(f"hosted load, {len(domains):,} domains: {seconds:.1f} s", flush=True)
+    for title in (f"{addresses:,} addresses", "the same file again"):
+        seconds = timed(relay, "recipients", "load", str(folder / "addresses.txt"))
+        print(f"recipients load, {title}: {seconds:.1f} s; {memory(relay)}", flush=True)
+
+
+def cpu_us(relay: Holdfast, sink: holdfast_bench.Sink, mail: Mail, domains: list[str]) -> float:
+    goal = sink.arrived() + mail.messages
+    with cpu.Meter(relay.pids) as meter:
+        offer(relay, mail, None, *(word for domain in domains for word in ("--domain", domain)))
+        cases.wait_until(lambda: sink.arrived() >= goal, DRAIN_SECONDS, "all mail has arrived", poll=0.02)
+        cases.wait_until(relay.drained, DRAIN_SECONDS, "the queue is empty", poll=0.02)
+    return sum(meter.seconds.values()) * 1e6 / mail.messages
+
+
+def run(options: argparse.Namespace, machine: str) -> int:
+    cases.expect(options.messages <= options.addresses, "--messages must not exceed --addresses")
+    print(f"machine: {machine}", flush=True)
+    domains = [f"d{number}.hosted.test" for number in range(options.domains)]
+    mail = Mail(options.messages, options.bytes, options.sessions)
+    with holdfast_bench.Sink() as sink:
+        def make(policy: str) -> Holdfast:
+            base = to_sink(sink.port, options.connections_out)
+            return Holdfast(options.nodes, dataclasses.replace(base, policy_extra=UNTRUSTED + policy))
+
+        with make('relay_domains { domain: ".hosted.test" }') as plain, \
+                make('domain_profiles { name: "bench" dsn: ALWAYS }') as hosted:
+            load_tables(hosted, domains, options.addresses, f"[127.0.0.1]:{sink.port}")
+            time.sleep(SETTLE_SECONDS)
+            # The first round only warms up.
+            rounds = [[cpu_us(relay, sink, mail, domains) for relay in (plain, hosted)]
+                      for _ in range(options.runs + 1)][1:]
+            without, with_tables = (statistics.median(column) for column in zip(*rounds))
+            print(f"without tables: {without:.0f} us of CPU time a message; {memory(plain)}")
+            print(f"with tables:    {with_tables:.0f} us of CPU time a message; {memory(hosted)}")
+            print(f"difference:     {100 * (with_tables / without - 1):+.1f} % "
+                  f"(rounds: {', '.join(f'{100 * (b / a - 1):+.1f}' for a, b in rounds)})")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit("see ops/dev bench hosted --help")
