@@ -21,8 +21,10 @@ namespace holdfast::cli {
 namespace {
 
 constexpr std::string_view kPostfixFolder = "/etc/postfix";
-constexpr std::uintmax_t kImportedFileBytesMax = 64 << 20;
+constexpr std::uintmax_t kImportedFileBytesMax = 256 << 20;
 constexpr size_t kColumns = 100;
+constexpr std::string_view kDomainsFile = "hosted-domains.csv";
+constexpr std::string_view kRecipientsFile = "hosted-recipients.txt";
 
 struct ImportRequest {
   std::string from = std::string(kPostfixFolder);
@@ -31,6 +33,7 @@ struct ImportRequest {
   std::string node_file;
   std::string secrets;
   std::string postmaster;
+  std::string hosted;
 };
 
 // Devices and pipes are refused, because reading them may never end.
@@ -111,6 +114,7 @@ class ImportRun {
     (void)gethostname(name.data(), name.size() - 1);  // On failure, "localhost" is used.
     source->machine = name.front() == '\0' ? "localhost" : name.data();
     source->postmaster = request_.postmaster;
+    source->prefer_hosted = !request_.hosted.empty();
     source->folder = folder;
     source->read = [folder](const std::string& path) { return ReadNamedFile(folder, path); };
     return true;
@@ -123,8 +127,22 @@ class ImportRun {
     return status.ok();
   }
 
+  // Without --hosted, the lists are written next to the policy.
+  std::string HostedPath(std::string_view name) const {
+    if (!request_.hosted.empty()) return format("{}/{}", request_.hosted, name);
+    return (std::filesystem::path(request_.out).parent_path() / name).string();
+  }
+
+  bool WriteHostedLists() {
+    const PostfixHostedLists& lists = result_.hosted;
+    if (lists.domains.empty() || (request_.hosted.empty() && request_.out.empty())) return true;
+    if (!request_.hosted.empty() && !session_.Check(MakeDirectory(request_.hosted))) return false;
+    return Write(HostedPath(kDomainsFile), lists.domains, {}) &&
+           (lists.recipients.empty() || Write(HostedPath(kRecipientsFile), lists.recipients, {}));
+  }
+
   bool WriteFiles() {
-    if (!Write(request_.out, result_.policy, {}) ||
+    if (!WriteHostedLists() || !Write(request_.out, result_.policy, {}) ||
         !Write(request_.node_file, result_.node_file, {})) {
       return false;
     }
@@ -143,15 +161,24 @@ class ImportRun {
     std::vector<std::string> commands;
     for (const PostfixSecret& secret : result_.secrets) {
       const std::string place = PlaceOf(secret.from.file, secret.from.line);
+      const std::string what =
+          secret.is_zone ? "zone of the blocklist" : format("password of {}", secret.user);
       commands.push_back(
           request_.secrets.empty()
-              ? format("holdfast secret set {}  # password of {}, {}", secret.name, secret.user,
-                       place)
+              ? format("holdfast secret set {}  # {}, {}", secret.name, what, place)
               : format("holdfast secret set {0} < {1}/{0}", secret.name, request_.secrets));
     }
     commands.insert(commands.end(), result_.users.begin(), result_.users.end());
+    if (!result_.hosted.domains.empty()) {
+      commands.push_back(format("holdfast hosted load {}", HostedPath(kDomainsFile)));
+    }
+    if (!result_.hosted.recipients.empty()) {
+      commands.push_back(format("holdfast recipients load {}", HostedPath(kRecipientsFile)));
+    }
     const std::string policy = request_.out.empty() ? "FILE" : request_.out;
-    if (request_.out.empty()) {
+    if (request_.out.empty() && !request_.hosted.empty()) {
+      commands.emplace_back("no policy was written: use --out FILE");
+    } else if (request_.out.empty()) {
       commands.emplace_back(
           "nothing was written: --out FILE writes the policy, --node-file FILE the node file");
     } else {
@@ -232,6 +259,7 @@ class ImportRun {
       setting.set_text(finding.text);
     }
     for (const PostfixSecret& secret : result_.secrets) {
+      if (secret.is_zone) continue;
       admin::PostfixLogin& login = *report.add_logins();
       login.set_secret(secret.name);
       login.set_user(secret.user);
@@ -266,7 +294,11 @@ void AddImport(CLI::App& app, Session& session) {
   verb->add_option("--node-file", request->node_file,
                    "write the node file (host name, listeners, certificate) to this file");
   verb->add_option("--secrets", request->secrets,
-                   "write the passwords for other servers into this directory, one file each");
+                   "write the passwords for other servers and the keys of blocklists into this "
+                   "directory, one file each");
+  verb->add_option("--hosted", request->hosted,
+                   "make the relay domains hosted domains, and write their lists into this "
+                   "directory; default: only if they are too large for the policy, next to it");
   verb->add_option("--postmaster", request->postmaster,
                    "address that receives postmaster mail; default: from the Postfix aliases");
   verb->add_option("--master", request->master,

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -149,28 +150,41 @@ TEST(PostfixImportOneTest, EachOfThousandsOfLoginsAtOneHostHasANameOfItsOwn) {
   EXPECT_TRUE(names.contains("smtp.example-3000"));
 }
 
-TEST(PostfixImportOneTest, NoMoreListsOfRecipientsAreLeftOutThanMustBe) {
-  std::string recipients;
+TEST(PostfixImportOneTest, ListsThatAreTooLargeForThePolicyBecomeFiles) {
+  std::string recipients = "@open.example x\n";
   const auto add = [&recipients](std::string_view domain, int count) {
     for (int i = 0; i < count; ++i) recipients += format("recipient{}@{} x\n", i, domain);
   };
   add("small.example", 100);
   add("large.example", 40'000);
-  add("medium.example", 20'000);
+  // A primary cannot have a TLS level of its own, so these two stay in the policy.
+  add("tls.example", 100);
+  add("large-tls.example", 40'000);
   const PostfixImport result = ImportWithTables(
-      "relay_domains = small.example, large.example, medium.example\n"
-      "relay_recipient_maps = hash:/recipients\n",
+      "relay_domains = small.example, large.example, open.example, empty.example, tls.example,\n"
+      "  large-tls.example\n"
+      "relay_recipient_maps = hash:/recipients\n"
+      "transport_maps = inline:{large.example=smtp:[mx.example]:2525}\n"
+      "smtp_tls_policy_maps = inline:{tls.example=encrypt, large-tls.example=encrypt}\n",
       {{"/recipients", recipients}});
-  std::vector<std::string> too_many;
-  for (const PostfixFinding& finding : result.findings) {
-    if (finding.text.find("too many for a policy") != std::string::npos) {
-      too_many.push_back(finding.text);
-    }
-  }
-  ASSERT_EQ(too_many.size(), 1u);
-  EXPECT_NE(too_many[0].find("40000"), std::string::npos) << too_many[0];
-  EXPECT_NE(result.policy.find("recipient19999"), std::string::npos);
-  EXPECT_TRUE(node::ReadPolicy(result.policy, {.beyond_loopback = true}).ok());
+  EXPECT_EQ(result.hosted.domains,
+            "domain,primary,profile,contact\n"
+            "small.example,small.example,,\n"
+            "large.example,[mx.example]:2525,,\n"
+            "open.example,open.example,,\n"
+            "empty.example,empty.example,,\n");
+  const std::string& list = result.hosted.recipients;
+  EXPECT_EQ(std::count(list.begin(), list.end(), '\n'), 40'101);
+  EXPECT_TRUE(list.ends_with("recipient39999@large.example\npostmaster@empty.example\n"));
+  EXPECT_EQ(result.policy.find("\"large.example\""), std::string::npos);
+
+  const auto policy = node::ReadPolicy(result.policy, {.beyond_loopback = true});
+  ASSERT_TRUE(policy.ok());
+  EXPECT_EQ(policy.settings.relay_domains.at("tls.example").recipients->size(), 100u);
+  EXPECT_EQ(policy.settings.relay_domains.at("large-tls.example").recipients->size(), 1u);
+  EXPECT_TRUE(std::any_of(result.findings.begin(), result.findings.end(), [](const auto& finding) {
+    return finding.text.starts_with("its 40000 recipients are too many for a policy");
+  }));
 }
 
 }  // namespace

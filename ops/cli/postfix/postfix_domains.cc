@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/config/config_reader.h"
+#include "ops/cli/formats/domain_list.h"
 
 namespace holdfast::cli {
 namespace {
@@ -52,14 +53,14 @@ Recipients ReadRecipients(const PostfixContext& context, std::string_view name) 
 class DomainWriter {
  public:
   DomainWriter(const PostfixContext& context, const PostfixClasses& classes,
-               const PostfixRouting& routing, bool accepts_untrusted)
+               PostfixRouting* routing, const PostfixDomainOptions& options)
       : context_(context),
         classes_(classes),
-        routing_(routing),
-        accepts_untrusted_(accepts_untrusted),
+        routing_(*routing),
+        options_(options),
         hostname_(LowerAscii(context.settings.Value("myhostname"))) {}
 
-  void Write() {
+  PostfixHostedLists Write() {
     for (const std::string& pattern : classes_.patterns()) Decide(pattern, /*is_listed=*/true);
     for (const auto& [pattern, from] : routing_.patterns()) Decide(pattern, false);
     // Subdomains that have recipients of their own.
@@ -68,13 +69,17 @@ class DomainWriter {
       for (const auto& [domain, unused] : relayed->second.by_domain) Decide(domain, false);
       for (const std::string& domain : relayed->second.whole_domains) Decide(domain, false);
     }
-    for (const std::string& pattern : order_) WriteDomain(pattern);
+    const bool as_hosted = options_.prefer_hosted || !FitsPolicy();
+    for (const std::string& pattern : order_) {
+      if (!as_hosted || !WriteHostedDomain(pattern)) WriteDomain(pattern);
+    }
     for (const auto& [name, domains] : with_mailboxes_) {
       context_.notes.NotPossible(
           context_.settings.At(name),
           format("no local delivery: mail for {} needs a mailbox server and a route to it",
                  AbridgedList(domains)));
     }
+    return std::move(hosted_);
   }
 
  private:
@@ -102,7 +107,7 @@ class DomainWriter {
                                  "postmaster_address, and other local users get none");
     } else if (kind == PostfixDelivery::Kind::kNone) {
       if (is_listed) with_mailboxes_[match.of->domains].push_back(pattern);
-    } else if (!accepts_untrusted_) {
+    } else if (!options_.accepts_untrusted) {
       context_.notes.NotPossible(at,
                                  "the domains are left out of relay_domains, because no service "
                                  "accepts their mail from every client");
@@ -123,6 +128,61 @@ class DomainWriter {
       }
     }
     return false;
+  }
+
+  // An estimate, which leaves a quarter of the policy for everything else.
+  bool FitsPolicy() const {
+    constexpr size_t kDomainBytes = 200;  // Its entry and its route, with their comments.
+    constexpr size_t kRecipientBytes = std::string_view("  recipients: \"\"\n").size();
+    size_t bytes = 0;
+    for (const auto& [pattern, domain] : domains_) {
+      if (domain.recipients == nullptr || pattern.starts_with('.')) continue;
+      bytes += kDomainBytes + 2 * pattern.size();
+      const auto list = domain.recipients->by_domain.find(pattern);
+      if (domain.HasAll() || list == domain.recipients->by_domain.end()) continue;
+      for (const PostfixEntry& one : list->second) bytes += kRecipientBytes + one.name.size();
+    }
+    return bytes <= node::kConfigBytesMax / 4 * 3;
+  }
+
+  // False: the domain has to stay in the policy.
+  bool WriteHostedDomain(const std::string& pattern) {
+    const Domain& domain = domains_.at(pattern);
+    if (domain.recipients == nullptr || ReadListDomain(pattern) != pattern ||
+        pattern.find('.') == std::string::npos) {
+      return false;
+    }
+    for (std::string_view wider = pattern; wider != "*";) {
+      wider = ParentPattern(wider);
+      const auto found = domains_.find(wider);
+      if (found != domains_.end() && found->second.HasAll()) return false;
+    }
+    const bool has_all = domain.HasAll() || domain.recipients->whole_domains.contains(pattern);
+    const auto list = domain.recipients->by_domain.find(pattern);
+    const bool has_list = list != domain.recipients->by_domain.end();
+    if (!has_all && !has_list && !domain.is_listed) return false;
+    const std::string primary = routing_.PrimaryFor(pattern);
+    if (primary.empty()) return false;
+    routing_.OmitRoute(pattern);
+    if (hosted_.domains.empty()) hosted_.domains = kDomainFileHeader;
+    hosted_.domains += DomainFileLine({0, pattern, primary, "", ""});
+    if (has_all) return true;
+    const size_t before = hosted_.recipients.size();
+    for (size_t i = 0; has_list && i < list->second.size(); ++i) {
+      const PostfixEntry& one = list->second[i];
+      const std::optional<ListAddress> address =
+          ReadListAddress(format("{}@{}", one.name, pattern));
+      if (address) {
+        hosted_.recipients += address->Text() + '\n';
+      } else {
+        context_.notes.NotPossible(one, "this is not a valid mail address");
+      }
+    }
+    // Without a list the domain would accept everybody.
+    if (hosted_.recipients.size() == before) {
+      hosted_.recipients += format("postmaster@{}\n", pattern);
+    }
+    return true;
   }
 
   void WriteDomain(const std::string& pattern) {
@@ -161,13 +221,14 @@ class DomainWriter {
 
   const PostfixContext& context_;
   const PostfixClasses& classes_;
-  const PostfixRouting& routing_;
-  const bool accepts_untrusted_;
+  PostfixRouting& routing_;
+  const PostfixDomainOptions options_;
   const std::string hostname_;
   std::map<std::string, Domain, std::less<>> domains_;
   std::vector<std::string> order_;
   std::map<std::string_view, Recipients> recipients_;  // By setting; read only when needed.
   std::map<std::string_view, std::vector<std::string>> with_mailboxes_;
+  PostfixHostedLists hosted_;
 };
 
 void WriteRecipientDelimiter(const PostfixContext& context) {
@@ -195,10 +256,12 @@ void WriteRecipientDelimiter(const PostfixContext& context) {
 
 }  // namespace
 
-void WritePostfixDomains(const PostfixContext& context, const PostfixClasses& classes,
-                         const PostfixRouting& routing, bool accepts_untrusted) {
-  DomainWriter(context, classes, routing, accepts_untrusted).Write();
+PostfixHostedLists WritePostfixDomains(const PostfixContext& context, const PostfixClasses& classes,
+                                       PostfixRouting* routing,
+                                       const PostfixDomainOptions& options) {
+  PostfixHostedLists hosted = DomainWriter(context, classes, routing, options).Write();
   WriteRecipientDelimiter(context);
+  return hosted;
 }
 
 }  // namespace holdfast::cli

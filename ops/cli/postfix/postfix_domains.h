@@ -1,7 +1,10 @@
 // ops/cli/postfix/postfix_domains.h
-// Converts the domains and recipients that Postfix accepts from untrusted clients to relay_domains.
+// Converts the domains and recipients that Postfix accepts from untrusted clients to relay_domains,
+// or to hosted domains if they are too many for a policy.
 // Threads: pure functions.
 #pragma once
+
+#include <string>
 
 #include "ops/cli/postfix/postfix_classes.h"
 #include "ops/cli/postfix/postfix_context.h"
@@ -9,10 +12,23 @@
 
 namespace holdfast::cli {
 
+// The files for `holdfast hosted load` and `holdfast recipients load`. Empty: not needed.
+struct PostfixHostedLists {
+  std::string domains;
+  std::string recipients;
+};
+
+struct PostfixDomainOptions {
+  // Some server accepts untrusted clients. If none does, no domain is relayed.
+  bool accepts_untrusted = false;
+  // Makes hosted domains even if the policy could hold them.
+  bool prefer_hosted = false;
+};
+
 // Domains whose mail is forwarded by SMTP become relay domains, whatever their Postfix class. The
-// others would need local delivery. `accepts_untrusted`: some server accepts untrusted clients; if
-// none does, no domain is relayed.
-void WritePostfixDomains(const PostfixContext& context, const PostfixClasses& classes,
-                         const PostfixRouting& routing, bool accepts_untrusted);
+// others would need local delivery. Call it before routing->Write().
+PostfixHostedLists WritePostfixDomains(const PostfixContext& context, const PostfixClasses& classes,
+                                       PostfixRouting* routing,
+                                       const PostfixDomainOptions& options);
 
 }  // namespace holdfast::cli

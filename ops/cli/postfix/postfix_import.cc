@@ -8,8 +8,10 @@
 #include "node/config/config_values.h"
 #include "ops/cli/postfix/postfix_access.h"
 #include "ops/cli/postfix/postfix_accounts.h"
+#include "ops/cli/postfix/postfix_blocklists.h"
 #include "ops/cli/postfix/postfix_domains.h"
 #include "ops/cli/postfix/postfix_limits.h"
+#include "ops/cli/postfix/postfix_milters.h"
 #include "ops/cli/postfix/postfix_names.h"
 #include "ops/cli/postfix/postfix_node.h"
 #include "ops/cli/postfix/postfix_transports.h"
@@ -261,10 +263,13 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   WritePostfixAccess(context, &servers);
   const PostfixClasses classes(context);
   PostfixRouting routing(context, classes);
-  WritePostfixDomains(context, classes, routing,
-                      std::any_of(servers.begin(), servers.end(),
-                                  [](const auto& server) { return server.accepts_untrusted; }));
+  const bool accepts_untrusted = std::any_of(
+      servers.begin(), servers.end(), [](const auto& server) { return server.accepts_untrusted; });
+  result.hosted =
+      WritePostfixDomains(context, classes, &routing, {accepts_untrusted, source.prefer_hosted});
   routing.Write();
+  WritePostfixMilters(context, servers);
+  const std::vector<PostfixSecret> zones = WritePostfixBlocklists(context, servers);
   TellRead(context);
   WritePostfixSizes(context);
   WritePostfixRetry(context);
@@ -286,6 +291,7 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
       },
       &notes);
   result.secrets = routing.Secrets();
+  result.secrets.insert(result.secrets.end(), zones.begin(), zones.end());
   result.findings = notes.Sorted();
   return result;
 }

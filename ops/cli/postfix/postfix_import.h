@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/postfix/postfix_domains.h"
 #include "ops/cli/postfix/postfix_logins.h"
 #include "ops/cli/postfix/postfix_notes.h"
 #include "ops/cli/postfix/postfix_tables.h"
@@ -22,14 +23,16 @@ struct PostfixSource {
   std::string master;     // master.cf; empty: there is none.
   // The setting config_directory, where Postfix has these files.
   std::string folder = "/etc/postfix";
-  std::string machine;     // Postfix's default for myhostname.
-  std::string postmaster;  // The postmaster address; empty: taken from the aliases.
-  ReadPostfixFile read;    // Tables and lists that settings name.
+  std::string machine;         // Postfix's default for myhostname.
+  std::string postmaster;      // The postmaster address; empty: taken from the aliases.
+  ReadPostfixFile read;        // Tables and lists that settings name.
+  bool prefer_hosted = false;  // See PostfixDomainOptions.
 };
 
 struct PostfixImport {
   std::string policy;
   std::string node_file;
+  PostfixHostedLists hosted;
   std::vector<PostfixFinding> findings;
   std::vector<PostfixSecret> secrets;  // Those that the policy refers to.
   // Commands for users that log in, `holdfast user add ...`.

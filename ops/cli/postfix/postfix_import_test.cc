@@ -71,6 +71,7 @@ class Imported {
   }
   const std::string& policy() const { return result_.policy; }
   const node::PolicySettings& settings() const { return policy_; }
+  const PostfixImport& result() const { return result_; }
   const std::string& node_file() const { return result_.node_file; }
 
  private:
@@ -122,6 +123,81 @@ TEST(PostfixAccessTest, MynetworksAreTrustedWhicheverListPermitsThem) {
        }) {
     EXPECT_EQ(WithNetworks(lists).Trusted(), "10.0.0.0/8") << lists;
   }
+}
+
+TEST(PostfixBlocklistsTest, AListIsImportedIfItCouldRefuseAnUntrustedClient) {
+  const Imported imported = WithNetworks(
+      "smtpd_recipient_restrictions = permit_mynetworks,\n"
+      "  check_client_access inline:{192.0.2.7=OK, 198.51.100=OK, 198.51.100.9=DUNNO},\n"
+      "  reject_rbl_client a.example=127.0.0.[0..3;9], reject_rbl_client b.example,\n"
+      "  warn_if_reject reject_rbl_client warns.example, permit, reject_rbl_client late.example");
+  EXPECT_TRUE(
+      Has(imported.policy(), "zone: \"a.example\" codes: \"127.0.0.2-3\" codes: \"127.0.0.9\" }"));
+  EXPECT_TRUE(Has(imported.policy(), "blocklists { name: \"b.example\" zone: \"b.example\" }"));
+  EXPECT_FALSE(Has(imported.policy(), "warns.example"));
+  EXPECT_FALSE(Has(imported.policy(), "late.example"));
+  EXPECT_TRUE(Has(imported.policy(), "blocklist_exceptions: \"192.0.2.7"));
+  // The exception would also cover 198.51.100.9, which Postfix checked.
+  EXPECT_FALSE(Has(imported.policy(), "blocklist_exceptions: \"198.51.100"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_recipient_restrictions"), "198.51.100.0/24 is now checked"));
+}
+
+TEST(PostfixBlocklistsTest, AnAccessKeyIsOnlyInASecret) {
+  const Imported imported = WithNetworks(
+      "smtpd_client_restrictions = reject_rbl_client key7.zen.dq.spamhaus.net,\n"
+      "  reject_rhsbl_client key7.dbl.dq.spamhaus.net,\n"
+      "  reject_rbl_client key7.sbl.dq.spamhaus.net=127.[0..1].0.2");
+  ASSERT_EQ(imported.result().secrets.size(), 1u);
+  EXPECT_EQ(imported.result().secrets[0].password, "key7.zen.dq.spamhaus.net");
+  EXPECT_TRUE(Has(imported.policy(), "zone_secret: \"zen.dq.spamhaus.net-zone\""));
+  const std::string lost = imported.Lost("smtpd_client_restrictions");
+  EXPECT_TRUE(Has(lost, "sbl.dq.spamhaus.net is not checked"));
+  EXPECT_FALSE(Has(imported.policy() + lost, "key7"));
+}
+
+TEST(PostfixBlocklistsTest, PostscreenListsAreImportedIfTheyReachTheThresholdAlone) {
+  constexpr std::string_view kMaster = "smtp inet n - n - 1 postscreen\nsmtpd pass - - n - - smtpd";
+  constexpr std::string_view kSites =
+      "postscreen_dnsbl_threshold = 2\n"
+      "postscreen_dnsbl_sites = a.example*2 b.example allow.example*-3\n";
+  const Imported imported =
+      WithNetworks(format("{}postscreen_dnsbl_action = enforce", kSites), kMaster);
+  EXPECT_TRUE(Has(imported.policy(), "zone: \"a.example\""));
+  EXPECT_FALSE(Has(imported.policy(), "b.example"));
+  EXPECT_TRUE(Has(imported.Lost("postscreen_dnsbl_sites"), "b.example, allow.example"));
+  EXPECT_FALSE(Has(WithNetworks(kSites, kMaster).policy(), "blocklists"));
+}
+
+TEST(PostfixMiltersTest, MiltersKeepTheirOrderOptionsAndSockets) {
+  const Imported imported = WithNetworks(
+      "smtpd_milters = inet:localhost:11332,\n"
+      "  { unix:/clamav/ctl, default_action=quarantine, content_timeout=1m }\n"
+      "non_smtpd_milters = $smtpd_milters\nmilter_default_action = accept",
+      "smtp inet n - y - - smtpd\ncleanup unix n - y - 0 cleanup");
+  EXPECT_TRUE(
+      Has(imported.policy(), "name: \"milter1\" address: \"localhost:11332\" when_down: ACCEPT }"));
+  EXPECT_TRUE(Has(imported.policy(),
+                  "name: \"milter2\" address: \"unix:/var/spool/postfix/clamav/ctl\" "
+                  "when_down: QUARANTINE content_timeout: \"60s\" }"));
+  EXPECT_TRUE(imported.IsTaken("smtpd_milters"));
+  EXPECT_TRUE(imported.IsTaken("milter_default_action"));
+}
+
+TEST(PostfixMiltersTest, AMilterOfTheSubmissionPortIsNotForUntrustedClients) {
+  const Imported imported =
+      WithNetworks("",
+                   "smtp inet n - n - - smtpd\n"
+                   "submission inet n - n - - smtpd -o smtpd_sasl_auth_enable=yes\n"
+                   "  -o smtpd_client_restrictions=permit_sasl_authenticated,reject\n"
+                   "  -o smtpd_milters=inet:127.0.0.1:8891");
+  EXPECT_TRUE(Has(imported.policy(), "address: \"127.0.0.1:8891\" for: TRUSTED_CLIENTS }"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_milters"), "trusted clients of service smtp"));
+}
+
+TEST(PostfixMiltersTest, AMilterWithAnUnusableAddressDefersMailInsteadOfBeingSkipped) {
+  const Imported imported = WithNetworks("smtpd_milters = inet:rspamd.example:11332");
+  EXPECT_TRUE(Has(imported.policy(), "address: \"unix:/nonexistent/milter1\" }"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_milters"), "counts as down"));
 }
 
 TEST(PostfixAccessTest, ARelayForSomeSendersOnlyIsReported) {

@@ -24,7 +24,8 @@ struct PostfixSecret {
   std::string user;
   std::string host;
   std::string password;
-  PostfixEntry from;  // Without the password.
+  PostfixEntry from;     // Without the password.
+  bool is_zone = false;  // `password` is the zone of a DNS blocklist, and there is no user.
 };
 
 class PostfixLogins {

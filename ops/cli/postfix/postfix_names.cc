@@ -19,7 +19,10 @@ constexpr Group kGroups[] = {
     {PostfixVerdict::kNotPossible,
      "address rewriting is not supported: mail is relayed with its original addresses",
      "canonical_maps masquerade_domains recipient_canonical_maps sender_canonical_maps "
-     "smtp_generic_maps virtual_alias_maps virtual_maps"},
+     "smtp_generic_maps"},
+    {PostfixVerdict::kNotPossible,
+     "aliases are not imported: for hosted domains, use `holdfast recipients load --aliases`",
+     "virtual_alias_maps virtual_maps"},
     {PostfixVerdict::kNotPossible,
      "relocated addresses are not reported: mail is relayed to the old address", "relocated_maps"},
     {PostfixVerdict::kNotPossible, "automatic BCC copies are not supported",
@@ -30,9 +33,14 @@ constexpr Group kGroups[] = {
      "milter_header_checks mime_header_checks nested_header_checks smtp_body_checks "
      "smtp_header_checks smtp_mime_header_checks smtp_nested_header_checks"},
     {PostfixVerdict::kNotPossible,
-     "content filters and milters are not supported: spam and viruses are relayed (for DKIM "
-     "signing, use `holdfast dkim add`)",
-     "content_filter non_smtpd_milters smtpd_milter_maps smtpd_milters smtpd_proxy_filter"},
+     "SMTP content filters are not supported, so this mail is not filtered: add the filter to "
+     "`milters`",
+     "content_filter smtpd_proxy_filter"},
+    {PostfixVerdict::kNotPossible,
+     "milters cannot be selected by client address: only those of smtpd_milters are imported",
+     "smtpd_milter_maps"},
+    {PostfixVerdict::kNoMeaning, "no service uses it",
+     "maps_rbl_domains non_smtpd_milters postscreen_dnsbl_sites smtpd_milters"},
     {PostfixVerdict::kNotPossible,
      "fallback relays are not supported: mail is deferred if the next hop fails",
      "best_mx_transport fallback_relay smtp_fallback_relay"},
@@ -57,8 +65,8 @@ constexpr Group kGroups[] = {
      "smtpd_client_message_rate_limit smtpd_client_new_tls_session_rate_limit "
      "smtpd_client_recipient_rate_limit"},
     {PostfixVerdict::kNotPossible,
-     "block lists and allow lists are not checked: more spam is accepted",
-     "maps_rbl_domains postscreen_access_list postscreen_dnsbl_sites"},
+     "clients cannot be denied by address; add permitted ones to `blocklist_exceptions`",
+     "postscreen_access_list"},
     {PostfixVerdict::kNotPossible,
      "this mail is delivered at once: use `holdfast destination pause` to defer it",
      "defer_transports"},
@@ -103,7 +111,7 @@ constexpr Group kGroups[] = {
      "resolve_null_domain resolve_numeric_domain sender_canonical_classes swap_bangpath "
      "virtual_alias_address_length_limit virtual_alias_expansion_limit "
      "virtual_alias_recursion_limit"},
-    {PostfixVerdict::kNoMeaning, "LMTP is not supported",
+    {PostfixVerdict::kNoMeaning, "LMTP routes use the SMTP client's settings",
      "lmtp_address_preference lmtp_address_verify_target lmtp_assume_final "
      "lmtp_balance_inet_protocols lmtp_bind_address lmtp_bind_address6 "
      "lmtp_bind_address_enforce lmtp_body_checks lmtp_cache_connection "

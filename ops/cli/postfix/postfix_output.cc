@@ -131,7 +131,7 @@ bool PostfixOutput::Shorten(size_t bytes, PostfixNotes* notes) {
   std::vector<Part*> lists;
   for (auto& [subject, parts] : subjects_) {
     for (Part& part : parts) {
-      if (!part.from.name.empty() && !part.items.empty()) lists.push_back(&part);
+      if (!part.from.name.empty() && part.items.size() > 1) lists.push_back(&part);
     }
   }
   std::stable_sort(lists.begin(), lists.end(), [](const Part* left, const Part* right) {
@@ -144,10 +144,11 @@ bool PostfixOutput::Shorten(size_t bytes, PostfixNotes* notes) {
     for (const Item& item : list->items) {
       if (!item.text.empty()) saved += item.text.size() + kAroundItem;
     }
-    notes->NotPossible(list->from, format("its {} recipients are too many for a policy: mail for "
-                                          "any recipient in the domain is accepted",
+    notes->NotPossible(list->from, format("its {} recipients are too many for a policy: only "
+                                          "postmaster is accepted until you replace the entry and "
+                                          "its route with `holdfast hosted add`",
                                           list->items.size()));
-    list->items.clear();
+    list->items = {{"recipients: \"postmaster\"", list->from}};
   }
   return !lists.empty();
 }

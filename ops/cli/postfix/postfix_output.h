@@ -2,7 +2,7 @@
 // Writes a policy or a node file, grouped by subject, with a source comment for each part. The
 // result is validated by the node's own reader: a part that it rejects is left out, and its Postfix
 // line is noted as not possible with the reader's message. If the policy is too large, the longest
-// recipient lists are dropped.
+// recipient lists are reduced to postmaster.
 // Threads: thread-compatible. Pure.
 #pragma once
 

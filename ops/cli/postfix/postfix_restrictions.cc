@@ -60,7 +60,7 @@ bool IsFilter(std::string_view word) {
   return HasArgument(word) ||
          StartsWithAny(
              word, {"reject_unknown_", "reject_non_fqdn_", "reject_invalid_", "reject_unverified_",
-                    "reject_unlisted_sender", "reject_multi_recipient_bounce", "reject_maps_rbl",
+                    "reject_unlisted_sender", "reject_multi_recipient_bounce",
                     "reject_sender_login_", "reject_known_sender_", "reject_unauthenticated_",
                     "permit_tls_", "permit_mx_backup", "permit_inet_interfaces", "permit_naked_"});
 }
@@ -109,7 +109,9 @@ class RuleCompiler {
  private:
   PostfixRule Setting(std::string_view name) {
     const size_t before = missing_.size();
+    const std::string outer = std::exchange(setting_, std::string(name));
     PostfixRule rule = List(context_.settings.Value(name));
+    setting_ = outer;
     context_.Take(name);
     std::string missing;
     for (size_t i = before; i < missing_.size(); ++i) {
@@ -169,12 +171,29 @@ class RuleCompiler {
       Missing("check_relay_domains for the client's host name");
       return List("permit_auth_destination, reject_unauth_destination");
     }
+    if (word == "reject_rbl_client" || word == "reject_rbl") return Blocklists(argument);
+    if (word == "reject_maps_rbl") {
+      context_.Take("maps_rbl_domains");
+      return Blocklists(context_.settings.Value("maps_rbl_domains"));
+    }
+    // The zone of a paid list contains an access key, which the report must not show.
+    if (StartsWithAny(word, {"reject_rhsbl", "permit_dnswl", "permit_rhswl"})) return Missing(name);
     if (word == "check_client_access") return ClientTable(argument);
     const std::string text = argument.empty() ? name : format("{} {}", name, argument);
     if (word.starts_with("check_") && word.ends_with("_access")) return OtherTable(text, argument);
     if (IsFilter(word)) return Missing(text);
     if (context_.settings.Lists("smtpd_restriction_classes", word)) return Setting(name);
     return Missing(format("{} (unknown, so it refuses all mail)", text), RuleKind::kError);
+  }
+
+  PostfixRule Blocklists(std::string_view zones) {
+    PostfixRule list = RuleOf(RuleKind::kList);
+    for (const std::string& zone : SplitPostfixList(zones)) {
+      list.rules.push_back(RuleOf(RuleKind::kBlocklist));
+      list.rules.back().blocklist = context_.settings.At(setting_);
+      list.rules.back().blocklist.value = zone;
+    }
+    return list;
   }
 
   // The right-hand side of an access(5) table.
@@ -250,6 +269,7 @@ class RuleCompiler {
   const PostfixContext& context_;
   std::vector<PostfixNamedNetwork>& networks_;
   RestrictionStage stage_ = kStages[0];
+  std::string setting_;  // The list or class being compiled.
   std::vector<std::string> missing_;
   int budget_ = 500;  // Classes can refer to themselves.
 };
@@ -364,7 +384,8 @@ bool PostfixRestrictions::InMynetworks(const node::Network& client) const {
 }
 
 RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixRequest& request,
-                                       bool warn_only) const {
+                                       bool warn_only,
+                                       std::vector<PostfixEntry>* blocklists) const {
   warn_only |= rule.warn_only;
   const auto permit_if = [](bool holds) { return holds ? RuleKind::kPermit : RuleKind::kSkip; };
   const auto reject_if = [warn_only](bool holds) {
@@ -391,13 +412,16 @@ RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixReq
       const std::vector<size_t> matches = rule.clients.Containing(request.client);
       if (matches.empty()) return RuleKind::kSkip;
       return Evaluate(rule.rules[*std::min_element(matches.begin(), matches.end())], request,
-                      warn_only);
+                      warn_only, blocklists);
     }
+    case RuleKind::kBlocklist:
+      if (blocklists != nullptr && !warn_only) blocklists->push_back(rule.blocklist);
+      return RuleKind::kSkip;
     case RuleKind::kList:
       break;
   }
   for (const PostfixRule& member : rule.rules) {
-    const RuleKind result = Evaluate(member, request, warn_only);
+    const RuleKind result = Evaluate(member, request, warn_only, blocklists);
     if (result != RuleKind::kSkip) return result;
   }
   return RuleKind::kSkip;
@@ -407,10 +431,16 @@ const PostfixEntry* PostfixRestrictions::Refusal(const PostfixRequest& request) 
   for (const List& list : lists_) {
     PostfixRequest then = request;
     then.authenticated &= !list.before_auth;
-    const RuleKind result = Evaluate(list.rule, then, false);
+    const RuleKind result = Evaluate(list.rule, then, false, nullptr);
     if (result == RuleKind::kReject || result == RuleKind::kError) return &list.at;
   }
   return nullptr;
+}
+
+std::vector<PostfixEntry> PostfixRestrictions::Blocklists(const PostfixRequest& request) const {
+  std::vector<PostfixEntry> blocklists;
+  for (const List& list : lists_) Evaluate(list.rule, request, false, &blocklists);
+  return blocklists;
 }
 
 void TellUnusedPostfixRestrictions(const PostfixContext& context) {
@@ -429,7 +459,7 @@ void TellUnusedPostfixRestrictions(const PostfixContext& context) {
   tell("mynetworks_style", "mynetworks overrides it");
   tell("smtpd_restriction_classes", "restriction classes are expanded where they are used");
   tell("smtpd_etrn_restrictions",
-       "ETRN is not supported: use `holdfast queue retry --destination`");
+       "ETRN works for hosted domains only, and only makes the node try their primary");
 }
 
 }  // namespace holdfast::cli

@@ -3,8 +3,9 @@
 // restriction that permits or rejects decides, and no list may reject.
 //
 // Restrictions that depend on the client's address, on SMTP AUTH, on TLS or on the class of the
-// recipient's domain are evaluated. The others (DNS block lists, policy services, sender tables)
-// never permit. They reject only if they reject by default, and are noted as not possible.
+// recipient's domain are evaluated. DNS blocklists are collected. The others (policy services,
+// sender tables) never permit. They reject only if they reject by default, and are noted as not
+// possible.
 // Threads: thread-compatible. Pure.
 // Limits:  restrictions beyond the first 500 of a server, with classes expanded, reject.
 #pragma once
@@ -43,11 +44,13 @@ struct PostfixRule {
     kRejectPlaintext,
     kList,
     kClientTable,
+    kBlocklist,
   };
   Kind kind = Kind::kSkip;
   bool warn_only = false;
   std::vector<PostfixRule> rules;  // The members of a list, or the action of each table entry.
   PostfixNetworkIndex clients;     // Positions in `rules`; the lowest match counts.
+  PostfixEntry blocklist;          // The setting that names it, with "zone=filter" as the value.
 };
 
 class PostfixRestrictions {
@@ -57,6 +60,8 @@ class PostfixRestrictions {
 
   // The setting that refuses the request. Null: Postfix accepts it.
   const PostfixEntry* Refusal(const PostfixRequest& request) const;
+  // The blocklists that can refuse the request, each as in PostfixRule.
+  std::vector<PostfixEntry> Blocklists(const PostfixRequest& request) const;
   bool InMynetworks(const node::Network& client) const;
   // Every network on which a result can depend.
   const std::vector<PostfixNamedNetwork>& networks() const { return networks_; }
@@ -70,9 +75,10 @@ class PostfixRestrictions {
 
   void ReadMynetworks(const PostfixContext& context);
   void RequireTls(const PostfixContext& context, const PostfixServer& server);
-  // kPermit, kReject, kError, or kSkip for no decision.
-  PostfixRule::Kind Evaluate(const PostfixRule& rule, const PostfixRequest& request,
-                             bool warn_only) const;
+  // kPermit, kReject, kError, or kSkip for no decision. Adds the lists that it passes to
+  // `blocklists`, unless that is null.
+  PostfixRule::Kind Evaluate(const PostfixRule& rule, const PostfixRequest& request, bool warn_only,
+                             std::vector<PostfixEntry>* blocklists) const;
 
   bool implicit_tls_;
   PostfixNetworkIndex mynetworks_;

@@ -146,6 +146,7 @@ std::vector<std::string> SplitPostfixList(std::string_view text) {
 }
 
 std::vector<PostfixService> ReadPostfixServices(std::string_view text, std::string_view file) {
+  constexpr size_t kChroot = 4;
   constexpr size_t kCommand = 7;  // After the name, the type and five columns about processes.
   std::vector<PostfixService> services;
   for (const LogicalLine& line : LogicalLines(text)) {
@@ -159,6 +160,7 @@ std::vector<PostfixService> ReadPostfixServices(std::string_view text, std::stri
     if (words.size() <= kCommand) continue;
     service.name = words[0];
     service.type = words[1];
+    service.chroot = words[kChroot];
     service.command = words[kCommand];
     for (size_t i = kCommand + 1; i < words.size(); ++i) {
       std::string_view option = words[i];

@@ -29,6 +29,7 @@ struct PostfixService {
   std::string command;                  // "smtpd".
   std::vector<PostfixEntry> overrides;  // Each -o, with the line that the service begins in.
   int line = 0;
+  std::string chroot = "n";  // "y", "n", or "-" for the default.
 };
 
 // UTF-8 with lines that end in LF.

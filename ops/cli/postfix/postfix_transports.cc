@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/config/primary.h"
 #include "node/config/sender_key.h"
 #include "ops/cli/postfix/postfix_limits.h"
 
@@ -186,6 +187,25 @@ const PostfixRouting::Routes& PostfixRouting::RoutesFor(const std::string& patte
   return routes;
 }
 
+std::string PostfixRouting::PrimaryFor(const std::string& domain) {
+  const Routes& routes = RoutesFor(domain);
+  const Route& route = routes.at("");
+  if (routes.size() > 1 || route.resolved.delivery.kind != Kind::kSend) return "";
+  const PostfixHop& hop = route.resolved.delivery.hop;
+  const std::string host = hop.is_host ? format("[{}]", hop.host) : hop.host;
+  const std::string plain = format("next_hop: {}", PostfixQuoted(host.empty() ? "mx" : host));
+  std::string port = PostfixPort(context_.settings.Value("smtp_tcp_port"));
+  if (const std::string with_port = plain + " port: "; route.fields.starts_with(with_port)) {
+    port = route.fields.substr(with_port.size());
+  } else if (route.fields != plain) {
+    return "";
+  }
+  if (!PostfixNumber(port)) return "";
+  const absl::StatusOr<node::PrimaryAddress> primary =
+      node::PrimaryAddress::Parse(format("{}:{}", host.empty() ? domain : host, port));
+  return primary.ok() ? primary->ToString() : "";
+}
+
 std::string PostfixRouting::WiderPattern(std::string_view pattern) const {
   do {
     pattern = ParentPattern(pattern);
@@ -264,6 +284,7 @@ void PostfixRouting::Write() {
                       is_shared ? PostfixHop() : general.delivery.hop, general.from});
     }
     if (wider != nullptr && (wider == &routes || *wider == routes)) continue;
+    if (without_route_.contains(pattern)) continue;
     for (const auto& [sender, route] : routes) {
       WriteRoute(pattern, sender, route, !with_other_mail.contains(pattern));
     }

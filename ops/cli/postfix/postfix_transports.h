@@ -32,6 +32,12 @@ class PostfixRouting {
   // The domain patterns that the configuration names, "*" included.
   const std::map<std::string, PostfixEntry, std::less<>>& patterns() const { return patterns_; }
 
+  // The next hop of a domain as the primary of a hosted domain. Empty if its route has more than a
+  // host and a port, such as a login, or depends on the sender.
+  std::string PrimaryFor(const std::string& domain);
+  // A hosted domain must not have a route.
+  void OmitRoute(const std::string& domain) { without_route_.insert(domain); }
+
   // Once.
   void Write();
   std::vector<PostfixSecret> Secrets() const { return routes_.logins().Secrets(); }
@@ -73,6 +79,7 @@ class PostfixRouting {
   const PostfixLookup sender_relays_;
   std::map<std::string, PostfixEntry, std::less<>> patterns_;
   std::set<std::string, std::less<>> tls_patterns_;
+  std::set<std::string> without_route_;
   std::map<std::string, PostfixEntry> senders_;  // "a@x", "@x", "<>".
   // By class, entry of transport_maps and TLS pattern. Thousands of domains may share one result.
   std::map<std::tuple<const PostfixClass*, const PostfixEntry*, std::string>, Routes> results_;
