@@ -7,6 +7,7 @@
 #include "queue/state/keys.h"
 #include "queue/state/ledger.h"
 #include "queue/state/queue_state.h"
+#include "queue/state/row_bodies.h"
 #include "queue/state/rows.h"
 #include "queue/view_token.h"
 
@@ -370,29 +371,10 @@ absl::StatusOr<std::vector<QueueId>> ListStaleSubmissions(const TablesReader& re
 
 absl::Status VisitLiveBodies(const TablesReader& reader,
                              const std::function<bool(const BodyRef&)>& visitor) {
-  absl::Status bad;
-  constexpr size_t kAllRows = ~size_t{0};
-  const KeyRange messages = PrefixRange(FamilyPrefix(KeyFamily::kMessage));
-  reader.Scan(messages.from, messages.to, kAllRows, [&](std::string_view, std::string_view value) {
-    rows::MessageRow row;
-    bad = DecodeRow(value, &row);
-    for (const rows::BodyRefRow& body : row.bodies()) {
-      if (bad.ok() && !visitor(FromRow(body))) bad = absl::CancelledError("ended by the visitor");
-    }
-    return bad.ok();
-  });
-  HOLDFAST_RETURN_IF_ERROR(bad);
-  const KeyRange chunks = PrefixRange(FamilyPrefix(KeyFamily::kChunk));
-  reader.Scan(chunks.from, chunks.to, kAllRows, [&](std::string_view, std::string_view value) {
-    rows::ChunkRow row;
-    bad = DecodeRow(value, &row);
-    if (bad.ok() && !visitor(FromRow(row.body()))) {
-      bad = absl::CancelledError("ended by the visitor");
-    }
-    return bad.ok();
-  });
-  HOLDFAST_RETURN_IF_ERROR(bad);
-  return reader.status();
+  bool wants_more = true;
+  HOLDFAST_RETURN_IF_ERROR(
+      VisitRowBodies(reader, [&](const BodyRef& body) { return wants_more = visitor(body); }));
+  return wants_more ? absl::OkStatus() : absl::CancelledError("ended by the visitor");
 }
 
 absl::StatusOr<std::vector<rows::AuditRow>> ListAudit(const TablesReader& reader, size_t max) {

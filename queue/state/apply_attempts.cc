@@ -283,6 +283,7 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
     row->set_text(BoundedText(said.text(), kReplyTextBytesMax));
     RecipientFinal final = FinalOf(key.queue_id, message, *unit, *row, outcome.ended_us());
     SetHost(said, recorded, &final.reply);
+    final.dsn_withheld = said.dsn_withheld();
     if (row->end() == rows::RecipientRow::OPEN) {
       ++recorded.deferred;
       events.push_back(RecipientDeferred{final.message, final.address, final.destination,
@@ -325,6 +326,7 @@ absl::Status ApplyStep::RecordOutcome(const command::AttemptOutcome& outcome) {
     return absl::AlreadyExistsError("the attempt's outcome is recorded already");
   }
   KeepOwnAttempts(outcome, kind, *unit, &after);
+  KeepCopies(outcome, *unit, after, message->row);
   FinishUnit(key, *unit, after, *message, outcome.ended_us());
   // A late outcome was adopted in part at most, and what its notices say may be settled otherwise.
   if (kind == OutcomeKind::kNormal) QueueNotices(outcome.notices(), *id);

@@ -123,6 +123,11 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
 void ApplyStep::EndAllUnits(const QueueId& id, const MessageRow& message,
                             rows::RecipientRow::End end, const rows::AuditRow& audit,
                             int64_t now_us) {
+  const command::Bounce& bounce = command_.bounce();  // Empty for another command.
+  std::set<uint32_t> withheld;
+  for (int i = 0; i < std::min(bounce.recipients_size(), bounce.dsn_withheld_size()); ++i) {
+    if (bounce.dsn_withheld(i)) withheld.insert(bounce.recipients(i));
+  }
   for (const OpenUnit& unit : LoadOpenUnits(id)) {
     for (rows::RecipientRow recipient : unit.row.recipients()) {
       if (recipient.end() != rows::RecipientRow::OPEN) continue;
@@ -134,6 +139,7 @@ void ApplyStep::EndAllUnits(const QueueId& id, const MessageRow& message,
       event.reply.remote.clear();
       event.reply.tls.clear();
       event.actor = audit.actor();
+      event.dsn_withheld = withheld.contains(recipient.recipient());
       result_.events.push_back(std::move(event));
     }
     ledger_.ChangeUnit(unit.key, &unit.row, nullptr, now_us);
@@ -194,6 +200,12 @@ absl::Status ApplyStep::Bounce(const command::Bounce& bounce) {
         "the open recipients have changed; check the message and try again");
   }
   HOLDFAST_RETURN_IF_ERROR(CheckNotices(bounce.notices()));
+  for (int i = 0; i < std::min(bounce.recipients_size(), bounce.keep_seconds_size()); ++i) {
+    rows::RecipientRow ended;
+    ended.set_recipient(bounce.recipients(i));
+    ended.set_end(rows::RecipientRow::BOUNCED);
+    KeepCopy(*id, *message, ended, bounce.keep_seconds(i), bounce.stamped_us());
+  }
   EndAllUnits(*id, *message, rows::RecipientRow::BOUNCED, audit, bounce.stamped_us());
   RecordAudit(std::move(audit));
   QueueNotices(bounce.notices(), *id);

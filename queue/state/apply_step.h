@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "proto/command.pb.h"
 #include "proto/queue_rows.pb.h"
+#include "queue/state/kept_ledger.h"
 #include "queue/state/ledger.h"
 #include "queue/state/message_cache.h"
 #include "queue/state/queue_state.h"
@@ -111,6 +112,21 @@ class ApplyStep {
   // there are more than `kept_max`.
   void ForgetOldFingerprints(int64_t now_us, uint64_t kept_max, uint64_t steps);
 
+  // apply_kept.cc
+  absl::Status KeptCopies(const command::KeptCopies& kept);
+  absl::Status DropCopies(const command::DropCopies& drop);
+  absl::Status BeginRedelivery(const command::BeginRedelivery& begin);
+  absl::Status Redeliver(const command::Redeliver& redeliver);
+  absl::Status CheckRedelivered(const command::Enqueue& enqueue) const;
+  // Adds a reference to the source's content, and returns its bodies. Empty: the source is gone.
+  std::vector<BodyRef> ReferToSource(const command::Redelivery& redelivery);
+  // Keeps the copies that an outcome asks for, of the recipients that it has ended.
+  void KeepCopies(const command::AttemptOutcome& outcome, const UnitRow& before,
+                  const UnitRow& after, MessageRow& message);
+  void KeepCopy(const QueueId& id, MessageRow& message, const rows::RecipientRow& ended,
+                uint32_t keep_seconds, int64_t now_us);
+  void ShareContent(const QueueId& id, MessageRow& message);
+
   // queue_state.cc: rows and records
   void Dispatch();
   // Of the group, before this command: what it may do and write.
@@ -123,7 +139,7 @@ class ApplyStep {
   // Advances `first_open_unit`.
   bool HasOpenUnits(const QueueId& id, CachedMessage& message) const;
   void SaveMessage(const QueueId& id, const MessageRow& message);
-  // The last open unit has ended: removes the message's rows and ends its bodies.
+  // The last open unit has ended: removes the message's rows, and ends bodies that are not shared.
   void EndMessage(const QueueId& id, const MessageRow& message, int64_t now_us);
   void Remember(const QueueId& id, rows::RememberedRow::Why why, int64_t now_us);
   void ForgetOld(int64_t now_us);
@@ -144,6 +160,7 @@ class ApplyStep {
   mutable std::optional<uint32_t> state_version_;  // Once it was asked for.
   ApplyResult result_;
   Ledger ledger_;
+  KeptLedger kept_;
   std::vector<bool> adopted_;  // As bodies_.
 };
 

@@ -77,6 +77,9 @@ absl::Status ApplyStep::CheckEnqueue(const command::Enqueue& enqueue) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueueId id, ParseId(enqueue.queue_id()));
   HOLDFAST_RETURN_IF_ERROR(CheckUnknown(id));
   HOLDFAST_RETURN_IF_ERROR(CheckEnvelope(enqueue.envelope()));
+  if (enqueue.envelope().has_redelivery()) {
+    return absl::InvalidArgumentError("a redelivery has no content of its own");
+  }
   const uint64_t end = uint64_t{enqueue.first_body_ordinal()} + enqueue.body_count();
   if (end > bodies_.size()) return absl::InvalidArgumentError("the entry lacks a body");
   if (enqueue.body_count() == 0 && enqueue.chunk_count() == 0) {
@@ -154,6 +157,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
   message.set_expires_us(enqueue.expires_us());
   message.set_policy_version(command_.policy_version());
   message.set_log_index(index_);
+  message.set_shares_content(enqueue.envelope().has_redelivery());
   uint64_t content_bytes = 0;
   for (const BodyRef& body : content) {
     *message.add_bodies() = ToRow(body);
@@ -189,6 +193,9 @@ void ApplyStep::AddUnits(const QueueId& id, MessageRow& message, int64_t due_us)
       unit.set_held(message.held());
       unit.set_accepted_us(message.accepted_us());
       unit.set_expires_us(message.expires_us());
+      if (StateVersion() >= 3 && !message.shares_content()) {
+        unit.set_content_bytes(envelope.content_bytes());
+      }
     }
     UnitRow& unit = units[found->second];
     unit.add_recipients()->set_recipient(static_cast<uint32_t>(i));

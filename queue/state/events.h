@@ -114,7 +114,8 @@ struct RecipientFinal {
   Reply reply;
   uint32_t attempts = 0;
   absl::Time at;
-  std::string actor;  // The operator who ended it, if any.
+  std::string actor;          // The operator who ended it, if any.
+  bool dsn_withheld = false;  // The sender was not told, to prevent backscatter.
 };
 
 struct RecipientDeferred {

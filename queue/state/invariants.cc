@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "proto/queue_rows.pb.h"
+#include "queue/state/kept_invariants.h"
 #include "queue/state/keys.h"
 #include "queue/state/ledger.h"
 #include "queue/state/rows.h"
@@ -33,6 +34,7 @@ class Checker {
     CheckRemembered();
     CheckUnconfirmed();
     CheckTotals();
+    for (const std::string& finding : CheckKeptInvariants(reader_)) Say("{}", finding);
     return std::move(findings_);
   }
 
@@ -83,6 +85,14 @@ class Checker {
         return;
       case KeyFamily::kStateVersion:
         return TakeVersion(value);
+      case KeyFamily::kSharedContent:
+        return TakeSharedContent(value);
+      case KeyFamily::kCopy:
+      case KeyFamily::kCopyAge:
+      case KeyFamily::kKeptDestination:
+      case KeyFamily::kKeptTotals:
+      case KeyFamily::kRedeliveryJob:
+        return;  // See CheckKeptInvariants().
     }
     Say("a row of no family known");
   }
@@ -117,6 +127,13 @@ class Checker {
     ++chunks_;
     chunk_bytes_ += row.body().bytes();
     OwnBody(FromRow(row.body()), parts->queue_id);
+  }
+
+  void TakeSharedContent(std::string_view value) {
+    rows::SharedContentRow row;
+    if (!DecodeRow(value, &row).ok()) return Say("shared content: unreadable row");
+    const QueueId owner = QueueId::Parse(row.queue_id()).value_or(QueueId());
+    for (const rows::BodyRefRow& body : row.bodies()) OwnBody(FromRow(body), owner);
   }
 
   void OwnBody(const BodyRef& body, const QueueId& owner) {
@@ -172,6 +189,7 @@ class Checker {
         break;
     }
     row.set_recipients(row.recipients() + unit.recipients_open());
+    row.set_content_bytes(row.content_bytes() + unit.content_bytes());
     accepted_[unit.destination()][unit.accepted_us() / 60'000'000] += unit.recipients_open();
   }
 
@@ -203,7 +221,7 @@ class Checker {
       if (remembered_.contains(id)) Say("message {}: remembered as ended", id.text());
       if (chunk_ids_.contains(id)) Say("message {}: has chunks", id.text());
       for (const rows::BodyRefRow& body : row.bodies()) {
-        OwnBody(FromRow(body), id);
+        if (!row.shares_content()) OwnBody(FromRow(body), id);
         content_bytes_ += body.bytes();
       }
     }
@@ -214,7 +232,9 @@ class Checker {
       rows::DestinationRow& counted = counted_[destination];
       if (row.ready_units() != counted.ready_units() ||
           row.intent_units() != counted.intent_units() ||
-          row.held_units() != counted.held_units() || row.recipients() != counted.recipients()) {
+          row.held_units() != counted.held_units() ||
+          row.content_bytes() != counted.content_bytes() ||
+          row.recipients() != counted.recipients()) {
         Say("destination {}: counters differ from a recount", destination);
       }
       auto wake = wakes_.find(destination);

@@ -19,7 +19,8 @@ namespace holdfast::queue {
 //    exactly once; a unit is held when its message is;
 //  - destination counters, ages, wake rows and totals equal a recount;
 //  - no body belongs to two owners; no remembered id is a message or has chunks; rings are whole;
-//  - every unconfirmed fingerprint has its place in the ring, and the other way round.
+//  - every unconfirmed fingerprint has its place in the ring, and the other way round;
+//  - references to shared content, and the index and counters of copies, equal a recount.
 std::vector<std::string> CheckInvariants(const TablesReader& reader, size_t max = 20);
 
 }  // namespace holdfast::queue

@@ -89,6 +89,19 @@ std::string ListPrefix(UnitList list, uint16_t pool, std::string_view destinatio
   return key;
 }
 
+std::string CopyAgePrefix(uint32_t keep_seconds) {
+  std::string key = FamilyPrefix(KeyFamily::kCopyAge);
+  AppendNumber(keep_seconds, 4, key);
+  return key;
+}
+
+KeyRange TimeRange(const std::string& prefix, int64_t from_us, int64_t to_us) {
+  KeyRange range{prefix, prefix};
+  AppendTime(from_us, range.from);
+  AppendTime(to_us, range.to);
+  return range;
+}
+
 }  // namespace
 
 std::string FamilyPrefix(KeyFamily family) {
@@ -282,5 +295,72 @@ std::optional<std::string> DecodeUnconfirmedKey(std::string_view bytes) {
   if (!parser.AtEnd()) return std::nullopt;
   return sha256;
 }
+
+std::string EncodeCopyKey(const CopyKey& copy) {
+  std::string key = FamilyPrefix(KeyFamily::kCopy);
+  AppendName(copy.destination, key);
+  AppendTime(copy.ended_us, key);
+  key.append(copy.queue_id.text());
+  AppendName(copy.address, key);
+  return key;
+}
+
+std::optional<CopyKey> DecodeCopyKey(std::string_view bytes) {
+  KeyParser parser(bytes, KeyFamily::kCopy);
+  CopyKey key;
+  key.destination = parser.Name();
+  key.ended_us = parser.Time();
+  key.queue_id = parser.Id();
+  key.address = parser.Name();
+  if (!parser.AtEnd()) return std::nullopt;
+  return key;
+}
+
+KeyRange CopiesOf(std::string_view destination, int64_t from_us, int64_t to_us) {
+  std::string prefix = FamilyPrefix(KeyFamily::kCopy);
+  AppendName(destination, prefix);
+  return TimeRange(prefix, from_us, to_us);
+}
+
+std::string CopyAgeKey(uint32_t keep_seconds, const CopyKey& copy) {
+  std::string key = CopyAgePrefix(keep_seconds);
+  AppendTime(copy.ended_us, key);
+  AppendName(copy.destination, key);
+  key.append(copy.queue_id.text());
+  AppendName(copy.address, key);
+  return key;
+}
+
+std::optional<CopyKey> DecodeCopyAgeKey(std::string_view bytes) {
+  KeyParser parser(bytes, KeyFamily::kCopyAge);
+  parser.Number(4);
+  CopyKey key;
+  key.ended_us = parser.Time();
+  key.destination = parser.Name();
+  key.queue_id = parser.Id();
+  key.address = parser.Name();
+  if (!parser.AtEnd()) return std::nullopt;
+  return key;
+}
+
+KeyRange CopiesByAge(uint32_t keep_seconds, int64_t from_us, int64_t to_us) {
+  return TimeRange(CopyAgePrefix(keep_seconds), from_us, to_us);
+}
+
+std::string SharedContentKey(const BodyRef& first_body) {
+  std::string key = WithNumber(KeyFamily::kSharedContent, first_body.index);
+  AppendNumber(first_body.ordinal, 4, key);
+  return key;
+}
+
+std::string KeptDestinationKey(std::string_view destination) {
+  std::string key = FamilyPrefix(KeyFamily::kKeptDestination);
+  AppendName(destination, key);
+  return key;
+}
+
+std::string KeptTotalsKey() { return FamilyPrefix(KeyFamily::kKeptTotals); }
+
+std::string RedeliveryJobKey(const QueueId& job) { return WithId(KeyFamily::kRedeliveryJob, job); }
 
 }  // namespace holdfast::queue

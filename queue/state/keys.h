@@ -17,6 +17,15 @@
 //   T                                                TotalsRow
 //   S                                                StateVersionRow
 //
+// From state version 3 on (kept_copies.h):
+//
+//   B  index and ordinal of the first body           SharedContentRow
+//   K  destination, end time, queue id, address      CopyRow
+//   A  retention, end time, destination, id, address empty: copies by age
+//   Z  destination                                   KeptDestinationRow
+//   Y                                                KeptTotalsRow
+//   J  job                                           RedeliveryJobRow
+//
 // Threads: any; pure.
 #pragma once
 
@@ -45,6 +54,12 @@ enum class KeyFamily : char {
   kAudit = 'X',
   kTotals = 'T',
   kStateVersion = 'S',
+  kSharedContent = 'B',
+  kCopy = 'K',
+  kCopyAge = 'A',
+  kKeptDestination = 'Z',
+  kKeptTotals = 'Y',
+  kRedeliveryJob = 'J',
 };
 
 inline constexpr char kKeyFormat = 1;
@@ -111,7 +126,7 @@ struct WakeParts {
 };
 std::optional<WakeParts> DecodeWakeKey(std::string_view bytes);
 std::optional<std::string> DecodeDestinationKey(std::string_view bytes);
-// Of M and R keys.
+// Of M, R and J keys.
 std::optional<QueueId> DecodeQueueIdKey(std::string_view bytes);
 // Of U and V keys.
 std::optional<UnitKey> DecodeUnitKey(std::string_view bytes);
@@ -122,5 +137,27 @@ struct ChunkParts {
 std::optional<ChunkParts> DecodeChunkKey(std::string_view bytes);
 std::optional<uint64_t> DecodeNumberKey(std::string_view bytes);
 std::optional<std::string> DecodeUnconfirmedKey(std::string_view bytes);
+
+// Identifies a kept copy.
+struct CopyKey {
+  std::string destination;
+  int64_t ended_us = 0;
+  QueueId queue_id;
+  std::string address;
+
+  auto operator<=>(const CopyKey&) const = default;
+};
+std::string EncodeCopyKey(const CopyKey& key);
+std::optional<CopyKey> DecodeCopyKey(std::string_view bytes);
+// A destination's copies that ended in [from_us, to_us).
+KeyRange CopiesOf(std::string_view destination, int64_t from_us, int64_t to_us);
+std::string CopyAgeKey(uint32_t keep_seconds, const CopyKey& key);
+std::optional<CopyKey> DecodeCopyAgeKey(std::string_view bytes);
+// The copies with this retention period that ended in [from_us, to_us).
+KeyRange CopiesByAge(uint32_t keep_seconds, int64_t from_us, int64_t to_us);
+std::string SharedContentKey(const BodyRef& first_body);
+std::string KeptDestinationKey(std::string_view destination);
+std::string KeptTotalsKey();
+std::string RedeliveryJobKey(const QueueId& job);
 
 }  // namespace holdfast::queue

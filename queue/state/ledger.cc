@@ -94,6 +94,7 @@ void Ledger::Leave(const UnitKey& key, const rows::UnitRow& unit) {
   if (!counted) return;
   SetCount(place.list, count - 1, &row);
   row.set_recipients(row.recipients() - unit.recipients_open());
+  row.set_content_bytes(row.content_bytes() - unit.content_bytes());
   if (place.list == UnitList::kReady && unit.due_us() <= entry.earliest_us) entry.rescan = true;
   rows::TotalsRow& all = totals();
   all.set_units(all.units() - 1);
@@ -108,6 +109,7 @@ void Ledger::Enter(const UnitKey& key, const rows::UnitRow& unit, int64_t now_us
   rows::DestinationRow& row = entry.row;
   SetCount(place.list, CountOf(row, place.list) + 1, &row);
   row.set_recipients(row.recipients() + unit.recipients_open());
+  row.set_content_bytes(row.content_bytes() + unit.content_bytes());
   AddAge(unit.accepted_us(), unit.recipients_open(), now_us, &row);
   if (place.list == UnitList::kReady) {
     entry.earliest_us = std::min(entry.earliest_us, unit.due_us());

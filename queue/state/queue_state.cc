@@ -42,6 +42,7 @@ ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& comm
       mutation_(mutation),
       cache_(cache),
       ledger_(tables, result_.events),
+      kept_(tables, result_.ended_bodies),
       adopted_(bodies.size(), false) {}
 
 using Kind = command::Command::KindCase;
@@ -53,6 +54,7 @@ ApplyResult ApplyStep::Run(std::vector<Event> earlier) {
     result_.events.reserve(expected + result_.events.size());
   Dispatch();
   ledger_.Flush();
+  kept_.Flush();
   for (size_t i = 0; i < bodies_.size(); ++i) {
     if (!adopted_[i]) result_.ended_bodies.push_back(bodies_[i]);
   }
@@ -103,14 +105,10 @@ void ApplyStep::Dispatch() {
     case Kind::kRaiseStateVersion:
       result_.verdict = RaiseVersion(command_.raise_state_version());
       break;
-    case Kind::kSetPolicy:
-    case Kind::kAudit:
-    case Kind::kAddNode:
-    case Kind::kAdmitNode:
-    case Kind::kRemoveNode:
-    case Kind::kRaiseFeatureLevel:
-    case Kind::kSetRecords:
-    case Kind::KIND_NOT_SET:
+    case Kind::kKeptCopies:
+      result_.verdict = KeptCopies(command_.kept_copies());
+      break;
+    default:
       result_.verdict = absl::InvalidArgumentError("not a command of a queue group");
       break;
   }
@@ -208,9 +206,10 @@ void ApplyStep::EndMessage(const QueueId& id, const MessageRow& message, int64_t
   }
   uint64_t content_bytes = 0;
   for (const rows::BodyRefRow& body : message.bodies()) {
-    result_.ended_bodies.push_back(FromRow(body));
+    if (!message.shares_content()) result_.ended_bodies.push_back(FromRow(body));
     content_bytes += body.bytes();
   }
+  if (message.shares_content()) kept_.Release(message.bodies(0));
   rows::TotalsRow& totals = ledger_.totals();
   totals.set_messages(totals.messages() - 1);
   totals.set_content_bytes(totals.content_bytes() - content_bytes);

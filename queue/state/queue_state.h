@@ -8,7 +8,8 @@
 //  - a queue id becomes a message at most once while it is known (alive, or remembered after its
 //    end: kRememberedFor, kRememberedMax);
 //  - every body of an entry is adopted by exactly one message or submission, or is in ended_bodies
-//    of the same Apply; an adopted body is in ended_bodies of exactly one later Apply;
+//    of the same Apply; an adopted body is in ended_bodies of exactly one later Apply, which for
+//    content with kept copies (kept_copies.h) is the one that removes its last reference;
 //  - a recipient ends once; the notice that its end causes becomes a message in the same Apply or
 //    not at all;
 //  - the fingerprint of a submission is known from its Enqueue to its Confirm, or until it is

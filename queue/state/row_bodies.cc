@@ -16,6 +16,13 @@ absl::Status AddBodies(KeyFamily family, std::string_view value, std::vector<Bod
   if (family == KeyFamily::kMessage) {
     rows::MessageRow row;
     HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
+    if (row.shares_content()) return absl::OkStatus();
+    for (const rows::BodyRefRow& body : row.bodies()) bodies.push_back(FromRow(body));
+    return absl::OkStatus();
+  }
+  if (family == KeyFamily::kSharedContent) {
+    rows::SharedContentRow row;
+    HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
     for (const rows::BodyRefRow& body : row.bodies()) bodies.push_back(FromRow(body));
     return absl::OkStatus();
   }
@@ -53,7 +60,9 @@ absl::StatusOr<bool> VisitFamily(KeyFamily family, const TablesReader& rows,
 
 absl::Status VisitRowBodies(const TablesReader& rows,
                             const std::function<bool(const BodyRef&)>& visit) {
-  for (const KeyFamily family : {KeyFamily::kMessage, KeyFamily::kChunk}) {
+  // Shared content comes last, so that a body that a message hands to it meanwhile is not missed.
+  for (const KeyFamily family :
+       {KeyFamily::kMessage, KeyFamily::kChunk, KeyFamily::kSharedContent}) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool more, VisitFamily(family, rows, visit));
     if (!more) break;
   }

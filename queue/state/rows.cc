@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "proto/queue_rows.pb.h"
+#include "queue/state/kept_copies.h"
 #include "queue/state/keys.h"
 
 namespace holdfast::queue {
@@ -74,6 +75,34 @@ absl::StatusOr<uint32_t> ReadStateVersion(const TablesReader& reader) {
   if (row.status().code() == kAbsent) return kFirstStateVersion;
   HOLDFAST_RETURN_IF_ERROR(row.status());
   return row->version();
+}
+
+absl::StatusOr<rows::KeptTotalsRow> ReadKeptTotals(const TablesReader& reader) {
+  absl::StatusOr<rows::KeptTotalsRow> row = ReadRow<rows::KeptTotalsRow>(reader, KeptTotalsKey());
+  if (row.status().code() == kAbsent) return rows::KeptTotalsRow();
+  return row;
+}
+
+absl::StatusOr<rows::KeptDestinationRow> ReadKeptDestination(const TablesReader& reader,
+                                                             std::string_view destination) {
+  absl::StatusOr<rows::KeptDestinationRow> row =
+      ReadRow<rows::KeptDestinationRow>(reader, KeptDestinationKey(destination));
+  if (row.status().code() == kAbsent) return rows::KeptDestinationRow();
+  return row;
+}
+
+absl::StatusOr<rows::CopyRow> ReadCopy(const TablesReader& reader, const CopyKey& key) {
+  return ReadRow<rows::CopyRow>(reader, EncodeCopyKey(key));
+}
+
+absl::StatusOr<rows::SharedContentRow> ReadSharedContent(const TablesReader& reader,
+                                                         const rows::BodyRefRow& first_body) {
+  return ReadRow<rows::SharedContentRow>(reader, SharedContentKey(FromRow(first_body)));
+}
+
+absl::StatusOr<rows::RedeliveryJobRow> ReadRedeliveryJob(const TablesReader& reader,
+                                                         const QueueId& job) {
+  return ReadRow<rows::RedeliveryJobRow>(reader, RedeliveryJobKey(job));
 }
 
 BodyRef FromRow(const rows::BodyRefRow& row) {

@@ -1,0 +1,128 @@
+#include "queue/state/kept_invariants.h"
+
+#include <algorithm>
+#include <limits>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "queue/state/kept_copies.h"
+#include "queue/state/rows.h"
+
+namespace holdfast::queue {
+namespace {
+
+class KeptChecker {
+ public:
+  explicit KeptChecker(const TablesReader& reader) : reader_(reader) {}
+
+  std::vector<std::string> Run() {
+    // Without the totals nothing was ever shared.
+    if (reader_.Get(KeptTotalsKey())) CountMessages();
+    CountCopies();
+    CheckContent();
+    CheckIndex();
+    CheckDestinations();
+    CheckKeptTotals();
+    return std::move(findings_);
+  }
+
+ private:
+  template <typename Visit>
+  void ForEachKey(KeyFamily family, const Visit& visit) {
+    const KeyRange range = PrefixRange(FamilyPrefix(family));
+    reader_.Scan(range.from, range.to, std::numeric_limits<size_t>::max(),
+                 [&visit](std::string_view key, std::string_view value) {
+                   visit(key, value);
+                   return true;
+                 });
+  }
+
+  template <typename Row, typename Visit>
+  void ForEachRow(KeyFamily family, const Visit& visit) {
+    ForEachKey(family, [&](std::string_view key, std::string_view value) {
+      Row row;
+      if (DecodeRow(value, &row).ok()) return visit(std::string(key), row);
+      findings_.push_back(format("family {}: unreadable row", static_cast<char>(family)));
+    });
+  }
+
+  void CountMessages() {
+    ForEachRow<rows::MessageRow>(KeyFamily::kMessage, [this](const auto&, const auto& row) {
+      if (row.shares_content()) ++references_[SharedContentKey(FromRow(row.bodies(0)))];
+    });
+  }
+
+  void CountCopies() {
+    ForEachRow<rows::CopyRow>(KeyFamily::kCopy, [this](const auto& bytes, const auto& row) {
+      const std::optional<CopyKey> key = DecodeCopyKey(bytes);
+      if (!key) return findings_.push_back("copy: unreadable key");
+      ++references_[SharedContentKey(FromRow(row.content()))];
+      index_.insert(CopyAgeKey(row.keep_seconds(), *key));
+      auto& [copies, copy_bytes] = destinations_[KeptDestinationKey(key->destination)];
+      ++copies;
+      copy_bytes += row.content_bytes();
+      auto& [count, oldest_us] = periods_[row.keep_seconds()];
+      oldest_us = ++count == 1 ? key->ended_us : std::min(oldest_us, key->ended_us);
+    });
+  }
+
+  void CheckContent() {
+    ForEachRow<rows::SharedContentRow>(
+        KeyFamily::kSharedContent, [this](const auto& key, const auto& row) {
+          if (row.references() == 0 || row.references() != references_[key]) {
+            findings_.push_back(format("content of {}: {} references, counted {}", row.queue_id(),
+                                       row.references(), references_[key]));
+          }
+          references_.erase(key);
+          for (const rows::BodyRefRow& body : row.bodies()) content_bytes_ += body.bytes();
+        });
+    if (!references_.empty()) findings_.push_back("a reference to shared content that is gone");
+  }
+
+  void CheckIndex() {
+    std::set<std::string> stored;
+    ForEachKey(KeyFamily::kCopyAge,
+               [&stored](std::string_view key, std::string_view) { stored.emplace(key); });
+    if (stored != index_) findings_.push_back("copies and their index differ");
+  }
+
+  void CheckDestinations() {
+    std::map<std::string, std::pair<uint64_t, uint64_t>> stored;
+    ForEachRow<rows::KeptDestinationRow>(KeyFamily::kKeptDestination,
+                                         [&stored](const auto& key, const auto& row) {
+                                           if (row.copies() != 0 || row.bytes() != 0)
+                                             stored[key] = {row.copies(), row.bytes()};
+                                         });
+    if (stored != destinations_) findings_.push_back("counters of copies differ from a recount");
+  }
+
+  void CheckKeptTotals() {
+    const absl::StatusOr<rows::KeptTotalsRow> totals = ReadKeptTotals(reader_);
+    if (!totals.ok()) return findings_.push_back("totals of copies: unreadable");
+    std::map<uint32_t, std::pair<uint64_t, int64_t>> stored;
+    for (const rows::KeptTotalsRow::Period& period : totals->periods()) {
+      stored[period.keep_seconds()] = {period.copies(), period.oldest_us()};
+    }
+    if (stored != periods_ || totals->content_bytes() != content_bytes_) {
+      findings_.push_back("totals of copies differ from a recount");
+    }
+  }
+
+  const TablesReader& reader_;
+  std::vector<std::string> findings_;
+  std::map<std::string, uint64_t> references_;  // By the key of the content.
+  std::set<std::string> index_;
+  std::map<std::string, std::pair<uint64_t, uint64_t>> destinations_;  // Copies and bytes.
+  std::map<uint32_t, std::pair<uint64_t, int64_t>> periods_;           // Copies and the oldest.
+  uint64_t content_bytes_ = 0;
+};
+
+}  // namespace
+
+std::vector<std::string> CheckKeptInvariants(const TablesReader& reader) {
+  return KeptChecker(reader).Run();
+}
+
+}  // namespace holdfast::queue
