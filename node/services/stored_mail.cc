@@ -7,7 +7,8 @@
 #include <thread>
 
 #include "node/groups/group_tables.h"
-#include "queue/queue_view.h"
+#include "queue/state/kept_copies.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -23,20 +24,17 @@ bool IsUnreadable(const absl::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref,
-                                                const queue::QueueId& message,
+absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref, const IsNeeded& is_needed,
                                                 absl::Time deadline) const {
   absl::StatusOr<raft::Body> body = parts_.store.ReadBody(ref.key);
   const absl::Time until = std::min(deadline, parts_.clock.Now() + kRepairWaitMax);
   while (!body.ok() && IsUnreadable(body.status())) {
     auto repaired = std::make_shared<std::promise<absl::Status>>();
     std::future<absl::Status> answer = repaired->get_future();
-    // The body is needed while the message exists. Runs on the apply context, possibly after this
-    // call.
-    const auto is_wanted = [&groups = parts_.groups, &clock = parts_.clock, group = ref.key.group,
-                            message] {
+    // Runs on the apply context, possibly after this call.
+    const auto is_wanted = [&groups = parts_.groups, group = ref.key.group, is_needed] {
       const std::unique_ptr<raft::StateReader> rows = groups.Rows(group);
-      return queue::ShowMessage(GroupReader(*rows), message, clock.Now()).ok();
+      return is_needed(GroupReader(*rows));
     };
     parts_.host.MendBody(ref, is_wanted,
                          [repaired](const absl::Status& status) { repaired->set_value(status); });
@@ -62,16 +60,35 @@ absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref,
   return body;
 }
 
-absl::Status StoredMail::Read(const FoundMessage& message, absl::Time deadline,
-                              const std::function<bool(std::string_view)>& take) const {
-  for (const queue::rows::BodyRefRow& row : message.view.row.bodies()) {
+absl::Status StoredMail::ReadBodies(
+    GroupId group, const google::protobuf::RepeatedPtrField<queue::rows::BodyRefRow>& bodies,
+    const IsNeeded& is_needed, absl::Time deadline,
+    const std::function<bool(std::string_view)>& take) const {
+  for (const queue::rows::BodyRefRow& row : bodies) {
     const raft::BodyRef ref{
-        {message.group, row.index(), row.term(), row.ordinal()}, row.bytes(), row.crc32c()};
-    HOLDFAST_ASSIGN_OR_RETURN(const raft::Body body,
-                              ReadBody(ref, message.view.queue_id, deadline));
+        {group, row.index(), row.term(), row.ordinal()}, row.bytes(), row.crc32c()};
+    HOLDFAST_ASSIGN_OR_RETURN(const raft::Body body, ReadBody(ref, is_needed, deadline));
     if (!take(*body)) break;
   }
   return absl::OkStatus();
+}
+
+absl::Status StoredMail::Read(const FoundMessage& message, absl::Time deadline,
+                              const std::function<bool(std::string_view)>& take) const {
+  const auto is_queued = [id = message.view.queue_id](const queue::TablesReader& rows) {
+    return queue::ReadMessage(rows, id).ok();
+  };
+  return ReadBodies(message.group, message.view.row.bodies(), is_queued, deadline, take);
+}
+
+absl::Status StoredMail::Read(GroupId group, const queue::rows::SharedContentRow& content,
+                              absl::Time deadline,
+                              const std::function<bool(std::string_view)>& take) const {
+  const auto is_needed = [id = queue::QueueId::Parse(content.queue_id()),
+                          first = content.bodies(0)](const queue::TablesReader& rows) {
+    return queue::ReadSharedContent(rows, first).ok() || (id && queue::ReadMessage(rows, *id).ok());
+  };
+  return ReadBodies(group, content.bodies(), is_needed, deadline, take);
 }
 
 absl::Status StoredMail::ReadHeader(const FoundMessage& message, absl::Time deadline,

@@ -33,12 +33,23 @@ class StoredMail {
   // Passes the content in pieces, until `take` returns false.
   absl::Status Read(const FoundMessage& message, absl::Time deadline,
                     const std::function<bool(std::string_view piece)>& take) const;
+  // The same for content that kept copies share.
+  absl::Status Read(GroupId group, const queue::rows::SharedContentRow& content,
+                    absl::Time deadline,
+                    const std::function<bool(std::string_view piece)>& take) const;
   // The header section with its empty line.
   absl::Status ReadHeader(const FoundMessage& message, absl::Time deadline,
                           std::string* header) const;
 
  private:
-  absl::StatusOr<raft::Body> ReadBody(const raft::BodyRef& ref, const queue::QueueId& message,
+  // Whether the rows still refer to the content.
+  using IsNeeded = std::function<bool(const queue::TablesReader&)>;
+
+  absl::Status ReadBodies(GroupId group,
+                          const google::protobuf::RepeatedPtrField<queue::rows::BodyRefRow>& bodies,
+                          const IsNeeded& is_needed, absl::Time deadline,
+                          const std::function<bool(std::string_view piece)>& take) const;
+  absl::StatusOr<raft::Body> ReadBody(const raft::BodyRef& ref, const IsNeeded& is_needed,
                                       absl::Time deadline) const;
 
   const Parts parts_;

@@ -19,6 +19,7 @@
 #include "proto/command.pb.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
+#include "queue/state/kept_copies.h"
 #include "raft/host/group_host.h"
 #include "raft/storage/rocksdb_store.h"
 #include "raft/storage/sole_voter.h"
@@ -36,6 +37,7 @@ struct Replica {
   raft::GroupRecord record;
   LogEnd end;
   uint64_t messages = 0;
+  uint64_t copies = 0;
 };
 
 // What the stopped store has.
@@ -43,6 +45,7 @@ struct Survivor {
   raft::StoreIdentity identity;
   std::vector<Replica> replicas;
   uint64_t messages = 0;
+  uint64_t copies = 0;
   // Everybody else who belongs to any group, or was added to the cluster.
   std::set<NodeId> others;
   // Removed from the cluster, but still listed in a group. May include this node.
@@ -66,6 +69,8 @@ absl::StatusOr<Replica> ReadReplica(const raft::Store& store, GroupId group) {
   const std::unique_ptr<raft::StateReader> rows = store.Reader(group);
   HOLDFAST_ASSIGN_OR_RETURN(const queue::Totals totals, queue::QueueTotals(GroupReader(*rows)));
   replica.messages = totals.messages;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto kept, queue::ReadKeptTotals(GroupReader(*rows)));
+  for (const auto& period : kept.periods()) replica.copies += period.copies();
   return replica;
 }
 
@@ -84,6 +89,7 @@ absl::StatusOr<Survivor> ReadSurvivor(const raft::Store& store) {
     survivor.sole_voter &= members.voters == std::vector<NodeId>{self} &&
                            members.voters_outgoing.empty() && members.learners.empty();
     survivor.messages += replica->messages;
+    survivor.copies += replica->copies;
     survivor.replicas.push_back(*std::move(replica));
   }
   const std::unique_ptr<raft::StateReader> rows = store.Reader(kControlGroup);
@@ -133,6 +139,9 @@ void Show(const Survivor& survivor, std::ostream& out) {
     out << format("{:>7}  {:>6}  {:>12}  {:>12}  {:>12}  {:>12}  {}\n", group, replica.end.term,
                   replica.end.index, replica.record.hard_state.commit, replica.record.applied,
                   replica.messages, MembersText(replica.record.conf_state));
+  }
+  if (survivor.copies > 0) {
+    out << format("\n{} copies of delivered or failed mail are kept here.", survivor.copies);
   }
   out << format(
       "\n{} messages are queued here, counting the entries up to APPLIED.\nposition: {}\n",

@@ -23,7 +23,8 @@ uint64_t SecondsOf(const std::string& option, const std::string& text) {
 
 int64_t MomentOf(const std::string& option, const std::string& text) {
   for (const char* const form :
-       {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%E*S", "%Y-%m-%dT%H:%M:%E*S%Ez"}) {
+       {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%E*S", "%Y-%m-%dT%H:%M:%E*S%Ez",
+        "%Y-%m-%dT%H:%M%Ez", "%Y-%m-%d %H:%M:%E*S%Ez"}) {
     absl::Time time;
     if (absl::ParseTime(form, text, absl::LocalTimeZone(), &time, nullptr)) {
       return absl::ToUnixSeconds(time);
