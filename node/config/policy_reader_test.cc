@@ -22,5 +22,21 @@ TEST(PolicyReaderTest, TheRecipientDelimiterNeedsFeatureLevel3) {
               ::testing::HasSubstr("needs feature level 3"));
 }
 
+TEST(PolicyReaderTest, AnLmtpRouteNeedsATcpHostAndFeatureLevel3) {
+  const auto read = [](std::string_view fields, uint32_t level) {
+    return ReadPolicy(format("routes {{ destination: '*' {} }}", fields), {.feature_level = level});
+  };
+  const RouteSettings route = read("next_hop: 'lmtp:[store.example]'", 3).settings.routes.at("*");
+  EXPECT_TRUE(route.lmtp);
+  EXPECT_EQ(route.kind, NextHopKind::kHost);
+  EXPECT_EQ(route.host, "store.example");
+  EXPECT_EQ(route.port, 24);
+  EXPECT_THAT(read("next_hop: 'lmtp:[store.example]'", 2).ProblemText("f"),
+              ::testing::HasSubstr("needs feature level 3"));
+  EXPECT_THAT(read("next_hop: 'lmtp:unix:private/lmtp'", 3).ProblemText("f"),
+              ::testing::HasSubstr("TCP only"));
+  EXPECT_FALSE(read("next_hop: 'lmtp:[store.example]' port: 26", 3).ok());
+}
+
 }  // namespace
 }  // namespace holdfast::node
