@@ -123,6 +123,7 @@ class Setup {
 
  private:
   void Work() {
+    const SetupAnswers given = request_.answers;
     const bool written = request_.bundle.empty() ? WriteFiles() : Unpack();
     std::string node_file;
     if (!written || !session_.ReadFile(request_.config(), &node_file)) return;
@@ -131,7 +132,14 @@ class Setup {
     if (facts->socket.starts_with('/')) session_.options().socket = facts->socket;
     CheckName(steps_, facts->hostname);
     const bool was_running = session_.NodeAnswers();
+    SetupAnswers all = request_.answers;
+    Recall(node_file, all);
+    const bool is_backup = all.role == "backup-mx" && request_.bundle.empty();
     if (!StartNode(steps_, request_.config(), *facts)) {
+      if (is_backup && all.hosted_domains && !policy_.text.empty()) {
+        steps_.Say("Domain", "Not in effect yet. When the node runs, run this command again.",
+                   /*ok=*/false);
+      }
       if (PolicyFileChanged()) {
         steps_.Say("Policy",
                    format("Not in effect yet. When the node runs, run `holdfast policy apply {}`.",
@@ -147,7 +155,9 @@ class Setup {
           format("delete it here and where it was created, because it contains private keys: rm {}",
                  request_.bundle));
     }
-    if (UpdateClusterPolicy()) RunTests(*facts);
+    if (UpdateClusterPolicy() && (!is_backup || AddBackupDomains(steps_, all, given))) {
+      RunTests(*facts);
+    }
     if (was_running && node_.differs && !node_.edited()) {
       steps_.Say("Node file", "Not in effect yet. Run `holdfast node restart`.", /*ok=*/false);
     }
@@ -216,6 +226,7 @@ class Setup {
     answers.recipient_delimiter =
         node_.existing.empty() ||
         policy_.existing.find("\nrecipient_delimiter:") != std::string::npos;
+    answers.hosted_domains = answers.recipient_delimiter && !HasRelayDomain(policy_.existing);
     const SetupAnswers baseline = AnswersWithout(answers, given);
     AskForSettings();
     if (!session_.Check(ReadAnswers(answers))) return false;

@@ -16,6 +16,7 @@
 #include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/test_mail.h"
 #include "proto/history.grpc.pb.h"
+#include "proto/hosted.grpc.pb.h"
 #include "proto/routes.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -187,6 +188,46 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
     return false;
   }
   return AwaitReady(steps, config, facts.node_id);
+}
+
+bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnswers& given) {
+  using Hosted = admin::Hosted::Stub;
+  Session& session = steps.session();
+  admin::PolicyShowResponse policy;
+  if (!session.Call(&admin::Admin::Stub::PolicyShow, admin::PolicyShowRequest(), &policy)) {
+    return false;
+  }
+  std::vector<std::string> domains = answers.domains;
+  std::erase_if(domains, [&policy](const std::string& domain) {
+    return HasRelayDomain(policy.policy_text(), domain);
+  });
+  if (domains.empty()) return true;
+  admin::HostedListRequest first;
+  first.set_domains_max(1);
+  admin::HostedListResponse list;
+  if (!session.Call(&Hosted::HostedList, first, &list)) return false;
+  const bool may_add = list.total() == 0 || !given.domains.empty();
+  for (const std::string& domain : domains) {
+    admin::HostedShowRequest show;
+    show.set_domain(domain);
+    admin::HostedShowResponse shown;
+    admin::HostedAddRequest request;
+    request.set_reason("holdfast setup");
+    request.set_replace(session.Ask(&Hosted::HostedShow, show, &shown).ok());
+    if (request.replace() ? given.next_hop.empty() : !may_add) continue;
+    admin::HostedDomain& settings = *request.mutable_domain() = shown.state().settings();
+    settings.set_primary(PrimaryOf(answers, domain));
+    if (!request.replace()) {
+      settings.set_domain(domain);
+      settings.set_profile(std::string(kSetupProfile));
+      settings.set_contact(ContactOf(answers));
+    }
+    admin::HostedChangeResponse response;
+    if (!session.Call(&Hosted::HostedAdd, request, &response)) return false;
+    steps.Say("Domain", format("{} is hosted; mail goes to {}", domain,
+                               answers.next_hop.empty() ? "its MX hosts" : settings.primary()));
+  }
+  return true;
 }
 
 void TestOutbound(Steps& steps, const std::string& domain) {

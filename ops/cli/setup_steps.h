@@ -38,6 +38,11 @@ void CheckName(Steps& steps, const std::string& hostname);
 // systemd it prints the command. False: no node is running.
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts);
 
+// Makes the domains of a backup MX hosted domains, except those that the policy relays. `answers`
+// include the remembered ones, `given` only the options of this run: without such options nothing
+// changes once a domain is hosted, so that later `holdfast hosted` commands are not reverted.
+bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnswers& given);
+
 // Tests outbound SMTP by connecting to the next hop of `domain`, and to no other host.
 void TestOutbound(Steps& steps, const std::string& domain);
 

@@ -19,7 +19,7 @@ struct SetupAnswers {
   std::string postmaster;
   // Networks that may relay, in addition to loopback.
   std::vector<std::string> trusted;
-  // The relay domains of a backup MX.
+  // The domains of a backup MX.
   std::vector<std::string> domains;
   // The next hop for all mail, or for the domains of a backup MX: "smtp.example.net" or
   // "smtp.example.net:587". Empty: MX lookup.
@@ -33,6 +33,9 @@ struct SetupAnswers {
   std::string user;
   // The field needs feature level 3, which only a new cluster is certain to have.
   bool recipient_delimiter = true;
+  // The domains become hosted domains, which needs feature level 3. Otherwise they are the policy's
+  // relay_domains, as on nodes that an earlier release set up.
+  bool hosted_domains = true;
 };
 
 // Each validates one answer and normalizes it in place: blanks, letter case, a trailing dot.

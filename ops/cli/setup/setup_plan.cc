@@ -1,5 +1,6 @@
 #include "ops/cli/setup/setup_plan.h"
 
+#include <absl/strings/match.h>
 #include <google/protobuf/text_format.h>
 
 #include <algorithm>
@@ -49,7 +50,32 @@ std::string HopText(std::string_view hop) {
     host = hop.substr(0, colon);
     port = hop.substr(colon);
   }
-  return Quoted(format("[{}]{}", host, port));
+  return format("[{}]{}", host, port);
+}
+
+std::string BackupMxText(const SetupAnswers& answers) {
+  if (answers.hosted_domains) {
+    return format(
+        "\n"
+        "# The domains are not listed here: see `holdfast hosted list`. Recipients are verified "
+        "at\n"
+        "# the primary, forged senders get no bounces, and mail waits for up to 30 days.\n"
+        "domain_profiles {{ name: {} verify: ASK_PRIMARY dsn: AUTHENTICATED expiry: \"30d\" }}\n",
+        Quoted(kSetupProfile));
+  }
+  std::string text =
+      "\n"
+      "# List the valid recipients to avoid backscatter: see RelayDomain in man holdfast-policy.\n";
+  for (const std::string& domain : answers.domains) {
+    text += format("relay_domains {{ domain: {} }}\n", Quoted(domain));
+    if (answers.next_hop.empty()) continue;
+    text += format("routes {{ destination: {} next_hop: {} }}\n", Quoted(domain),
+                   Quoted(HopText(answers.next_hop)));
+  }
+  return text +
+         "\n"
+         "# Allow for a long outage of the primary server.\n"
+         "retry { waits: \"1m\" waits: \"5m\" waits: \"15m\" expiry: \"10d\" }\n";
 }
 
 // A listener that needs neither implicit TLS, the PROXY protocol nor SMTP AUTH.
@@ -97,6 +123,18 @@ std::string PostmasterOf(std::string_view policy) {
              : "";
 }
 
+bool HasRelayDomain(std::string_view policy, std::string_view domain) {
+  config::Policy parsed;
+  if (!google::protobuf::TextFormat::ParseFromString(ReadWrittenText(policy).text, &parsed)) {
+    return false;
+  }
+  return std::any_of(parsed.relay_domains().begin(), parsed.relay_domains().end(),
+                     [domain](const config::RelayDomain& entry) {
+                       return domain.empty() ||
+                              absl::EqualsIgnoreCase(entry.domain(), ToAbsl(domain));
+                     });
+}
+
 std::string NodeFileText(const SetupAnswers& answers) {
   std::string text = format(
       "{}# Reference: man holdfast-node\n"
@@ -140,29 +178,13 @@ std::string PolicyText(const SetupAnswers& answers) {
         "\n# alice+shop matches an entry for alice in recipient lists and permitted senders.\n"
         "recipient_delimiter: \"+\"\n";
   }
-  if (answers.role == "backup-mx") {
-    text +=
-        "\n"
-        "# List the valid recipients to avoid backscatter: see RelayDomain in man "
-        "holdfast-policy.\n";
-    for (const std::string& domain : answers.domains) {
-      text += format("relay_domains {{ domain: {} }}\n", Quoted(domain));
-      if (answers.next_hop.empty()) continue;
-      text += format("routes {{ destination: {} next_hop: {} }}\n", Quoted(domain),
-                     HopText(answers.next_hop));
-    }
-    text +=
-        "\n"
-        "# Allow for a long outage of the primary server.\n"
-        "retry { waits: \"1m\" waits: \"5m\" waits: \"15m\" expiry: \"10d\" }\n";
-    return text;
-  }
+  if (answers.role == "backup-mx") return text + BackupMxText(answers);
   if (!answers.next_hop.empty()) {
     text += format(
         "\n"
         "# The smarthost for all mail.\n"
         "routes {{ destination: \"*\" next_hop: {} }}\n",
-        HopText(answers.next_hop));
+        Quoted(HopText(answers.next_hop)));
   }
   if (answers.role == "bulk") {
     text +=
@@ -172,6 +194,18 @@ std::string PolicyText(const SetupAnswers& answers) {
         "retry { waits: \"5m\" waits: \"15m\" waits: \"1h\" expiry: \"2d\" }\n";
   }
   return text;
+}
+
+std::string PrimaryOf(const SetupAnswers& answers, const std::string& domain) {
+  return answers.next_hop.empty() ? domain : HopText(answers.next_hop);
+}
+
+std::string ContactOf(const SetupAnswers& answers) {
+  const std::string own = DomainOf(answers.postmaster);
+  const bool would_wait = std::any_of(
+      answers.domains.begin(), answers.domains.end(),
+      [&own](const std::string& domain) { return absl::EqualsIgnoreCase(domain, own); });
+  return would_wait ? "" : answers.postmaster;
 }
 
 std::string Signed(std::string_view text) {

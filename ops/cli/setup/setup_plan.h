@@ -17,6 +17,13 @@ namespace holdfast::cli {
 std::string NodeFileText(const SetupAnswers& answers);
 std::string PolicyText(const SetupAnswers& answers);
 
+// The profile in PolicyText() for the hosted domains of a backup MX.
+inline constexpr std::string_view kSetupProfile = "backup";
+// The primary of such a domain: the next hop, or else the domain's MX hosts.
+std::string PrimaryOf(const SetupAnswers& answers, const std::string& domain);
+// Its contact for outage warnings: the postmaster, unless that address is in one of the domains.
+std::string ContactOf(const SetupAnswers& answers);
+
 // Prepends the line with the checksum.
 std::string Signed(std::string_view text);
 // True for unmodified output of Signed().
@@ -34,5 +41,7 @@ struct NodeFacts {
 absl::StatusOr<NodeFacts> FactsOf(std::string_view node_file);
 // Empty if the policy has no postmaster or does not parse.
 std::string PostmasterOf(std::string_view policy);
+// Whether the policy's relay_domains have `domain`; if that is empty, any domain.
+bool HasRelayDomain(std::string_view policy, std::string_view domain = "");
 
 }  // namespace holdfast::cli

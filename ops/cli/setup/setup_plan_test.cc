@@ -75,6 +75,23 @@ TEST(SetupPlanTest, TheRecipientDelimiterCanBeOmittedForAnOlderCluster) {
   EXPECT_EQ(PolicyText(answers).find("recipient_delimiter"), std::string::npos);
 }
 
+TEST(SetupPlanTest, ABackupMxVerifiesRecipientsUnlessAnEarlierReleaseSetItUp) {
+  SetupAnswers answers = PlanAnswers();
+  answers.role = "backup-mx";
+  answers.domains = {"example.org"};
+  EXPECT_NE(PolicyText(answers).find("verify: ASK_PRIMARY dsn: AUTHENTICATED"), std::string::npos);
+  EXPECT_FALSE(HasRelayDomain(PolicyText(answers)));
+  EXPECT_EQ(PrimaryOf(answers, "example.org"), "example.org");
+  answers.next_hop = "mail.example.org:2525";
+  EXPECT_EQ(PrimaryOf(answers, "example.org"), "[mail.example.org]:2525");
+  EXPECT_EQ(ContactOf(answers), "ops@example.com");
+  answers.domains.emplace_back("example.com");
+  EXPECT_EQ(ContactOf(answers), "");
+  answers.hosted_domains = false;
+  EXPECT_TRUE(HasRelayDomain(PolicyText(answers), "example.org"));
+  EXPECT_FALSE(HasRelayDomain(PolicyText(answers), "example.net"));
+}
+
 TEST(SetupPlanTest, ThePostmasterStandsInThePolicy) {
   EXPECT_EQ(PostmasterOf(PolicyText(PlanAnswers())), "ops@example.com");
   EXPECT_EQ(PostmasterOf(""), "");
