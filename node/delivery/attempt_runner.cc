@@ -62,6 +62,7 @@ AttemptRunner::AttemptRunner(const AttemptRunnerOptions& options, AttemptEdges e
       certificates_(std::move(edges.read_secret)),
       dkim_(edges.dkim),
       sts_(edges.sts),
+      watches_(edges.watches),
       store_(store),
       intents_(intents),
       clock_(clock),

@@ -137,6 +137,7 @@ class AttemptRunner {
   ClientCertificates certificates_;
   DkimKeys* const dkim_;
   StsPolicyFetcher* const sts_;
+  DialogueWatches* const watches_;
   const raft::Store& store_;
   IntentRecorder& intents_;
   const Clock& clock_;

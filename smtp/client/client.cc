@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/status.h"
 #include "smtp/client/answer.h"
+#include "smtp/client/client_transcript.h"
 #include "smtp/protocol/data_framing.h"
 #include "smtp/stream/host_demand.h"
 #include "smtp/stream/tcp_stream.h"
@@ -114,7 +115,13 @@ struct Connection::Impl {
   ClientStep OnFailure(const absl::Status& why);
   absl::Duration ReplyTimeout() const;
 
+  ClientStep OnReply(const ReceivedReply& reply) {
+    TranscribeReply(transcript.get(), core.phase(), reply);
+    return core.OnReply(reply);
+  }
+
   const ConnectionOptions options;
+  std::shared_ptr<Transcript> transcript = options.transcript;
   std::unique_ptr<Stream> stream;
   ClientCore core;
   ReplyParser parser;
@@ -156,6 +163,7 @@ ClientStep Connection::Impl::OnFailure(const absl::Status& why) {
 asio::awaitable<ClientStep> Connection::Impl::Converse(ClientStep step) {
   while (true) {
     if (!step.send.empty()) {
+      TranscribeSent(transcript.get(), core.phase(), step.send);
       std::optional<absl::Status> written = stream->TryWrite(step.send);
       if (!written) {
         // What is written here is short; the time is that for a block of content.
@@ -168,16 +176,16 @@ asio::awaitable<ClientStep> Connection::Impl::Converse(ClientStep step) {
           core.DotNotWritten();
           co_return OnFailure(*written);
         }
-        step = core.OnReply(*last);
+        step = OnReply(*last);
         continue;
       }
     }
     if (step.next == ClientStep::Next::kReply && HasReply()) {
-      step = core.OnReply(parser.Take());
+      step = OnReply(parser.Take());
     } else if (step.next == ClientStep::Next::kReply) {
       stream->ExpireAfter(ReplyTimeout());
       absl::StatusOr<ReceivedReply> reply = co_await ReadReply();
-      step = reply.ok() ? core.OnReply(*reply) : OnFailure(reply.status());
+      step = reply.ok() ? OnReply(*reply) : OnFailure(reply.status());
     } else if (step.next == ClientStep::Next::kHandshake) {
       step = co_await Handshake();
     } else {
@@ -487,6 +495,9 @@ void Connection::Close() {
 
 bool Connection::reusable() const { return impl_->ready && !impl_->sending; }
 void Connection::Retire() { impl_->ready = false; }
+void Connection::SetTranscript(std::shared_ptr<Transcript> transcript) {
+  impl_->transcript = std::move(transcript);
+}
 bool Connection::quiet() const { return impl_->stream->Quiet(); }
 size_t Connection::messages() const { return impl_->core.messages(); }
 const RemoteFacts& Connection::remote() const { return impl_->remote; }

@@ -29,6 +29,7 @@
 #include "smtp/client/transaction.h"
 #include "smtp/dns/next_hop.h"
 #include "smtp/protocol/ip_address.h"
+#include "smtp/protocol/transcript.h"
 #include "smtp/stream/asio.h"
 #include "smtp/stream/connector.h"
 #include "smtp/stream/host_demand.h"
@@ -111,6 +112,8 @@ struct ConnectionOptions {
   // clear text or HELO: for mail that has waited already, and for hosts that are known for it.
   bool settle_for_less = false;
   std::shared_ptr<OpenStop> stop;  // May be null.
+  // Null: nobody follows the dialogue.
+  std::shared_ptr<Transcript> transcript;
   // Outlives Open(). Null: TCP.
   Connector* connector = nullptr;
 };
@@ -151,6 +154,9 @@ class Connection {
   // Says QUIT if the remote still listens, does not care for the answer, and closes.
   asio::awaitable<void> Quit();
   void Close();
+
+  // Replaces ConnectionOptions::transcript, for a connection that is reused.
+  void SetTranscript(std::shared_ptr<Transcript> transcript);
 
   // Another transaction may follow.
   bool reusable() const;
