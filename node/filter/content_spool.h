@@ -3,7 +3,7 @@
 // in a temporary file that has no name, so that a crash leaves nothing behind.
 //
 // Threads:  a spool belongs to one io context, and does one operation at a time. File I/O runs on
-//           the area's thread, which starts when the first file is needed. SpoolArea is thread-safe.
+//           the area's thread, which starts with the first file. SpoolArea is thread-safe.
 // Lifetime: the area and its budget outlive the spools. A spool is not destroyed while an operation
 //           is suspended.
 // Errors:   kResourceExhausted: there is no room above the disk reserve; kInternal: other failures.

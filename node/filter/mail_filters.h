@@ -8,8 +8,8 @@
 // Threads:  thread-safe. Probes run on `executor`.
 // Lifetime: outlives every session, and is destroyed after the executor has stopped. What Parts
 //           refers to outlives it.
-// Limits:   one probe at a time for each milter: every kProbeInterval, or at each Tick() while it is
-//           down. Without milters it starts no thread and no probe.
+// Limits:   one probe at a time for each milter: every kProbeInterval, or at each Tick() while it
+//           is down. Without milters it starts no thread and no probe.
 #pragma once
 
 #include <absl/time/time.h>

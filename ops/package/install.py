@@ -2,7 +2,7 @@
 
   bin/holdfast  sbin/holdfastd  lib/systemd/system/holdfastd.service and holdfast-backup.*
   lib/holdfast/certbot-hook  share/man  share/doc/holdfast
-  share/holdfast/alerts.yml, grafana.json
+  share/holdfast/alerts.yml, grafana.json, rspamd/local.d
   share/bash-completion  share/zsh  share/fish
 """
 
@@ -73,6 +73,8 @@ def install(programs: pathlib.Path, place: pathlib.Path) -> None:
         put(place / path, text.encode())
     for name in ("alerts.yml", "grafana.json"):
         put(place / "share/holdfast" / name, (ROOT / "ops/monitoring" / name).read_bytes())
+    for file in (ROOT / "ops/rspamd/local.d").iterdir():
+        put(place / "share/holdfast/rspamd/local.d" / file.name, file.read_bytes())
     documents = place / "share/doc/holdfast"
     for pattern in DOCUMENTS:
         for document in ROOT.glob(pattern):
