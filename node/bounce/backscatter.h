@@ -1,8 +1,8 @@
 // node/bounce/backscatter.h
 // Backscatter protection: an untrusted client's mail for a hosted domain causes a DSN only if its
 // sender passed SPF on arrival, and that DSN returns only the header. This holds for failure, delay
-// and success DSNs, unless the domain's profile has `dsn: ALWAYS`. The profile is looked up when the
-// DSN is due, and the SPF result is the one in the envelope.
+// and success DSNs, unless the domain's profile has `dsn: ALWAYS`. The profile is looked up when
+// the DSN is due, and the SPF result is the one in the envelope.
 // Threads: pure functions.
 #pragma once
 

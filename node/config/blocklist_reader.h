@@ -1,5 +1,5 @@
 // node/config/blocklist_reader.h
-// Reads the policy's `blocklists` and `blocklist_exceptions`. Only for the readers in this directory.
+// Reads the policy's `blocklists` and `blocklist_exceptions`. Private to this directory.
 // Threads: thread-compatible.
 #pragma once
 

@@ -71,6 +71,14 @@ absl::StatusOr<std::unique_ptr<smtp::Resolver>> MakeResolver(
   return std::unique_ptr<smtp::Resolver>(std::move(made));
 }
 
+absl::StatusOr<std::unique_ptr<smtp::Resolver>> MakeInboundResolver(
+    const boost::asio::any_io_executor& executor, const ResolverSettings& settings) {
+  constexpr size_t kShares = 8;  // It gets one, of the sockets and the cache that attempts have.
+  HOLDFAST_ASSIGN_OR_RETURN(auto made,
+                            smtp::UnboundResolver::Create(executor, OptionsOf(settings, kShares)));
+  return std::unique_ptr<smtp::Resolver>(std::move(made));
+}
+
 absl::StatusOr<AttemptEdges> NetworkEdges(IoPool& io, const ResolverSettings& settings,
                                           bool test_now) {
   AttemptEdges edges;

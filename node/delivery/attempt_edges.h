@@ -55,6 +55,10 @@ struct AttemptEdges {
 // One more for questions that aren't about the way of mail. It believes what it hears.
 absl::StatusOr<std::unique_ptr<smtp::Resolver>> MakeResolver(
     const boost::asio::any_io_executor& executor, const ResolverSettings& settings);
+// The same for questions about clients and senders. Spam names many dead domains, each of which
+// occupies a socket for seconds, so it has more sockets.
+absl::StatusOr<std::unique_ptr<smtp::Resolver>> MakeInboundResolver(
+    const boost::asio::any_io_executor& executor, const ResolverSettings& settings);
 // A lane for each of the pool's threads. `test_now`: whether the name servers deliver DNSSEC is
 // found out at once, else before the first mail that asks them. kInvalidArgument, kUnavailable: no
 // resolver or roots.

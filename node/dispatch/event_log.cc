@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/gathered_log.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "node/common/events.h"
 
@@ -82,6 +83,14 @@ void CountUntold(const queue::RecipientFinal& final, NodeMetrics& metrics) {
   (final.message.is_notice ? metrics.notices_lost : metrics.null_sender_lost).Increment();
 }
 
+void LogWithheldDsn(const queue::RecipientFinal& final) {
+  if (!final.dsn_withheld) return;
+  Log(LogLevel::kInfo, "dsn_withheld",
+      {{"queue_id", final.message.queue_id.text()},
+       {"from", final.message.sender},
+       {"to", final.address}});
+}
+
 void Count(const queue::RecipientFinal& final, NodeMetrics& metrics) {
   switch (final.end) {
     case queue::RecipientEnd::kDelivered:
@@ -134,6 +143,7 @@ void EventLog::WriteOne(const queue::Event& event) {
     }
     line.delay = final->at - final->message.accepted;
     LogMailEvent(line);
+    LogWithheldDsn(*final);
   } else if (const auto* deferred = std::get_if<queue::RecipientDeferred>(&event)) {
     metrics_.deferred.Increment();
     MailEvent line = About(MailEventKind::kDeferred, group_, deferred->message);

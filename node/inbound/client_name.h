@@ -1,5 +1,5 @@
 // node/inbound/client_name.h
-// Forward-confirmed reverse DNS: a client's name counts only if it resolves to the client's address.
+// Forward-confirmed reverse DNS: a client's name counts only if it resolves to its address.
 // Threads: pure.
 // Limits:  the first 10 PTR records are tried.
 #pragma once

@@ -7,8 +7,8 @@
 //   co_await spf->Wait();
 //
 // Questions are resolved concurrently. At the timeout, all that are still open count as failed, so
-// there is always a result. Each purpose has its own instance, so that slow names of one kind cannot
-// occupy the sockets of another. The resolver is created at the first use.
+// there is always a result. Each purpose has its own instance, so that slow names of one kind
+// cannot occupy the sockets of another. The resolver is created at the first use.
 //
 // Threads:  thread-safe. Checks run on the executor given to the constructor.
 // Lifetime: destroy it after the io contexts have stopped, and before they are destroyed.

@@ -26,6 +26,7 @@ import guide  # noqa: E402
 SECONDS = 60
 CLIENT, TRUSTED = "127.0.1.1", "127.0.2.1"
 BODY = "the text of the message"
+DEAD_DOMAINS = 55  # Fewer than the 64 sockets that a limit of 4,096 open files allows.
 NOT_TOLD = "sender not told"
 ZONE = {
     ("pass.test", "TXT"): [f"v=spf1 ip4:{CLIENT} -all"],
@@ -54,7 +55,8 @@ class World:
 
     def send(self, sender, recipient, options=(), client=CLIENT, node=0, count=1):
         """Returns the queue id of the last message."""
-        with smtplib.SMTP("127.0.0.1", self.nodes.nodes[node].smtp_port, "client.test", SECONDS, (client, 0)) as session:
+        port = self.nodes.nodes[node].smtp_port
+        with smtplib.SMTP("127.0.0.1", port, "client.test", SECONDS, (client, 0)) as session:
             session.ehlo()
             for _ in range(count):
                 expect_equal(session.mail(sender, ["RET=FULL"])[0], 250, "MAIL")
@@ -94,6 +96,7 @@ def forged_senders_get_nothing(at, messages):
         return at.cli("events", "--since", "1h", "--types", "bounced").count(NOT_TOLD)
     wait_until(lambda: told() == messages, SECONDS, lambda: f"{messages} times `{NOT_TOLD}`: {told()}", poll=0.5)
     expect("no such user" in at.trace(ids[0], NOT_TOLD), "the trace lacks the reply of Postfix")
+    expect(any("event=dsn_withheld" in node.log_text() for node in at.nodes.nodes), "the log does not say so")
     return f"{messages} messages"
 
 
@@ -148,15 +151,26 @@ def dns_errors_do_not_pass(at):
     seconds = time.monotonic() - begin
     expect(seconds < 10, f"the 250 took {seconds:.1f} s")  # The resolver's own timeout is 20 s.
     expect("SPF temperror" in at.trace(silent, NOT_TOLD), "silence is no temperror")
-    at.trace(at.send("a@late.test", "anna@taken.test"), "SPF pass")
     at.expect_no_dsn(["a@servfail.test", "a@silent.test"])
     return f"a silent DNS delayed the 250 by {seconds:.1f} s"
+
+
+def dead_domains_do_not_block_others(at):
+    """Each of these lookups occupies a socket until the resolver gives up."""
+    with smtplib.SMTP("127.0.0.1", at.nodes.nodes[0].smtp_port, "client.test", SECONDS, (CLIENT, 0)) as session:
+        session.ehlo()
+        for number in range(DEAD_DOMAINS):
+            session.mail(f"a@dead{number}.test")
+            expect_equal(session.rcpt("anna@taken.test")[0], 250, "RCPT")
+            session.rset()
+    at.trace(at.send("a@late.test", "anna@taken.test"), "SPF pass")
 
 
 def answers():
     found = {"servfail.test": dns_responder.Answer(rcode=dns_responder.SERVFAIL),
              "silent.test": dns_responder.Answer(silent=True),
              "late.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 +all"),))}
+    found |= {f"dead{number}.test": dns_responder.Answer(silent=True) for number in range(DEAD_DOMAINS)}
     for (name, kind), values in ZONE.items():
         before = found[name].records if name in found else ()
         found[name] = dns_responder.Answer(before + tuple((getattr(dns_responder, kind), one) for one in values))
@@ -176,7 +190,8 @@ def world():
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
             at = World(nodes, sink, dns)
-            for domain, port, profile in (("refused.test", postfix.port, "default"), ("always.test", postfix.port, "notify"),
+            for domain, port, profile in (("refused.test", postfix.port, "default"),
+                                          ("always.test", postfix.port, "notify"),
                                           ("taken.test", sink.port, "default"),
                                           ("down.test", harness.free_port(), "default"),
                                           ("brief.test", harness.free_port(), "brief")):
@@ -200,6 +215,7 @@ def main():
         counter.run("dsn: ALWAYS and trusted clients get whole bounces", other_mail_bounces_as_before, at)
         counter.run("success, delay, expiry and operator DSNs are withheld too", every_kind_of_dsn_is_withheld, at)
         counter.run("DNS errors count as not passed", dns_errors_do_not_pass, at)
+        counter.run("dead sender domains do not keep others from passing", dead_domains_do_not_block_others, at)
     return counter.finish()
 
 

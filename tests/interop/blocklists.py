@@ -52,7 +52,8 @@ def metric(node, series):
 
 
 def listed_client_is_refused(node, _server):
-    expect_equal(rcpt(node, LISTED), (554, f"5.7.1 Client address [{LISTED}] is listed in the DNS blocklist free"), "RCPT")
+    expect_equal(rcpt(node, LISTED),
+                 (554, f"5.7.1 Client address [{LISTED}] is listed in the DNS blocklist free"), "RCPT")
     expect_equal(rcpt(node, CLEAN)[0], 250, "a client that is not listed")
     expect(metric(node, 'holdfast_blocklist_lookups_total{list="free",result="listed"}'), "the listing is not counted")
 
@@ -93,7 +94,7 @@ def silence_is_acceptance(node, server):
     expect_equal(rcpt(node, "127.0.1.99")[0], 250, "RCPT")
     seconds = time.monotonic() - begin
     expect(seconds < 15, f"RCPT waited for {seconds:.1f} s")
-    expect(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "the silence is not counted")
+    expect(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "silence is not counted")
     return f"after {seconds:.1f} s"
 
 

@@ -10,6 +10,7 @@ import re
 import signal
 import smtplib
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -23,6 +24,7 @@ from cases import Cases, expect, expect_equal, wait_until
 
 SECONDS = 60
 CLIENT, OTHER, LISTED = "127.0.1.1", "127.0.1.2", "127.0.1.3"
+TRUSTED = "127.0.2.1"
 BODY = "confidential words"
 
 
@@ -71,7 +73,8 @@ def equals_swaks(nodes, _sink):
         said = swaks(nodes.nodes[2], CLIENT, "anna@hosted.test,nobody@hosted.test,anna@foreign.test")
         viewer.wait_for("connection closed")
         theirs = [("command" if mark == " ->" else "reply", text)
-                  for mark, text in re.findall(r"^( ->|<- |<\*\*) (.*)$", said, re.M) if not text.endswith("lines sent")]
+                  for mark, text in re.findall(r"^( ->|<- |<\*\*) (.*)$", said, re.M)
+                  if not text.endswith("lines sent")]
         ours = viewer.lines("command", "reply")
         expect_equal([(line["type"], line["text"]) for line in ours], theirs, "the dialogue")
         expect_equal({line["node_id"] for line in ours}, {"3"}, "nodes")
@@ -95,12 +98,12 @@ def hides_credentials_and_escapes(nodes, _sink):
         with smtplib.SMTP("127.0.0.1", nodes.nodes[1].smtp_port, "client.test", SECONDS, (CLIENT, 0)) as session:
             session.starttls()
             session.ehlo()
-            for line in (f"AUTH PLAIN {secret}", f"AUTH {secret}", "AUTH PLAIN", secret, secret, "NOOP \x1b[2J"):
+            for line in (f"AUTH {secret}", "AUTH PLAIN", secret, f"AUTH PLAIN {secret}", secret, "NOOP \x1b[2J"):
                 session.docmd(line)
         viewer.wait_for("connection closed")
         expect(secret not in viewer.text(), f"credentials are shown: {viewer.text()}")
         expect_equal([line["text"] for line in viewer.lines("command")][3:-1],
-                     ["AUTH PLAIN [credentials]", "AUTH [credentials]", "AUTH PLAIN", "[credentials]",
+                     ["AUTH [credentials]", "AUTH PLAIN", "[credentials]", "AUTH PLAIN [credentials]",
                       f"[unrecognized command, {len(secret)} bytes]", "NOOP \\x1B[2J"], "commands")
 
 
@@ -116,6 +119,16 @@ def follows_deliveries(nodes, sink):
         expect_equal([line["text"] for line in commands][-2:], ["RCPT TO:<bert@hosted.test>", "DATA"], "commands")
         expect_equal({line["dialogue"] for line in commands}, {queue_id}, "dialogues")
         expect(BODY not in viewer.text(), "content is shown")
+
+
+def hides_our_credentials(nodes, _sink):
+    with following(nodes, "--destination", "provider.test") as viewer:
+        swaks(nodes.nodes[1], TRUSTED, "anna@provider.test")
+        viewer.wait_for("message content")
+        commands = [line["text"] for line in viewer.lines("command")]
+        expect("AUTH [credentials]" in commands, f"no AUTH: {commands}")
+        harmless = re.compile(r"(AUTH )?\[credentials\]$|EHLO|STARTTLS|MAIL|RCPT|DATA")
+        expect_equal([text for text in commands if not harmless.match(text)], [], "other commands")
 
 
 def slow_viewer_loses_lines(nodes, _sink):
@@ -150,16 +163,28 @@ def ends_by_itself(nodes, _sink):
 def world():
     zone = {"3.1.0.127.bl.test": dns_responder.Answer(((dns_responder.A, "127.0.0.2"),))}
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, common.sink_module.Sink() as sink, \
-            dns_responder.Responder(zone) as dns:
+            dns_responder.Responder(zone) as dns, contextlib.ExitStack() as stack:
         certificate, key = common.self_signed(folder)
+        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
+                           f"{folder}/secrets.key"])
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        provider = stack.enter_context(common.sink_module.Sink(
+            common.sink_module.SinkOptions(tls=tls, accounts={"relay": logins.PASSWORD})))
         options = harness.NodeOptions(
+            environment={"SSL_CERT_FILE": str(certificate)},
             routes={"*": f"[127.0.0.1]:{sink.port}"},
-            policy_extra='trusted_networks: "127.0.2.1"\nrelay_domains { domain: "relayed.test" }\n'
+            policy_extra=f'trusted_networks: "{TRUSTED}"\nrelay_domains {{ domain: "relayed.test" }}\n'
                          'blocklists { name: "local" zone: "bl.test" }\n',
-            node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n'
+            node_extra=f'secrets_key_file: "{folder}/secrets.key"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n'
                        f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n')
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
+            nodes.nodes[0].cli("user", "add", "billing", input_text=logins.PASSWORD + "\n")
+            nodes.nodes[0].cli("secret", "set", "provider", input_text=logins.PASSWORD + "\n")
+            nodes.nodes[0].apply_policy(policy_extra=options.policy_extra + (
+                f'routes {{ destination: "provider.test" next_hop: "[127.0.0.1]:{provider.port}" '
+                'login { user: "relay" password_secret: "provider" } }'))
             nodes.nodes[0].cli("hosted", "add", "hosted.test", "--primary", f"[127.0.0.1]:{sink.port}")
             nodes.nodes[0].cli("recipients", "load", "-", input_text="anna@hosted.test\nbert@hosted.test\n")
             for node in nodes.nodes:
@@ -176,6 +201,7 @@ def main():
         counter.run("the blocklist that decided is named", names_the_blocklist, *parts)
         counter.run("credentials are hidden and control characters escaped", hides_credentials_and_escapes, *parts)
         counter.run("deliveries to one destination", follows_deliveries, *parts)
+        counter.run("our own credentials are hidden", hides_our_credentials, *parts)
         counter.run("a slow viewer loses lines and delays nothing", slow_viewer_loses_lines, *parts)
         counter.run("it ends by itself, and says which node it cannot follow", ends_by_itself, *parts)
     return counter.finish()
