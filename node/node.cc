@@ -68,6 +68,10 @@ absl::Status Node::Impl::Bind() {
   services.observer = &session_log_;
   services.clock = &clock_;
   services.logins = &logins_;
+  services.checks = &checks_;
+  services.open_transcript = [this](const smtp::ClientFacts& client) {
+    return watches_.ForClient({client.address, client.port});
+  };
   smtp::ListenerOptions options = ListenerOptionsOf(settings_);
   options.sessions_max = sessions_max_ = SessionsWithinOpenFilesLimit(settings_);
   options.adjust = [this](smtp::SessionLimits& limits) {
@@ -210,6 +214,7 @@ absl::Status Node::Impl::MakeRelay() {
                               }},
       io_.first().get_executor(), std::move(resolver));
   attempts.sts = sts_.get();
+  attempts.watches = &watches_;
   (void)own_hosts_.Current();  // What it can't find out is said at the start.
   // Twice the attempts: those of this process, and as many suspects that wait for their turn.
   HOLDFAST_ASSIGN_OR_RETURN(
@@ -240,6 +245,10 @@ void Node::Impl::LimitSenders() {
   relay_->submit().SetRates(*rates_);
   state_.admission.SetRates(rates_.get());
   session_log_.SetRates(rates_.get());
+  verifier_ = std::make_unique<Verifier>(
+      Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
+                      relay_->queues().runner(), relay_->queues().shares(), *rates_,
+                      *apply_context_, clock_, state_.registry});
   quota_gossip_ =
       std::make_unique<QuotaGossip>(QuotaGossip::Parts{room_, *rates_, logins_.guard(), clock_});
   room_.gate().Serve(peer_call::Request::kSendAsks,
@@ -253,6 +262,22 @@ void Node::Impl::LimitSenders() {
                        answer.mutable_trust_news();
                        reply(std::move(answer));
                      });
+}
+
+void Node::Impl::StartInboundChecks() {
+  const auto read_secret = [this](const std::string& name) -> absl::StatusOr<std::string> {
+    HOLDFAST_ASSIGN_OR_RETURN(LoginSecret secret, StoredSecret(*records_, name));
+    return std::move(secret.value);
+  };
+  const boost::asio::any_io_executor executor = io_.first().get_executor();
+  filters_ = std::make_unique<MailFilters>(
+      MailFilters::Parts{settings_, state_.policy, state_.health, state_.registry, clock_, executor,
+                         [this] { return own_hosts_.Current()->names; }});
+  checks_.Set(InboundChecks::kFilters, filters_.get());
+  inbound_ = std::make_unique<InboundServices>(
+      checks_, Blocklists::Parts{
+                   state_.policy, state_.registry, clock_, read_secret, executor,
+                   [this, executor] { return MakeInboundResolver(executor, settings_.resolver); }});
 }
 
 absl::Status Node::Impl::StartGroups() {
@@ -271,6 +296,8 @@ absl::Status Node::Impl::StartGroups() {
   HOLDFAST_RETURN_IF_ERROR(MakeRelay());
   LimitSenders();
   sink_.Set(&relay_->submit());
+  checks_.Set(InboundChecks::kRecipients, &relay_->recipients());
+  checks_.Set(InboundChecks::kEtrn, &state_.etrn);
   records_ = std::make_unique<RecordStore>(
       RecordStore::Parts{state_.records, secret_keys_, relay_->groups(), state_.level, clock_,
                          [this] { return state_.health.MayStamp(); }});
@@ -296,6 +323,7 @@ absl::Status Node::Impl::StartGroups() {
         relay_->queues().logins().Refused(*state_.policy.Current()), &beat);
     return beat;
   });
+  StartInboundChecks();
   state_.health.SetPolicyPending(true);  // Until the first tick.
   ticker_ = std::make_unique<raft::Ticker>(settings_.timing.tick, [this] { OnTick(); });
   return absl::OkStatus();
@@ -314,6 +342,7 @@ void Node::Impl::OnTick() {
   relay_->Tick();
   early_->OnTick(state_.policy.known());
   rates_->Tick();
+  verifier_->Tick();
   quota_gossip_->Tick();
   state_.health.SetSessionsFull(listener_->sessions() >= sessions_max_);
   const absl::Duration now = clock_.SinceBoot();
@@ -321,6 +350,8 @@ void Node::Impl::OnTick() {
   last_disk_probe_ = now;
   disk_watch_->Look();
   InspectSecrets();
+  inbound_->Tick();
+  filters_->Tick();
   domains_->Tick();
   sts_->Tick(relay_->groups(), relay_->control().leads());
   certificates_.Look();
@@ -460,6 +491,7 @@ void Node::Impl::Stop() {
     closed->get_future().wait();
   }
   if (ticker_ != nullptr) ticker_->Stop();
+  if (verifier_ != nullptr) verifier_->Stop();
   if (rates_ != nullptr) rates_->Stop();
   if (relay_ != nullptr) relay_->Stop();
   if (host_ != nullptr) host_->Stop();

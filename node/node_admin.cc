@@ -13,7 +13,10 @@
 #include "node/records/stored_secret.h"
 #include "node/services/backup_service.h"
 #include "node/services/block_service.h"
+#include "node/services/debug_service.h"
 #include "node/services/diagnostic_services.h"
+#include "node/services/hosted_service.h"
+#include "node/services/kept_service.h"
 #include "node/services/pause_service.h"
 #include "node/services/secret_service.h"
 #include "node/services/user_service.h"
@@ -161,24 +164,30 @@ absl::Status Node::Impl::StartAdminServices() {
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
       OverviewMaker::Parts{*backend_, relay_->groups(), relay_->queues(), *apply_context_,
                            state_.policy, state_.records, *figures_, clock_, settings_.hostname,
-                           verbs_->beats()},
+                           verbs_->beats(), state_.outages},
       *figures_, history_.get()});
   AddMetrics();
   backend_answers_.store(true);
   services_.push_back(MakeSecretService({*records_, state_.policy, clock_}));
   services_.push_back(MakePauseService(*records_, clock_));
+  services_.push_back(MakeHostedService(relay_->recipients(), clock_));
   services_.push_back(MakeUserService({*records_, state_.policy, *rates_, clock_}));
   services_.push_back(MakeBlockService({state_.records, logins_.guard(), clock_}));
-  services_.push_back(
-      MakeBackupService({*backend_, relay_->control(), state_.policy, state_.records, secret_keys_,
-                         relay_->groups(), state_.level, state_.health, clock_,
-                         FreshRows({relay_->groups(), room_, clock_, settings_.node_id})}));
+  services_.push_back(MakeBackupService(
+      {*backend_, relay_->control(), state_.policy, state_.records, secret_keys_, relay_->groups(),
+       state_.level, state_.health, clock_,
+       FreshRows({relay_->groups(), room_, clock_, settings_.node_id}), relay_->tables()}));
   questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
   AddDiagnosticServices({*backend_, *relay_, *host_, *store_, room_, *apply_context_,
                          *questions_context_, state_.policy, state_.level, dkim_keys_,
                          state_.records, clock_, settings_.node_id, history_.get()},
                         &services_);
+  services_.push_back(MakeDebugService(
+      {watches_, relay_->groups(), room_, state_.level, clock_, settings_.node_id}, room_.gate()));
   for (auto& service : domains_->Services()) services_.push_back(std::move(service));
+  services_.push_back(
+      MakeKeptService({*relay_, state_, *host_, *store_,
+                       FreshRows({relay_->groups(), room_, clock_, settings_.node_id}), clock_}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
   std::vector<grpc::Service*> services;
   for (const auto& service : services_) services.push_back(service.get());

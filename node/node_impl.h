@@ -23,11 +23,13 @@
 #include "node/dispatch/attempt_notes.h"
 #include "node/dkim/dkim_keys.h"
 #include "node/domain_services.h"
+#include "node/filter/mail_filters.h"
 #include "node/health/disk_watch.h"
 #include "node/health/load_watch.h"
 #include "node/history/history.h"
 #include "node/http/dashboard_auth.h"
 #include "node/http/http_server.h"
+#include "node/inbound/inbound_services.h"
 #include "node/mta_sts/sts_policy_fetcher.h"
 #include "node/node.h"
 #include "node/outbound_auth/stored_tokens.h"
@@ -46,6 +48,7 @@
 #include "node/submit/late_sink.h"
 #include "node/submit/session_log.h"
 #include "node/tls/certificates.h"
+#include "node/verify/verifier.h"
 #include "raft/host/group_host.h"
 #include "raft/host/ticker.h"
 #include "smtp/dns/dnssec_watch.h"
@@ -77,6 +80,8 @@ class Node::Impl {
   absl::Status MakeRelay();
   absl::Status StartGroups();
   void LimitSenders();
+  // After all other sources are set in `checks_`.
+  void StartInboundChecks();
   // Otherwise peers would treat messages as unconfirmed that this node knows to be confirmed.
   void FlushConfirms();
   void MakeLoadWatch();
@@ -108,6 +113,8 @@ class Node::Impl {
   DkimKeys dkim_keys_{state_.records, secret_keys_};
   SessionLog session_log_{state_.metrics, state_.registry, state_.leaders, state_.health};
   LateSink sink_;
+  InboundChecks checks_;
+  DialogueWatches watches_{clock_};
   std::unique_ptr<AttemptNotes> notes_;
   StoredTokens tokens_;
   HttpsClient policies_https_;
@@ -118,6 +125,7 @@ class Node::Impl {
   std::shared_ptr<const smtp::DnssecWatch> dnssec_;  // Null without DNSSEC validation.
   std::unique_ptr<Relay> relay_;                     // Destroyed after the io contexts.
   std::unique_ptr<SenderRateLimiter> rates_;
+  std::unique_ptr<Verifier> verifier_;
   IoPool io_;
   Certificates certificates_;
   size_t sessions_max_ = 0;
@@ -143,6 +151,8 @@ class Node::Impl {
   std::unique_ptr<RecordStore> records_;
   std::unique_ptr<QuotaGossip> quota_gossip_;
   std::unique_ptr<DomainServices> domains_;
+  std::unique_ptr<MailFilters> filters_;
+  std::unique_ptr<InboundServices> inbound_;
   std::unique_ptr<ClusterVerbs> verbs_;
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<OverviewCache> overview_;

@@ -130,10 +130,13 @@ struct PolicySettings {
   std::vector<ReplyRule> reply_rules;  // The first that fits counts.
   bool keep_subjects = false;
   bool root_to_postmaster = false;
+  std::shared_ptr<const BlocklistSettings> blocklists;  // Null: there are none.
   std::string recipient_delimiter;  // A set of characters; empty: addresses have no extensions.
+  std::shared_ptr<const DomainProfiles> domain_profiles;  // ReadPolicy() never leaves it null.
   std::optional<PageLoginSettings> page_login;
   // By destination: until then what it demands of a connection is not obeyed.
   std::map<std::string, absl::Time> tls_exceptions;
+  std::shared_ptr<const MilterSettings> milters;  // Null: there is none.
 };
 
 }  // namespace holdfast::node

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "node/groups/group_service.h"
+#include "node/hosted/hosted_tables.h"
 #include "node/relay/node_options.h"
 #include "node/replay/find_replay.h"
 
@@ -15,6 +16,24 @@ namespace {
 
 RoutedGroups::Parts GroupParts(const NodeSettings& settings, const RelayEdges& edges) {
   return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id};
+}
+
+TableStore::Parts TableParts(const NodeSettings& settings, const RelayState& state,
+                             const RelayEdges& edges, Groups& groups, Context* reads) {
+  const auto may_grow = [&state] {
+    if (state.health.disk().Room() >= kUndeclaredBytes) return absl::OkStatus();
+    return absl::ResourceExhaustedError(
+        "this node's disk is almost full; free some space and repeat the load");
+  };
+  return {.groups = groups,
+          .peers = edges.peers,
+          .level = state.level,
+          .clock = edges.clock,
+          .self = settings.node_id,
+          .seed = edges.boot_id,
+          .may_stamp = [&state] { return state.health.MayStamp(); },
+          .may_grow = may_grow,
+          .reads = reads};
 }
 
 ProposeRouterOptions RoutingOf(const NodeSettings& settings) {
@@ -72,27 +91,36 @@ QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdg
 Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
              const RelayOptions& options)
     : groups_(GroupParts(settings, edges), RoutingOf(settings)),
+      tables_(TableParts(settings, state, edges, groups_, options.table_reads), options.tables),
+      recipients_({tables_, state.policy, state.level, state.hosted_hooks}),
+      hosted_watch_(CacheHostedDomains(tables_, state.policy)),
       replays_(MakeReplays(settings, state, edges, options, groups_)),
       submit_({groups_, state.leaders, state.policy, edges.clock, state.metrics, state.health,
                replays_.get(), settings.timing.commit_timeout, options.mutation},
               settings.node_id, settings.sessions.memory_bytes_max, edges.rng.Next()),
       control_(std::make_unique<ControlMachine>(
           edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
-          state.admission, state.level,
+          state.admission, state.level, tables_,
           [this](std::vector<NodeRow> nodes, uint64_t version) {
             cluster_->SetNodes(std::move(nodes), version);
           })),
-      queues_({edges.host, groups_, edges.peers, edges.store, edges.apply, state.policy,
-               state.records, state.level, state.leaders, edges.clock, state.metrics, edges.notes,
-               edges.own_hosts, [this] { return submit_.NextQueueId(); }, edges.applied},
-              QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
+      queues_(
+          {edges.host, groups_, edges.peers, edges.store, edges.apply, state.policy, state.records,
+           state.level, state.leaders, edges.clock, state.metrics, edges.notes, edges.own_hosts,
+           [this] { return submit_.NextQueueId(); }, edges.applied, &tables_, &state.outages},
+          QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
+      copies_(std::make_unique<CopySweeper>(CopySweeper::Parts{
+          groups_, edges.apply, state.health, state.level, edges.clock, options.queue_groups})),
       cluster_(std::make_unique<ClusterDuties>(
           ClusterDuties::Parts{edges.host, groups_, edges.peers, state.leaders, state.health,
                                edges.load, state.metrics, state.policy, state.level, queues_,
                                edges.clock, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
-                                 options.first_level, options.on_begun})) {}
+                                 options.first_level, options.on_begun, [this, &state] {
+                                   return state.policy.Current()->hosted_domains()->empty() ||
+                                          tables_.CheckCurrent().ok();
+                                 }})) {}
 
 Relay::~Relay() = default;
 
@@ -137,9 +165,11 @@ void Relay::Serve(PeerGate& gate) {
 
 void Relay::Tick() {
   groups_.Tick();
+  tables_.Tick();
   replays_->Tick();
   cluster_->Tick();
   queues_.Tick();
+  copies_->Tick();
 }
 
 peer_call::Beat Relay::MakeBeat() const {
@@ -150,6 +180,7 @@ peer_call::Beat Relay::MakeBeat() const {
 
 void Relay::Stop() {
   replays_->Stop();
+  tables_.Stop();
   groups_.Stop();
 }
 
@@ -158,6 +189,7 @@ void Relay::End() { groups_.End(); }
 void Relay::Close() {
   groups_.End();
   cluster_.reset();
+  copies_.reset();
   queues_.Close();
   groups_.Forget();
   replays_.reset();

@@ -35,11 +35,14 @@
 #include "node/dispatch/queue_groups.h"
 #include "node/groups/routed_groups.h"
 #include "node/health/load_watch.h"
+#include "node/hosted/hosted_recipients.h"
+#include "node/kept/copy_sweeper.h"
 #include "node/peers/peer_gate.h"
 #include "node/peers/peers.h"
 #include "node/relay/relay_state.h"
 #include "node/replay/replay_guard.h"
 #include "node/submit/submit_path.h"
+#include "node/tables/table_store.h"
 #include "proto/peer_call.pb.h"
 #include "raft/host/group_host.h"
 #include "raft/storage/store.h"
@@ -73,6 +76,8 @@ struct RelayOptions {
   uint32_t first_level = kFirstFeatureLevel;
   std::function<void()> on_begun = [] {};
   NodeMutation mutation = NodeMutation::kNone;
+  TableStore::Options tables;
+  Context* table_reads = nullptr;  // See TableStore::Parts::reads.
   // See QueueGroups::Options.
   std::function<std::unique_ptr<IntentRecorder>(IntentRecorder&)> watch_intents = nullptr;
 };
@@ -100,6 +105,8 @@ class Relay {
   void Close();
 
   RoutedGroups& groups() { return groups_; }
+  TableStore& tables() { return tables_; }
+  HostedRecipients& recipients() { return recipients_; }
   SubmitPath& submit() { return submit_; }
   const SubmitPath& submit() const { return submit_; }
   ReplayGuard& replays() { return *replays_; }
@@ -111,10 +118,14 @@ class Relay {
 
  private:
   RoutedGroups groups_;
+  TableStore tables_;
+  HostedRecipients recipients_;
+  TableWatch hosted_watch_;
   std::unique_ptr<ReplayGuard> replays_;
   SubmitPath submit_;
   std::unique_ptr<ControlMachine> control_;
   QueueGroups queues_;
+  std::unique_ptr<CopySweeper> copies_;
   std::unique_ptr<ClusterDuties> cluster_;
 };
 

@@ -18,7 +18,10 @@
 #include "node/groups/leader_table.h"
 #include "node/health/admission.h"
 #include "node/health/node_health.h"
+#include "node/hosted/hosted_hooks.h"
 #include "node/mta_sts/sts_policy_cache.h"
+#include "node/outage/etrn.h"
+#include "node/outage/outage_status.h"
 
 namespace holdfast::node {
 
@@ -29,7 +32,10 @@ struct RelayState {
       : level(build, std::move(on_foreign)),
         leaders(queue_groups),
         health(leaders, settings.storage.disk_reserve_bytes),
-        admission(health, records, settings.hostname) {}
+        admission(health, records, settings.hostname) {
+    hosted_hooks.SetQuota(&outages);
+    hosted_hooks.AddStateSource(&outages);
+  }
 
   FeatureLevel level;
   MetricRegistry registry;
@@ -40,6 +46,9 @@ struct RelayState {
   RecordHolder records;
   StsPolicyCache destinations;
   Admission admission;
+  HostedHooks hosted_hooks;
+  OutageStatus outages{policy, registry};
+  EtrnChecks etrn{policy, outages};
 };
 
 }  // namespace holdfast::node

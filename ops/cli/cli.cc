@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "node/common/version.h"
 #include "node/config/config_values.h"
+#include "ops/cli/kept.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 
@@ -123,8 +124,10 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddCluster(app, session);
   AddNode(app, session);
   AddQueue(app, session);
+  AddKept(app, session);
   AddTrace(app, session);
   AddEvents(app, session);
+  AddDebug(app, session);
   AddExplain(app, session);
   AddDestination(app, session);
   AddPolicy(app, session);
@@ -135,6 +138,8 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddSecret(app, session);
   AddDkim(app, session);
   AddDomain(app, session);
+  AddHosted(app, session);
+  AddRecipients(app, session);
   AddBackup(app, session);
   AddCert(app, session);
   AddVersion(app, session);

@@ -76,10 +76,13 @@ def steps(minutes: int, rounds: int) -> list[Step]:
         Step("partial failures", ["/usr/bin/python3", "tests/cluster/partial_failures.py", "--drop"]),
         Step("replays", ["/usr/bin/python3", "tests/cluster/replay.py"]),
         Step("testssl.sh", ["/usr/bin/python3", "tests/interop/testssl.py"]),
+        Step("ClamAV", ["/usr/bin/python3", "tests/interop/milter_clamav.py"]),
         Step("DKIM rotation", ["/usr/bin/python3", "tests/interop/dkim_rotation.py", "--domains", "2000",
                                "--wait", "1"]),
         Step("import from Postfix", ["/usr/bin/python3", "tests/interop/postfix_differential.py", "--count", "1000",
                                      "--seed", fresh]),
+        Step("backup MX", ["/usr/bin/python3", "tests/interop/backup_mx_scenario.py", "--domains", "10000",
+                           "--messages", "100000"]),
         Step("each file on its own", ["ops/dev", "soak", "per-file"]),
         # Shared by some fifteen targets.
         Step("fuzzing", ["ops/dev", "fuzz", str(max(10, minutes * 4))]),
