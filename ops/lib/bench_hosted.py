@@ -8,7 +8,6 @@ and includes delivery. The profile has `dsn: ALWAYS`, so that neither cluster ev
 import argparse
 import dataclasses
 import pathlib
-import statistics
 import sys
 import time
 
@@ -47,13 +46,23 @@ def load_tables(relay: Holdfast, domains: list[str], addresses: int, primary: st
         print(f"recipients load, {title}: {seconds:.1f} s; {memory(relay)}", flush=True)
 
 
-def cpu_us(relay: Holdfast, sink: holdfast_bench.Sink, mail: Mail, domains: list[str]) -> float:
+def cpu_us(relay: Holdfast, sink: holdfast_bench.Sink, mail: Mail, domains: list[str]) -> dict[str, float]:
+    """For each message, by part of the node."""
     goal = sink.arrived() + mail.messages
     with cpu.Meter(relay.pids) as meter:
         offer(relay, mail, None, *(word for domain in domains for word in ("--domain", domain)))
         cases.wait_until(lambda: sink.arrived() >= goal, DRAIN_SECONDS, "all mail has arrived", poll=0.02)
         cases.wait_until(relay.drained, DRAIN_SECONDS, "the queue is empty", poll=0.02)
-    return sum(meter.seconds.values()) * 1e6 / mail.messages
+    return {part: seconds * 1e6 / mail.messages for part, seconds in meter.seconds.items()}
+
+
+def report(title: str, relay: Holdfast, runs: list[dict[str, float]]) -> float:
+    """Prints the median run, and returns its total."""
+    parts = sorted(runs, key=lambda one: sum(one.values()))[len(runs) // 2]
+    total = sum(parts.values())
+    shown = "  ".join(f"{part} {us:.0f}" for part, us in sorted(parts.items()) if us >= 1)
+    print(f"{title}: {total:.0f} us of CPU time a message ({shown}); {memory(relay)}")
+    return total
 
 
 def run(options: argparse.Namespace, machine: str) -> int:
@@ -73,11 +82,9 @@ def run(options: argparse.Namespace, machine: str) -> int:
             # The first round only warms up.
             rounds = [[cpu_us(relay, sink, mail, domains) for relay in (plain, hosted)]
                       for _ in range(options.runs + 1)][1:]
-            without, with_tables = (statistics.median(column) for column in zip(*rounds))
-            print(f"without tables: {without:.0f} us of CPU time a message; {memory(plain)}")
-            print(f"with tables:    {with_tables:.0f} us of CPU time a message; {memory(hosted)}")
-            print(f"difference:     {100 * (with_tables / without - 1):+.1f} % "
-                  f"(rounds: {', '.join(f'{100 * (b / a - 1):+.1f}' for a, b in rounds)})")
+            without = report("without tables", plain, [first for first, _ in rounds])
+            with_tables = report("with tables", hosted, [second for _, second in rounds])
+            print(f"difference: {100 * (with_tables / without - 1):+.1f} %")
     return 0
 
 
