@@ -3,8 +3,8 @@
 // (primary_monitor.h), and every node applies the rules below to its copy.
 //
 // A failure to reach the primary, however brief, arms the *guard*: after the next answer, permanent
-// refusals count as temporary until a sample of recipients shows that the primary has its mailboxes.
-// The primary is *down* only after mail has waited for OutageTimes::down_after.
+// refusals count as temporary until a sample of recipients shows that the primary has its
+// mailboxes. The primary is *down* only after mail has waited for OutageTimes::down_after.
 //
 // Threads: values and pure functions.
 #pragma once
@@ -79,7 +79,7 @@ struct PrimaryState {
   std::set<uint64_t> passed_domains;
   std::map<std::string, GuardPause, std::less<>> pauses;  // By domain; "" is the whole primary.
   std::string last_error;
-  // What the contacts were told in this outage. NameHash() of the keys of `pauses`, and of contacts.
+  // What the contacts were told in this outage: NameHash() of keys of `pauses`, and of contacts.
   bool told_down = false;
   std::set<uint64_t> told_paused;
   std::set<uint64_t> told_expiry;

@@ -10,8 +10,8 @@
 namespace holdfast::node {
 namespace {
 
-// The row has the oldest message only to within a slot of its histogram. `seen` is more exact, if it
-// lies in that slot.
+// The row has the oldest message only to within a slot of its histogram. `seen` is more exact, if
+// it lies in that slot.
 QueuedMail QueuedMailOf(const queue::rows::DestinationRow& row, absl::Time seen) {
   QueuedMail mail;
   mail.messages = row.ready_units() + row.intent_units() + row.held_units();

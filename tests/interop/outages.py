@@ -17,6 +17,7 @@ import common
 import cases
 import harness
 import sink
+import unpacked
 from cases import expect, expect_equal
 from hosted_world import DOMAIN, SECONDS, SENDER, World, message
 
@@ -164,14 +165,15 @@ def short_outage():
         world.node.kill()
         world.primary.empty()
         world.primary.start()
-        world.node.start()
+        world.nodes[0].start()
         wait_state(world, "paused")
         resume_as_advised(world)
         cases.wait_until(lambda: world.node.log_text().count("event=primary_paused") == 2, SECONDS,
                          lambda: f"a second pause:\n{world.node.log_tail()}")
         wait_state(world, "paused")
         world.primary.repair()
-        resume_as_advised(world)
+        cases.wait_until(lambda: world.node.cli("destination", "resume", "127.0.0.1", check=False).returncode == 0,
+                         SECONDS, "the host's name alone resumes the primary", 0.2)
         wait_arrived(world, identities)
         wait_told(world, ["Delivery paused", "Mail server recovered"])
         expect_equal(len(bounces(world)), 0, "bounces")
@@ -243,9 +245,10 @@ def gentle_return():
 
 
 def fetchmail(world, domain):
+    program = str(unpacked.find("holdfast-unpacked/fetchmail/usr/bin/fetchmail"))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as home:
         return common.run_client(
-            ["fetchmail", "--verbose", "--protocol", "ETRN", "--service", str(world.node.smtp_port), "--fetchdomains",
+            [program, "--verbose", "--protocol", "ETRN", "--service", str(world.node.smtp_port), "--fetchdomains",
              domain, "--pidfile", f"{home}/pid", "127.0.0.1"],
             environment={**os.environ, "FETCHMAILHOME": home, "HOME": home, "LC_ALL": "C"}, codes=(0, 1))
 
@@ -254,7 +257,9 @@ def etrn_by_fetchmail():
     """No probe is due within the test, so only ETRN can make the mail arrive."""
     with sink.Sink() as other, World(profile='probe_interval: "1h"', retry_waits=HOURLY) as world:
         world.host(SECOND, primary=f"[127.0.0.1]:{other.port}")
-        idle = etrn(world, DOMAIN)
+        world.host("idle.test")
+        code, text = etrn(world, "idle.test")
+        idle = (code, text.replace("idle.test", DOMAIN))
         for argument in ("foreign.test", f"@{DOMAIN}", "#queue"):
             expect_equal(etrn(world, argument)[0], 459, f"ETRN {argument}")
         world.primary.stop()
@@ -267,7 +272,8 @@ def etrn_by_fetchmail():
 
         world.primary.stop()
         other.close()
-        world.send([f"alice@{DOMAIN}", f"bob@{SECOND}"], "second")
+        world.send([f"alice@{DOMAIN}"], "waits")
+        world.send([f"bob@{SECOND}"], "second")
         wait_state(world, "unreachable")
         wait_state(world, "unreachable", SECOND)
         world.primary.start()
