@@ -64,6 +64,7 @@ bool AwaitsDelivery(const DestinationFacts& one, absl::Time now) {
 
 bool IsPartOf(const Outage& outage, const DestinationFacts& one, absl::Time now) {
   if (outage.cause == nullptr || !AwaitsDelivery(one, now) || one.login_refused) return false;
+  if (one.primary_is_down) return false;
   return outage.unreachable() || one.deferral.text.empty() ||
          one.deferral.text == outage.cause->text;
 }
@@ -96,8 +97,8 @@ Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl
 }
 
 DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time now) {
-  // Pauses and refused logins have concerns of their own.
-  if (one.paused_until > now) return {Trouble::kNone, admin::ATTENTION};
+  // Pauses, primaries and refused logins have concerns of their own.
+  if (one.paused_until > now || one.primary_is_down) return {Trouble::kNone, admin::ATTENTION};
   const bool waits = AwaitsDelivery(one, now);
   if (waits && one.login_refused) return {Trouble::kNone, admin::TROUBLE};
   const MailCounts& hour = one.hour;

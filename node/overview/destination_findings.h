@@ -29,6 +29,7 @@ struct DestinationFacts {
   std::string next_hop;                          // See NextHopName(); may be empty.
   std::string held_up;                           // See WaitText::waits_for.
   bool login_refused = false;                    // `held_up` says why; reported separately.
+  bool primary_is_down = false;                  // Of a hosted domain; reported separately.
   absl::Time paused_until = absl::InfinitePast();
   std::string pause_reason;
 };

@@ -19,6 +19,7 @@
 #include "node/explain/delay_reasons.h"
 #include "node/groups/group_tables.h"
 #include "node/overview/cluster_summary.h"
+#include "node/overview/primary_findings.h"
 #include "node/overview/standing_concerns.h"
 #include "proto/admin.pb.h"
 #include "queue/state/rows.h"
@@ -201,6 +202,34 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
   }
 }
 
+void OverviewMaker::SummarizeHosted(absl::Time now, std::vector<DestinationFacts>* destinations,
+                                    admin::OverviewResponse* response) const {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (policy->hosted_domains()->empty()) return;
+  const OutageStatus& outages = parts_.outages;
+  const std::vector<PrimarySummary> primaries = outages.Primaries();
+  SummarizePrimaries(primaries, outages.SuspectsNetwork(), now, response);
+  std::set<std::string_view> down;
+  for (const PrimarySummary& one : primaries) {
+    if (one.down_since) down.insert(one.primary);
+  }
+  for (DestinationFacts& one : *destinations) {
+    const HostedDomain* const domain = policy->Hosted(one.name);
+    one.primary_is_down = domain != nullptr && down.contains(domain->primary);
+  }
+  const std::shared_ptr<const PrimaryIndex> index = outages.Index();
+  for (admin::PrimarySummary& one : *response->mutable_hosted()->mutable_primaries()) {
+    const PrimaryDomains* const primary = index->Find(one.primary());
+    if (primary == nullptr || !one.has_first_expiry()) continue;
+    absl::Time first = absl::InfiniteFuture();
+    for (const HostedDomain* const domain : primary->domains) {
+      const absl::Time expiry = outages.FirstExpiry(*domain).value_or(absl::InfiniteFuture());
+      if (expiry < first) one.set_first_expiry_domain(domain->name);
+      first = std::min(first, expiry);
+    }
+  }
+}
+
 void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
                                  const admin::ClusterStatusResponse& cluster,
                                  const RefusedLoginMap& logins, absl::Time now,
@@ -286,11 +315,20 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *parts_.policy.Current(),
                                                parts_.beats, parts_.clock.SinceBoot());
   std::vector<DestinationFacts> destinations = Destinations(queue, logins, now);
+  SummarizeHosted(now, &destinations, &response);
   AskAbout(&destinations, now);
   admin::OverviewResponse pauses;
   SummarizePauses(now, &destinations, &pauses);
   SummarizeDestinations(destinations, now, kDestinationsMax, &response);
-  for (admin::Concern& one : *pauses.mutable_concerns()) *response.add_concerns() = std::move(one);
+  for (admin::Concern& one : *pauses.mutable_concerns()) {
+    // A pause by the guard is already reported for its primary.
+    const auto same = [&one](const admin::Concern& other) {
+      return other.command() == one.command();
+    };
+    if (std::none_of(response.concerns().begin(), response.concerns().end(), same)) {
+      *response.add_concerns() = std::move(one);
+    }
+  }
   SummarizeHeldMail(status.queue(), &response);
   FillWarnings(status, cluster, logins, now, &response);
   SummarizePeerWarnings(cluster, &response);

@@ -29,6 +29,8 @@
 
 namespace holdfast::node {
 
+class OutageStatus;
+
 class OverviewMaker {
  public:
   static constexpr uint32_t kDestinationsMax = 200;
@@ -44,6 +46,7 @@ class OverviewMaker {
     const Clock& clock;
     std::string hostname;
     const BeatTable& beats;
+    const OutageStatus& outages;
   };
 
   explicit OverviewMaker(const Parts& parts) : parts_(parts) {}
@@ -66,6 +69,9 @@ class OverviewMaker {
                     absl::Time now, admin::OverviewResponse* response) const;
   // Adds a concern for each pause, and marks the destinations that it covers.
   void SummarizePauses(absl::Time now, std::vector<DestinationFacts>* destinations,
+                       admin::OverviewResponse* response) const;
+  // Lists the primaries, and marks the destinations whose primary is down.
+  void SummarizeHosted(absl::Time now, std::vector<DestinationFacts>* destinations,
                        admin::OverviewResponse* response) const;
   std::vector<DestinationFacts> Destinations(const QueueByDestination& queue,
                                              const RefusedLoginMap& logins, absl::Time now) const;

@@ -151,6 +151,8 @@ raft::ProposeResult TableStore::ProposeWithRetries(command::ChangeTables change,
                                                    absl::Duration patience) {
   const Parts& parts = impl_->parts;
   change.set_request_id(impl_->NewRequestId());
+  // Nobody reads staged rows, and a follower may learn of a commit only with the next heartbeat.
+  const bool is_visible = change.step() != command::ChangeTables::STAGE;
   const absl::StatusOr<raft::Proposal> proposal = impl_->Encode(std::move(change), audit);
   if (!proposal.ok()) return {proposal.status()};
   const absl::Duration until = parts.clock.SinceBoot() + patience;
@@ -162,7 +164,9 @@ raft::ProposeResult TableStore::ProposeWithRetries(command::ChangeTables change,
         [waiter](const raft::ProposeResult& result) { waiter->Set(0, result); });
     raft::ProposeResult result = waiter->Wait(until - parts.clock.SinceBoot()).front();
     if (!IsWorthRetrying(result)) {
-      WaitApplied(parts.groups, parts.clock, kControlGroup, result.index, absl::InfiniteFuture());
+      if (is_visible) {
+        WaitApplied(parts.groups, parts.clock, kControlGroup, result.index, absl::InfiniteFuture());
+      }
       return result;
     }
     if (absl::IsDeadlineExceeded(result.status)) unknown = result.status;

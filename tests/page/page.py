@@ -1,4 +1,4 @@
-"""The dashboard in a browser: five cluster states, access control, and a node that stops answering.
+"""The dashboard in a browser: six cluster states, access control, and a node that stops answering.
 
   tests/page/page.py [--only NAME] [--pictures FOLDER]
 """
@@ -10,6 +10,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+import typing
 from collections.abc import Iterator
 
 import states
@@ -140,6 +141,21 @@ def numbers_as_the_reader_writes_them(look: Look) -> None:
             expect(word in text, f"{word!r} is missing: {text}")
 
 
+def lists_primaries(look: Look) -> None:
+    cells = "[...document.querySelectorAll('#primaries tbody tr')].map(row => [...row.cells].map(" \
+            "cell => cell.innerText.replace(/\\s+/g, ' ').trim()))"
+    with look.page(states.PRIMARY_DOWN, TELEPHONE) as page:
+        expect_sound(page, "primaries on a telephone", dark=True)
+    with look.page(states.PRIMARY_DOWN) as page:
+        _, down, up = (row[1:] for row in typing.cast(list[list[str]], page.eval(cells)))
+        expect_equal(down, ["2,000 1 over quota", "3 h 12 min since 7:00 PM", "98,020 7 GiB",
+                            "in 29 d 20 h shop.example", "down connection refused"], "a primary that is down")
+        expect_equal(up, ["1", "\u2013", "0", "\u2013", "up"], "a primary that is up")
+        look.server.show(states.WELL)
+        page.eval(LOOK_AGAIN)
+        page.wait("document.getElementById('hosted').hidden")
+
+
 def by_keyboard(look: Look) -> None:
     with look.page(states.STUCK) as page:
         page.press("Tab")
@@ -226,6 +242,7 @@ def remote_clients_get_instructions(look: Look) -> None:
 CASES = (
     ("untrusted text is not interpreted", untrusted_text),
     ("numbers and times as the reader writes them", numbers_as_the_reader_writes_them),
+    ("hosted domains are listed by primary", lists_primaries),
     ("by keyboard, while figures change", by_keyboard),
     ("nothing jumps", nothing_jumps),
     ("the node falls silent, and comes back", says_that_the_node_is_silent),

@@ -1,4 +1,4 @@
-"""Five cluster states, as the JSON of admin.OverviewResponse (proto/overview.proto)."""
+"""Six cluster states, as the JSON of admin.OverviewResponse (proto/overview.proto)."""
 
 import copy
 import datetime
@@ -97,6 +97,26 @@ NO_MAJORITY: State = {
                  "mood": "TROUBLE"} for number in (2, 3))],
 }
 
+HOSTED: State = {
+    "domains": 10_000, "primaries_total": 212, "primaries_down": 2,
+    "primaries": [
+        {"primary": "[mail.agency.example]:25", "mood": "TROUBLE", "state": "paused", "domains": 14,
+         "reason": "it refused 20 of 20 known recipients after its return", "down_since": ago(days=2, hours=5),
+         "waiting_messages": "310", "waiting_bytes": "24000000", "first_expiry": ago(hours=-30),
+         "first_expiry_domain": "bakery.example"},
+        {"primary": "[mx.customer.example]:25", "mood": "ATTENTION", "state": "down", "domains": 2000,
+         "domains_over_quota": 1, "reason": "connection refused", "down_since": ago(hours=3, minutes=12),
+         "waiting_messages": "98020", "waiting_bytes": "7516192768", "first_expiry": ago(days=-29, hours=-20),
+         "first_expiry_domain": "shop.example"},
+        {"primary": "lmtp:[store.example]:24", "mood": "WELL", "state": "up", "domains": 1}],
+}
+
+PRIMARY_DOWN: State = {
+    **WELL, "headline": f"{HEALTHY} Needs attention: [mx.customer.example]:25.", "mood": "ATTENTION", "hosted": HOSTED,
+    "concerns": [{"mood": "ATTENTION", "subject": "[mx.customer.example]:25", "since": ago(hours=3, minutes=12),
+                  "text": "the primary of 2,000 domains is down", "command": "holdfast hosted list --down"}],
+}
+
 FRESH: State = {
     "name": "mail.example.com", "node_id": "1", "at": ago(), "mood": "WELL",
     "headline": HEALTHY, "waiting": {}, "rate": {},
@@ -113,6 +133,7 @@ ALL = {
     "a destination stuck": (STUCK, ["yahoo.example", "9,802", "3 h 12 min", "[TSS04]", "holdfast explain yahoo"]),
     "a node lost": (NODE_LOST, ["would lose quorum", "no heartbeat for 7 min", "No data (grey)"]),
     "no majority": (NO_MAJORITY, ["All mail is refused", "This node has no quorum", "holdfast cluster status"]),
+    "a primary down": (PRIMARY_DOWN, ["10,000 domains at 212 primaries, 2 down", "holdfast hosted list --down"]),
     "a fresh cluster": (FRESH, ["All 3 nodes accept mail", "none", "No data yet"]),
 }
 
@@ -126,6 +147,9 @@ def hostile() -> State:
         concern.update(subject=HOSTILE, text=HOSTILE, advice=HOSTILE, command=f"holdfast explain '{HOSTILE}'")
     for one in state["destinations"]:
         one.update(destination=HOSTILE, last_answer=f"550 \u202e{HOSTILE}", meaning=HOSTILE, pause_reason=HOSTILE)
+    state["hosted"] = copy.deepcopy(HOSTED)
+    for one in state["hosted"]["primaries"]:
+        one.update(primary=HOSTILE, state=HOSTILE, reason=f"421 \u202e{HOSTILE}", first_expiry_domain=HOSTILE)
     state.update(name=HOSTILE, headline=HOSTILE)
     state["nodes"][0].update(hostname=HOSTILE, state=HOSTILE, version=HOSTILE, load_part=HOSTILE)
     return state

@@ -142,6 +142,7 @@ function showOverview(overview) {
   showNow(overview, now);
   showConcerns(overview.concerns || [], now);
   showNodes(overview.nodes || []);
+  showHosted(overview.hosted || {}, now);
   showDestinations(overview.destinations || [], now);
   showDay(overview.day);
 }
@@ -230,21 +231,60 @@ function showNodes(nodes) {
   });
 }
 
-// On a phone each row is a card with labelled cells. Roles keep it a table there.
-const COLUMNS = ["", "Queued", "Oldest", "Delivered", "Deferred", "Bounced", "Reason"];
-
-function makeDestination() {
-  const cells = COLUMNS.map((column, i) => {
-    const cell = element(i === 0 ? "th" : "td", i > 0 && i < 6 ? "number" : "");
+// On a phone each row is a card with labelled cells. Roles keep it a table there. The first cell
+// names the row, the last one explains it, and those between are figures.
+function makeRow(columns) {
+  const cells = columns.map((column, i) => {
+    const cell = element(i === 0 ? "th" : "td", i > 0 && i < columns.length - 1 ? "number" : "");
     cell.setAttribute("role", i === 0 ? "rowheader" : "cell");
     if (column) cell.dataset.column = column;
     return cell;
   });
   cells[0].scope = "row";
-  cells[0].append(moodMark(), element("span", "subject"), element("small", "paused"));
-  cells[6].append(element("span", "answer"), element("small", "meaning"));
+  cells[0].append(moodMark(), element("span", "subject"));
+  cells.at(-1).append(element("span", "answer"), element("small", "meaning"));
   const row = element("tr", "", ...cells);
   row.setAttribute("role", "row");
+  return row;
+}
+
+function makePrimary() {
+  const row = makeRow(["", "Domains", "Down for", "Messages", "First expiry", "State"]);
+  for (const cell of row.querySelectorAll(".number")) cell.append(element("span", ""), element("small", ""));
+  return row;
+}
+
+function showHosted({ primaries = [], ...totals }, now) {
+  at("hosted").hidden = primaries.length === 0;
+  const counted = (value, one, many) => `${count(value)} ${numberOf(value) === 1 ? one : many}`;
+  const cut = primaries.length < totals.primaries_total;
+  say(at("hosted-totals"), `${counted(totals.domains, "domain", "domains")} at ` +
+    `${counted(totals.primaries_total, "primary", "primaries")}, ${count(totals.primaries_down)} down.` +
+    `${cut ? ` The first ${primaries.length} are listed.` : ""}`);
+  each(at("primaries").tBodies[0], primaries, ({ primary }) => primary, makePrimary, (row, one) => {
+    const since = timeOf(one.down_since);
+    const expiry = timeOf(one.first_expiry);
+    showMood(row.querySelector(".mark"), one.mood);
+    say(row.querySelector(".subject"), one.primary);
+    const figures = [
+      [count(one.domains), listOf([some(one.domains_paused, "paused"), some(one.domains_over_quota, "over quota")])],
+      since ? [duration(secondsBetween(since, now)), `since ${time(since)}`] : ["\u2013"],
+      [count(one.waiting_messages), numberOf(one.waiting_bytes) ? bytes(one.waiting_bytes) : ""],
+      expiry ? [expiry > now ? `in ${duration(secondsBetween(now, expiry))}` : "now", one.first_expiry_domain]
+        : ["\u2013"],
+    ];
+    figures.forEach(([value, more], i) => {
+      say(row.cells[i + 1].firstChild, value);
+      say(row.cells[i + 1].lastChild, more);
+    });
+    say(row.querySelector(".answer"), one.state);
+    say(row.querySelector(".meaning"), one.reason);
+  });
+}
+
+function makeDestination() {
+  const row = makeRow(["", "Queued", "Oldest", "Delivered", "Deferred", "Bounced", "Reason"]);
+  row.cells[0].append(element("small", "paused"));
   return row;
 }
 

@@ -100,6 +100,46 @@ void PrintNodes(const admin::OverviewResponse& overview, std::ostream& out) {
   nodes.Print(out);
 }
 
+std::string PrimaryRemarks(const admin::PrimarySummary& one) {
+  std::string text;
+  const auto add = [&text](const std::string& more) {
+    text += format("{}{}", text.empty() ? "" : "; ", more);
+  };
+  if (one.domains_paused() > 0) add(format("{} paused", CountOf(one.domains_paused(), "domain")));
+  if (one.domains_over_quota() > 0) {
+    add(format("{} over quota", CountOf(one.domains_over_quota(), "domain")));
+  }
+  if (!one.reason().empty()) add(CellText(one.reason(), kAnswerMax));
+  return text.empty() ? "-" : text;
+}
+
+void PrintPrimaries(const admin::HostedSummary& hosted, std::ostream& out) {
+  if (hosted.primaries().empty()) return;
+  Table table({{"PRIMARY"},
+               {"STATE"},
+               {"DOMAINS", Align::kRight},
+               {"DOWN SINCE"},
+               {"MESSAGES", Align::kRight},
+               {"SIZE", Align::kRight},
+               {"FIRST EXPIRY"},
+               {"REASON"}});
+  for (const admin::PrimarySummary& one : hosted.primaries()) {
+    const std::string expiry =
+        HasTime(one.first_expiry())
+            ? format("{} {}", TimeText(one.first_expiry()), Shown(one.first_expiry_domain()))
+            : "-";
+    table.AddRow({one.primary(), one.state(), CountText(one.domains()),
+                  HasTime(one.down_since()) ? TimeText(one.down_since()) : "-",
+                  CountText(one.waiting_messages()), BytesText(one.waiting_bytes()), expiry,
+                  PrimaryRemarks(one)});
+  }
+  const auto listed = static_cast<uint32_t>(hosted.primaries_size());
+  out << format("\nHosted domains: {}. Primaries: {}, {} down{}:\n", CountText(hosted.domains()),
+                CountText(hosted.primaries_total()), CountText(hosted.primaries_down()),
+                listed < hosted.primaries_total() ? format(" (the first {})", listed) : "");
+  table.Print(out);
+}
+
 void PrintDestinations(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.destinations().empty()) return;
   Table table({{"DESTINATION"},
@@ -137,6 +177,7 @@ void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {
   PrintQueue(overview, out);
   PrintConcerns(overview, out);
   PrintNodes(overview, out);
+  PrintPrimaries(overview.hosted(), out);
   PrintDestinations(overview, out);
 }
 

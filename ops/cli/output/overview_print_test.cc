@@ -47,5 +47,27 @@ yahoo.com     9,802  3 h 12 min          0        40        0  421 4.7.0
 )");
 }
 
+TEST(OverviewPrintTest, ListsHostedDomainsByPrimary) {
+  admin::OverviewResponse overview;
+  ASSERT_TRUE(google::protobuf::TextFormat::ParseFromString(R"(
+      nodes { node_id: 1 }
+      hosted { domains: 2001 primaries_total: 3 primaries_down: 1
+        primaries { primary: "[a.test]" state: "down" domains: 2000 domains_over_quota: 1
+                    reason: "421 \033[31m" down_since { seconds: 1799988480 }
+                    waiting_messages: 9802 waiting_bytes: 53687091200
+                    first_expiry { seconds: 1800000000 } first_expiry_domain: "x.test" }
+        primaries { primary: "[b.test]" state: "up" domains: 1 } })",
+                                                            &overview));
+  std::ostringstream out;
+  PrintOverview(overview, out);
+  for (const char* const line :
+       {"\nHosted domains: 2,001. Primaries: 3, 1 down (the first 2):\n",
+        "\n[a.test]  down     2,000  2027-01-15 04:48:00Z     9,802  50 GiB  "
+        "2027-01-15 08:00:00Z x.test  1 domain over quota; 421 ?[31m\n",
+        "\n[b.test]  up           1  -  "}) {
+    EXPECT_NE(out.str().find(line), std::string::npos) << line << out.str();
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::cli
