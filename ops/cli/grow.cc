@@ -89,7 +89,7 @@ bool OpenAuthority(Session& session, const std::string& directory, const std::st
   return false;
 }
 
-absl::StatusOr<KeyedCertificate> CertificateOf(const SubmitTarget& node,
+absl::StatusOr<KeyedCertificate> CertificateOf(const NewNode& node,
                                                const KeyedCertificate& authority) {
   return NewNodeCertificate(authority, {node.node_id, {node.host}}, FromNow(kNodeDays));
 }
@@ -139,7 +139,7 @@ class Growth {
       return false;
     }
     for (const std::string& text : request_.nodes) {
-      absl::StatusOr<SubmitTarget> place = ReadSubmitTarget(text);
+      absl::StatusOr<NewNode> place = ReadNewNode(text);
       if (!session_.Check(place.status())) return false;
       fresh_.push_back(*std::move(place));
     }
@@ -151,8 +151,8 @@ class Growth {
         SetSelf(node);
       } else if (node.node_id() == request_.replaces) {
         continue;  // The new node does not need it as a peer, and may take over its address.
-      } else if (absl::StatusOr<SubmitTarget> member =
-                     ReadSubmitTarget(format("{}={}", node.node_id(), node.address()));
+      } else if (absl::StatusOr<NewNode> member =
+                     ReadNewNode(format("{}={}", node.node_id(), node.address()));
                  member.ok()) {
         members_.push_back(*std::move(member));
       }
@@ -179,7 +179,7 @@ class Growth {
       return absl::FailedPreconditionError(
           "this node is not part of a cluster; see `holdfast cluster grow`");
     }
-    const SubmitTarget& node = fresh_.front();
+    const NewNode& node = fresh_.front();
     if (node.node_id == request_.replaces || is_member(node.node_id)) {
       return MakeStatus(
           absl::StatusCode::kInvalidArgument,
@@ -202,7 +202,7 @@ class Growth {
     return false;
   }
 
-  bool IsAnnounced(const SubmitTarget& place) const {
+  bool IsAnnounced(const NewNode& place) const {
     return std::any_of(
         cluster_.nodes().begin(), cluster_.nodes().end(),
         [&place](const admin::ClusterNode& node) { return node.node_id() == place.node_id; });
@@ -210,14 +210,14 @@ class Growth {
 
   // Checked before anything is changed.
   bool CanBeWritten() {
-    return std::all_of(fresh_.begin(), fresh_.end(), [this](const SubmitTarget& one) {
+    return std::all_of(fresh_.begin(), fresh_.end(), [this](const NewNode& one) {
       return session_.Check(NodeFileLike(node_file_, one, members_, request_.directory()).status());
     });
   }
 
   // True for a member that an earlier run of the same command announced.
   bool IsRequested(const admin::ClusterNode& node) const {
-    return std::any_of(fresh_.begin(), fresh_.end(), [&node](const SubmitTarget& one) {
+    return std::any_of(fresh_.begin(), fresh_.end(), [&node](const NewNode& one) {
       return one.node_id == node.node_id() && one.address() == node.address();
     });
   }
@@ -235,8 +235,8 @@ class Growth {
   }
 
   bool AddressesAreFree() {
-    for (const SubmitTarget& one : fresh_) {
-      for (const SubmitTarget& member : members_) {
+    for (const NewNode& one : fresh_) {
+      for (const NewNode& member : members_) {
         if (one.address() != member.address()) continue;
         session_.Fail(format("{} is already the address of node {}: node {} needs its own",
                              one.address(), member.node_id, one.node_id));
@@ -320,11 +320,11 @@ class Growth {
     return false;
   }
 
-  std::string BundleFile(const SubmitTarget& node) const {
+  std::string BundleFile(const NewNode& node) const {
     return format("{}/node{}.bundle", request_.out, node.node_id);
   }
 
-  bool HasJoined(const SubmitTarget& node) const {
+  bool HasJoined(const NewNode& node) const {
     return std::any_of(cluster_.nodes().begin(), cluster_.nodes().end(),
                        [&node](const admin::ClusterNode& one) {
                          return one.node_id() == node.node_id && one.has_heard_ms_ago();
@@ -332,13 +332,13 @@ class Growth {
   }
 
   bool WriteBundles() {
-    for (const SubmitTarget& one : fresh_) {
+    for (const NewNode& one : fresh_) {
       if (!HasJoined(one) && !WriteBundle(one)) return false;
     }
     return true;
   }
 
-  bool WriteBundle(const SubmitTarget& node) {
+  bool WriteBundle(const NewNode& node) {
     const std::string directory = request_.directory();
     const absl::StatusOr<std::string> node_file =
         NodeFileLike(node_file_, node, members_, directory);
@@ -380,7 +380,7 @@ class Growth {
 
   // The cluster admits only nodes that were announced.
   bool Announce() {
-    for (const SubmitTarget& one : fresh_) {
+    for (const NewNode& one : fresh_) {
       if (IsAnnounced(one)) continue;
       admin::ClusterJoinRequest join;
       join.set_node_id(one.node_id);
@@ -400,7 +400,7 @@ class Growth {
     report.set_authority(request_.authority);
     std::string steps;
     std::vector<std::string> bundles;
-    for (const SubmitTarget& one : fresh_) {
+    for (const NewNode& one : fresh_) {
       admin::NewNode& node = *report.add_nodes();
       node.set_node_id(one.node_id);
       node.set_address(one.address());
@@ -438,9 +438,9 @@ class Growth {
   const GrowRequest& request_;
   admin::ClusterStatusResponse cluster_;
   KeyedCertificate authority_;
-  std::vector<SubmitTarget> fresh_;
-  std::vector<SubmitTarget> members_;  // This node first.
-  SubmitTarget self_;
+  std::vector<NewNode> fresh_;
+  std::vector<NewNode> members_;  // This node first.
+  NewNode self_;
   std::string node_file_;  // Without the `cluster` block that EnableClustering() adds.
   std::string secrets_key_;
   std::string not_ready_reason_;  // Of this node.

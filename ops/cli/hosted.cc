@@ -137,7 +137,6 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
 std::string HostedStateText(const admin::HostedDomainState& state) {
   std::string text = state.primary_state().empty() ? "-" : state.primary_state();
   if (state.over_quota()) text += ", over quota";
-  if (!state.paused_reason().empty()) text += format(", paused: {}", state.paused_reason());
   return text;
 }
 
@@ -197,6 +196,7 @@ void PrintHostedDomain(Session& session, const admin::HostedShowResponse& respon
   line("domain", state.settings().domain());
   line("primary", state.settings().primary());
   line("state", HostedStateText(state));
+  if (!state.paused_reason().empty()) line("reason", state.paused_reason());
   if (state.has_down_since()) line("down since", TimeText(state.down_since()));
   line("contact", state.settings().contact());
   line("profile", format("{}{}: verify {}, dsn {}, expiry {}", profile.name(),

@@ -137,7 +137,11 @@ class Setup {
     const bool is_backup = all.role == "backup-mx" && request_.bundle.empty();
     if (!StartNode(steps_, request_.config(), *facts)) {
       if (is_backup && all.hosted_domains && !policy_.text.empty()) {
-        steps_.Say("Domain", "Not in effect yet. When the node runs, run this command again.",
+        steps_.Say("Domain",
+                   all.relay_meanwhile
+                       ? "Recipient verification and backscatter protection are not in effect "
+                         "yet. When the node runs, run this command again."
+                       : "Not in effect yet. When the node runs, run this command again.",
                    /*ok=*/false);
       }
       if (PolicyFileChanged()) {
@@ -226,7 +230,7 @@ class Setup {
     answers.recipient_delimiter =
         node_.existing.empty() ||
         policy_.existing.find("\nrecipient_delimiter:") != std::string::npos;
-    answers.hosted_domains = answers.recipient_delimiter && !HasRelayDomain(policy_.existing);
+    ChooseDomainKind(answers);
     const SetupAnswers baseline = AnswersWithout(answers, given);
     AskForSettings();
     if (!session_.Check(ReadAnswers(answers))) return false;
@@ -239,6 +243,21 @@ class Setup {
     return session_.Check(MakeNodeDirectory(answers.directory)) &&
            (FileExists(key) || session_.Check(CreateSecretsKey(key))) && Write(policy_) &&
            Write(node_);
+  }
+
+  // The relay_domains of an earlier release, and those of an edited policy, are left as they are.
+  void ChooseDomainKind(SetupAnswers& answers) {
+    const bool relays = HasRelayDomain(policy_.existing);
+    answers.hosted_domains =
+        answers.recipient_delimiter &&
+        (!relays || policy_.existing.find("\ndomain_profiles {") != std::string::npos);
+    if (node_.existing.empty()) {
+      answers.relay_meanwhile = !CanStartNode(node_.path);
+    } else if (relays) {
+      const absl::StatusOr<NodeFacts> facts = FactsOf(node_.existing);
+      if (facts.ok() && facts->socket.starts_with('/')) session_.options().socket = facts->socket;
+      answers.relay_meanwhile = policy_.edited() || !session_.NodeAnswers();
+    }
   }
 
   bool ReadExisting(GeneratedFile& file) {

@@ -163,6 +163,10 @@ void CheckName(Steps& steps, const std::string& hostname) {
             format("{} resolves to {}, and reverse DNS matches", hostname, addresses.front()));
 }
 
+bool CanStartNode(const std::string& config) {
+  return FileExists("/run/systemd/system") && config == kServiceConfig;
+}
+
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) {
   Session& session = steps.session();
   if (session.NodeAnswers()) return AwaitReady(steps, config, facts.node_id);
@@ -177,7 +181,7 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
                facts.address, facts.port));
     return false;
   }
-  if (!FileExists("/run/systemd/system") || config != kServiceConfig) {
+  if (!CanStartNode(config)) {
     steps.Say("Node", format("not started. Start it with: {} --config {}", NodeProgram(), config),
               /*ok=*/false);
     return false;

@@ -34,6 +34,8 @@ class Steps {
 // Checks forward-confirmed reverse DNS for the host name.
 void CheckName(Steps& steps, const std::string& hostname);
 
+// Whether systemd is there to run a node with this node file.
+bool CanStartNode(const std::string& config);
 // Checks the node file, starts the node with systemd and waits until it accepts mail. Without
 // systemd it prints the command. False: no node is running.
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts);

@@ -83,6 +83,9 @@ def steps(minutes: int, rounds: int) -> list[Step]:
                                      "--seed", fresh]),
         Step("backup MX", ["/usr/bin/python3", "tests/interop/backup_mx_scenario.py", "--domains", "10000",
                            "--messages", "100000"]),
+        Step("two million recipients", ["/usr/bin/python3", "tests/interop/hosted_domains.py",
+                                        "--addresses", "2000000"]),
+        Step("kept copies, full disk", ["/usr/bin/python3", "tests/cluster/kept_space.py"]),
         Step("each file on its own", ["ops/dev", "soak", "per-file"]),
         # Shared by some fifteen targets.
         Step("fuzzing", ["ops/dev", "fuzz", str(max(10, minutes * 4))]),

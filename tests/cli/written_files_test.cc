@@ -55,7 +55,7 @@ TEST(WrittenFilesTest, EachRoleHasFilesThatTheNodeReads) {
 }
 
 TEST(WrittenFilesTest, ANewNodesFileIsRead) {
-  const cli::SubmitTarget one{1, "relay.example.com"};
+  const cli::NewNode one{1, "relay.example.com"};
   const std::string first =
       cli::NodeFileText(Answers("bulk")) + cli::ClusterLines(one, "/etc/holdfast");
   const auto grown = node::ReadNodeConfig(first, {});

@@ -84,6 +84,7 @@ def one_domain():
         said = run(place, f"mount -t tmpfs tmpfs /run\n{guide.commands[0]}")
         cases.expect("run this command again" in said, said)
         with place:
+            cases.expect("example.com" in run(place, "holdfast policy show | grep relay_domains"), "relayed meanwhile")
             detail = follow_page(place, path)
             moved = ["example.com,[mail2.example.com],backup,admin@example.org"]
             cases.expect_equal(domains_of(place), moved, "the domain after its primary has moved")

@@ -102,19 +102,19 @@ void SetTls(uint64_t node_id, const std::string& directory, config::ClusterConfi
 
 }  // namespace
 
-std::string SubmitTarget::address() const {
+std::string NewNode::address() const {
   return host.find(':') == std::string::npos ? format("{}:{}", host, port)
                                              : format("[{}]:{}", host, port);
 }
 
-absl::StatusOr<SubmitTarget> ReadSubmitTarget(std::string_view written) {
+absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
   const std::string lower = absl::AsciiStrToLower(ToAbsl(Trimmed(written)));
   const std::string_view text = lower;
   const absl::Status wrong = InvalidPlan(
       "invalid node `{}`: expected an id and a host name, such as 2=mail2.example.com", text);
   const size_t equals = text.find('=');
   if (equals == std::string_view::npos) return wrong;
-  SubmitTarget place;
+  NewNode place;
   const auto [end, error] = std::from_chars(text.data(), text.data() + equals, place.node_id);
   if (error != std::errc() || end != text.data() + equals || place.node_id == 0 ||
       place.node_id > UINT32_MAX) {
@@ -143,10 +143,9 @@ absl::StatusOr<SubmitTarget> ReadSubmitTarget(std::string_view written) {
   return place;
 }
 
-absl::Status CheckGrowth(const std::vector<uint64_t>& members,
-                         const std::vector<SubmitTarget>& fresh) {
+absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector<NewNode>& fresh) {
   std::set<uint64_t> all(members.begin(), members.end());
-  for (const SubmitTarget& one : fresh) {
+  for (const NewNode& one : fresh) {
     if (all.insert(one.node_id).second) continue;
     return InvalidPlan("node id {} is in use or was given twice: ids cannot be reused",
                        one.node_id);
@@ -170,7 +169,7 @@ std::string SecretsKeyFileOf(std::string_view node_file) {
                                                 : "/etc/holdfast/secrets.key";
 }
 
-std::string ClusterLines(const SubmitTarget& self, const std::string& directory) {
+std::string ClusterLines(const NewNode& self, const std::string& directory) {
   config::NodeConfig node;
   node.mutable_cluster()->set_address("0.0.0.0:" + self.port);
   SetTls(self.node_id, directory, *node.mutable_cluster());
@@ -181,8 +180,8 @@ std::string ClusterLines(const SubmitTarget& self, const std::string& directory)
          text;
 }
 
-absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const SubmitTarget& fresh,
-                                         const std::vector<SubmitTarget>& members,
+absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
+                                         const std::vector<NewNode>& members,
                                          const std::string& directory) {
   const WrittenText written = ReadWrittenText(pattern);
   config::NodeConfig node;
@@ -203,7 +202,7 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const SubmitT
   cluster.Clear();
   cluster.set_address("0.0.0.0:" + fresh.port);
   SetTls(fresh.node_id, directory, cluster);
-  for (const SubmitTarget& member : members) {
+  for (const NewNode& member : members) {
     config::Peer& peer = *cluster.add_peers();
     peer.set_node_id(member.node_id);
     peer.set_address(member.address());

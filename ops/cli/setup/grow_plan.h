@@ -15,7 +15,7 @@
 namespace holdfast::cli {
 
 // A node and its cluster address.
-struct SubmitTarget {
+struct NewNode {
   uint64_t node_id = 0;
   std::string host;
   std::string port = "7026";
@@ -24,23 +24,22 @@ struct SubmitTarget {
 };
 
 // "2=mail2.example.com", "2=mail2.example.com:7126", "2=[2001:db8::2]:7126".
-absl::StatusOr<SubmitTarget> ReadSubmitTarget(std::string_view text);
+absl::StatusOr<NewNode> ReadNewNode(std::string_view text);
 
 // Checks that the new ids are unique, and that the total is odd, because four nodes tolerate no
 // more failures than three. `members`: the ids of the current members.
-absl::Status CheckGrowth(const std::vector<uint64_t>& members,
-                         const std::vector<SubmitTarget>& fresh);
+absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector<NewNode>& fresh);
 
 // The path of the secrets key according to that node file.
 std::string SecretsKeyFileOf(std::string_view node_file);
 
 // `directory`: where the node's files are.
-std::string ClusterLines(const SubmitTarget& self, const std::string& directory);
+std::string ClusterLines(const NewNode& self, const std::string& directory);
 
 // The node file for `fresh`, derived from the node file `pattern`. Machine-specific settings (SMTP
 // certificates, addresses) are omitted and listed in a comment. `members` become its peers.
-absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const SubmitTarget& fresh,
-                                         const std::vector<SubmitTarget>& members,
+absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
+                                         const std::vector<NewNode>& members,
                                          const std::string& directory);
 
 }  // namespace holdfast::cli

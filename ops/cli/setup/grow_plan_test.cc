@@ -5,10 +5,10 @@
 namespace holdfast::cli {
 namespace {
 
-SubmitTarget Place(std::string_view text) {
-  const absl::StatusOr<SubmitTarget> place = ReadSubmitTarget(text);
+NewNode Place(std::string_view text) {
+  const absl::StatusOr<NewNode> place = ReadNewNode(text);
   EXPECT_TRUE(place.ok()) << place.status();
-  return place.value_or(SubmitTarget());
+  return place.value_or(NewNode());
 }
 
 TEST(GrowPlanTest, ANodeIsReadAsPeopleWriteIt) {
@@ -21,12 +21,12 @@ TEST(GrowPlanTest, ANodeIsReadAsPeopleWriteIt) {
   for (const char* const wrong :
        {"", "2", "=mail2", "0=mail2", "x=mail2", "2=", "2=a b", "2=a:", "2=a:0", "2=a:70000",
         "2=[::1]x", "2=a:b:c", "-1=a", "4294967296=a"}) {
-    EXPECT_FALSE(ReadSubmitTarget(wrong).ok()) << wrong;
+    EXPECT_FALSE(ReadNewNode(wrong).ok()) << wrong;
   }
 }
 
 TEST(GrowPlanTest, AnEvenNumberOfNodesIsNoGain) {
-  const std::vector<SubmitTarget> two = {Place("2=b.example"), Place("3=c.example")};
+  const std::vector<NewNode> two = {Place("2=b.example"), Place("3=c.example")};
   EXPECT_TRUE(CheckGrowth({1}, two).ok());
   EXPECT_TRUE(CheckGrowth({1, 4, 5}, two).ok());
   EXPECT_TRUE(CheckGrowth({1, 2}, {two[1]}).ok());

@@ -36,6 +36,9 @@ struct SetupAnswers {
   // The domains become hosted domains, which needs feature level 3. Otherwise they are the policy's
   // relay_domains, as on nodes that an earlier release set up.
   bool hosted_domains = true;
+  // Only a running node can be given hosted domains. Until then they are relay_domains, so that a
+  // node that is started by hand accepts their mail.
+  bool relay_meanwhile = false;
 };
 
 // Each validates one answer and normalizes it in place: blanks, letter case, a trailing dot.

@@ -54,16 +54,17 @@ std::string HopText(std::string_view hop) {
 }
 
 std::string BackupMxText(const SetupAnswers& answers) {
+  std::string text;
   if (answers.hosted_domains) {
-    return format(
+    text = format(
         "\n"
-        "# The domains are not listed here: see `holdfast hosted list`. Recipients are verified "
-        "at\n"
-        "# the primary, forged senders get no bounces, and mail waits for up to 30 days.\n"
+        "# For the domains in `holdfast hosted list`: recipients are verified at the primary,\n"
+        "# forged senders get no bounces, and mail waits for up to 30 days.\n"
         "domain_profiles {{ name: {} verify: ASK_PRIMARY dsn: AUTHENTICATED expiry: \"30d\" }}\n",
         Quoted(kSetupProfile));
+    if (!answers.relay_meanwhile) return text;
   }
-  std::string text =
+  text +=
       "\n"
       "# List the valid recipients to avoid backscatter: see RelayDomain in man holdfast-policy.\n";
   for (const std::string& domain : answers.domains) {

@@ -87,6 +87,9 @@ TEST(SetupPlanTest, ABackupMxVerifiesRecipientsUnlessAnEarlierReleaseSetItUp) {
   EXPECT_EQ(ContactOf(answers), "ops@example.com");
   answers.domains.emplace_back("example.com");
   EXPECT_EQ(ContactOf(answers), "");
+  answers.relay_meanwhile = true;
+  EXPECT_TRUE(HasRelayDomain(PolicyText(answers), "example.org"));
+  answers.relay_meanwhile = false;
   answers.hosted_domains = false;
   EXPECT_TRUE(HasRelayDomain(PolicyText(answers), "example.org"));
   EXPECT_FALSE(HasRelayDomain(PolicyText(answers), "example.net"));
