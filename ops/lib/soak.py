@@ -1,4 +1,4 @@
-"""`ops/dev soak [MINUTES]`: what takes long or uses fresh random seeds, one step after the other, and one page of results.
+"""`ops/dev soak [MINUTES]`: the long and the randomized tests, one after the other, and one page of results.
 
 Each step but the first has MINUTES (default 10). What a step says goes to a file that the page names; a failure is
 repeated by the command that stands there (--seed, or the input that the fuzzer kept).

@@ -58,7 +58,7 @@ def check_includes(path, lines, layers, report):
     impure = not any(path.startswith(p) for p in pure) or is_test(path)
     for number, line in enumerate(lines, 1):
         if not impure and PURE_BANNED.search(line):
-            report(path, number, f"a pure file may not have {line.strip()}: pass time, randomness and bytes as arguments")
+            report(path, number, f"a pure file may not have {line.strip()}: pass time, seeds and bytes as arguments")
         ours = re.match(r'#include "(([a-z_]+)/[^"]+)"', line)
         if ours and not is_test(path):
             header, target = ours.groups()
