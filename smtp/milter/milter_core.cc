@@ -18,6 +18,7 @@ constexpr uint32_t kMilterActions = 0x1FF;
 constexpr uint32_t kMilterOptions = 0x1FFFFF;
 constexpr uint32_t kMilterChangesBody = 0x02;
 constexpr uint32_t kMilterKeepsLeadingSpace = 0x100000;
+constexpr size_t kMilterFieldNameBytesMax = 998;
 
 struct MilterStageRule {
   char type;
@@ -150,11 +151,14 @@ void MilterCore::SendMacros(MilterStage stage, const MilterMacros& macros) {
   if (payload.size() > 1) AppendMilterPacket('D', payload, output_);
 }
 
+// libmilter closes the connection at a longer packet. With an uncut field, any sender could make
+// the filter fail, and so bypass one whose failure lets messages pass.
 std::string MilterCore::HeaderPayload(std::string_view name, std::string_view value) const {
   if ((options_ & kMilterKeepsLeadingSpace) == 0 && value.starts_with(' ')) value.remove_prefix(1);
   std::string payload;
-  AppendMilterString(name, payload);
+  AppendMilterString(name.substr(0, kMilterFieldNameBytesMax), payload);
   for (const char c : value) {
+    if (payload.size() + 1 == kMilterChunkBytes) break;
     if (c != '\r') payload.push_back(c);
   }
   payload.push_back('\0');

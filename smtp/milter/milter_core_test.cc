@@ -70,6 +70,18 @@ TEST(MilterCoreTest, AnIpv6ClientIsReportedWithItsFamilyAndPort) {
             "a\0006\1\0022001:db8::1\0"s);
 }
 
+TEST(MilterCoreTest, ALongHeaderFieldIsCutToWhatLibmilterAccepts) {
+  const MilterCore core = NegotiatedCore();
+  const std::string fits(kMilterChunkBytes - 3, 'a');
+  const std::string too_long(kMilterChunkBytes + 1, 'a');
+  std::string expected;
+  AppendMilterString("X", expected);
+  AppendMilterString(fits, expected);
+  EXPECT_EQ(core.HeaderPayload("X", fits), expected);
+  EXPECT_EQ(core.HeaderPayload("X", too_long), expected);
+  EXPECT_EQ(core.HeaderPayload(too_long, too_long).size(), kMilterChunkBytes);
+}
+
 TEST(MilterCoreTest, ProgressIsNoVerdict) {
   MilterCore core = NegotiatedCore();
   ASSERT_TRUE(AnswerAt(core, MilterStage::kMail, PacketOf('p')).ok());
