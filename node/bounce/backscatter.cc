@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "node/control/domain_patterns.h"
 #include "node/control/hosted_domains.h"
 
 namespace holdfast::node {
@@ -36,10 +37,10 @@ DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t rec
   const std::string& destination = envelope.recipients(static_cast<int>(recipient)).destination();
   const HostedDomain* const hosted = policy.Hosted(destination);
   // Mail that arrived for a hosted domain stays protected when the domain is removed.
-  const bool is_protected = hosted != nullptr
-                                ? hosted->profile->dsn == ProfileDsn::kAuthenticated
-                                : !envelope.sender_spf().empty() &&
-                                      !policy.settings().relay_domains.contains(destination);
+  const bool is_protected =
+      hosted != nullptr ? hosted->profile->dsn == ProfileDsn::kAuthenticated
+                        : !envelope.sender_spf().empty() &&
+                              FindByDomain(policy.settings().relay_domains, destination) == nullptr;
   if (!is_protected) return DsnRestriction::kNone;
   return envelope.sender_spf() == "pass" ? DsnRestriction::kHeaderOnly : DsnRestriction::kWithheld;
 }

@@ -15,6 +15,7 @@ class BackscatterTest : public testing::Test {
  protected:
   BackscatterTest() {
     const auto read = ReadPolicy(R"(relay_domains { domain: "relay.test" }
+                                    relay_domains { domain: ".parent.test" }
                                     domain_profiles { name: "open" dsn: ALWAYS })",
                                  {.feature_level = 3});
     const auto hosted =
@@ -54,6 +55,7 @@ TEST_F(BackscatterTest, OnlyAPassAllowsADsn) {
 TEST_F(BackscatterTest, OtherMailIsNotRestricted) {
   EXPECT_EQ(For("open.test"), DsnRestriction::kNone);
   EXPECT_EQ(For("relay.test"), DsnRestriction::kNone);
+  EXPECT_EQ(For("sub.parent.test"), DsnRestriction::kNone);
   envelope_.set_standing(command::STANDING_TRUSTED);
   EXPECT_EQ(For("hosted.test"), DsnRestriction::kNone);
 }
