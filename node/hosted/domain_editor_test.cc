@@ -34,6 +34,16 @@ TEST_F(DomainEditorTest, InvalidSettingsAreRefused) {
   EXPECT_EQ(policy_.Current()->hosted_domains()->size(), 2u);
 }
 
+TEST_F(DomainEditorTest, AnUnreadableRowHasNoPrimaryUntilItIsReplaced) {
+  TableBatch batch;
+  batch.Put(kHostedDomainsTable, "", "a.example", "\xff");
+  ASSERT_TRUE(fake_.store.WriteAndWait(std::move(batch), absl::InfiniteFuture()).ok());
+  ASSERT_NE(policy_.Current()->Hosted("a.example"), nullptr);
+  EXPECT_EQ(policy_.Current()->RouteFor("a.example").host, "");
+  EXPECT_TRUE(Host("a.example").ok());
+  EXPECT_EQ(policy_.Current()->RouteFor("a.example").host, "192.0.2.1");
+}
+
 TEST_F(DomainEditorTest, RemovingADomainRemovesItsLists) {
   Load({List("a.example", {"x"})});
   ASSERT_TRUE(editor_.Remove(call_, {"a.example"}).ok());

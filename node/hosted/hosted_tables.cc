@@ -4,7 +4,6 @@
 #include <future>
 #include <memory>
 
-#include "base/check.h"
 #include "proto/hosted.pb.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/address_extension.h"
@@ -14,7 +13,9 @@ namespace {
 
 HostedSettings DecodeHostedSettings(const std::string& value) {
   admin::HostedDomain row;
-  HOLDFAST_CHECK(row.ParseFromString(value)) << "the row of a hosted domain cannot be parsed";
+  // A restored row comes from a file. Without a primary, the domain's mail waits until an operator
+  // replaces the row; a CHECK would stop every node, at every start.
+  if (!row.ParseFromString(value)) return {"", std::string(kDefaultProfile), ""};
   return {row.primary(), row.profile(), row.contact()};
 }
 
