@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "node/bounce/backscatter.h"
 #include "node/bounce/expiry.h"
+#include "node/dispatch/keep_stamp.h"
 #include "node/limits/pause_lookup.h"
 #include "node/limits/route_selector.h"
 #include "queue/state/queue_state.h"
@@ -370,6 +371,8 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
   }
   if (!facts.empty()) made.notices = notices_.Make(message, facts, policy, now);
   MarkWithheldDsns(message.row.envelope(), facts, policy, &outcome);
+  // Domains are hosted only from feature level 3 on, where every node knows the field.
+  StampKeepPeriods(message.row.envelope(), policy, &outcome);
   return made;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/config/config_reader.h"
+#include "node/control/hosted_domains.h"
 #include "node/control/pauses.h"
 
 namespace holdfast::node {
@@ -301,6 +302,20 @@ TEST_F(OutcomeWriterTest, AnUnknownOutcomeOfASuppressedRecipientIsNotReturned) {
   const MadeOutcome made = outcomes_.MakeUnknown(message, unit, policy, AtHour(2));
   EXPECT_EQ(ResultOf(made), command::RESULT_SUPPRESSED);
   EXPECT_TRUE(made.notices.empty());
+}
+
+TEST_F(OutcomeWriterTest, HostedMailThatBouncesInDoubtIsKept) {
+  const queue::MessageView message = Message("a@sender.test", {"one.test"});
+  queue::InDoubtUnit unit;
+  unit.key = message.units[0].key;
+  const PolicySnapshot plain = Policy(R"(in_doubt { then: IN_DOUBT_BOUNCE }
+                                         domain_profiles { name: "net" keep_delivered: "1d" })");
+  const HostedDomains::Change hosted("one.test", HostedSettings{"[192.0.2.1]", "net", ""});
+  const PolicySnapshot policy(7, plain.settings(), nullptr,
+                              HostedDomains().With({hosted}, plain.settings()));
+  const MadeOutcome made = outcomes_.MakeUnknown(message, unit, policy, AtHour(2));
+  EXPECT_EQ(ResultOf(made), command::RESULT_BOUNCED);
+  EXPECT_EQ(made.outcome.recipients(0).keep_seconds(), 86'400u);
 }
 
 TEST_F(OutcomeWriterTest, AnUnknownOutcomeIsReturnedAsSuch) {
