@@ -28,6 +28,8 @@ namespace {
 constexpr absl::Duration kLongest = absl::Hours(30 * 24);
 constexpr size_t kExpiredDeletesMax = 100;
 constexpr size_t kEndedAtOnce = 100;
+// Older builds ignore the pause of a next hop with a port, and would go on delivering.
+constexpr uint32_t kPortPausesLevel = 3;
 
 // The record's name, and the open part of its value.
 using NewPauseRecord = std::pair<std::string, std::string>;
@@ -103,7 +105,8 @@ record::Pause Stored(const RecordRow* row) {
 
 class PauseService final : public admin::Pauses::Service {
  public:
-  PauseService(RecordStore& records, const Clock& clock) : records_(records), clock_(clock) {}
+  PauseService(RecordStore& records, const FeatureLevel& level, const Clock& clock)
+      : records_(records), level_(level), clock_(clock) {}
 
   grpc::Status PauseBegin(grpc::ServerContext* context, const admin::PauseBeginRequest* request,
                           admin::PauseBeginResponse* response) override {
@@ -119,6 +122,9 @@ class PauseService final : public admin::Pauses::Service {
                      admin::PauseBeginResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
+    if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
+      HOLDFAST_RETURN_IF_ERROR(level_.Needs(kPortPausesLevel));
+    }
     const std::optional<absl::Duration> duration = ParseDuration(request.duration());
     if (!duration || *duration < absl::Seconds(1) || *duration > kLongest) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
@@ -227,13 +233,15 @@ class PauseService final : public admin::Pauses::Service {
   }
 
   RecordStore& records_;
+  const FeatureLevel& level_;
   const Clock& clock_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const Clock& clock) {
-  return std::make_unique<PauseService>(records, clock);
+std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
+                                                const Clock& clock) {
+  return std::make_unique<PauseService>(records, level, clock);
 }
 
 }  // namespace holdfast::node

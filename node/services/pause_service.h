@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "base/clock.h"
+#include "node/control/feature_level.h"
 #include "node/control/policy.h"
 #include "node/records/record_store.h"
 
@@ -16,6 +17,7 @@ class Service;
 
 namespace holdfast::node {
 
-std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const Clock& clock);
+std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
+                                                const Clock& clock);
 
 }  // namespace holdfast::node
