@@ -169,7 +169,7 @@ absl::Status Node::Impl::StartAdminServices() {
   AddMetrics();
   backend_answers_.store(true);
   services_.push_back(MakeSecretService({*records_, state_.policy, clock_}));
-  services_.push_back(MakePauseService(*records_, state_.level, clock_));
+  services_.push_back(MakePauseService(*records_, state_.level, state_.policy, clock_));
   services_.push_back(MakeHostedService(relay_->recipients(), clock_));
   services_.push_back(MakeUserService({*records_, state_.policy, *rates_, clock_}));
   services_.push_back(MakeBlockService({state_.records, logins_.guard(), clock_}));

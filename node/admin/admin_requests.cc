@@ -147,7 +147,9 @@ absl::Status CheckPolicyHistory(admin::PolicyHistoryRequest* request) {
 }
 
 absl::Status CheckReason(std::string_view reason, bool required) {
-  if (required && reason.empty()) return Invalid("a reason is required for the audit log");
+  if (required && reason.empty()) {
+    return Invalid("a reason is required for the audit log; give it with --reason");
+  }
   if (reason.size() > kReasonBytesMax) {
     return Invalid("a reason may have at most {} bytes", kReasonBytesMax);
   }

@@ -17,6 +17,8 @@
 namespace holdfast::node {
 namespace {
 
+constexpr size_t kProfilesNamedMax = 20;
+
 absl::StatusOr<std::string> ReadContact(std::string_view written, const std::string& domain) {
   if (written.empty()) return std::string();
   smtp::PathRules rules;
@@ -45,6 +47,19 @@ absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain
   settings.primary = primary.ToString();
   settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
   HOLDFAST_ASSIGN_OR_RETURN(settings.contact, ReadContact(Trimmed(given.contact()), name));
+  if (const auto& profiles = policy.settings().domain_profiles->by_name;
+      !profiles.contains(settings.profile_name)) {
+    std::vector<std::string_view> names;
+    for (const auto& [known, profile] : profiles) {
+      if (names.size() < kProfilesNamedMax) names.push_back(known);
+    }
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{} cannot be hosted: the policy has no profile `{}` in domain_profiles; add "
+                      "it, or use one of: {}{}",
+                      name, settings.profile_name.substr(0, 64),
+                      format("{}", fmt::join(names, ", ")),
+                      names.size() < profiles.size() ? ", ..." : "");
+  }
   if (const auto why = PolicyConflict(policy.settings(), name, settings.profile_name)) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "{} cannot be hosted: {}; change the policy first", name, *why);

@@ -26,6 +26,7 @@ TEST_F(DomainEditorTest, InvalidSettingsAreRefused) {
     EXPECT_TRUE(absl::IsInvalidArgument(Host(name))) << name;
   }
   EXPECT_TRUE(absl::IsInvalidArgument(Host("c.example", "no-such-profile")));
+  EXPECT_TRUE(Message(Host("c.example", "no-such-profile")).ends_with("one of: backup, default"));
   admin::HostedDomain domain = Domain("c.example");
   for (const char* contact : {"admin@C.example", "admin"}) {
     domain.set_contact(contact);

@@ -67,6 +67,17 @@ void AskVerifier(RecipientVerifier* verifier, UnknownRecipient recipient,
   });
 }
 
+// Whether `address` still leads to the question that the verifier was asked.
+bool IsStillUnknown(const HostedRecipients::Parts& parts, const smtp::Path& address,
+                    const UnknownRecipient& asked) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+  if (policy->Hosted(asked.domain->name) != asked.domain) return false;
+  const absl::StatusOr<Resolution> found =
+      ResolveRecipient(address, *policy, StoredLists(parts.tables.reader()));
+  return found.ok() && found->unlisted &&
+         found->targets.front().mailbox() == asked.address.mailbox();
+}
+
 }  // namespace
 
 std::unique_ptr<smtp::SessionCheck> HostedRecipients::Open(
@@ -134,15 +145,22 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
                                                                : "recipient list";
   if (found->aliased) decision.targets = found->targets;
   if (!asks) return done(std::move(decision));
+  const UnknownRecipient asked{policy, domain, first, query.explain};
   if (!current && !query.explain) {
-    // The primary does not know aliases, and this node may not know the newest.
-    done = [this, query, answer = std::move(done)](RecipientDecision verified) {
+    // The primary does not know aliases, and this node may not know the newest. The verifier is
+    // asked again only if the question has changed, or if its own rows may have been old.
+    done = [this, query, asked, recent = parts_.tables.CheckCurrent().ok(),
+            answer = std::move(done)](RecipientDecision verified) {
       if (!verified.refusal || !verified.refusal->permanent()) return answer(std::move(verified));
-      Read(query, answer, /*current=*/true);
+      if (!recent) return Read(query, answer, /*current=*/true);
+      parts_.tables.ReadCurrent([this, query, asked, answer, verified](const absl::Status& status) {
+        if (!status.ok()) return answer(DeferredDecision(status, "recipient tables"));
+        if (IsStillUnknown(parts_, query.address, asked)) return answer(verified);
+        Judge(query, answer, /*current=*/true);
+      });
     };
   }
-  AskVerifier(parts_.hooks.verifier(), {policy, domain, first, query.explain}, std::move(decision),
-              std::move(done));
+  AskVerifier(parts_.hooks.verifier(), asked, std::move(decision), std::move(done));
 }
 
 }  // namespace holdfast::node

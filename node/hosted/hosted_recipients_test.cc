@@ -14,10 +14,12 @@ class HostedRecipientsTest : public HostedFixture, public RecipientVerifier, pub
     hooks_.SetVerifier(this);
     hooks_.SetQuota(this);
     Load({List("a.example", {"Alice", "bob"})});
+    options_.set_force(true);  // Some alias targets are unlisted.
   }
 
   void Verify(UnknownRecipient recipient, std::function<void(RecipientVerdict)> done) override {
     verified_.push_back(recipient.address.mailbox());
+    if (during_probe_) std::exchange(during_probe_, nullptr)();
     done({primary_says_, "primary", {}});
   }
   std::optional<smtp::Reply> CheckQuota(const HostedDomain& domain) const override {
@@ -49,6 +51,7 @@ class HostedRecipientsTest : public HostedFixture, public RecipientVerifier, pub
   std::vector<std::string> verified_;
   std::optional<smtp::Reply> primary_says_;
   std::string full_domain_;
+  std::function<void()> during_probe_;
 };
 
 TEST_F(HostedRecipientsTest, TheListDecidesForUntrustedClients) {
@@ -84,6 +87,17 @@ TEST_F(HostedRecipientsTest, OnlyUnlistedAddressesAreVerified) {
   EXPECT_EQ(verified_, std::vector<std::string>{"carol@a.example"});
   primary_says_ = smtp::Reply(550, {5, 1, 1}, "Unknown");
   EXPECT_EQ(Rcpt("dave@a.example"), "550");
+}
+
+TEST_F(HostedRecipientsTest, ARefusalIsVerifiedOnceAndYieldsToANewAlias) {
+  ASSERT_TRUE(Host("a.example", "backup").ok());
+  primary_says_ = smtp::Reply(550, {5, 1, 1}, "Unknown");
+  EXPECT_EQ(Rcpt("carol@a.example"), "550");
+  verified_.clear();
+  EXPECT_EQ(Rcpt("dave@a.example"), "550");
+  EXPECT_EQ(verified_, std::vector<std::string>{"dave@a.example"});
+  during_probe_ = [this] { Load({AliasList("a.example", {{"eve", {"bob@a.example"}}})}); };
+  EXPECT_EQ(Rcpt("eve@a.example"), "250 bob@a.example");
 }
 
 TEST_F(HostedRecipientsTest, TheQuotaOfEachTargetApplies) {

@@ -25,6 +25,10 @@ std::optional<smtp::Path> ParseListedAddress(std::string_view text) {
 absl::StatusOr<std::string> ReadListKey(std::string_view local_part) {
   const std::optional<smtp::Path> path = ParseListedAddress(format("{}@x.example", local_part));
   const std::string key = path && path->local_part == local_part ? ListKey(local_part) : "";
+  if (key == "*") {
+    return absl::InvalidArgumentError(
+        "`*` is not a wildcard; load the entry `@domain` to match every address");
+  }
   if (!key.empty() && key != kCatchAllKey) return key;
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "`{}` is not a valid local part; expected the text before the @",
@@ -85,6 +89,19 @@ std::optional<std::string> ShrinkWarning(const std::string& domain, uint64_t bef
       before, after);
 }
 
+// The first target that would get 550 as a recipient, so that the primary will probably refuse it.
+absl::StatusOr<std::optional<std::string>> FindUnlistedTarget(const Resolution& resolution,
+                                                              const PolicySnapshot& policy,
+                                                              const TableReader& reader) {
+  // The target of a domain alias is checked at RCPT.
+  if (resolution.unlisted) return std::nullopt;
+  for (const smtp::Path& target : resolution.targets) {
+    HOLDFAST_ASSIGN_OR_RETURN(const bool refused, IsRefusedByList(target, policy, reader));
+    if (refused) return target.mailbox();
+  }
+  return std::nullopt;
+}
+
 // Adds one domain to the totals. `changed` may be true without additions and removals.
 void CountListChange(const admin::RecipientListChange& change, bool changed,
                      admin::RecipientsChangeResponse* response) {
@@ -107,9 +124,11 @@ std::map<std::string, std::set<std::string>> ReadEditedAddresses(
     const std::string_view text = Trimmed(request.addresses(i));
     const auto index = static_cast<uint32_t>(i);
     const std::optional<smtp::Path> path = ParseListedAddress(text);
-    if (!path || !ReadListKey(path->local_part).ok()) {
+    if (!path) {
       AddHostedProblem(response, "",
                        format("`{}` is not a valid email address", text.substr(0, 255)), index);
+    } else if (const auto key = ReadListKey(path->local_part); !key.ok()) {
+      AddHostedProblem(response, path->domain, Message(key.status()), index);
     } else if (const auto domain = FindHostedDomain(policy, path->domain_key); !domain.ok()) {
       AddHostedProblem(response, path->domain, Message(domain.status()), index);
     } else {
@@ -239,6 +258,13 @@ absl::Status ListLoad::EndDomain() {
   CountListChange(change, changed, response_);
   std::optional<std::string> warning =
       ShrinkWarning(domain_, change.entries_before(), entries.size());
+  // The targets of all aliases may change for good reasons.
+  if (!warning && !aliases_ && change.removed() > 0 &&
+      change.removed() == change.entries_before()) {
+    warning =
+        format("every address in the list of {} would be replaced; use --force if this is intended",
+               domain_);
+  }
   if (changed && change.first_list() && entries.empty() && !aliases_) {
     warning =
         format("an empty list refuses all mail for {}; use --force if this is intended", domain_);
@@ -275,12 +301,22 @@ absl::Status ListLoad::CheckExpansions() {
       const bool is_catch_all = key == kCatchAllKey;
       const smtp::Path address{LocalPartOfKey(is_catch_all ? kAnyLocalPart : key), domain, domain,
                                smtp::DomainKind::kName};
-      const absl::Status status = ResolveRecipient(address, *policy_, after_load).status();
-      if (status.ok()) continue;
-      if (!absl::IsFailedPrecondition(status)) return status;
-      AddHostedProblem(
-          response_, domain,
-          format("{}@{}: {}", is_catch_all ? "" : address.local_part, domain, Message(status)));
+      const std::string alias = format("{}@{}", is_catch_all ? "" : address.local_part, domain);
+      const absl::StatusOr<Resolution> found = ResolveRecipient(address, *policy_, after_load);
+      if (!found.ok()) {
+        if (!absl::IsFailedPrecondition(found.status())) return found.status();
+        AddHostedProblem(response_, domain, format("{}: {}", alias, Message(found.status())));
+        continue;
+      }
+      if (force_) continue;
+      HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> unlisted,
+                                FindUnlistedTarget(*found, *policy_, tables_.reader()));
+      if (!unlisted) continue;
+      AddHostedProblem(response_, domain,
+                       format("{}: the target {} is not in the recipient list of its domain; add "
+                              "it there first, or use --force",
+                              alias, *unlisted),
+                       0, /*needs_force=*/true);
     }
   }
   return absl::OkStatus();

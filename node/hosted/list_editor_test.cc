@@ -83,6 +83,34 @@ TEST_F(ListEditorTest, EmptyingOrShrinkingByOverAFifthAndTenNeedsForce) {
   EXPECT_TRUE(needs_force(1, 0));
 }
 
+TEST_F(ListEditorTest, ReplacingEveryAddressNeedsForce) {
+  Load({List("a.example", {"x", "y"})});
+  const auto refused = Load({List("a.example", {"u", "v", "w"})});
+  ASSERT_EQ(refused.problem_count(), 1u);
+  EXPECT_TRUE(refused.problems(0).needs_force() && Listed("x"));
+  options_.set_force(true);
+  EXPECT_EQ(Load({List("a.example", {"u", "v", "w"})}).problem_count(), 0u);
+}
+
+TEST_F(ListEditorTest, AStarIsNotAnAddress) {
+  EXPECT_EQ(Load({List("a.example", {"*", "x"})}).problem_count(), 1u);
+  EXPECT_EQ(Edit(true, "*@a.example", /*force=*/true).problem_count(), 1u);
+}
+
+TEST_F(ListEditorTest, AnUnlistedAliasTargetNeedsForce) {
+  Load({List("b.example", {"x"})});
+  const Aliases typo = {{"team", {"x@b.example", "y@b.example"}}};
+  EXPECT_TRUE(IsRefused(typo, "y@b.example is not in the recipient list"));
+  const Aliases valid = {{"team", {"x+tag@b.example", "postmaster@b.example"}},
+                         {"", {"@b.example"}}};
+  EXPECT_EQ(Load({AliasList("a.example", valid)}).problem_count(), 0u);
+  options_.set_force(true);
+  EXPECT_EQ(Load({AliasList("a.example", typo)}).problem_count(), 0u);
+  options_.set_force(false);
+  ASSERT_TRUE(Host("b.example", "backup").ok());
+  EXPECT_EQ(Load({AliasList("a.example", typo)}).problem_count(), 0u);
+}
+
 TEST_F(ListEditorTest, ADeletedListDiffersFromAnEmptyOne) {
   options_.set_force(true);
   admin::RecipientList list = List("a.example", {});

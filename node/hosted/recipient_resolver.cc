@@ -167,4 +167,19 @@ absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const Pol
   return expansion.Take();
 }
 
+absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
+                                     const TableReader& reader) {
+  const HostedDomain* const domain = policy.Hosted(address.domain_key);
+  if (domain == nullptr || domain->profile->verify != RecipientVerification::kListOnly ||
+      smtp::IsPostmaster(address.local_part)) {
+    return false;
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const bool listed,
+                            IsListedRecipient(reader, domain->name, address.local_part,
+                                              policy.settings().recipient_delimiter));
+  if (listed) return false;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto list, reader.FindList(kRecipientsTable, domain->name));
+  return list.has_value();
+}
+
 }  // namespace holdfast::node

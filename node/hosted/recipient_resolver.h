@@ -42,4 +42,8 @@ absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const Pol
                                             const ListLookup& lookup,
                                             std::vector<std::string>* steps = nullptr);
 
+// Whether the address is in a LIST_ONLY domain whose recipient list lacks it. Ignores aliases.
+absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
+                                     const TableReader& reader);
+
 }  // namespace holdfast::node

@@ -139,6 +139,10 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
   if (group.leads && MayBeRetried(*state) && started < state->retry_at) {
     group.sweep.Add(domain.name, state->retry_at);
   }
+  if (const auto moved = moved_.find(domain.name);
+      group.leads && moved != moved_.end() && started < moved->second) {
+    group.sweep.Add(domain.name, moved->second);
+  }
   if (!coordinator_.leading()) return;
   const std::string text = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
   const auto is_known = [&] {
@@ -192,6 +196,7 @@ void OutageService::Tick() {
   if (step) {
     next_step_ = now + kOutageStep;
     const std::shared_ptr<const PrimaryIndex> former = std::exchange(index_, parts_.status.Index());
+    if (former != nullptr && former != index_) FollowMoves(*former, *index_);
     if (former != index_ || now >= next_rescan_) {
       next_rescan_ = now + kTotalsRescan;
       for (size_t number = 0; number < groups_.size(); ++number) totals_.Rescan(number);
@@ -244,6 +249,24 @@ void OutageService::FollowReturns(const PrimaryIndex& index) {
   next_hops_.SetRamps(std::move(ramps));
 }
 
+void OutageService::FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index) {
+  std::erase_if(moved_, [&](const auto& one) { return index.hosted->Find(one.first) == nullptr; });
+  const absl::Time now = parts_.clock.Now();
+  for (const auto& [name, primary] : index.primaries) {
+    bool has_moved = false;
+    for (const HostedDomain* domain : primary.domains) {
+      const HostedDomain* const before = former.hosted->Find(domain->name);
+      if (before == nullptr || before->primary == name) continue;
+      has_moved = true;
+      moved_[domain->name] = now;
+      for (QueueGroup& group : groups_) {
+        if (group.leads) group.sweep.Add(domain->name, now);
+      }
+    }
+    if (has_moved) EndBackoffs(primary);
+  }
+}
+
 void OutageService::EndBackoffs(const PrimaryDomains& primary) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   for (const HostedDomain* domain : primary.domains) {
@@ -265,6 +288,9 @@ void OutageService::FollowGroup(GroupId id, const PrimaryIndex& index) {
       const PrimaryDomains* const primary = index.Find(name);
       if (!leads || primary == nullptr || !MayBeRetried(*row.state)) continue;
       AddToSweep(parts_.status, *primary, row.state->retry_at, &group.sweep);
+    }
+    for (const auto& [domain, at] : moved_) {
+      if (leads && parts_.status.WaitingOf(domain).messages > 0) group.sweep.Add(domain, at);
     }
   }
   if (group.sweep.empty() || group.retrying) return;

@@ -1,8 +1,9 @@
 // node/outage/outage_service.h
 // OutageService connects the handling of outages to a node's queue groups. On every node it keeps
 // OutageStatus current, guards the refusals of this node's attempts, limits the connections to a
-// primary that returns, and makes its mail due. Every node applies the outcomes of all groups, so
-// the coordinator on the control group's leader needs no messages from the other nodes.
+// primary that returns, and makes its mail due, as well as that of a domain with a new primary.
+// Every node applies the outcomes of all groups, so the coordinator on the control group's leader
+// needs no messages from the other nodes.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
@@ -57,6 +58,8 @@ class OutageService {
   void OnDeferred(QueueGroup& group, const HostedDomain& domain,
                   const queue::RecipientDeferred& deferred, absl::Time started);
   void FollowReturns(const PrimaryIndex& index);
+  // Makes the mail of domains due that have another primary than in `former`.
+  void FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index);
   void EndBackoffs(const PrimaryDomains& primary);
   void FollowGroup(GroupId id, const PrimaryIndex& index);
   void ProposeRetry(GroupId id, ReturnSweep::Batch batch);
@@ -70,6 +73,7 @@ class OutageService {
   WaitingTotals totals_;
   std::vector<QueueGroup> groups_;             // Index i belongs to queue group i + 1.
   std::map<std::string, absl::Time> retried_;  // The PrimaryState::retry_at that was acted on.
+  std::map<std::string, absl::Time> moved_;    // By domain: when it got its present primary.
   std::shared_ptr<const PrimaryIndex> index_;  // At the last step.
   // Clock::SinceBoot().
   absl::Duration next_step_;

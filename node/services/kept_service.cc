@@ -15,6 +15,7 @@
 #include "node/admin/audit_note.h"
 #include "node/groups/group_tables.h"
 #include "node/groups/propose_and_wait.h"
+#include "node/hosted/recipient_resolver.h"
 #include "node/kept/redelivery.h"
 #include "node/outage/outage_status.h"
 #include "proto/hosted.pb.h"
@@ -208,6 +209,33 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return job;
   }
 
+  // Refuses names that are probably mistyped. A domain that was removed may still have copies.
+  absl::Status CheckNames(const RedeliveryPlan& plan, const PolicySnapshot& policy) const {
+    for (const std::string& name : plan.selection.domains) {
+      if (policy.Hosted(name) != nullptr || plan.selection.kind == MailSelection::Kind::kWaiting) {
+        continue;
+      }
+      MailSelection one;
+      one.domains = {name};
+      HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, one));
+      if (reach.copies > 0) continue;
+      return MakeStatus(absl::StatusCode::kNotFound,
+                        "{} is not a hosted domain and has no kept copies; see `holdfast hosted "
+                        "list`",
+                        name);
+    }
+    const std::optional<smtp::Path> to =
+        plan.to ? smtp::ParseMailbox(plan.to->address(), smtp::PathRules()).path : std::nullopt;
+    if (!to) return absl::OkStatus();
+    HOLDFAST_ASSIGN_OR_RETURN(const bool refused,
+                              IsRefusedByList(*to, policy, parts_.relay.tables().reader()));
+    if (!refused) return absl::OkStatus();
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "--to {} is not in the recipient list of its domain; name a mailbox and not "
+                      "an alias, or run `holdfast recipients add` first",
+                      to->mailbox());
+  }
+
   absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
                      admin::RedeliverBeginResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
@@ -216,6 +244,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
     admin::RedeliveryJob job = JobOf(call, request);
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, PlanRedelivery(job, *policy));
+    HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
     HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, plan.selection));
     response->set_incomplete(WhyIncomplete(plan.selection, reach, *policy));
     if (!response->incomplete().empty() && !request.partial()) {

@@ -105,8 +105,9 @@ record::Pause Stored(const RecordRow* row) {
 
 class PauseService final : public admin::Pauses::Service {
  public:
-  PauseService(RecordStore& records, const FeatureLevel& level, const Clock& clock)
-      : records_(records), level_(level), clock_(clock) {}
+  PauseService(RecordStore& records, const FeatureLevel& level, const PolicyHolder& policy,
+               const Clock& clock)
+      : records_(records), level_(level), policy_(policy), clock_(clock) {}
 
   grpc::Status PauseBegin(grpc::ServerContext* context, const admin::PauseBeginRequest* request,
                           admin::PauseBeginResponse* response) override {
@@ -167,11 +168,7 @@ class PauseService final : public admin::Pauses::Service {
       const record::Pause pause = Stored(records->Find(kPauseKind, one));
       return absl::FromUnixMicros(pause.until_us()) <= clock_.Now();
     });
-    if (ended.empty()) {
-      return MakeStatus(absl::StatusCode::kNotFound,
-                        "{} is not paused; `holdfast destination list` shows the pauses",
-                        mail.Text());
-    }
+    if (ended.empty()) return NotPaused(*records, mail);
     std::vector<NewPauseRecord> changes;
     for (const std::string& one : ended) {
       record::Pause pause = Stored(records->Find(kPauseKind, one));
@@ -180,6 +177,25 @@ class PauseService final : public admin::Pauses::Service {
     }
     return Change(*records, changes, call,
                   {call.Audited(), "destination resume", request.reason(), name});
+  }
+
+  absl::Status NotPaused(const RecordSnapshot& records, const PausedMail& mail) const {
+    const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+    const HostedDomain* const domain = policy->Hosted(mail.place);
+    if (domain != nullptr && mail.kind == PausedKind::kDestination) {
+      const PausedMail primary{PausedKind::kNextHop,
+                               HostPortName(domain->route->host, domain->route->port)};
+      const record::Pause pause = Stored(records.Find(kPauseKind, primary.RecordName()));
+      if (absl::FromUnixMicros(pause.until_us()) > clock_.Now()) {
+        return MakeStatus(absl::StatusCode::kNotFound,
+                          "{} is not paused, but its primary is; run: holdfast destination resume "
+                          "--next-hop '{}'",
+                          mail.Text(), primary.place);
+      }
+    }
+    return MakeStatus(absl::StatusCode::kNotFound,
+                      "{} is not paused; `holdfast destination list` shows the pauses",
+                      mail.Text());
   }
 
   // Adds the automatic pauses of single senders at this destination.
@@ -234,14 +250,15 @@ class PauseService final : public admin::Pauses::Service {
 
   RecordStore& records_;
   const FeatureLevel& level_;
+  const PolicyHolder& policy_;
   const Clock& clock_;
 };
 
 }  // namespace
 
 std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const Clock& clock) {
-  return std::make_unique<PauseService>(records, level, clock);
+                                                const PolicyHolder& policy, const Clock& clock) {
+  return std::make_unique<PauseService>(records, level, policy, clock);
 }
 
 }  // namespace holdfast::node

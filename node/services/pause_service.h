@@ -18,6 +18,6 @@ class Service;
 namespace holdfast::node {
 
 std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const Clock& clock);
+                                                const PolicyHolder& policy, const Clock& clock);
 
 }  // namespace holdfast::node

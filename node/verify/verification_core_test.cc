@@ -201,6 +201,14 @@ TEST_F(VerificationCoreTest, ADistrustedPrimaryCausesNeitherRefusalsNorForgettin
   EXPECT_THAT(Known(), ElementsAre("ann", "bob"));
 }
 
+TEST_F(VerificationCoreTest, CachedRefusalsAreIgnoredDuringAnOutage) {
+  Rcpt("eve");
+  EXPECT_EQ(Rcpt("eve"), RcptBasis::kRefusedEarlier);
+  domain_.down = true;
+  domain_.distrusted = true;
+  EXPECT_EQ(Rcpt("eve"), RcptBasis::kPrimaryAway);
+}
+
 TEST_F(VerificationCoreTest, NothingIsLearnedFromAPrimaryThatAcceptsEverything) {
   accepts_all_ = true;
   for (int i = 0; i < 100; ++i) EXPECT_EQ(Rcpt(format("user{}", i)), RcptBasis::kCatchAll);

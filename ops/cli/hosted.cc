@@ -1,5 +1,6 @@
 // `holdfast hosted ...`: domains for which the cluster is a backup MX or an inbound gateway.
 #include <CLI/CLI.hpp>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -76,8 +77,38 @@ void AddHostedRemove(CLI::App* hosted, Session& session) {
 struct HostedLoadOptions {
   std::string path;
   admin::HostedDomain defaults;
+  bool has_profile = false;  // Whether the option was given; its value may be empty.
+  bool has_contact = false;
   admin::HostedLoadRequest request;
 };
+
+// Adds the rows to the request. What neither a row nor an option gives keeps its stored value.
+bool AddDomainRows(Session& session, DomainFile* file, HostedLoadOptions* options) {
+  std::map<std::string, admin::HostedDomain> stored;
+  const std::function<void(const admin::HostedExportResponse&)> take =
+      [&stored](const admin::HostedExportResponse& part) {
+        for (const admin::HostedDomain& one : part.domains()) stored[one.domain()] = one;
+      };
+  if (!session.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take)) return false;
+  const admin::HostedDomain& defaults = options->defaults;
+  for (const DomainRow& row : file->rows) {
+    admin::HostedDomain& domain = *options->request.add_domains() = stored[row.domain];
+    domain.set_domain(row.domain);
+    if (!row.primary.empty() || !defaults.primary().empty()) {
+      domain.set_primary(row.primary.empty() ? defaults.primary() : row.primary);
+    }
+    if (row.has_profile || options->has_profile) {
+      domain.set_profile(row.profile.empty() ? defaults.profile() : row.profile);
+    }
+    if (row.has_contact || options->has_contact) {
+      domain.set_contact(row.contact.empty() ? defaults.contact() : row.contact);
+    }
+    if (!domain.primary().empty()) continue;
+    file->problems.Add(
+        row.line, format("{} has no primary; add it to the line or use --primary", row.domain));
+  }
+  return true;
+}
 
 void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions options) {
   const std::optional<std::string> bytes = ReadListFile(session, options.path);
@@ -85,19 +116,10 @@ void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions 
   DomainFile file = ReadDomainFile(*bytes);
   for (const std::string& note : file.notes) session.err() << "note: " << Shown(note) << '\n';
   if (file.rows.empty() && file.problems.empty()) file.problems.Add(0, "the file has no domains");
-  for (const DomainRow& row : file.rows) {
-    admin::HostedDomain& domain = *options.request.add_domains() = options.defaults;
-    domain.set_domain(row.domain);
-    if (!row.primary.empty()) domain.set_primary(row.primary);
-    if (!row.profile.empty()) domain.set_profile(row.profile);
-    if (!row.contact.empty()) domain.set_contact(row.contact);
-    if (!domain.primary().empty()) continue;
-    file.problems.Add(row.line,
-                      format("{} has no primary; add it to the line or use --primary", row.domain));
-  }
+  AllowTimeForLists(app, session);
+  if (file.problems.empty() && !AddDomainRows(session, &file, &options)) return;
   admin::HostedChangeResponse response;
   if (file.problems.empty()) {
-    AllowTimeForLists(app, session);
     if (!session.Call(&HostedStub::HostedLoad, options.request, &response)) return;
     for (admin::HostedProblem& problem : *response.mutable_problems()) {
       const size_t line = problem.index() < file.rows.size() ? file.rows[problem.index()].line : 0;
@@ -127,11 +149,16 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
       "check the file and count the changes, but change nothing");
   verb->add_option("--reason", *options->request.mutable_reason(), "recorded in the audit log");
   verb->footer(
-      "Domains that the file does not name are kept. If any line is invalid, nothing changes.\n"
+      "Domains that the file does not name are kept, and so are the values of columns that it\n"
+      "lacks. If any line is invalid, nothing changes.\n"
       "Examples:\n"
       "  holdfast hosted load domains.csv --dry-run\n"
       "  holdfast hosted load domains.txt --primary '[mail.example.com]' --profile backup");
-  session.OnRun(verb, [&app, &session, options] { LoadHostedDomains(app, session, *options); });
+  session.OnRun(verb, [&app, &session, verb, options] {
+    options->has_profile = verb->count("--profile") > 0;
+    options->has_contact = verb->count("--contact") > 0;
+    LoadHostedDomains(app, session, *options);
+  });
 }
 
 std::string HostedStateText(const admin::HostedDomainState& state) {
@@ -164,6 +191,34 @@ void PrintHostedDomains(Session& session, const admin::HostedListResponse& all, 
   table.Print(session.out());
 }
 
+bool FetchHostedList(Session& session, admin::HostedListRequest request,
+                     admin::HostedListResponse* all) {
+  do {
+    admin::HostedListResponse page;
+    if (!session.Call(&HostedStub::HostedList, request, &page)) return false;
+    request.set_after(page.next());
+    page.clear_next();
+    all->MergeFrom(page);
+  } while (!request.after().empty());
+  return true;
+}
+
+// A primary counts as down only after its profile's down_after.
+void MentionUnreachablePrimaries(Session& session, admin::HostedListRequest request) {
+  request.set_down(false);
+  admin::HostedListResponse all;
+  if (!FetchHostedList(session, request, &all)) return;
+  std::map<std::string, uint64_t> waiting;  // By primary.
+  for (const admin::HostedDomainState& one : all.domains()) {
+    if (one.primary_state() != "unreachable") continue;
+    waiting[one.settings().primary()] += one.waiting_messages();
+  }
+  for (const auto& [primary, messages] : waiting) {
+    session.out() << format("{} is unreachable, with {} waiting, but does not count as down yet\n",
+                            Shown(primary), CountOf(messages, "message"));
+  }
+}
+
 void AddHostedList(CLI::App* hosted, Session& session) {
   CLI::App* const verb =
       hosted->add_subcommand("list", "List domains with their primaries and queued mail");
@@ -175,15 +230,10 @@ void AddHostedList(CLI::App* hosted, Session& session) {
   verb->footer("Examples:\n  holdfast hosted list\n  holdfast hosted list --down");
   session.OnRun(verb, [&session, request] {
     admin::HostedListResponse all;
-    do {
-      admin::HostedListResponse page;
-      if (!session.Call(&HostedStub::HostedList, *request, &page)) return;
-      request->set_after(page.next());
-      page.clear_next();
-      all.MergeFrom(page);
-    } while (!request->after().empty());
+    if (!FetchHostedList(session, *request, &all)) return;
     if (session.json()) return session.PrintJson(all);
     PrintHostedDomains(session, all, request->down());
+    if (request->down()) MentionUnreachablePrimaries(session, *request);
   });
 }
 

@@ -70,6 +70,8 @@ class RecipientsLoad {
       if (options_.skip_unhosted && !FetchHostedDomains()) return;
       Pack(&problems);
     }
+    const bool checks_targets = problems.empty() && !options_.request.force();
+    if (checks_targets && !FindRemovedTargets(&problems)) return;
     admin::RecipientsChangeResponse response;
     if (problems.empty()) {
       requests_.back().set_complete(true);
@@ -80,6 +82,9 @@ class RecipientsLoad {
       }
     } else {
       AddListProblems(options_.path, problems, &response);
+      for (admin::HostedProblem& problem : *response.mutable_problems()) {
+        problem.set_needs_force(checks_targets);
+      }
     }
     if (!ReportListChange(session_, response)) return;
     PrintRecipientsChange(session_, response, options_.request.aliases(),
@@ -114,6 +119,32 @@ class RecipientsLoad {
           for (const admin::HostedDomain& one : part.domains()) hosted_.insert(one.domain());
         };
     return session_.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take);
+  }
+
+  // A virtual map that is loaded without --aliases would replace the mailboxes by their aliases.
+  bool FindRemovedTargets(ListProblems* problems) {
+    admin::RecipientsExportRequest request;
+    for (const auto& [domain, list] : recipients_.domains) {
+      if (list.only_targets.empty() || list.accepts_all) continue;
+      if (!selected_.empty() && !selected_.contains(domain)) continue;
+      if (hosted_.empty() && !FetchHostedDomains()) return false;
+      if (hosted_.empty()) break;
+      if (hosted_.contains(domain)) request.add_domains(domain);
+    }
+    if (request.domains().empty()) return true;
+    const std::function<void(const admin::RecipientList&)> take =
+        [this, problems](const admin::RecipientList& stored) {
+          const auto& targets = recipients_.domains[stored.domain()].only_targets;
+          for (const std::string& name : stored.local_parts()) {
+            const auto found = targets.find(name);
+            if (found == targets.end()) continue;
+            problems->Add(found->second,
+                          format("the target {}@{} would be removed from the recipient list; load "
+                                 "a virtual map with --aliases, or use --force",
+                                 name, stored.domain()));
+          }
+        };
+    return session_.Stream(&HostedStub::RecipientsExport, request, take);
   }
 
   bool IsWanted(const std::string& domain) {
@@ -185,8 +216,8 @@ class RecipientsLoad {
 
   // The node knows no line numbers. A list that shrinks is not the fault of any line.
   size_t LineOf(const admin::HostedProblem& problem) const {
-    if (problem.needs_force()) return 0;
     if (const size_t line = aliases_.LineMentionedIn(problem.text()); line != 0) return line;
+    if (problem.needs_force()) return 0;
     if (const auto found = aliases_.domains.find(problem.domain());
         found != aliases_.domains.end()) {
       return found->second.begin()->second.line;
@@ -224,7 +255,9 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
       "--dry-run", [request] { request->set_dry_run(true); },
       "check the file and show the changes, but change nothing");
   verb->add_flag_callback(
-      "--force", [request] { request->set_force(true); }, kRecipientsForceHelp);
+      "--force", [request] { request->set_force(true); },
+      "allow a list to lose all its entries, or more than a fifth and more than ten, and allow "
+      "alias targets that are not in the recipient list");
   CLI::Option* const aliases = verb->add_flag_callback(
       "--aliases", [request] { request->set_aliases(true); },
       "replace the alias lists instead; FILE is a Postfix virtual map");
@@ -270,6 +303,13 @@ void AddRecipientsEdit(CLI::App* recipients, Session& session, bool is_add) {
     if (!session.Call(method, *request, &response)) return;
     if (!ReportListChange(session, response)) return;
     PrintRecipientsChange(session, response, /*aliases=*/false, /*dry_run=*/false);
+    const size_t named = std::set(addresses->begin(), addresses->end()).size();
+    const uint64_t changed = response.added() + response.removed();
+    if (changed >= named) return;
+    session.err() << format(
+        "note: {} {} {} in the recipient list\n",
+        named == 1 ? Shown(addresses->front()) : format("{} of the addresses", named - changed),
+        named - changed == 1 ? "was" : "were", is_add ? "already" : "not");
   });
 }
 

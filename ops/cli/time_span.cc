@@ -30,8 +30,9 @@ int64_t MomentOf(const std::string& option, const std::string& text) {
       return absl::ToUnixSeconds(time);
     }
   }
+  const std::string span = text.ends_with(" ago") ? text.substr(0, text.rfind(' ')) : text;
   try {
-    return absl::ToUnixSeconds(absl::Now()) - static_cast<int64_t>(SecondsOf(option, text));
+    return absl::ToUnixSeconds(absl::Now()) - static_cast<int64_t>(SecondsOf(option, span));
   } catch (const CLI::ValidationError&) {
     throw CLI::ValidationError(option,
                                "expected a time such as 3d, 12h, 30m or \"2026-12-17 09:00\"");

@@ -85,7 +85,7 @@ def the_profile_sets_the_expiry(world):
 def aliases_change_only_the_envelope(world):
     world.host("old.test")
     world.load_recipients([f"team@{DOMAIN} {USERS[0]}, {USERS[1]}", f"gone@{DOMAIN} nobody@{DOMAIN}",
-                           f"@old.test @{DOMAIN}"], "--aliases")
+                           f"@old.test @{DOMAIN}"], "--aliases", "--force")
     expect_equal(world.send(["team@old.test", USERS[0]], "team")[0], 250, "reply")
     expect_equal(world.wait_delivered("team", 2), list(USERS), "mailboxes")
     expect(world.mailboxes.find("team")[0].content.endswith(hosted_world.message("team")), "the content changed")
@@ -126,7 +126,7 @@ def load_and_kill(world, path):
     node = world.nodes[0]
     begun = control_index(world.nodes[1]) + 3
     with subprocess.Popen([harness.find_binary(node.client), "--socket", str(node.socket), "recipients", "load",
-                           str(path)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
+                           str(path), "--force"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
         wait_until(lambda: control_index(world.nodes[1]) >= begun or load.poll(), 5 * SECONDS, "the load writes", 0)
         expect(not load.poll(), "the load failed")
         node.kill()
@@ -162,7 +162,7 @@ def a_killed_load_leaves_whole_lists(world, addresses):
         expect_lists("old", "u0")
         exported = world.nodes[1].cli("recipients", "export", *domains[:500]).stdout.split()
         expect_equal(sorted(exported), sorted(old[:500]), "the lists")
-    node.cli("recipients", "load", str(path), timeout=10 * SECONDS)
+    node.cli("recipients", "load", str(path), "--force", timeout=10 * SECONDS)
     expect_lists(f"u{ADDRESSES_PER_DOMAIN - 1}", "old")
     return f"{len(domains)} domains, killed {'after' if committed else 'before'} the commit"
 

@@ -10,6 +10,7 @@ import concurrent.futures
 import email
 import os
 import re
+import shlex
 import sys
 import tempfile
 
@@ -285,6 +286,24 @@ def etrn_by_fetchmail():
         expect_equal(shown(world.node)["state"]["primary_state"], "unreachable", "after a second ETRN in the interval")
 
 
+def new_primary():
+    with sink.Sink() as other, World(profile='probe_interval: "1h"', postfix_primary=False,
+                                     retry_waits=HOURLY) as world:
+        world.mailboxes.close()
+        world.send([f"alice@{DOMAIN}"], "moved")
+        wait_state(world, "unreachable")
+        cases.wait_until(lambda: "is unreachable, with 1 message waiting" in world.node.cli(
+            "hosted", "list", "--down").stdout, SECONDS, "`hosted list --down` mentions the primary", 0.2)
+        world.node.cli("destination", "pause", "--next-hop", world.primary_address, "--for", "1h", "--reason", "a test")
+        said = world.node.cli("destination", "resume", DOMAIN, check=False).stderr
+        advice = re.search(r"its primary is; run: holdfast (.*)", said)
+        expect(advice, said)
+        world.node.cli(*shlex.split(advice.group(1)))
+        world.host(DOMAIN, primary=f"[127.0.0.1]:{other.port}")
+        cases.wait_until(lambda: other.find("moved"), SECONDS, "the deferred mail at the new primary")
+        world.mailboxes.open()  # The world stops it at the end.
+
+
 def quota_and_expiry():
     profile = f'{QUICK} queue_bytes_max: 20000 expiry: "1h" expiry_warning: "2h"'
     with World(profile=profile, domains=(DOMAIN, SECOND), users=USERS, contact=CONTACT, retry_waits=HOURLY) as world:
@@ -312,6 +331,7 @@ def main():
     counter.run("spam alone pauses nothing", only_spam_waits)
     counter.run("the return is gentle", gentle_return)
     counter.run("fetchmail sends ETRN", etrn_by_fetchmail)
+    counter.run("a new primary gets the deferred mail at once", new_primary)
     counter.run("quota and expiry warning", quota_and_expiry)
     return counter.finish()
 

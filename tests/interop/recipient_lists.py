@@ -117,6 +117,34 @@ def a_refused_load_changes_nothing():
         expect_equal(rcpt_codes(node.smtp_port, ["user01@a.test"]), {"user01@a.test": 250}, "after a wildcard")
 
 
+def mailboxes_are_not_lost_by_mistake():
+    virtual = "ben@a.test OK\ninfo@a.test anna@a.test\n"
+    with started_node() as node:
+        host(node, ["a.test"])
+        load(node, "anna@a.test\nben@a.test\n")
+        expect_refused(load(node, virtual, check=False), "input:2:", "anna@a.test", "--aliases")
+        expect_refused(load(node, "x@a.test ben@a.test\ny@a.test ana@a.test\n", "--aliases", check=False),
+                       "input:2:", "ana@a.test", "--force")
+        said = node.cli("recipients", "remove", "ana@a.test").stderr
+        expect("ana@a.test was not in the recipient list" in said, said)
+        expect("+1 -1" in load(node, virtual, "--force").stdout, "the forced load")
+        expect("+0 -0" in load(node, virtual).stdout, "a map that removes no target needs no --force")
+
+
+def missing_columns_keep_their_values():
+    with started_node() as node:
+        node.cli("hosted", "add", "a.test", "--primary", NO_PRIMARY, "--profile", "backup", "--contact", "it@b.test")
+        for text, options, row in (
+                ("a.test smtp:[new.invalid]", (), "[new.invalid],backup,it@b.test"),
+                ("a.test OK", (), "[new.invalid],backup,it@b.test"),
+                ("a.test OK", ("--primary", NO_PRIMARY, "--contact", "x@b.test"), f"{NO_PRIMARY},backup,x@b.test"),
+                ("domain,contact\na.test,", (), f"{NO_PRIMARY},backup,"),
+                ("a.test", ("--profile", "default"), f"{NO_PRIMARY},default,")):
+            node.cli("hosted", "load", "-", *options, input_text=text)
+            expect_equal(node.cli("hosted", "export").stdout.split()[1:], [f"a.test,{row}"], f"after {text} {options}")
+        expect_refused(node.cli("hosted", "load", "-", input_text="b.test OK", check=False), "b.test has no primary")
+
+
 def exports_can_be_loaded_again():
     exchange = ('#TYPE Selected.Mailbox\r\n"Name";"EmailAddresses";"Password"\r\n'
                 '"Jörg";"SMTP:Jörg@bücher.test X500:/o=A/ou=B C smtp:#team@a.test";"hunter2"\r\n')
@@ -127,12 +155,12 @@ def exports_can_be_loaded_again():
         file.write_bytes(exchange.encode("utf-16"))
         node.cli("recipients", "load", str(file))
         node.cli("recipients", "add", '"a b"@a.test')
-        load(node, "Info@a.test Ben@a.test,\n  carl@a.test\n@bücher.test @a.test\n", "--aliases")
+        load(node, "Info@a.test Ben@a.test,\n  carl@a.test\n@bücher.test @a.test\n", "--aliases", "--force")
         recipients = node.cli("recipients", "export").stdout
         expect_equal(recipients, '"#team"@a.test\n"a b"@a.test\njörg@xn--bcher-kva.test\n', "the export")
         expect("+0 -0" in load(node, recipients).stdout, "the recipients are unchanged")
         aliases = node.cli("recipients", "export", "--aliases").stdout
-        expect("2 domains, +0 -0, 2 aliases" in load(node, aliases, "--aliases").stdout, aliases)
+        expect("2 domains, +0 -0, 2 aliases" in load(node, aliases, "--aliases", "--force").stdout, aliases)
         again = node.cli("hosted", "load", "-", input_text=node.cli("hosted", "export").stdout).stdout
         expect("0 added, 0 changed, 2 unchanged" in again, again)
         expect_equal(node.cli_json("hosted", "show", "a.test")["state"]["recipients"], "2", "recipients of a.test")
@@ -224,5 +252,6 @@ def large_postfix_maps_are_imported_as_files():
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(function.__name__.replace("_", " "), function) for function in (
-        samples_agree_with_postmap, a_refused_load_changes_nothing, exports_can_be_loaded_again,
-        bad_aliases_are_refused_by_line, expansions_equal_those_of_postfix, large_postfix_maps_are_imported_as_files)]))
+        samples_agree_with_postmap, a_refused_load_changes_nothing, mailboxes_are_not_lost_by_mistake,
+        missing_columns_keep_their_values, exports_can_be_loaded_again, bad_aliases_are_refused_by_line,
+        expansions_equal_those_of_postfix, large_postfix_maps_are_imported_as_files)]))

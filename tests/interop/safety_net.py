@@ -180,6 +180,9 @@ def bad_selections_are_refused():
         for arguments, text in (
                 (["--domain", DOMAIN, "--since", "1h"], "the oldest copy is from"),
                 (["--primary", world.primary_address, "--since", oldest], "of plain.test has no keep_delivered"),
+                (["--domain", DOMAIN, "--since", "26h ago"], "the oldest copy is from"),
+                (["--domain", "typo.test", "--since", "1h", "--partial"], "not a hosted domain and has no kept"),
+                (["--domain", DOMAIN, "--waiting", "--to", "typo@plain.test"], "not in the recipient list"),
                 (["--domain", DOMAIN], "--since is required"),
                 (["--since", "1h"], "select mail with"),
                 (["--domain", "a b", "--since", "1h"], "invalid domain"),
@@ -191,7 +194,7 @@ def bad_selections_are_refused():
                 (["--resume", "0" * 16], "there is no job")):
             expect_refused(node, ["redeliver", *arguments], text)
         expect_refused(node, ["redeliver", "--resume", "0" * 16, "--failed"], "excludes", code=2)
-        expect_refused(node, ["kept", "purge", "--domain", DOMAIN], "reason")
+        expect_refused(node, ["kept", "purge", "--domain", DOMAIN], "--reason")
         expect_refused(node, ["kept", "purge", "--reason", "x"], "select mail with")
         expect_equal(node.cli_json("kept", "jobs").get("jobs", []), [], "jobs")
         counted = node.cli("redeliver", "--domain", DOMAIN, "--since", oldest, "--dry-run").stdout

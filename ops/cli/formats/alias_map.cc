@@ -59,6 +59,7 @@ class AliasFileReader {
     if (key.ends_with(':')) key.remove_suffix(1);  // As in aliases(5).
     const std::optional<ListAddress> alias = ReadListAddress(key, default_domain_);
     if (!alias) return Problem(InvalidAddressText(key.substr(0, key.find(':'))));
+    if (const std::optional<std::string> why = WildcardProblem(*alias)) return Problem(*why);
     AliasEntry entry{line_, {}};
     while (!(rest = Trimmed(rest)).empty() && !rest.starts_with('#')) {
       const std::string_view word = TakeListWord(&rest, " \t,");
@@ -82,6 +83,10 @@ class AliasFileReader {
     std::optional<ListAddress> target = ReadListAddress(word, default_domain_);
     if (!target) {
       Problem(InvalidAddressText(word));
+      return false;
+    }
+    if (const std::optional<std::string> why = WildcardProblem(*target)) {
+      Problem(*why);
       return false;
     }
     const bool is_domain = target->local_part.empty();

@@ -38,6 +38,7 @@ TEST(AliasFileTest, AVirtualMapIsRead) {
 TEST(AliasFileTest, NamesWithoutADomainNeedADefault) {
   EXPECT_EQ(AliasesIn("first.last: anna, ben\n", "a.example"),
             "first.last@a.example=anna@a.example,ben@a.example;");
+  EXPECT_TRUE(AliasesIn("*@a.example b@a.example\n").starts_with("1: `*@a.example` is not a wild"));
   EXPECT_TRUE(AliasesIn("info@a.example anna\n").starts_with("1: `anna` is not a mail address"));
 }
 

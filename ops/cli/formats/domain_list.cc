@@ -53,6 +53,7 @@ class DomainFileReader {
       const size_t separator = line.find_first_of(",;|");
       if (separator != std::string_view::npos) layout = CsvLayout{line[separator], 0, {}};
     }
+    is_csv_ = layout.has_value();
     if (layout) {
       const auto take = [this](size_t line, const auto& cells) { ReadRow(line, cells); };
       ReadCsvRows(text, *layout, take, &file_.problems);
@@ -78,6 +79,7 @@ class DomainFileReader {
 
   void ReadHeader(const CsvLayout& layout) {
     constexpr size_t kIgnoredMax = 10;
+    has_header_ = true;
     columns_.fill(std::nullopt);
     width_ = layout.header.size();
     std::vector<std::string> ignored;
@@ -118,13 +120,37 @@ class DomainFileReader {
       return file_.problems.Add(
           line, format("{} is not a domain, such as example.com", ListExcerpt(fields[0])));
     }
+    if (IsRefusingMapValue(format("{} {}", fields[1], fields[2]))) {
+      return file_.problems.Add(
+          line, format("the entry refuses or discards mail for {}; remove it", *domain));
+    }
+    DropPlaceholder(line, &fields[1]);
     for (const std::string_view transport : {"smtp:", "relay:"}) {
       // In "smtp:25" the word is a host name.
       const size_t next = fields[1].find_first_not_of("0123456789", transport.size());
       if (!StartsWithIgnoringCase(fields[1], transport) || next == std::string::npos) continue;
       fields[1].erase(0, transport.size());
     }
-    Add({line, *domain, fields[1], fields[2], fields[3]});
+    // Only CSV can express an empty cell.
+    const auto has = [&](size_t field) {
+      const std::optional<size_t> column = columns_.at(field);
+      return !fields.at(field).empty() || (is_csv_ && column && *column < cells.size());
+    };
+    Add({line, *domain, fields[1], fields[2], fields[3], has(2), has(3)});
+  }
+
+  // Postfix ignores the values of a relay_domains map, so they can be any word.
+  void DropPlaceholder(size_t line, std::string* primary) {
+    if (has_header_ || primary->empty() || primary->find_first_of(".:[") != std::string::npos) {
+      return;
+    }
+    if (!std::exchange(has_placeholder_, true)) {
+      file_.notes.push_back(
+          format("values such as {} (line {}) are not primaries and were ignored; write a host "
+                 "name without a dot in brackets",
+                 ListExcerpt(*primary), line));
+    }
+    primary->clear();
   }
 
   void Add(DomainRow row) {
@@ -140,6 +166,9 @@ class DomainFileReader {
 
   std::array<std::optional<size_t>, kDomainFields> columns_ = {0, 1, 2, 3};
   size_t width_ = kDomainFields;
+  bool is_csv_ = false;
+  bool has_header_ = false;
+  bool has_placeholder_ = false;
   std::map<std::string, size_t> positions_;
   DomainFile file_;
 };

@@ -1,7 +1,8 @@
 // ops/cli/formats/domain_list.h
 // Reads hosted domains from a file. The columns are domain, primary, profile and contact: in any
 // order below a CSV header, or else in this order, separated as in CSV or by blanks. A Postfix
-// transport map therefore works too. Only the domain is validated here; the node checks the rest.
+// transport map therefore works too, and so does a relay_domains map: without a header, a plain
+// word such as OK is not a primary. Only the domain is validated here; the node checks the rest.
 //
 //   domain,primary,profile,contact
 //   customer.example,[mail.customer.example],backup,admin@other.example
@@ -25,6 +26,9 @@ struct DomainRow {
   std::string primary;
   std::string profile;
   std::string contact;
+  // Whether the row has a cell for the column, which may be empty.
+  bool has_profile = false;
+  bool has_contact = false;
 };
 
 struct DomainFile {

@@ -37,9 +37,28 @@ TEST(DomainFileTest, AnEmptyCellBetweenTabsKeepsItsPlace) {
   EXPECT_EQ(DomainsIn("a.example\t\t[mx]\n"), "a.example,[mx],,\n");
 }
 
+TEST(DomainFileTest, TheValuesOfARelayDomainsMapAreNoPrimaries) {
+  EXPECT_EQ(DomainsIn("a.example OK\nb.example 1\n"), "a.example,,,\nb.example,,,\n");
+  EXPECT_EQ(ReadDomainFile("a.example OK\nb.example 1\n").notes.size(), 1u);
+  EXPECT_EQ(DomainsIn("a.example smtp:store\n"), "a.example,store,,\n");
+  EXPECT_EQ(DomainsIn("domain,primary\na.example,store\n"), "a.example,store,,\n");
+  EXPECT_TRUE(DomainsIn("a.example OK\nb.example REJECT\n").starts_with("2: the entry refuses"));
+}
+
+TEST(DomainFileTest, AMissingColumnDiffersFromAnEmptyCell) {
+  const auto columns = [](std::string_view bytes) {
+    const DomainRow row = ReadDomainFile(bytes).rows.at(0);
+    return format("{}{}", row.has_profile ? "p" : "", row.has_contact ? "c" : "");
+  };
+  EXPECT_EQ(columns("a.example smtp:[mx]\n"), "");
+  EXPECT_EQ(columns("a.example [mx] it@b.example\n"), "c");
+  EXPECT_EQ(columns("domain,profile\na.example,\n"), "p");
+  EXPECT_EQ(columns("a.example,[mx],,\n"), "pc");
+}
+
 TEST(DomainFileTest, ProblemsNameTheirLine) {
   EXPECT_TRUE(DomainsIn("a.example\n.b.example\n").starts_with("2: `.b.example` is not a domain"));
-  EXPECT_TRUE(DomainsIn("a.example x\nA.example y\n").starts_with("2: a.example has other"));
+  EXPECT_TRUE(DomainsIn("a.example [x]\nA.example [y]\n").starts_with("2: a.example has other"));
   EXPECT_TRUE(DomainsIn("domain,primary\na.example,x,y\n").starts_with("2: the row has 3 cells"));
   EXPECT_TRUE(DomainsIn("a.example \xFF\n").starts_with("1: `?` is not valid UTF-8"));
 }

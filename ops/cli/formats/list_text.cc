@@ -149,9 +149,32 @@ std::string InvalidAddressText(std::string_view text) {
     return format("{} contains an invisible or damaged character; type it again", excerpt);
   }
   if (text.find('@') == std::string_view::npos) {
-    return format("{} is not a mail address: expected user@domain", excerpt);
+    return format("{} is not a mail address: expected user@domain, or --domain with one domain",
+                  excerpt);
   }
   return format("{} is not a valid mail address", excerpt);
+}
+
+std::optional<std::string> WildcardProblem(const ListAddress& address) {
+  const std::string& name = address.local_part;
+  if (name != "*" && name != ".*" && name != "%") return std::nullopt;
+  return format("`{0}@{1}` is not a wildcard; write `@{1}` to match every address", name,
+                address.domain);
+}
+
+bool IsRefusingMapValue(std::string_view value) {
+  value = Trimmed(value);
+  const std::string_view word = TakeListWord(&value, " \t");
+  for (const char* const action :
+       {"reject", "discard", "defer", "defer_if_permit", "defer_if_reject"}) {
+    if (absl::EqualsIgnoreCase(ToAbsl(word), action)) return true;
+  }
+  if (StartsWithIgnoringCase(word, "error:") || StartsWithIgnoringCase(word, "discard:")) {
+    return true;
+  }
+  // In access(5), a number without text means OK.
+  return word.size() == 3 && (word.front() == '4' || word.front() == '5') &&
+         word.find_first_not_of("0123456789") == std::string_view::npos && !value.empty();
 }
 
 std::optional<std::string> ReadListDomain(std::string_view text) {

@@ -77,6 +77,12 @@ std::optional<ListAddress> ReadListAddress(std::string_view text,
 // Explains why ReadListAddress() refuses `text`.
 std::string InvalidAddressText(std::string_view text);
 
+// Explains why a local part such as "*" is refused. nullopt: it does not look like a wildcard.
+std::optional<std::string> WildcardProblem(const ListAddress& address);
+
+// Whether the value of a map entry refuses or drops mail: REJECT, DISCARD, "550 text" and the like.
+bool IsRefusingMapValue(std::string_view value);
+
 // The domain in lower case and A-labels, without a final dot. Address literals are refused.
 std::optional<std::string> ReadListDomain(std::string_view text);
 

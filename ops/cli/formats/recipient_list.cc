@@ -72,6 +72,9 @@ class RecipientCollector {
   void Add(size_t line, std::string_view text, std::string_view default_domain) {
     std::optional<ListAddress> address = ReadListAddress(text, default_domain);
     if (!address) return Problem(line, InvalidAddressText(text));
+    if (const std::optional<std::string> why = WildcardProblem(*address)) {
+      return Problem(line, *why);
+    }
     DomainRecipients& list = file_.domains[address->domain];
     if (list.first_line == 0) list.first_line = line;
     if (address->local_part.empty()) {
@@ -101,11 +104,27 @@ class RecipientCollector {
     }
   }
 
+  // Takes the value of a map entry, which in a virtual map is a list of addresses.
+  void AddTargets(size_t line, std::string_view value) {
+    while (HasAtSign(value) && !value.starts_with('#')) {
+      std::optional<ListAddress> target = ReadListAddress(TakeListWord(&value, " \t,"));
+      if (!value.empty()) value.remove_prefix(1);
+      if (target && !target->local_part.empty()) targets_.emplace(*std::move(target), line);
+    }
+  }
+
   RecipientFile Finish() && {
     for (auto& [domain, list] : file_.domains) {
       std::vector<std::string>& names = list.local_parts;
       std::sort(names.begin(), names.end());
       names.erase(std::unique(names.begin(), names.end()), names.end());
+    }
+    for (const auto& [target, line] : targets_) {
+      const auto found = file_.domains.find(target.domain);
+      if (found == file_.domains.end()) continue;
+      const std::vector<std::string>& names = found->second.local_parts;
+      if (std::binary_search(names.begin(), names.end(), target.local_part)) continue;
+      found->second.only_targets.emplace(target.local_part, line);
     }
     return std::move(file_);
   }
@@ -113,6 +132,7 @@ class RecipientCollector {
  private:
   const RecipientFileOptions& options_;
   std::vector<std::string> column_keys_;
+  std::map<ListAddress, size_t> targets_;  // With their first lines.
   RecipientFile file_;
 };
 
@@ -165,9 +185,15 @@ class PlainListReader {
   void ReadLine(size_t number, std::string_view line) {
     ListEntry entry = SplitListEntry(line);
     const bool has_comma = entry.key.ends_with(',') || entry.key.ends_with(';');
-    if (is_map_ && IsBlank(line.front())) {
+    const bool is_indented = is_map_ && IsBlank(line.front());
+    if (IsRefusingMapValue(entry.value) || (is_indented && IsRefusingMapValue(line))) {
+      return out_.Problem(number,
+                          "the entry refuses or discards mail, as in an access map; remove it, "
+                          "because every address in the file would be accepted");
+    }
+    if (is_indented) {
       if (!HasAtSign(entry.key) || has_comma || entry.value.empty() || HasAtSign(entry.value)) {
-        return;  // It continues the value of the previous entry.
+        return out_.AddTargets(number, line);  // It continues the value of the previous entry.
       }
       return out_.Problem(number,
                           "the line begins with a blank, which in a Postfix map continues the "
@@ -177,6 +203,7 @@ class PlainListReader {
       return out_.Problem(number, "the line has several addresses; put each on its own line");
     }
     if (has_comma) entry.key.remove_suffix(1);
+    out_.AddTargets(number, entry.value);
     if (first_alias_line_ == 0 && HasAtSign(entry.value)) first_alias_line_ = number;
     if (!HasAtSign(entry.key) && entry.value.starts_with('@')) {
       return out_.Problem(number, "the address has a blank before its @");

@@ -2,7 +2,8 @@
 // Reads the valid recipients of domains from a file, whose format is detected:
 //
 //   list   one address a line; whatever follows a blank or a colon is ignored, which covers
-//          Postfix maps ("user@domain OK") and password files ("user@domain:hash")
+//          Postfix maps ("user@domain OK") and password files ("user@domain:hash"); a value
+//          that refuses mail, as in an access map, is a problem
 //   CSV    separated by commas, semicolons, tabs or bars, with or without a header
 //   LDIF   RFC 2849, with the address attributes of Active Directory and common schemas
 //
@@ -34,6 +35,8 @@ struct DomainRecipients {
   size_t first_line = 0;
   std::vector<std::string> local_parts;  // Sorted and unique, as in ListAddress.
   bool accepts_all = false;              // The file has the entry "@domain".
+  // In a virtual map: the local parts that are targets but not keys, each with its first line.
+  std::map<std::string, size_t, std::less<>> only_targets;
 };
 
 struct RecipientFile {

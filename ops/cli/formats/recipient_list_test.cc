@@ -83,6 +83,11 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
            {"a@a.example OK\n b@a.example OK\n", "2: the line begins with a blank"},
            {"a@a.example\nj\xF6rg@a.example\n", "2: `j?rg@a.example` is not valid UTF-8"},
            {"a@a.example\nb\u200B@a.example\n", "2: `b\u200B@a.example` contains an invisible"},
+           {"a@a.example\n*@a.example\n", "2: `*@a.example` is not a wildcard; write `@a.example`"},
+           {"a@a.example OK\nb@a.example REJECT\n", "2: the entry refuses"},
+           {"a@a.example 500\nb@a.example\tdiscard it\n", "2: the entry refuses"},
+           {"a@a.example OK\nb@a.example 550 5.1.1 Gone\n", "2: the entry refuses"},
+           {"a@a.example OK\nb@a.example\n  REJECT\n", "3: the entry refuses"},
            {"a@a.example,b@a.example\n", "0: there are addresses in columns 1, 2"},
            {"Name,Email\nSmith, Anna,a@a.example\n", "2: the row has 3 cells"},
            {"Name,Email\nAnna,a@a.example\nBen b@a.example\n", "3: the row ends before"},
@@ -99,6 +104,15 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
   }
   EXPECT_TRUE(RecipientsIn(std::string("PK\3\4\0\0x", 7)).starts_with("0: this is not a text"));
   EXPECT_TRUE(RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("0: the UTF-16 text ends"));
+}
+
+TEST(RecipientFileTest, TargetsThatAreNotKeysAreReturnedWithTheirLines) {
+  const RecipientFile file = ReadRecipientFile(
+      "info@a.example Anna@a.example, x@b.example,\n  ben@a.example\n"
+      "all@a.example info@a.example # carl@a.example\n");
+  ASSERT_EQ(file.domains.size(), 1u);
+  EXPECT_EQ(file.domains.at("a.example").only_targets,
+            (std::map<std::string, size_t, std::less<>>{{"anna", 1}, {"ben", 2}}));
 }
 
 TEST(RecipientFileTest, NoProblemShowsAPasswordHash) {
