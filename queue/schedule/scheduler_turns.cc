@@ -347,8 +347,9 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
   const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
   const auto full = next_hop ? lacking_.find(next_hop->key) : lacking_.end();
   const bool is_behind = full != lacking_.end();
-  const absl::Time begin = BeginOf(destination, destination.route(), now);
-  if (!is_behind && begin > now) {
+  // A whole ring may wait for one next hop, so those destinations skip the lookups of backoffs.
+  const absl::Time begin = is_behind ? now : BeginOf(destination, destination.route(), now);
+  if (begin > now) {
     SweepAfter(begin, now);
     Deactivate(destination);
     return Turn::kGone;

@@ -54,7 +54,7 @@ class Scenario:
         self.store = stack.enter_context(dovecot_lmtp.DovecotLmtp(self.users))
         self.world = stack.enter_context(hosted_world.World(
             3, PROFILE, f'milters {{ name: "rspamd" address: "127.0.0.1:{port}" for: UNTRUSTED }}\n', domains=(),
-            postfix_primary=False, dns=ZONE))
+            postfix_primary=False, dns=ZONE, retry_waits=("5m", "10m")))
 
     def say(self, text):
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", flush=True)
