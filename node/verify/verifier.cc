@@ -45,7 +45,7 @@ std::string_view ResultLabelOf(RcptBasis basis, const RecipientVerdict& verdict)
 }  // namespace
 
 Verifier::Verifier(Parts parts, const VerificationOptions& options)
-    : parts_(std::move(parts)),
+    : parts_(parts),
       options_(options),
       probes_(parts_.registry.AddCounter(
           "holdfast_recipient_probes_total",
