@@ -135,6 +135,18 @@ void OutageCoordinator::Step() {
     if (const PrimaryDomains* const primary = index->Find(name)) WatchedOf(name, *primary);
   }
   FollowPauses(*index);
+  // A failure that no leader saw, as during an election, would leave the primary distrusted for
+  // ever: only a recorded failure is followed by a return.
+  for (const auto& [name, primary] : index->primaries) {
+    const absl::Time failed = parts_.status.FailedAt(name);
+    if (failed == kNotYet) continue;
+    PrimaryMonitor& monitor = WatchedOf(name, primary).monitor;
+    const PrimaryState& state = monitor.state();
+    if (state.phase == PrimaryPhase::kFailing || failed <= state.returned_at) continue;
+    monitor.OnOutcome({DeferralKind::kUnreachable, primary.domains.front()->name, "", failed,
+                       failed, "a delivery attempt did not reach it"},
+                      StorableNow(parts_.clock));
+  }
   const bool suspects = parts_.status.SuspectsNetwork();
   if (!std::exchange(suspected_, suspects) && suspects) {
     Log(LogLevel::kError, "primaries_failing_together",

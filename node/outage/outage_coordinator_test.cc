@@ -113,6 +113,23 @@ TEST(OutageCoordinatorTest, EachContactGetsOneMessageDespiteLeaderChangesAndLost
   }
 }
 
+TEST(OutageCoordinatorTest, AFailureThatNoLeaderSawIsRecordedAndEndsWithADelivery) {
+  CoordinatedCluster cluster;
+  OutageCoordinator coordinator(cluster.parts, cluster.rows);
+  const HostedDomain& domain = *cluster.policy.Current()->Hosted("d120.test");
+  cluster.status.NoteFailure(domain.primary, cluster.tables.clock.Now());
+  coordinator.SetLeading(true);
+  cluster.Run(coordinator, absl::Seconds(1));
+  EXPECT_TRUE(cluster.status.IsUnreachable(domain));
+  EXPECT_EQ(cluster.status.StateOf(domain.primary)->phase, PrimaryPhase::kFailing);
+
+  const absl::Time now = cluster.tables.clock.Now();
+  coordinator.OnOutcome(domain, {std::nullopt, domain.name, "u@d120.test", now, now});
+  cluster.Run(coordinator, absl::Seconds(1));
+  cluster.Run(coordinator, absl::Seconds(1));
+  EXPECT_FALSE(cluster.status.IsDistrusted(domain));
+}
+
 TEST(OutageCoordinatorTest, WhenMostPrimariesFailOnlyTheOperatorIsTold) {
   CoordinatedCluster cluster;
   OutageCoordinator coordinator(cluster.parts, cluster.rows);

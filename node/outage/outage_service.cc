@@ -105,6 +105,8 @@ void OutageService::OnRow(const TableUpdate::Row& row) {
 void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   if (policy->hosted_domains()->empty()) return;
+  // The first domain's first outcome may come before the next tick.
+  coordinator_.SetLeading(parts_.tables.leads() && parts_.policy.known());
   const size_t number = id.value() - 1;
   absl::Time started = kNotYet;  // Of the attempt whose recipients follow.
   for (const queue::Event& event : events) {
