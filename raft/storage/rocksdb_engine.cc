@@ -118,7 +118,11 @@ rocksdb::ColumnFamilyOptions StateFamilyOptions(const StoreOptions& options,
 }
 
 std::vector<rocksdb::ColumnFamilyDescriptor> Families(const StoreOptions& options) {
-  std::shared_ptr<rocksdb::Cache> cache = rocksdb::NewLRUCache(options.block_cache_bytes);
+  // A file of small rows has a filter of megabytes. If that exceeds a shard of the cache, as it
+  // does with RocksDB's 64 shards, every lookup reads it from the file again.
+  constexpr int kCacheShardBits = 2;
+  std::shared_ptr<rocksdb::Cache> cache =
+      rocksdb::NewLRUCache(options.block_cache_bytes, kCacheShardBits);
   return {
       {rocksdb::kDefaultColumnFamilyName, FamilyOptions(1 << 20, cache)},
       {kMetaFamily, FamilyOptions(options.meta_memtable_bytes, cache)},
