@@ -15,7 +15,9 @@
 #include "node/delivery/attempt_runner.h"
 #include "node/delivery/host_failover.h"
 #include "node/delivery/slot_connections.h"
+#include "node/delivery/stored_content.h"
 #include "node/delivery/sts_enforcement.h"
+#include "node/render/rendered_content.h"
 #include "smtp/client/client.h"
 #include "smtp/client/connection_pool.h"
 #include "smtp/client/handshake_failures.h"
@@ -54,12 +56,18 @@ class AttemptConversation final : public smtp::Fence {
   boost::asio::awaitable<void> TakeKept(const smtp::Route& route);
   // See ConnectionKey.
   std::string Demands() const;
+  std::string Identity() const;
+  // Drops the hosts that the source address cannot reach. False: none is left.
+  bool KeepHostsOfSourceFamily();
   boost::asio::awaitable<bool> Connect(const smtp::NextHop& hop);
   // For the log: where the recipients that are open go now, and why.
   void GoOnToNextHost();
   boost::asio::awaitable<void> LeaveHost();
   // One transaction with the recipients that are due.
   boost::asio::awaitable<void> SendOnce();
+  // For a message of a mailing. False: it is not sent, and the report says why.
+  boost::asio::awaitable<bool> Render(const std::vector<size_t>& positions, StoredContent& stored,
+                                      RenderedContent& rendered, smtp::Transaction* transaction);
   // Errors: the route's certificate can't be had.
   absl::StatusOr<smtp::ConnectionOptions> MakeConnectionOptions() const;
   // Asks for the password, and for leave to log in with it, where the route wants that.

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/delivery/dnssec_status.h"
+#include "node/pools/address_holders.h"
 #include "smtp/dns/unbound_resolver.h"
 #include "smtp/dns/validated_resolver.h"
 #include "smtp/stream/tcp_stream.h"
@@ -87,6 +88,7 @@ absl::StatusOr<AttemptEdges> NetworkEdges(IoPool& io, const ResolverSettings& se
   HOLDFAST_ASSIGN_OR_RETURN(edges.tls_verify,
                             smtp::TlsContext::LoadClient({.verify = true, .roots_file = {}}));
   edges.connector = &smtp::TcpConnector();
+  edges.local_addresses = ReadLocalAddresses;
   smtp::UnboundResolverOptions resolver = OptionsOf(settings, io.size());
   resolver.trust_anchor_file = AnchorFileOf(settings);
   if (!resolver.trust_anchor_file.empty()) edges.dnssec = MakeDnssecWatch();

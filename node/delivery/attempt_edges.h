@@ -24,6 +24,8 @@
 
 namespace holdfast::node {
 
+struct LocalAddresses;
+
 struct AttemptEdges {
   // Attempts spread over the lanes; each stays on its own.
   struct Lane {
@@ -48,6 +50,8 @@ struct AttemptEdges {
   StsPolicyFetcher* sts = nullptr;
   // Outlives all attempts. Null: no dialogue can be followed.
   DialogueWatches* watches = nullptr;
+  // This machine's IP addresses. Empty: it has none that pools can use.
+  std::function<LocalAddresses(const AttemptSettings&)> local_addresses;
   // Of what attempts draw by lot, as the order of equal hosts. Set by QueueGroups.
   uint64_t seed = 0;
 };

@@ -33,6 +33,8 @@ class SlotConnections {
   boost::asio::awaitable<absl::Status> Enter(const smtp::Route& route, const smtp::RoutePlan& plan);
   // Updates the TLS requirements with those learned since Take().
   void SetDemands(std::string demands) { key_.demands = std::move(demands); }
+  // The same for our identity.
+  void SetIdentity(std::string as) { key_.as = std::move(as); }
   // `exclusive`: only this destination may reuse it.
   void Give(std::unique_ptr<smtp::Connection> connection, bool exclusive);
 

@@ -10,9 +10,13 @@
 #include "node/delivery/attempt_finding.h"
 #include "node/delivery/mail_trust.h"
 #include "node/delivery/route_options.h"
+#include "node/dispatch/failure_stamp.h"
 #include "node/dispatch/keep_stamp.h"
+#include "node/dispatch/source_entry.h"
 #include "node/outage/outage_service.h"
+#include "node/render/templated_mail.h"
 #include "node/submit/envelope_codec.h"
+#include "node/suppression/send_check.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
@@ -244,7 +248,9 @@ void GroupDuties::Wake() {
 void GroupDuties::RunScheduler(bool all_due) {
   scheduler_.SetPaused(!MayAttempt() || recorder_->stuck());
   parts_.permits.Advance(parts_.clock.SinceBoot());
+  scheduler_.SetBulkPaused(parts_.send_check != nullptr && parts_.send_check->bulk_must_wait());
   parts_.permits.AllowBehind(parts_.gate.roomy());
+  scheduler_.SetBulkRoom(parts_.gate.bulk_room());
   for (const LoginPause& one : parts_.logins.TakeUpdates()) {
     parts_.permits.Bar(one.login, one.until, one.why);
   }
@@ -336,27 +342,15 @@ void GroupDuties::EnterGate(const std::shared_ptr<AttemptTask>& task, const queu
   const std::string failed_already = grant.failed_already;
   const queue::UnitKey key = grant.key;
   // Behind each attempt that has a connection one may wait.
-  parts_.gate.Enter(grant.destination, 2 * grant.limits.concurrency_max, memory_bytes,
-                    [this, task, key, failed_already](ByteBudget::Reservation reservation) {
-                      task->memory = std::move(reservation);
-                      // It may have waited long, and has permits for the way of then.
-                      const auto policy = parts_.policy.Current();
-                      const bool is_rerouted = IsRerouted(*task->policy, *policy, task->destination,
-                                                          task->transaction.reverse_path);
-                      task->policy = policy;
-                      LeaveOutSuppressed(task.get());
-                      parts_.notes.Begin(key);
-                      const bool is_paused =
-                          next_hop_entry_.IsPaused(task->destination, task->mailer);
-                      if (!MayStart(*task) || is_rerouted || task->recipients.empty() ||
-                          (is_paused && failed_already.empty())) {
-                        ReportNotSent(task);
-                      } else if (failed_already.empty()) {
-                        Launch(task);
-                      } else {
-                        FailWithoutAttempt(task, failed_already);
-                      }
-                    });
+  parts_.gate.Enter(
+      grant.destination, 2 * grant.limits.concurrency_max, memory_bytes,
+      [this, task, key, failed_already](ByteBudget::Reservation reservation) {
+        task->memory = std::move(reservation);
+        AwaitSuppressionTable(task, [this, task, key, failed_already](bool ready) {
+          StartAdmitted(task, key, failed_already, ready);
+        });
+      },
+      task->mailer.subqueue.bulk);
 }
 
 void GroupDuties::FollowQuarantine() {
@@ -391,7 +385,16 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   task->accepted = absl::FromUnixMicros(view.row.accepted_us());
   task->message_id = view.row.envelope().message_id();
   task->vouched = MailTrustOf(view.row.envelope());
+  if (!view.row.envelope().stream().empty()) {
+    task->source = std::make_shared<Source>();
+    task->source->history = unit.row.sources();
+  }
   task->transaction = TransactionOf(view.row.envelope());
+  if (const command::Envelope& envelope = view.row.envelope(); !envelope.stream().empty()) {
+    task->stream = std::make_shared<StreamAttempt>(StreamAttempt{
+        {envelope.auth_user(), envelope.stream(), envelope.mailing(), envelope.bulk()}});
+  }
+  task->templated = TemplatedMailOf(task->queue_id, view.row);
   task->policy = parts_.policy.Current();
   for (const queue::rows::RecipientRow& recipient : unit.row.recipients()) {
     if (recipient.end() != queue::rows::RecipientRow::OPEN) continue;
@@ -421,6 +424,7 @@ command::Intent GroupDuties::MakeIntent(const AttemptTask& task) const {
   intent.set_attempt_id(task.attempt_id);
   intent.set_node_id(options_.node.value());
   intent.set_boot_id(options_.boot_id);
+  if (task.source && task.source->ip) *intent.mutable_source() = SourceUseOf(*task.source);
   intent.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   return intent;
 }
@@ -434,9 +438,10 @@ void GroupDuties::IntendEarly(AttemptTask& task) {
 }
 
 void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
+  if (task->source && !parts_.sources->Prepare(*task)) return ReportNotSent(task);
   // Over a connection that is open its dot follows soon, and need not wait then. One that has yet
   // to connect may take minutes, in which a crash would leave in doubt what nobody has sent.
-  if (task->slot.warm) IntendEarly(*task);
+  if (task->slot.warm && (!task->source || task->source->MayIntendEarly())) IntendEarly(*task);
   Context* const apply = &parts_.apply;
   parts_.runner.Start(std::move(task),
                       [this, apply](std::shared_ptr<AttemptTask> done, AttemptReport report) {
@@ -457,14 +462,17 @@ void GroupDuties::FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task,
 }
 
 void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
-                                const AttemptReport& report) {
+                                const AttemptReport& heard) {
+  const auto pooled = task->source ? parts_.sources->Judge(*task, heard) : std::nullopt;
+  const AttemptReport& report = pooled ? *pooled : heard;
   parts_.metrics.attempts_running.Add(-1);
   task->memory.Release();
-  parts_.gate.Leave(task->destination);
+  parts_.gate.Leave(task->destination, task->mailer.subqueue.bulk);
   if (task->alone) suspect_ = task->attempt_id;
   const std::optional<queue::QueueId> id = queue::QueueId::Parse(task->queue_id);
   HOLDFAST_CHECK(id.has_value());
   queue::AttemptEnded found = FindingOf({*id, task->unit}, task->attempt_id, report);
+  if (pooled && task->source->spares_destination) found.kind = queue::AttemptEnded::Kind::kAnswered;
   // Of those who are all suppressed the destination has not heard.
   if (task->recipients.empty()) found.kind = queue::AttemptEnded::Kind::kGone;
   // Others may use the connection while the outcome is written.
@@ -498,6 +506,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
 std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
                                                 const AttemptReport& report,
                                                 const queue::MessageView& view) {
+  if (task.source && task.source->spares_destination) return std::nullopt;
   // First, or a reinstalled primary that denies relaying would have each of its domains paused.
   std::optional<AttemptReport> judged;
   if (parts_.outages != nullptr) judged = parts_.outages->Judge(task, view, report);
@@ -511,6 +520,7 @@ std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
 std::optional<AttemptReport> GroupDuties::CheckOutbound(const AttemptTask& task,
                                                         const AttemptReport& report,
                                                         const queue::MessageView& view) {
+  if (task.source && !task.source->is_local) return std::nullopt;
   const absl::Duration delay = parts_.outbound.OnAttempt(task, report, [&] {
     return report.ended >=
            ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops);
@@ -555,10 +565,13 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   const uint64_t attempt_id = task.attempt_id;
   MadeOutcome made = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                     *policy, random_.Next());
+  if (task.source && task.source->outcome) *made.outcome.mutable_source() = *task.source->outcome;
+  AddSuppressions(task, report, &made.outcome);
   // An older build ends at fields that it does not know.
   if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
+  StampBounceClasses(view.row.envelope(), &made.outcome);
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());

@@ -62,6 +62,8 @@
 namespace holdfast::node {
 
 class OutageService;
+class SendCheck;
+class SourceEntry;
 
 struct DutyParts {
   raft::GroupHost& host;
@@ -87,6 +89,8 @@ struct DutyParts {
   OutboundMonitor& outbound;
   std::function<std::string()> next_queue_id;
   OutageService* outages = nullptr;  // May be null.
+  SendCheck* send_check = nullptr;   // May be null.
+  SourceEntry* sources = nullptr;
 };
 
 struct DutyOptions {
@@ -163,11 +167,23 @@ class GroupDuties {
   std::shared_ptr<AttemptTask> MakeTask(const queue::Grant& grant, const queue::MessageView& view);
   void EnterGate(const std::shared_ptr<AttemptTask>& task, const queue::Grant& grant,
                  uint64_t memory_bytes);
+  // The next five are in group_duties_suppression.cc. See SendCheck.
+  void AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task,
+                             std::function<void(bool)> done);
+  // The attempt has passed the gate. Without `may_start` it ends as not sent.
+  void StartAdmitted(const std::shared_ptr<AttemptTask>& task, const queue::UnitKey& key,
+                     const std::string& failed_already, bool may_start);
+  // Removes the suppressed recipients from the task, and gives the others their tokens.
+  absl::Status CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const;
+  void DeferUnchecked(const std::shared_ptr<AttemptTask>& task, const absl::Status& why);
+  // Adds the recipients that were removed, and pending rows for failures.
+  static void AddSuppressions(const AttemptTask& task, const AttemptReport& report,
+                              command::AttemptOutcome* outcome);
   void Launch(std::shared_ptr<AttemptTask> task);
   void IntendEarly(AttemptTask& task);
   command::Intent MakeIntent(const AttemptTask& task) const;
   void FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task, const std::string& why);
-  void OnAttemptDone(const std::shared_ptr<AttemptTask>& task, const AttemptReport& report);
+  void OnAttemptDone(const std::shared_ptr<AttemptTask>& task, const AttemptReport& heard);
   // An intent of the attempt is open, or may be one day.
   bool IsIntended(const AttemptTask& task, const AttemptReport& report,
                   const queue::MessageView& view) const;

@@ -5,7 +5,11 @@
 #include <string_view>
 #include <utility>
 
+#include "node/dispatch/source_entry.h"
 #include "node/outage/outage_service.h"
+#include "node/pools/pools.h"
+#include "node/suppression/pending_forwarder.h"
+#include "node/suppression/send_check.h"
 
 namespace holdfast::node {
 namespace {
@@ -42,6 +46,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
           {parts.groups, parts.peers, parts.apply, parts.policy, parts.records, parts.clock}),
       outbound_(options.self, OutboundParts()) {
   edges.seed = rng.Next();
+  MakePools(edges);
   IntentRecorder* intents = this;
   if (options.watch_intents) {
     watch_ = options.watch_intents(*this);
@@ -51,6 +56,11 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
   MakeOutageService();
+  if (parts.tables != nullptr) {
+    send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
+    forwarder_ = std::make_unique<PendingForwarder>(PendingForwarder::Parts{
+        parts.groups, *parts.tables, parts.level, parts.clock, options.queue_groups});
+  }
   MakeDuties(rng);
 }
 
@@ -78,6 +88,20 @@ OutboundMonitor::Parts QueueGroups::OutboundParts() {
   };
   return parts;
 }
+
+void QueueGroups::MakePools(const AttemptEdges& edges) {
+  const auto read_local = [read = edges.local_addresses, attempts = options_.attempts] {
+    return read ? read(attempts) : LocalAddresses();
+  };
+  pools_ = std::make_unique<Pools>(
+      Pools::Parts{parts_.groups, parts_.peers, parts_.policy, parts_.clock, options_.self,
+                   options_.hostname, options_.queue_groups, options_.boot_id,
+                   edges.lanes.back().executor, *edges.connector, read_local});
+  sources_ = std::make_unique<SourceEntry>(
+      SourceEntry::Parts{*pools_, shares_.permits(), shares_.next_hops(), parts_.clock});
+}
+
+void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
 
 void QueueGroups::MakeOutageService() {
   if (parts_.tables == nullptr || parts_.outages == nullptr) return;
@@ -111,7 +135,9 @@ void QueueGroups::MakeDuties(Random& rng) {
                         user_auto_suspend_,
                         outbound_,
                         parts_.next_queue_id,
-                        outages_.get()};
+                        outages_.get(),
+                        send_check_.get(),
+                        sources_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -138,6 +164,7 @@ absl::Status QueueGroups::Load() const {
 }
 
 void QueueGroups::Serve(PeerGate& gate) {
+  pools_->Serve(gate);
   gate.Serve(peer_call::Request::kUnderWay, [this](NodeId, peer_call::Request request, auto reply) {
     parts_.apply.Post([this, asked = request.under_way(), reply = std::move(reply)] {
       if (asked.group() < 1 || asked.group() > duties_.size()) {
@@ -171,7 +198,10 @@ void QueueGroups::Tick() {
     shares_.Tick();
     logins_.Tick();
     outbound_.Tick();
+    pools_->Tick();
     if (outages_ != nullptr) outages_->Tick();
+    if (send_check_ != nullptr) send_check_->Tick();
+    if (forwarder_ != nullptr) forwarder_->Tick();
     for (const auto& duties : duties_) duties->Tick();
     runner_->Tick();
   });
@@ -197,10 +227,12 @@ void QueueGroups::Drain() {
   parts_.apply.Post([this] {
     for (const auto& duties : duties_) duties->Drain();
     runner_->Drain();
+    pools_->server().Drain();
   });
 }
 
 bool QueueGroups::idle() const {
+  if (!pools_->server().idle()) return false;
   return std::all_of(duties_.begin(), duties_.end(),
                      [](const auto& duties) { return duties->idle(); });
 }
@@ -215,8 +247,11 @@ bool QueueGroups::AskIdle(absl::Duration timeout) const {
 
 void QueueGroups::Close() {
   logins_.Close();
+  pools_->Close();
   machines_.clear();
   duties_.clear();
+  send_check_.reset();
+  forwarder_.reset();
   outages_.reset();
   runner_.reset();
 }
@@ -239,6 +274,7 @@ void QueueGroups::AddGauges(MetricRegistry& registry) const {
                                const std::atomic<uint64_t>& value) {
     registry.AddGaugeFunction(name, help, [&value] { return static_cast<double>(value.load()); });
   };
+  pools_->AddGauges(registry);
   const ShareExchange::Counts& counts = shares_.counts();
   add("holdfast_limit_destinations",
       "Destinations and next hops with current or recent delivery attempts by this node.",

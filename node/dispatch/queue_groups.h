@@ -54,6 +54,8 @@
 namespace holdfast::node {
 
 class OutageStatus;
+class Pools;
+class PendingForwarder;
 class TableStore;
 
 class QueueGroups final : public IntentRecorder {
@@ -132,6 +134,9 @@ class QueueGroups final : public IntentRecorder {
   // Thread-safe.
   const ProviderAuthGate& logins() const { return logins_; }
   OutboundMonitor& outbound() { return outbound_; }
+  Pools& pools() { return *pools_; }
+  // Thread-safe. Announces the pool addresses that this node holds.
+  void AddToBeat(peer_call::Beat* beat) const;
 
   // See AttemptRunner.
   void Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done) {
@@ -139,6 +144,8 @@ class QueueGroups final : public IntentRecorder {
   }
   // Valid until Close().
   AttemptRunner& runner() { return *runner_; }
+  // Null without `tables`. Valid until Close().
+  SendCheck* send_check() { return send_check_.get(); }
   uint32_t attempts_running() const { return runner_->running(); }
   // The registry must not be read after this object is destroyed.
   void AddGauges(MetricRegistry& registry) const;
@@ -147,6 +154,7 @@ class QueueGroups final : public IntentRecorder {
   static size_t Place(GroupId group) { return group.value() - 1; }
   ShareExchange::Parts ShareParts();
   OutboundMonitor::Parts OutboundParts();
+  void MakePools(const AttemptEdges& edges);
   void MakeOutageService();
   void MakeDuties(Random& rng);
 
@@ -159,9 +167,13 @@ class QueueGroups final : public IntentRecorder {
   DestinationAutoPause destination_auto_pause_;
   UserAutoSuspend user_auto_suspend_;
   OutboundMonitor outbound_;
+  std::unique_ptr<Pools> pools_;
+  std::unique_ptr<SourceEntry> sources_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
   std::unique_ptr<OutageService> outages_;
+  std::unique_ptr<SendCheck> send_check_;
+  std::unique_ptr<PendingForwarder> forwarder_;
   // Index i belongs to queue group i + 1.
   std::vector<std::unique_ptr<GroupDuties>> duties_;
   std::vector<std::unique_ptr<QueueMachine>> machines_;

@@ -139,6 +139,35 @@ Finding Spf(const DomainFacts& facts, const ClusterIdentity& identity, smtp::Dns
   return finding;
 }
 
+// Only a warning, because the domain may send no mail in the streams that use the pools. The
+// suggested record covers the nodes too, so it replaces that of `of_nodes`.
+std::optional<Finding> SpfOfPools(const DomainFacts& facts, const ClusterIdentity& identity,
+                                  Finding* of_nodes, smtp::DnsNotes& dns) {
+  std::vector<smtp::IpAddress> addresses;
+  for (const PooledAddress& one : identity.pooled) {
+    if (IsReachable(one.address)) addresses.push_back(one.address);
+  }
+  if (addresses.empty() || !facts.smarthost.empty()) return std::nullopt;
+  const std::string& helo = identity.pooled.front().ehlo_name;
+  const SpfOfAll spf = CheckSpfOf(facts.domain, helo, addresses, dns);
+  if (spf.result == SpfResult::kPass) {
+    return Finding{Verdict::kOk, "SPF", "covers the addresses of all pools", {}};
+  }
+  if (spf.result == SpfResult::kTempError) return Finding{Verdict::kUnknown, "SPF", spf.why, {}};
+  for (const smtp::IpAddress& own : AddressesOf(OutgoingOf(identity))) {
+    if (std::count(addresses.begin(), addresses.end(), own) == 0) addresses.push_back(own);
+  }
+  const SpfAdvice advice = AdviseSpfRecord(
+      facts.domain, CheckSpfOf(facts.domain, helo, addresses, dns).not_named, "~all", dns);
+  of_nodes->publish.clear();
+  return Finding{Verdict::kWarn,
+                 "SPF",
+                 format("does not authorize the pool addresses {}: the domain's mail fails SPF in "
+                        "the streams that use them{}",
+                        AddressList(spf.not_named), advice.remark),
+                 {advice.record}};
+}
+
 // ---- DKIM
 
 const DomainKey* KeyIn(const std::vector<DomainKey>& keys, DkimKey::State state) {
@@ -453,6 +482,17 @@ Finding PtrOf(const Outgoing& one, smtp::DnsNotes& dns) {
   return finding;
 }
 
+Finding PtrOfPooled(const PooledAddress& one, smtp::DnsNotes& dns) {
+  Finding finding = PtrOf({one.address, {one.ehlo_name}}, dns);
+  finding.text = format("pool {}: {}", one.pool, finding.text);
+  if (finding.verdict != Verdict::kOk) return finding;
+  const std::vector<std::string>& names = dns.Ptr(one.address)->records;
+  if (std::count(names.begin(), names.end(), one.ehlo_name) > 0) return finding;
+  finding.verdict = Verdict::kWarn;
+  finding.text += format(", but its ehlo_name is {}: make them equal", one.ehlo_name);
+  return finding;
+}
+
 Finding EhloOf(const std::string& name, const std::vector<smtp::IpAddress>& addresses,
                smtp::DnsNotes& dns) {
   if (!IsName(name)) {
@@ -497,7 +537,9 @@ std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity
   Finding spf = Spf(facts, identity, dns);
   Finding dkim = Dkim(facts, now, dns);
   Finding dmarc = DmarcOf(facts, spf, dkim, dns);
+  std::optional<Finding> pools = SpfOfPools(facts, identity, &spf, dns);
   std::vector<Finding> findings = {std::move(spf), std::move(dkim), std::move(dmarc)};
+  if (pools) findings.insert(findings.begin() + 1, *std::move(pools));
   const std::vector<std::string> hosts = OurMxOf(facts.domain, identity, dns);
   if (facts.mta_sts_policy && !hosts.empty()) findings.push_back(MtaStsOf(facts, hosts));
   for (const std::string& host : hosts) {
@@ -524,6 +566,9 @@ std::vector<Finding> CheckNodes(const ClusterIdentity& identity, smtp::DnsNotes&
   for (const Outgoing& one : OutgoingOf(identity)) {
     findings.push_back(PtrOf(one, dns));
     for (const std::string& name : one.names) by_name[name].push_back(one.address);
+  }
+  for (const PooledAddress& one : identity.pooled) {
+    if (IsReachable(one.address)) findings.push_back(PtrOfPooled(one, dns));
   }
   for (const auto& [name, addresses] : by_name) findings.push_back(EhloOf(name, addresses, dns));
   if (std::string hidden = WhatIsHidden(identity); !hidden.empty()) {

@@ -53,12 +53,19 @@ struct RelayNode {
   std::vector<ServedCertificate> certificates;  // Served chain, leaf first.
 };
 
+struct PooledAddress {
+  std::string pool;
+  smtp::IpAddress address;
+  std::string ehlo_name;
+};
+
 // The cluster's identity as seen by other mail servers.
 struct ClusterIdentity {
   std::vector<RelayNode> nodes;
   // Source addresses after NAT. If empty, the nodes' own addresses apply.
   std::vector<smtp::IpAddress> public_addresses;
   std::set<std::string> mx_names;  // Host names under which it receives mail.
+  std::vector<PooledAddress> pooled = {};
 };
 
 struct DomainFacts {

@@ -269,6 +269,28 @@ TEST_F(DomainCheckTest, AddressesNeedForwardConfirmedPtrRecords) {
                       "may reject its mail. Ask the provider of the address to set the PTR record");
 }
 
+TEST_F(DomainCheckTest, PoolAddressesNeedSpfAndMatchingPtrRecords) {
+  identities_.pooled = {{"news", Ip("192.0.2.40"), "m1.shop.example"}};
+  zone_.Add("shop.example", "TXT", "v=spf1 ip4:192.0.2.1 ip4:192.0.2.2 -all");
+  std::vector<Finding> findings = Findings();
+  EXPECT_EQ(findings[0].verdict, Verdict::kOk);
+  EXPECT_EQ(findings[1].verdict, Verdict::kWarn);
+  EXPECT_EQ(findings[1].publish.at(0).value,
+            "v=spf1 ip4:192.0.2.1 ip4:192.0.2.2 ip4:192.0.2.40 -all");
+  const auto of_pool = [this] {
+    for (const Finding& one : Findings()) {
+      if (one.text.starts_with("pool news: ")) return one.verdict;
+    }
+    return Verdict::kUnknown;
+  };
+  EXPECT_EQ(of_pool(), Verdict::kFail);
+  zone_.Add("40.2.0.192.in-addr.arpa", "PTR", "other.example");
+  zone_.Add("other.example", "A", "192.0.2.40");
+  EXPECT_EQ(of_pool(), Verdict::kWarn);
+  identities_.pooled[0].ehlo_name = "other.example";
+  EXPECT_EQ(of_pool(), Verdict::kOk);
+}
+
 TEST_F(DomainCheckTest, TheNameInEhloHasSpfForBounces) {
   EXPECT_EQ(Say("EHLO"), "ok: relay1.example.com passes SPF, which applies to bounces");
   zone_.Remove("relay1.example.com");

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "node/config/pool_settings.h"
 #include "node/domains/route_source.h"
 
 namespace holdfast::node {
@@ -126,6 +127,12 @@ ClusterIdentity OutboundIdentities::Current() {
   for (const std::string& text : policy->settings().public_addresses) {
     if (const auto address = smtp::IpAddress::Parse(text))
       identity.public_addresses.push_back(*address);
+  }
+  if (policy->settings().pools == nullptr) return identity;
+  for (const auto& [name, pool] : policy->settings().pools->by_name) {
+    for (const PoolAddress& one : pool.addresses) {
+      identity.pooled.push_back({name, one.ip, one.ehlo_name});
+    }
   }
   return identity;
 }

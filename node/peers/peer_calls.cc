@@ -175,6 +175,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
       HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(request.did_you_see()));
       return request;
     case peer_call::Request::kReadPoint:
+    case peer_call::Request::kTunnel:
     case peer_call::Request::kDialogues:
     case peer_call::Request::kExplain:
     case peer_call::Request::kHistoryPart:
@@ -240,6 +241,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
       HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(answer.forward().did_you_see()));
       return answer;
     case peer_call::Answer::kProbe:
+    case peer_call::Answer::kTunnel:
     case peer_call::Answer::kTrustNews:
     case peer_call::Answer::kDialogues:
     case peer_call::Answer::kExplain:

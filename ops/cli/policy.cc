@@ -364,6 +364,7 @@ void AddPolicy(CLI::App& app, Session& session) {
   AddPolicyShow(policy, session);
   AddHistory(policy, session);
   AddRollback(policy, session);
+  AddProviders(*policy, session);
 }
 
 }  // namespace holdfast::cli

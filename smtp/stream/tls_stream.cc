@@ -11,6 +11,7 @@
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -33,6 +34,11 @@ absl::Status TlsError(std::string_view what, const boost::system::error_code& er
   return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, error.message());
 }
 
+asio::awaitable<absl::Status> WithoutCount(asio::awaitable<absl::StatusOr<size_t>> operation) {
+  absl::StatusOr<size_t> result = co_await std::move(operation);
+  co_return result.status();
+}
+
 SSL* NewSsl(const TlsContext& context) {
   ERR_clear_error();
   SSL* ssl = SSL_new(context.native());
@@ -44,20 +50,63 @@ SSL* NewSsl(const TlsContext& context) {
 
 struct TlsLayer::Impl {
   Impl(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> used)
-      : context(std::move(used)), stream(socket, NewSsl(*context)) {}
+      : context(std::move(used)), stream(std::in_place, socket, NewSsl(*context)) {}
+  Impl(ByteChannel& below, std::shared_ptr<const TlsContext> used)
+      : context(std::move(used)), channel(&below), channel_ssl(NewSsl(*context), &SSL_free) {
+    BIO* const in = BIO_new(BIO_s_mem());
+    BIO* const out = BIO_new(BIO_s_mem());
+    HOLDFAST_CHECK(in != nullptr && out != nullptr) << "out of memory for a TLS connection";
+    SSL_set_bio(ssl(), in, out);
+    SSL_clear_mode(ssl(), SSL_MODE_ENABLE_PARTIAL_WRITE);
+    SSL_set_connect_state(ssl());
+  }
 
-  SSL* ssl() { return stream.native_handle(); }
+  SSL* ssl() { return stream ? stream->native_handle() : channel_ssl.get(); }
+  // Repeats an OpenSSL call, with the channel's I/O that it needs, until it succeeds.
+  asio::awaitable<absl::StatusOr<size_t>> OverChannel(const char* what, std::function<int()> call);
   absl::Status PrepareDemand() {
     return demand.Prepare(ssl(), *context->demand(), context->verifies());
   }
 
   std::shared_ptr<const TlsContext> context;
   TlsDemand demand;
-  asio::ssl::stream<asio::ip::tcp::socket&> stream;  // Owns the SSL.
+  // Either the first, which owns its SSL, or the other two.
+  std::optional<asio::ssl::stream<asio::ip::tcp::socket&>> stream;
+  ByteChannel* const channel = nullptr;
+  std::unique_ptr<SSL, decltype(&SSL_free)> channel_ssl{nullptr, &SSL_free};
 };
+
+asio::awaitable<absl::StatusOr<size_t>> TlsLayer::Impl::OverChannel(const char* what,
+                                                                    std::function<int()> call) {
+  std::string bytes;
+  while (true) {
+    ERR_clear_error();
+    const int result = call();
+    const int error = SSL_get_error(ssl(), result);
+    if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
+      const char* const reason = ERR_reason_error_string(ERR_get_error());
+      ERR_clear_error();
+      co_return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what,
+                           reason != nullptr ? reason : "the peer closed the connection");
+    }
+    bytes.resize(BIO_ctrl_pending(SSL_get_wbio(ssl())));
+    if (!bytes.empty()) {
+      BIO_read(SSL_get_wbio(ssl()), bytes.data(), static_cast<int>(bytes.size()));
+      absl::Status written = co_await channel->WriteAll(bytes);
+      if (!written.ok()) co_return written;
+    }
+    if (error == SSL_ERROR_NONE) co_return static_cast<size_t>(result);
+    bytes.resize(SSL3_RT_MAX_PLAIN_LENGTH);
+    absl::StatusOr<size_t> count = co_await channel->ReadSome(bytes.data(), bytes.size());
+    if (!count.ok()) co_return count;
+    BIO_write(SSL_get_rbio(ssl()), bytes.data(), static_cast<int>(*count));
+  }
+}
 
 TlsLayer::TlsLayer(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> context)
     : impl_(std::make_unique<Impl>(socket, std::move(context))) {}
+TlsLayer::TlsLayer(ByteChannel& channel, std::shared_ptr<const TlsContext> context)
+    : impl_(std::make_unique<Impl>(channel, std::move(context))) {}
 TlsLayer::~TlsLayer() = default;
 
 absl::Status TlsLayer::Prepare(const std::string& server_name) {
@@ -111,23 +160,36 @@ void TlsLayer::LearnFacts(bool is_server) {
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeServer() {
-  auto [error] = co_await impl_->stream.async_handshake(asio::ssl::stream_base::server, NoThrow());
+  auto [error] = co_await impl_->stream->async_handshake(asio::ssl::stream_base::server, NoThrow());
   if (error) co_return TlsError("TLS handshake", error);
   LearnFacts(/*is_server=*/true);
+  co_return absl::OkStatus();
+}
+
+asio::awaitable<absl::Status> TlsLayer::ConnectOverSocket() {
+  auto [error] = co_await impl_->stream->async_handshake(asio::ssl::stream_base::client, NoThrow());
+  if (error) co_return TlsError("TLS handshake", error);
   co_return absl::OkStatus();
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name) {
   absl::Status prepared = Prepare(server_name);
   if (!prepared.ok()) co_return prepared;
-  auto [error] = co_await impl_->stream.async_handshake(asio::ssl::stream_base::client, NoThrow());
-  if (error) {
+  absl::Status done;
+  if (impl_->stream) {
+    done = co_await ConnectOverSocket();
+  } else {
+    std::function<int()> call = [ssl = impl_->ssl()] { return SSL_connect(ssl); };
+    absl::StatusOr<size_t> result = co_await impl_->OverChannel("TLS handshake", std::move(call));
+    done = result.status();
+  }
+  if (!done.ok()) {
     const long result = SSL_get_verify_result(impl_->ssl());
     if (impl_->context->verifies() && result != X509_V_OK) {
       co_return MakeStatus(absl::StatusCode::kAborted, "TLS handshake: certificate: {}",
                            X509_verify_cert_error_string(result));
     }
-    co_return TlsError("TLS handshake", error);
+    co_return done;
   }
   LearnFacts(/*is_server=*/false);
   if (impl_->context->demand() != nullptr) {
@@ -138,14 +200,27 @@ asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name)
 }
 
 asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadSome(char* to, size_t size) {
-  auto [error, count] = co_await impl_->stream.async_read_some(asio::buffer(to, size), NoThrow());
+  if (impl_->stream) return ReadFromSocket(to, size);
+  return impl_->OverChannel(
+      "read", [ssl = impl_->ssl(), to, size] { return SSL_read(ssl, to, static_cast<int>(size)); });
+}
+
+asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadFromSocket(char* to, size_t size) {
+  auto [error, count] = co_await impl_->stream->async_read_some(asio::buffer(to, size), NoThrow());
   if (count > 0) co_return count;
   co_return TlsError("read", error);
 }
 
 asio::awaitable<absl::Status> TlsLayer::WriteAll(std::string_view bytes) {
+  if (impl_->stream) return WriteToSocket(bytes);
+  return WithoutCount(impl_->OverChannel("write", [ssl = impl_->ssl(), bytes] {
+    return SSL_write(ssl, bytes.data(), static_cast<int>(bytes.size()));
+  }));
+}
+
+asio::awaitable<absl::Status> TlsLayer::WriteToSocket(std::string_view bytes) {
   auto [error, count] = co_await asio::async_write(
-      impl_->stream, asio::buffer(bytes.data(), bytes.size()), NoThrow());
+      *impl_->stream, asio::buffer(bytes.data(), bytes.size()), NoThrow());
   (void)count;  // All of it, or an error.
   if (error) co_return TlsError("write", error);
   co_return absl::OkStatus();
@@ -154,7 +229,7 @@ asio::awaitable<absl::Status> TlsLayer::WriteAll(std::string_view bytes) {
 asio::awaitable<absl::Status> TlsLayer::ShutdownSend() {
   // Sends our close_notify, then waits for the peer's; the stream's deadline bounds the wait.
   // Either way nothing is left to read afterwards.
-  auto [error] = co_await impl_->stream.async_shutdown(NoThrow());
+  auto [error] = co_await impl_->stream->async_shutdown(NoThrow());
   if (error && error != asio::error::eof) co_return TlsError("shutdown", error);
   co_return absl::AbortedError("shutdown: the peer closed too");
 }

@@ -1,7 +1,8 @@
 // smtp/stream/tls_stream.h
-// TlsLayer is the TLS over one connected socket, of either side, for the TCP transport alone.
+// TlsLayer is the TLS of a Transport: over a connected socket, of either side, or as a client over
+// a ByteChannel.
 // Threads:  owned by the socket's io context; one operation at a time.
-// Lifetime: the socket outlives it.
+// Lifetime: the socket or channel outlives it.
 // Errors:   kAborted, with OpenSSL's reason; a connection cut without close_notify is kAborted too,
 //           and says so: truncated content must never look like the end of it.
 #pragma once
@@ -20,9 +21,20 @@
 
 namespace holdfast::smtp {
 
+// A connection that is no local socket. The methods are as in Transport.
+class ByteChannel {
+ public:
+  virtual ~ByteChannel() = default;
+  virtual asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) = 0;
+  virtual asio::awaitable<absl::Status> WriteAll(std::string_view bytes) = 0;
+};
+
 class TlsLayer {
  public:
   TlsLayer(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> context);
+  // Supports neither HandshakeServer() nor ShutdownSend(). Each WriteAll() is one write to the
+  // channel, whose result it returns.
+  TlsLayer(ByteChannel& channel, std::shared_ptr<const TlsContext> context);
   ~TlsLayer();
 
   asio::awaitable<absl::Status> HandshakeServer();
@@ -40,6 +52,9 @@ class TlsLayer {
 
   absl::Status Prepare(const std::string& server_name);
   void LearnFacts(bool is_server);
+  asio::awaitable<absl::Status> ConnectOverSocket();
+  asio::awaitable<absl::StatusOr<size_t>> ReadFromSocket(char* to, size_t size);
+  asio::awaitable<absl::Status> WriteToSocket(std::string_view bytes);
 
   std::unique_ptr<Impl> impl_;
   TlsFacts facts_;

@@ -18,6 +18,7 @@ sys.path.insert(0, str(FOLDER.parent.parent / "ops/lib"))
 import cases  # noqa: E402
 
 MODEL = FOLDER / "elision.pml"
+TUNNEL = FOLDER / "tunnel.pml"
 SECONDS_MAX = 300  # For one search.
 DEPTH_MAX = 10_000
 
@@ -40,6 +41,7 @@ MUST_BE_CAUGHT = (
     ("READ_BELOW_MARK", ("DAMAGES=1", "MAILS=1")),
     ("READ_AT_ONCE", ("MAILS=1",)),
 )
+TUNNEL_MUTATIONS = ("CONTENT_WITH_DOT", "SENT_WHEN_TAKEN", "NO_INTENT", "LOST_IS_NOT_SENT", "LATE_WRITE")
 
 
 def run(command, folder):
@@ -47,12 +49,12 @@ def run(command, folder):
     return done.returncode, done.stdout + done.stderr
 
 
-def search(defines):
+def search(defines, model=MODEL):
     """(number of states, violated assertion or None, seconds); CaseFailed when the search is not complete."""
     flags = [f"-D{define}" for define in defines]
     start = time.monotonic()
     with tempfile.TemporaryDirectory() as folder:
-        for command in (["spin", "-a", *flags, str(MODEL)],
+        for command in (["spin", "-a", *flags, str(model)],
                         ["gcc", "-O1", "-w", "-DSAFETY", "-DSFH", "-o", "pan", "pan.c"]):
             code, said = run(command, folder)
             cases.expect(code == 0, f"{' '.join(command)} ended with {code}:\n{said}")
@@ -64,12 +66,12 @@ def search(defines):
     return int(states[1]), violated[1] if violated else None, time.monotonic() - start
 
 
-def expect_clean(results):
+def expect_clean(results, model=MODEL):
     for defines, future in results:
         states, violated, seconds = future.result()
         cases.expect(violated is None, f"{' '.join(defines)}: {violated}, after {states} states; see the trail:\n"
-                     f"spin -a {' '.join('-D' + d for d in defines)} {MODEL}; gcc -DSAFETY -o pan pan.c; ./pan; "
-                     f"spin -t -p {' '.join('-D' + d for d in defines)} {MODEL}")
+                     f"spin -a {' '.join('-D' + d for d in defines)} {model}; gcc -DSAFETY -o pan pan.c; ./pan; "
+                     f"spin -t -p {' '.join('-D' + d for d in defines)} {model}")
         print(f"      {' '.join(defines)}: {states} states, {seconds:.1f} s", flush=True)
 
 
@@ -87,11 +89,16 @@ def main():
         holds = [(name, [(defines, pool.submit(search, defines))]) for name, defines in holds]
         caught = [(name, (name, *rest)) for name, rest in MUST_BE_CAUGHT]
         caught = [(name, defines, pool.submit(search, defines)) for name, defines in caught]
+        tunnel = [((), pool.submit(search, (), TUNNEL))]
+        tunnel_caught = [(name, pool.submit(search, (name,), TUNNEL)) for name in TUNNEL_MUTATIONS]
         counter.run("elision: no live body is missed", expect_clean, clean)
         for name, results in holds:
             counter.run(f"elision: {name} holds too", expect_clean, results)
         for name, defines, future in caught:
             counter.run(f"elision: {name} is caught", expect_caught, defines, future)
+        counter.run("tunnel: only mail in doubt is repeated", expect_clean, tunnel, TUNNEL)
+        for name, future in tunnel_caught:
+            counter.run(f"tunnel: {name} is caught", expect_caught, (name,), future)
     return counter.finish()
 
 

@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "base/written_text.h"
+#include "ops/cli/setup/provider_limits.h"
 #include "proto/config.pb.h"
 
 namespace holdfast::cli {
@@ -193,6 +194,10 @@ std::string PolicyText(const SetupAnswers& answers) {
         "limits { connections_per_destination_max: 10 messages_per_connection_max: 50 }\n"
         "# Bulk mail is soon out of date.\n"
         "retry { waits: \"5m\" waits: \"15m\" waits: \"1h\" expiry: \"2d\" }\n";
+    // Like the recipient delimiter, they need feature level 3, which an older policy may lack.
+    if (answers.recipient_delimiter && answers.next_hop.empty()) {
+      text += format("\n{}", kProviderLimits);
+    }
   }
   return text;
 }
