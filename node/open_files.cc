@@ -22,6 +22,13 @@ void RaiseOpenFilesLimit() {
   (void)setrlimit(RLIMIT_NOFILE, &files);  // If it fails, there are fewer sessions.
 }
 
+uint64_t ApiConnectionsWithinOpenFilesLimit(const NodeSettings& settings) {
+  if (!settings.api) return 0;
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return settings.api->connections_max;
+  return std::min<uint64_t>(settings.api->connections_max, files.rlim_cur / 8);
+}
+
 uint64_t SessionsWithinOpenFilesLimit(const NodeSettings& settings) {
   const uint64_t wanted = settings.sessions.sessions_max;
   rlimit files{};
@@ -30,7 +37,8 @@ uint64_t SessionsWithinOpenFilesLimit(const NodeSettings& settings) {
   // The resolvers take up to an eighth. All maxima are rarely reached at once, so sessions keep a
   // quarter of a low limit.
   const uint64_t others = uint64_t{settings.storage.open_files_max} +
-                          settings.attempts.connections_max + limit / 8 + kOtherOpenFiles;
+                          settings.attempts.connections_max + limit / 8 + kOtherOpenFiles +
+                          ApiConnectionsWithinOpenFilesLimit(settings);
   const uint64_t fit = limit - std::min(others, limit - limit / 4);
   if (fit >= wanted) return wanted;
   Log(LogLevel::kWarn, "sessions_limited",

@@ -14,6 +14,9 @@ namespace holdfast::node {
 // node reads the limit.
 void RaiseOpenFilesLimit();
 
+// api.connections_max, but at most an eighth of the limit. 0 if the HTTP API is off.
+uint64_t ApiConnectionsWithinOpenFilesLimit(const NodeSettings& settings);
+
 // sessions.sessions_max, or fewer if the limit would not leave enough descriptors for the rest of
 // the node. Logs `sessions_limited` then.
 uint64_t SessionsWithinOpenFilesLimit(const NodeSettings& settings);

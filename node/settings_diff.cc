@@ -103,6 +103,19 @@ std::string Text(const std::optional<SocketAddress>& address) {
   return address ? Text(*address) : "off";
 }
 
+std::string Text(const std::optional<ApiSettings>& api) {
+  if (!api) return "off";
+  std::string text =
+      format("{} {} {} {} {} {} ", Text(api->address), Text(api->tls), api->threads,
+             api->connections_max, api->connections_per_client_max, api->memory_bytes_max);
+  for (const absl::Duration duration :
+       {api->idle_timeout, api->body_timeout, api->idempotency_window}) {
+    text += format("{} ", absl::FormatDuration(duration));
+  }
+  for (const Network& network : api->proxy_from) text += format("{} ", network.ToString());
+  return text;
+}
+
 }  // namespace
 
 std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSettings& wanted) {
@@ -119,6 +132,7 @@ std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSetti
   compare("tls", Text(running.tls), Text(wanted.tls));
   compare("http_address", Text(running.http_address), Text(wanted.http_address));
   compare("ready_address", Text(running.ready_address), Text(wanted.ready_address));
+  compare("api", Text(running.api), Text(wanted.api));
   compare("admin", Text(running.admin), Text(wanted.admin));
   compare("user", running.user, wanted.user);
   compare("log.format", format("{}", static_cast<int>(running.log_format)),

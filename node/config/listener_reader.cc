@@ -77,7 +77,8 @@ void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener) {
   }
 }
 
-void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener) {
+std::vector<Network> ReadProxyFrom(const ConfigScope& scope) {
+  std::vector<Network> proxies;
   for (int i = 0; i < scope.CountOf("proxy_from"); ++i) {
     const std::string text = scope.Text("proxy_from", i);
     const std::optional<Network> network = Network::Parse(text);
@@ -92,9 +93,14 @@ void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener) {
                              "balancer's address",
                              text));
     } else {
-      listener->proxy_from.push_back(*network);
+      proxies.push_back(*network);
     }
   }
+  return proxies;
+}
+
+void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener) {
+  listener->proxy_from = ReadProxyFrom(scope);
   if (listener->proxy_from.empty() || !listener->trusted) return;
   scope.Problem("roles",
                 "any client of the load balancer could relay to any domain; remove TRUSTED and "

@@ -3,6 +3,8 @@
 // Threads: stateless functions. Errors: noted as problems at the field's position.
 #pragma once
 
+#include <vector>
+
 #include "node/config/config_text.h"
 #include "node/config/settings.h"
 
@@ -10,6 +12,8 @@ namespace holdfast::node {
 
 // `roles`, `ignore_trusted_networks` and `disabled_auth_mechanisms`.
 void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener);
+// The load balancers in `proxy_from`, of a listener or of the HTTP API.
+std::vector<Network> ReadProxyFrom(const ConfigScope& scope);
 // `proxy_from`. Call it after ReadListenerAccess().
 void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener);
 // Notes an open relay, and a submission port that clients cannot use. `listener` is complete.

@@ -67,6 +67,7 @@ class NodeReader {
     ReadHostname();
     ReadHttpAddress();
     ReadReadyAddress();
+    ReadApi();
     ReadAdmin();
     CheckUser();
     ReadLog();
@@ -316,6 +317,36 @@ class NodeReader {
       root_.Problem("ready_address",
                     "ready_address is the same as http_address, which already serves /readyz");
     }
+  }
+
+  void ReadApi() {
+    if (!root_.Has("api")) return;
+    const ConfigScope scope = root_.Nested("api");
+    ApiSettings& api = settings_.api.emplace();
+    api.proxy_from = ReadProxyFrom(scope);
+    scope.ReadNumber("connections_max", &api.connections_max, 1, 1000000);
+    scope.ReadNumber("connections_per_client_max", &api.connections_per_client_max, 1, 1000000);
+    scope.ReadNumber("threads", &api.threads, 1, 1024);
+    scope.ReadNumber("memory_bytes_max", &api.memory_bytes_max, 32 * kMebibyte, kBytesMax);
+    scope.ReadDuration("idle_timeout", &api.idle_timeout);
+    scope.ReadDuration("body_timeout", &api.body_timeout);
+    scope.ReadDuration("idempotency_window", &api.idempotency_window,
+                       {absl::Seconds(1), absl::Hours(7 * 24)});
+    if (scope.Has("tls")) {
+      const ConfigScope tls = scope.Nested("tls");
+      api.tls = ReadTlsFiles(tls);
+      CheckTlsContent(tls, {api.tls->certificate_file, api.tls->key_file, ""});
+    }
+    const std::optional<SocketAddress> address = ReadAddress(scope, "address");
+    if (!address) return;
+    api.address = *address;
+    CheckOverlap(scope, *address);
+    if (api.tls || address->IsLoopback()) return;
+    api.tls = settings_.tls;
+    if (api.tls) return;
+    scope.Problem("address",
+                  "the HTTP API requires TLS unless it listens on loopback, because requests "
+                  "contain API keys; add tls { certificate_file key_file }");
   }
 
   // ---- Admin, user, log ----

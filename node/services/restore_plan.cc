@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/api/api_keys.h"
 #include "node/auth/logins.h"
 #include "node/auth/users.h"
 #include "node/control/pauses.h"
@@ -16,6 +17,8 @@
 #include "node/dkim/dkim_records.h"
 #include "node/records/record_store.h"
 #include "node/records/secret_keys.h"
+#include "node/suppression/token_keys.h"
+#include "node/webhooks/webhook_records.h"
 #include "proto/record.pb.h"
 
 namespace holdfast::node {
@@ -36,6 +39,8 @@ std::string_view NounOf(std::string_view kind) {
   if (kind == kSecretKind) return "secret";
   if (kind == kUserKind) return "user";
   if (kind == kDkimKind) return "DKIM key";
+  if (kind == kWebhookKind) return "webhook";
+  if (kind == kApiKeyKind) return "API key";
   return "";
 }
 
@@ -135,7 +140,7 @@ bool IsForBackup(const RecordRow& row, absl::Time now) {
     (void)pause.ParseFromString(ValueOf(row.value).open());
     return row.actor != kPausedByNode && now < absl::FromUnixMicros(pause.until_us());
   }
-  return !NounOf(row.kind).empty() || row.kind == kSaltsKind;
+  return !NounOf(row.kind).empty() || row.kind == kTokenKeyKind || row.kind == kSaltsKind;
 }
 
 admin::BackupRecord BackupOf(const RecordRow& row) {

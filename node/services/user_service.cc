@@ -19,6 +19,7 @@
 #include "node/config/config_values.h"
 #include "node/config/network_hint.h"
 #include "node/config/written_names.h"
+#include "node/services/api_key_service.h"
 #include "proto/record.pb.h"
 #include "proto/users.grpc.pb.h"
 #include "smtp/protocol/address.h"
@@ -371,8 +372,10 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
     return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
   }
   edit.remove = true;
-  return parts_.records.Change(
-      {std::move(edit)}, {call.Audited(), "user remove", request.reason(), name}, call.deadline);
+  std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.records.Current(), name);
+  edits.push_back(std::move(edit));
+  return parts_.records.Change(edits, {call.Audited(), "user remove", request.reason(), name},
+                               call.deadline);
 }
 
 absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped,

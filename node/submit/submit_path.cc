@@ -6,9 +6,11 @@
 #include <vector>
 
 #include "base/log.h"
+#include "node/api/idempotency.h"
 #include "node/common/await_callback.h"
 #include "node/groups/group_tables.h"
 #include "node/replay/fingerprint.h"
+#include "node/streams/stream_intake.h"
 #include "node/submit/discard_command.h"
 #include "node/submit/envelope_codec.h"
 #include "node/submit/pending_chunks.h"
@@ -69,8 +71,15 @@ class GroupSubmission final : public smtp::Submission {
   }
   ~GroupSubmission() override;
 
+  // See SubmitPath::BeginRequest().
+  void SetRequest(const IdempotencyClaim* claim) {
+    fingerprint_.reset();
+    claim_ = claim;
+  }
+
   const std::string& queue_id() const override { return queue_id_; }
   void SetTraceHeaderBytes(size_t bytes) override { own_bytes_ = bytes; }
+  std::optional<smtp::Reply> refusal() const override { return stream_.refusal(); }
   boost::asio::awaitable<absl::Status> Write(std::shared_ptr<const std::string> chunk) override;
   boost::asio::awaitable<absl::StatusOr<std::string>> Commit(smtp::FinalFacts facts) override;
 
@@ -118,7 +127,9 @@ class GroupSubmission final : public smtp::Submission {
   uint64_t written_bytes_ = 0;  // Content so far.
   // The newest piece: it goes with the Enqueue if it is the last.
   std::shared_ptr<const std::string> held_;
+  StreamIntake stream_;
   std::optional<Fingerprint> fingerprint_;
+  const IdempotencyClaim* claim_ = nullptr;
   std::string sha256_;         // Of the whole; empty: none.
   size_t own_bytes_ = 0;       // At the front of what comes next, and not the client's.
   uint64_t header_bytes_ = 0;  // 0: not within the first piece.
@@ -193,6 +204,12 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Propose(command::Command c
 
 boost::asio::awaitable<absl::Status> GroupSubmission::Write(
     std::shared_ptr<const std::string> chunk) {
+  const SubmitPath::Parts& parts = path_.parts_;
+  if (held_ == nullptr && parts.level != nullptr && parts.level->Speaks(3)) {
+    const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+    absl::Status chosen = stream_.Inspect(*envelope_, policy->settings(), parts.groups, &chunk);
+    if (!chosen.ok()) co_return chosen;
+  }
   const uint64_t held_bytes = held_ == nullptr ? 0 : held_->size();
   absl::Status reserved = Reserve(held_bytes + chunk->size());
   if (!reserved.ok()) co_return reserved;
@@ -272,10 +289,14 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   enqueue.set_expires_us(absl::ToUnixMicros(
       now + (envelope.reverse_path.empty() ? retry.null_sender_expiry : retry.expiry)));
   enqueue.set_due_us(enqueue.accepted_us());
+  stream_.Complete(&enqueue);
   if (facts.filtered) {
     const std::string& discard = facts.filtered->discard_reason;
     enqueue.set_held_reason(discard.empty() ? facts.filtered->hold_reason : discard);
     enqueue.set_held(!enqueue.held_reason().empty());
+  }
+  if (claim_ != nullptr) {
+    AttachIdempotencyKey(*claim_, format("{} {}", queue_id_, facts.message_id), now, &command);
   }
   enqueue.set_chunk_count(chunks_);
   enqueue.set_body_count(held_ == nullptr ? 0 : 1);
@@ -380,7 +401,8 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   if (!may.ok()) co_return may;
   // The group was chosen when the mail began: its leader may be lost by now.
   LeaderTable& leaders = path_.parts_.leaders;
-  if (pending_ == nullptr && !leaders.HasLeader(group_)) group_ = leaders.Next().value_or(group_);
+  const bool may_move = pending_ == nullptr && claim_ == nullptr;
+  if (may_move && !leaders.HasLeader(group_)) group_ = leaders.Next().value_or(group_);
   decided_ = true;
   ReplayGuard* const replays = sha256_.empty() ? nullptr : path_.parts_.replays;
   if (replays != nullptr) replays->Proposing({group_, queue_id_}, sha256_);
@@ -403,6 +425,7 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   if (status.ok()) co_return queue_id_;
   // Nothing happened, for sure: what was sent in chunks is to be freed.
   decided_ = status.code() == absl::StatusCode::kDeadlineExceeded;
+  if (claim_ != nullptr && absl::IsAlreadyExists(status)) co_return status;
   co_return LogWhy(NotOurs(std::move(status)), facts);
 }
 
@@ -442,12 +465,26 @@ std::string SubmitPath::NextQueueId() {
 
 absl::StatusOr<std::unique_ptr<smtp::Submission>> SubmitPath::Begin(
     std::shared_ptr<const smtp::Envelope> envelope) {
+  return BeginIn(std::nullopt, std::move(envelope));
+}
+
+absl::StatusOr<std::unique_ptr<smtp::Submission>> SubmitPath::BeginRequest(
+    std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim) {
+  std::optional<GroupId> group;
+  if (claim != nullptr) group = claim->group;
+  HOLDFAST_ASSIGN_OR_RETURN(auto submission, BeginIn(group, std::move(envelope)));
+  submission->SetRequest(claim);
+  return submission;
+}
+
+absl::StatusOr<std::unique_ptr<GroupSubmission>> SubmitPath::BeginIn(
+    std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope) {
   if (rates_ != nullptr) {
     const std::optional<SenderIdentity> sender = rates_->LimitedSender(envelope->client);
     if (sender) HOLDFAST_RETURN_IF_ERROR(rates_->Look(*sender, envelope->recipients.size()));
   }
   const bool in_company = memory_.used_bytes() > 0;
-  const std::optional<GroupId> group = parts_.leaders.Next(in_company);
+  if (!group) group = parts_.leaders.Next(in_company);
   if (!group) return absl::UnavailableError("no queue group has a leader here");
   std::optional<ByteBudget::Reservation> reservation = memory_.TryReserve(kFirstReservationBytes);
   if (!reservation) {

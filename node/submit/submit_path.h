@@ -26,6 +26,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -34,6 +35,7 @@
 #include "base/mutex.h"
 #include "node/common/node_metrics.h"
 #include "node/common/node_mutation.h"
+#include "node/control/feature_level.h"
 #include "node/control/policy.h"
 #include "node/groups/groups.h"
 #include "node/groups/leader_table.h"
@@ -46,6 +48,9 @@
 #include "smtp/server/message_sink.h"
 
 namespace holdfast::node {
+
+class GroupSubmission;
+struct IdempotencyClaim;
 
 class SubmitPath final : public smtp::MessageSink {
  public:
@@ -61,6 +66,8 @@ class SubmitPath final : public smtp::MessageSink {
     // From the final dot to the answer, a question about replays included.
     absl::Duration commit_timeout = absl::Seconds(5);
     NodeMutation mutation = NodeMutation::kNone;
+    // Null: no mail is put into streams.
+    const FeatureLevel* level = nullptr;
   };
 
   // `seed`: of what tells the queue ids of two lives apart.
@@ -68,6 +75,12 @@ class SubmitPath final : public smtp::MessageSink {
 
   absl::StatusOr<std::unique_ptr<smtp::Submission>> Begin(
       std::shared_ptr<const smtp::Envelope> envelope) override;
+  // Begin() for the HTTP API, whose clients confirm nothing, so replays are not looked for. With a
+  // `claim`, which outlives the submission, the message goes to that group and its Enqueue stores
+  // the key with the answer "QUEUE-ID MESSAGE-ID". Commit() then returns kAlreadyExists if the key
+  // is known, and nothing is queued.
+  absl::StatusOr<std::unique_ptr<smtp::Submission>> BeginRequest(
+      std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim);
   void Confirmed(const std::string& queue_id) override;
   void Unconfirmed(const std::string& queue_id) override;
 
@@ -80,6 +93,9 @@ class SubmitPath final : public smtp::MessageSink {
 
  private:
   friend class GroupSubmission;
+
+  absl::StatusOr<std::unique_ptr<GroupSubmission>> BeginIn(
+      std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope);
 
   // The group's commands may have what feature level 2 brought. Asks its rows until they say so.
   bool IsAtLevelTwo(GroupId group);

@@ -43,12 +43,16 @@ Certificates::Certificates(const NodeSettings& settings, const Clock& clock) : c
   const auto watch = [this](const char* use, const char* whose, const std::string& file) {
     watched_.push_back({use, whose, smtp::FollowedFile(file, kLookInterval)});
   };
-  if (settings.tls) {
-    tls_ = std::make_unique<smtp::ReloadableTls>(
-        smtp::TlsServerOptions{settings.tls->certificate_file, settings.tls->key_file});
-    key_.emplace(settings.tls->key_file, kLookInterval);
-    watch("smtp", "SMTP", settings.tls->certificate_file);
-  }
+  const auto serve = [&](const char* use, const char* whose, const TlsFileSettings& files) {
+    watch(use, whose, files.certificate_file);
+    Watched& served = watched_.back();
+    served.tls = std::make_unique<smtp::ReloadableTls>(
+        smtp::TlsServerOptions{files.certificate_file, files.key_file});
+    served.key.emplace(files.key_file, kLookInterval);
+    return served.tls.get();
+  };
+  if (settings.tls) tls_ = serve("smtp", "SMTP", *settings.tls);
+  if (settings.api && settings.api->tls) api_tls_ = serve("api", "HTTP API", *settings.api->tls);
   if (settings.cluster && settings.cluster->tls) {
     watch("cluster", "cluster", settings.cluster->tls->certificate_file);
   }
@@ -58,9 +62,16 @@ Certificates::Certificates(const NodeSettings& settings, const Clock& clock) : c
 }
 
 absl::Status Certificates::Reload() {
-  if (tls_ == nullptr) return absl::OkStatus();
-  HOLDFAST_RETURN_IF_ERROR(tls_->Reload());
-  SetEnd(watched_.front(), tls_->Current()->ends());
+  absl::Status status;
+  for (Watched& watched : watched_) {
+    if (watched.tls != nullptr) status.Update(Reload(watched));
+  }
+  return status;
+}
+
+absl::Status Certificates::Reload(Watched& served) {
+  HOLDFAST_RETURN_IF_ERROR(served.tls->Reload());
+  SetEnd(served, served.tls->Current()->ends());
   return absl::OkStatus();
 }
 
@@ -72,9 +83,8 @@ void Certificates::SetEnd(Watched& watched, absl::Time ends) {
 void Certificates::Look() {
   const absl::Duration now = clock_.SinceBoot();
   for (Watched& watched : watched_) {
-    const bool serves = tls_ != nullptr && &watched == &watched_.front();
-    if (serves) {
-      InspectPair();
+    if (watched.tls != nullptr) {
+      InspectPair(watched);
     } else if (watched.file.Look(now)) {
       SetEnd(watched, EndOf(watched.file.text()));
     }
@@ -82,23 +92,23 @@ void Certificates::Look() {
   WarnDaily();
 }
 
-void Certificates::InspectPair() {
+void Certificates::InspectPair(Watched& served) {
   const absl::Duration now = clock_.SinceBoot();
-  smtp::FollowedFile& certificate = watched_.front().file;
-  const bool first = !std::exchange(followed_, true);
+  smtp::FollowedFile& certificate = served.file;
+  const bool first = !std::exchange(served.followed, true);
   const bool certificate_changed = certificate.Look(now);
-  if (key_->Look(now) || certificate_changed) tries_ = kTries;
-  if (tries_ == 0) return;
-  --tries_;
-  const absl::Time before = tls_->Current()->ends();
-  const absl::Status read = Reload();
+  if (served.key->Look(now) || certificate_changed) served.tries = kTries;
+  if (served.tries == 0) return;
+  --served.tries;
+  const absl::Time before = served.tls->Current()->ends();
+  const absl::Status read = Reload(served);
   if (read.ok()) {
-    tries_ = 0;
+    served.tries = 0;
     if (first) return;  // The pair was already loaded at startup.
     next_warning_ = now;
     Log(LogLevel::kInfo, "certificate_renewed",
-        {{"file", certificate.path()}, {"ends", DayOf(tls_->Current()->ends())}});
-  } else if (tries_ == 0) {
+        {{"file", certificate.path()}, {"ends", DayOf(served.tls->Current()->ends())}});
+  } else if (served.tries == 0) {
     Log(LogLevel::kError, "certificate_not_taken",
         {{"reason", Message(read)},
          {"advice", format("the previous certificate, which expires {}, stays in use; write both "

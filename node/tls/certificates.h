@@ -1,7 +1,8 @@
 // node/tls/certificates.h
-// Certificates holds the SMTP server certificate, and tracks the expiry of this node's SMTP,
-// cluster and admin certificates. A renewed certificate and key take effect within seconds. While
-// the two files do not match, the previous pair stays in use and the error is logged once.
+// Certificates holds the server certificates of SMTP and the HTTP API, and tracks their expiry and
+// that of the cluster and admin certificates. A renewed certificate and key take effect within
+// seconds. While the two files do not match, the previous pair stays in use and the error is logged
+// once.
 // Threads:  thread-safe, except that Look() must always be called from the same thread.
 // Lifetime: the clock outlives it.
 #pragma once
@@ -33,8 +34,10 @@ class Certificates {
   Certificates(const NodeSettings& settings, const Clock& clock);
 
   // For the listeners. nullptr if TLS is not configured.
-  const smtp::ReloadableTls* tls() const { return tls_.get(); }
-  // Reloads the SMTP certificate unconditionally. On failure the previous one stays in use.
+  const smtp::ReloadableTls* tls() const { return tls_; }
+  // For the HTTP API. nullptr if it is off or has no TLS.
+  const smtp::ReloadableTls* api_tls() const { return api_tls_; }
+  // Reloads the server certificates unconditionally. On failure the previous one stays in use.
   absl::Status Reload();
   // Checks the files for changes. Call about once a second.
   void Look();
@@ -46,24 +49,28 @@ class Certificates {
 
  private:
   struct Watched {
-    std::string use;    // For the metric: "smtp", "cluster" or "admin".
+    std::string use;    // For the metric: "smtp", "api", "cluster" or "admin".
     std::string whose;  // For warnings.
     smtp::FollowedFile file;
     absl::Time ends = absl::InfiniteFuture();  // Guarded by mutex_; infinite if unknown.
+    // The rest is only for server certificates.
+    std::unique_ptr<smtp::ReloadableTls> tls = nullptr;
+    std::optional<smtp::FollowedFile> key = std::nullopt;
+    int tries = 0;  // Remaining attempts to load the changed pair.
+    bool followed = false;
   };
 
-  void InspectPair();
+  absl::Status Reload(Watched& served);
+  void InspectPair(Watched& served);
   void SetEnd(Watched& watched, absl::Time ends);
   void WarnDaily();
 
   const Clock& clock_;
-  std::unique_ptr<smtp::ReloadableTls> tls_;
-  std::optional<smtp::FollowedFile> key_;
-  int tries_ = 0;  // Remaining attempts to load the changed pair.
-  bool followed_ = false;
+  const smtp::ReloadableTls* tls_ = nullptr;
+  const smtp::ReloadableTls* api_tls_ = nullptr;
   absl::Duration next_warning_;
   mutable Mutex mutex_;
-  std::deque<Watched> watched_;  // `tls_` first. Constant except for `ends`.
+  std::deque<Watched> watched_;  // No element is added after construction.
 };
 
 }  // namespace holdfast::node

@@ -1,4 +1,4 @@
-// `holdfast user ...`: SMTP AUTH users.
+// `holdfast user ...`: SMTP AUTH users, and their keys for the HTTP API.
 #include <sys/random.h>
 
 #include <fmt/ranges.h>
@@ -307,6 +307,67 @@ void AddStart(CLI::App* user, Session& session) {
   });
 }
 
+void AddApiKeyAdd(CLI::App* key, Session& session) {
+  CLI::App* const verb = key->add_subcommand("add", "Create an API key and print it once");
+  const auto request = std::make_shared<admin::ApiKeyAddRequest>();
+  verb->add_option("USER", *request->mutable_user(), "see `holdfast user list`")->required();
+  AddListOption(verb, "--scopes", request->mutable_scopes(),
+                "what the key may do: send, events, suppressions; default: send");
+  verb->add_option("--comment", *request->mutable_comment(), "what the key is used for");
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  verb->footer("Examples:\n  holdfast user key add shop --scopes send,events");
+  session.OnChange(verb, [&session, request] {
+    admin::ApiKeyAddResponse response;
+    if (!session.Call(&admin::ApiKeys::Stub::ApiKeyAdd, *request, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    session.out() << response.key() << '\n';
+    session.err() << "note: the key is shown only once; its id is " << response.id() << '\n';
+  });
+}
+
+void AddApiKeyList(CLI::App* key, Session& session) {
+  CLI::App* const verb = key->add_subcommand("list", "List API keys, without their secrets");
+  const auto request = std::make_shared<admin::ApiKeyListRequest>();
+  verb->add_option("USER", *request->mutable_user(), "default: all users");
+  verb->footer("Examples:\n  holdfast user key list shop");
+  session.OnRun(verb, [&session, request] {
+    admin::ApiKeyListResponse response;
+    if (!session.Call(&admin::ApiKeys::Stub::ApiKeyList, *request, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    Table table({{"USER"}, {"ID"}, {"SCOPES"}, {"ADDED"}, {"COMMENT"}});
+    for (const admin::ApiKey& one : response.keys()) {
+      table.AddRow({one.user(), one.id(), format("{}", fmt::join(one.scopes(), ",")),
+                    TimeText(one.added()),
+                    one.comment().empty() ? "-" : CellText(one.comment(), 60)});
+    }
+    table.Print(session.out());
+  });
+}
+
+void AddApiKeyRemove(CLI::App* key, Session& session) {
+  CLI::App* const verb = key->add_subcommand("remove", "Revoke an API key on all nodes");
+  const auto request = std::make_shared<admin::ApiKeyRemoveRequest>();
+  verb->add_option("USER", *request->mutable_user(), "the key's user")->required();
+  verb->add_option("ID", *request->mutable_id(), "see `holdfast user key list`")->required();
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  verb->footer("Examples:\n  holdfast user key remove shop 7kq2m9xw4hbn --reason \"leaked\"");
+  session.OnChange(verb, [&session, request] {
+    admin::ApiKeyRemoveResponse response;
+    if (!session.Call(&admin::ApiKeys::Stub::ApiKeyRemove, *request, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    session.out() << "key " << request->id() << " was removed\n";
+  });
+}
+
+void AddApiKeys(CLI::App* user, Session& session) {
+  CLI::App* const key = user->add_subcommand("key", "Manage users' keys for the HTTP API");
+  key->require_subcommand(1);
+  key->footer("Examples:\n  holdfast user key add shop\n  holdfast user key list");
+  AddApiKeyAdd(key, session);
+  AddApiKeyList(key, session);
+  AddApiKeyRemove(key, session);
+}
+
 }  // namespace
 
 void AddUser(CLI::App& app, Session& session) {
@@ -325,6 +386,7 @@ void AddUser(CLI::App& app, Session& session) {
   AddUserRemove(user, session);
   AddStop(user, session);
   AddStart(user, session);
+  AddApiKeys(user, session);
 }
 
 }  // namespace holdfast::cli

@@ -57,6 +57,8 @@ struct SessionOptions {
   bool implicit_tls = false;     // TLS from the first byte (port 465).
   SessionLimits limits;
   std::set<std::string> disabled_auth_mechanisms = {};  // Upper case.
+  // The `with` value of Received, if the mail came by another protocol than SMTP: "HTTPS".
+  std::string protocol = {};
 };
 
 }  // namespace holdfast::smtp

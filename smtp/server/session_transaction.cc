@@ -1,6 +1,7 @@
 // MAIL and RCPT: from the words of the client to an envelope (RFC 5321 4.1.1.2, 4.1.1.3).
 #include "base/text.h"
 #include "smtp/mime/trace_header.h"
+#include "smtp/server/future_release.h"
 #include "smtp/server/session_core.h"
 
 namespace holdfast::smtp {
@@ -41,6 +42,7 @@ void SessionCore::OnMail(std::string_view arguments) {
   if (mail.parameters.size_bytes.value_or(0) > bytes_max) {
     return Refuse(Reply(552, {5, 3, 4}, format("Message size exceeds the limit of {}", bytes_max)));
   }
+  if (const auto refusal = ReadFutureRelease(policy_, client_, mail)) return Fail(*refusal);
   MailDecision decision = policy_.OnMail(client_, mail);
   if (decision.refusal) {
     Transaction refused;  // Only for the observer, which wants to know who it was.
@@ -202,6 +204,7 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path>
 }
 
 std::string SessionCore::ProtocolName() const {
+  if (!options_.protocol.empty()) return options_.protocol;
   ProtocolFacts facts;
   facts.esmtp = client_.esmtp;
   facts.tls = client_.tls.active;
@@ -225,6 +228,7 @@ std::shared_ptr<const Envelope> SessionCore::TakeEnvelope(absl::Time now) {
   envelope->body = mail.parameters.body;
   envelope->smtputf8 = mail.parameters.smtputf8;
   envelope->declared_bytes = mail.parameters.size_bytes;
+  envelope->release_at = mail.release_at;
   envelope->recipients = transaction_->recipients;
   envelope->sender_spf = transaction_->sender_spf;
   envelope_ = envelope;
