@@ -1,0 +1,111 @@
+// smtp/compose/mustache.h
+// Compiles one text in Mustache syntax to a Program, and runs it with a recipient's variables.
+//
+//   {{name}} {{a.b}} {{.}}        a value, HTML-escaped in HTML
+//   {{{name}}} {{&name}}          a value, never escaped
+//   {{#name}} ... {{/name}}       once for each item of a list, or once if the value is true
+//   {{^name}} ... {{/name}}       if the value is missing, null, false, 0, "" or an empty list
+//   {{#url}} ... {{/url}}         values inside are percent-encoded
+//   {{! comment }}
+//
+// Partials, inheritance and other delimiters are refused. Values are never read as templates.
+// Queued mail depends on the numbers of the operations and on what they do.
+//
+// Threads: pure functions and values. An Evaluator belongs to one message.
+// Limits:  the constants below.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "smtp/compose/variables.h"
+
+namespace holdfast::smtp {
+
+inline constexpr size_t kSectionDepthMax = 8;
+inline constexpr size_t kTagsMax = 20'000;  // In one text.
+inline constexpr size_t kVariableNameBytesMax = 200;
+inline constexpr size_t kExpandedTextBytesMax = 2 * 1024 * 1024;
+// Instructions run, list items visited and names compared, for one message.
+inline constexpr size_t kEvaluationStepsMax = 500'000;
+
+inline constexpr std::string_view kUnsubscribeVariable = "unsubscribe_url";
+
+struct Instruction {
+  enum Op : uint8_t {
+    kLiteral = 0,
+    kEscaped = 1,
+    kUnescaped = 2,
+    kSection = 3,
+    kInverted = 4,
+    kUrlSection = 5,
+    kPlaceholder = 6,
+    kLast = kPlaceholder,
+  };
+  Op op = kLiteral;
+  uint32_t line = 0;  // In the source, from 1.
+  uint32_t end = 0;   // Of a section: the index of the first instruction after it.
+  std::string text;   // The literal text, or the variable's name.
+};
+using Program = std::vector<Instruction>;
+
+struct MustacheOptions {
+  bool html = false;
+  bool allow_raw_html = false;
+};
+// Errors: kInvalidArgument, "line 3: ...".
+absl::StatusOr<Program> CompileMustache(std::string_view source, const MustacheOptions& options);
+// For the template syntax of other providers; see TemplateOptions. The longest match wins.
+absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
+                                            const std::vector<std::string>& placeholders,
+                                            const std::vector<std::string>& unsubscribe);
+
+bool IsConstant(const Program& program);
+void SerializeProgram(const Program& program, std::string& out);
+// Removes a program from the front of `bytes`; nullopt if it is malformed.
+std::optional<Program> TakeProgram(std::string_view& bytes);
+
+class Evaluator {
+ public:
+  // Names are looked up from the last scope to the first. What they refer to outlives this object.
+  explicit Evaluator(std::vector<Value> scopes) : scopes_(std::move(scopes)) {}
+
+  // Appends the result to `out`, or only measures it if that is null.
+  // Errors: kInvalidArgument, "line 3: ...". For a missing variable, `out` is nevertheless complete,
+  // with nothing in the variable's place.
+  absl::Status Run(const Program& program, bool html, size_t bytes_max, std::string* out);
+
+ private:
+  enum class Escape { kNone, kHtml, kUrl };
+
+  // Each returns false if evaluation has to stop, with the reason in `error_`.
+  bool RunRange(size_t begin, size_t end, bool in_url);
+  bool RunSection(size_t at, bool in_url);
+  bool RunWithScope(size_t at, const Value& scope, bool in_url);
+  bool PutVariable(const Instruction& tag, Escape escape);
+  bool PutEscaped(const Instruction& tag, std::string_view text, Escape escape);
+  bool Put(const Instruction& tag, std::string_view text);
+  bool Step(const Instruction& tag);
+  bool Fail(const Instruction& tag, std::string_view reason);
+
+  std::optional<Value> Find(std::string_view dotted_name);
+  std::optional<Value> FindInScopes(std::string_view name);
+  std::optional<Value> FindIn(const Value& object, std::string_view name);
+
+  std::vector<Value> scopes_;
+  size_t steps_ = 0;
+  // Of the current Run().
+  const Program* program_ = nullptr;
+  bool html_ = false;
+  size_t bytes_max_ = 0;
+  size_t bytes_ = 0;
+  std::string* out_ = nullptr;
+  absl::Status error_;
+};
+
+}  // namespace holdfast::smtp

@@ -1,0 +1,29 @@
+// Runs Mustache templates as HTML, for templates.py. Standard input holds pairs of a template and
+// its variables, and standard output gets pairs of the text and an error message. All are strings
+// as in smtp/compose/wire.h.
+#include <iostream>
+#include <iterator>
+#include <string>
+
+#include "smtp/compose/mustache.h"
+#include "smtp/compose/wire.h"
+
+int main() {
+  namespace smtp = holdfast::smtp;
+  const std::string input(std::istreambuf_iterator<char>(std::cin), {});
+  std::string output;
+  for (std::string_view rest = input; !rest.empty();) {
+    const std::string_view source = smtp::wire::TakeString(rest).value();
+    std::string_view variables = smtp::wire::TakeString(rest).value();
+    const absl::StatusOr<smtp::Program> program = smtp::CompileMustache(source, {true, true});
+    absl::Status status = program.status();
+    std::string text;
+    if (status.ok()) {
+      smtp::Evaluator evaluator({smtp::TakeValue(variables).value()});
+      status = evaluator.Run(*program, /*html=*/true, smtp::kExpandedTextBytesMax, &text);
+    }
+    smtp::wire::PutString(output, text);
+    smtp::wire::PutString(output, holdfast::Message(status));
+  }
+  std::cout << output;
+}
