@@ -135,6 +135,7 @@ absl::StatusOr<MessageView> Load(const TablesReader& reader, const QueueId& id, 
   std::sort(view.units.begin(), view.units.end(),
             [](const UnitView& a, const UnitView& b) { return a.key < b.key; });
   Summarise(now, runs, &view);
+  view.mailing_pauses = ReadMailingGate(reader, view.row.envelope().mailing()).pauses;
   return view;
 }
 

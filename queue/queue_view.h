@@ -23,6 +23,7 @@
 
 #include "base/status.h"
 #include "proto/queue_rows.pb.h"
+#include "queue/state/mailing_gate.h"
 #include "queue/state/queue_types.h"
 #include "queue/state/tables.h"
 
@@ -126,6 +127,7 @@ struct MessageView {
   // "451 4.7.1 try later": what was last said to a recipient that is open, of the first destination
   // that has one.
   std::string last_status;
+  std::vector<MailingPause> mailing_pauses;  // Of its mailing or campaign.
 };
 
 struct QueuePage {

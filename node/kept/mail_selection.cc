@@ -194,6 +194,7 @@ bool WaitsFor(const MailSelection& selection, const command::Recipient& recipien
 bool MayWait(const MailSelection& selection, const queue::rows::MessageRow& message) {
   const auto& recipients = message.envelope().recipients();
   return !message.held() && !message.envelope().has_redelivery() &&
+         (selection.with_mailings || !message.envelope().has_variables()) &&
          HasTime(selection, message.accepted_us()) &&
          std::any_of(recipients.begin(), recipients.end(),
                      [&selection](const auto& one) { return WaitsFor(selection, one); });

@@ -23,6 +23,9 @@ absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
 
 command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& mail) {
   command::Envelope envelope = std::move(*mail.content.mutable_envelope());
+  // The campaign has counted these recipients already.
+  envelope.clear_mailing();
+  envelope.clear_campaign();
   if (plan.to) {
     envelope.clear_recipients();
     *envelope.add_recipients() = *plan.to;

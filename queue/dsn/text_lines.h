@@ -1,6 +1,6 @@
 // queue/dsn/text_lines.h
 // Bytes that others chose, made fit to stand in a report: cleaned of controls, folded, and with the
-// line ends that mail has. Internal to queue/dsn.
+// line ends that mail has.
 // Threads: any; pure.
 #pragma once
 

@@ -34,7 +34,7 @@ void ApplyStep::KeepCopy(const QueueId& id, MessageRow& message, const rows::Rec
       ended.end() == rows::RecipientRow::BOUNCED || ended.end() == rows::RecipientRow::EXPIRED;
   const bool wanted =
       ended.end() == rows::RecipientRow::DELIVERED || (failed && !envelope.has_redelivery());
-  if (!wanted || StateVersion() < kKeptStateVersion) return;
+  if (!wanted || HasTemplate(message) || StateVersion() < kKeptStateVersion) return;
   const command::Recipient& recipient = envelope.recipients(static_cast<int>(ended.recipient()));
   if (recipient.address().size() > kCopyAddressBytesMax) return;
   const command::Redelivery& redelivery = envelope.redelivery();
@@ -97,6 +97,9 @@ absl::Status ApplyStep::CheckRedelivered(const command::Enqueue& enqueue) const 
   if (enqueue.body_count() != 0 || enqueue.chunk_count() != 0 || enqueue.has_fingerprint()) {
     return absl::InvalidArgumentError("a redelivery has no content of its own");
   }
+  if (!enqueue.envelope().mailing().empty() || enqueue.envelope().has_variables()) {
+    return absl::InvalidArgumentError("a redelivery belongs to no mailing");
+  }
   HOLDFAST_RETURN_IF_ERROR(CheckUnknown(*id));
   const KeyRange chunks = ChunksOf(*id);
   const auto stop = [](std::string_view, std::string_view) { return false; };
@@ -113,7 +116,7 @@ std::vector<BodyRef> ApplyStep::ReferToSource(const command::Redelivery& redeliv
     return copy ? kept_.Refer(copy->content()) : std::vector<BodyRef>();
   }
   std::optional<MessageRow> message = LoadMessage(source.queue_id);
-  if (!message || message->held()) return {};
+  if (!message || message->held() || HasTemplate(*message)) return {};
   ShareContent(source.queue_id, *message);
   return kept_.Refer(message->bodies(0));
 }

@@ -140,6 +140,7 @@ void ApplyStep::EndAllUnits(const QueueId& id, const MessageRow& message,
       event.reply.tls.clear();
       event.actor = audit.actor();
       event.dsn_withheld = withheld.contains(recipient.recipient());
+      mailings_.OnRecipient(message, recipient.recipient(), event);
       result_.events.push_back(std::move(event));
     }
     ledger_.ChangeUnit(unit.key, &unit.row, nullptr, now_us);

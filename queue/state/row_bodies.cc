@@ -3,8 +3,10 @@
 #include <string>
 #include <vector>
 
+#include "proto/mailing_rows.pb.h"
 #include "proto/queue_rows.pb.h"
 #include "queue/state/keys.h"
+#include "queue/state/mailing_ledger.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::queue {
@@ -16,7 +18,7 @@ absl::Status AddBodies(KeyFamily family, std::string_view value, std::vector<Bod
   if (family == KeyFamily::kMessage) {
     rows::MessageRow row;
     HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
-    if (row.shares_content()) return absl::OkStatus();
+    if (row.shares_content() || HasTemplate(row)) return absl::OkStatus();
     for (const rows::BodyRefRow& body : row.bodies()) bodies.push_back(FromRow(body));
     return absl::OkStatus();
   }
@@ -24,6 +26,18 @@ absl::Status AddBodies(KeyFamily family, std::string_view value, std::vector<Bod
     rows::SharedContentRow row;
     HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
     for (const rows::BodyRefRow& body : row.bodies()) bodies.push_back(FromRow(body));
+    return absl::OkStatus();
+  }
+  if (family == KeyFamily::kMailing) {
+    rows::MailingRow row;
+    HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
+    for (const rows::BodyRefRow& body : row.template_bodies()) bodies.push_back(FromRow(body));
+    return absl::OkStatus();
+  }
+  if (family == KeyFamily::kMailingBatch) {
+    rows::BatchRow row;
+    HOLDFAST_RETURN_IF_ERROR(DecodeRow(value, &row));
+    for (const rows::BatchRow::Part& part : row.parts()) bodies.push_back(FromRow(part.body()));
     return absl::OkStatus();
   }
   rows::ChunkRow row;
@@ -61,8 +75,8 @@ absl::StatusOr<bool> VisitFamily(KeyFamily family, const TablesReader& rows,
 absl::Status VisitRowBodies(const TablesReader& rows,
                             const std::function<bool(const BodyRef&)>& visit) {
   // Shared content comes last, so that a body that a message hands to it meanwhile is not missed.
-  for (const KeyFamily family :
-       {KeyFamily::kMessage, KeyFamily::kChunk, KeyFamily::kSharedContent}) {
+  for (const KeyFamily family : {KeyFamily::kMessage, KeyFamily::kChunk, KeyFamily::kMailing,
+                                 KeyFamily::kMailingBatch, KeyFamily::kSharedContent}) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool more, VisitFamily(family, rows, visit));
     if (!more) break;
   }

@@ -1,6 +1,7 @@
 // queue/state/row_bodies.h
 // Which bodies a group's rows keep alive: those of messages, of chunks whose submission has not
-// ended, and of kept copies. A replica that pulls rows from another one learns so which it needs.
+// ended, of kept copies, and the templates and batches of mailings. A replica that pulls rows from
+// another one learns so which it needs.
 // Threads: any; reads nothing but the rows.
 #pragma once
 
