@@ -12,6 +12,9 @@ namespace holdfast {
 
 void AppendUtf8(uint32_t point, std::string* text);
 
+// The code point of a byte in Windows-1252; U+FFFD for the five unassigned bytes.
+uint32_t FromWindows1252(unsigned char byte);
+
 // A byte order mark is kept. Unpaired surrogates become U+FFFD. Returns nullopt unless a byte order
 // mark, or a zero in every other byte, identifies the text as UTF-16.
 std::optional<std::string> FromUtf16(std::string_view bytes);

@@ -59,15 +59,6 @@ char QuoteFor(uint32_t point) {
   return 0;
 }
 
-// Windows' code page 1252, for comments, which only people read.
-uint32_t FromWindows(unsigned char byte) {
-  constexpr uint16_t kHigh[32] = {0x20AC, 0xFFFD, 0x201A, 0x0192, 0x201E, 0x2026, 0x2020, 0x2021,
-                                  0x02C6, 0x2030, 0x0160, 0x2039, 0x0152, 0xFFFD, 0x017D, 0xFFFD,
-                                  0xFFFD, 0x2018, 0x2019, 0x201C, 0x201D, 0x2022, 0x2013, 0x2014,
-                                  0x02DC, 0x2122, 0x0161, 0x203A, 0x0153, 0xFFFD, 0x017E, 0x0178};
-  return byte >= 0x80 && byte < 0xA0 ? kHigh[byte - 0x80] : byte;
-}
-
 class Reader {
  public:
   explicit Reader(std::string_view text) : text_(text) {}
@@ -103,7 +94,7 @@ class Reader {
       const uint32_t point = Peek();
       const auto byte = static_cast<unsigned char>(text_[at_]);
       Next(/*in_comment=*/true);
-      Put(point == kReplacementCharacter && last_.size() == 1 ? FromWindows(byte) : point);
+      Put(point == kReplacementCharacter && last_.size() == 1 ? FromWindows1252(byte) : point);
     }
   }
 

@@ -50,6 +50,7 @@ class DomainServices {
   // Adds this node's outbound identity to its status heartbeat.
   void AddToBeat(peer_call::Beat* beat) { identities_.AddToBeat(beat); }
   void AddGauges(MetricRegistry& registry) const;
+  DomainWatch& checks() { return checks_; }
   // The gRPC services for the admin socket.
   std::vector<std::unique_ptr<grpc::Service>> Services();
   void Stop();

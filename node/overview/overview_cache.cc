@@ -154,6 +154,7 @@ std::shared_ptr<const OverviewCache::View> OverviewCache::MakeView(
     return view;
   }
   view->response = *std::move(made);
+  if (parts_.add_mailings) parts_.add_mailings(&view->response);
   admin::OverviewResponse shown = view->response;
   Shorten(kDestinationsDefault, &shown);
   view->json = AdminJson(shown);

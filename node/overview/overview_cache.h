@@ -13,6 +13,7 @@
 
 #include <absl/time/time.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
@@ -38,6 +39,8 @@ class OverviewCache {
     OverviewMaker::Parts maker;
     TrafficStats& figures;
     const History* history;  // Null: there is none.
+    // Adds the mailings to a view; may be null. Runs on this object's thread.
+    std::function<void(admin::OverviewResponse*)> add_mailings = nullptr;
   };
 
   explicit OverviewCache(const Parts& parts);

@@ -156,6 +156,24 @@ def lists_primaries(look: Look) -> None:
         page.wait("document.getElementById('hosted').hidden")
 
 
+def shows_mailings(look: Look) -> None:
+    heights = "[...document.querySelector('#mailings .chart').children].map(area => Math.round(area.getBBox().height))"
+    for width in (DESKTOP, TELEPHONE):
+        with look.page(states.MAILINGS, width) as page:
+            page.eval("document.querySelector('#mailings details').open = true")
+            text = page.text()
+            for word in ("December news", "150,000 of 200,000", "Waiting: 31000 for yahoo.example", "131,000",
+                         "550 5.1.1 no such user", "Sale for {{name}}", "scheduled for 11:12"):
+                expect(word in text, f"{word!r} is missing at {width}: {text}")
+            expect_equal(page.eval(heights), [75, 70], "percent that have ended, and that are delivered")
+            expect_sound(page, f"mailings at {width}", dark=width == TELEPHONE)
+            if look.pictures:
+                page.picture(look.pictures / f"mailings-{width}.png")
+            look.server.show(states.WELL)
+            page.eval(LOOK_AGAIN)
+            page.wait("document.getElementById('mailings-section').hidden")
+
+
 def by_keyboard(look: Look) -> None:
     with look.page(states.STUCK) as page:
         page.press("Tab")
@@ -243,6 +261,7 @@ CASES = (
     ("untrusted text is not interpreted", untrusted_text),
     ("numbers and times as the reader writes them", numbers_as_the_reader_writes_them),
     ("hosted domains are listed by primary", lists_primaries),
+    ("mailings have counters and a progress chart", shows_mailings),
     ("by keyboard, while figures change", by_keyboard),
     ("nothing jumps", nothing_jumps),
     ("the node falls silent, and comes back", says_that_the_node_is_silent),

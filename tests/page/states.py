@@ -124,6 +124,28 @@ FRESH: State = {
     "day": day(missing=tuple(range(STEPS))),
 }
 
+
+def progress(minutes: int, delivered: int, failed: int) -> list[State]:
+    """A steady rate that began `minutes` ago, with a pause in the middle."""
+    shares = (0, 0.2, 0.45, 0.45, 0.7, 1)
+    return [{"at": ago(minutes=minutes * (1 - step / 6)), "delivered": int(delivered * share),
+             "failed": int(failed * share)} for step, share in enumerate(shares)]
+
+
+MAILINGS: State = {**WELL, "mailings": [
+    {"id": "M7Q2K9D4T1X8B3CV", "name": "December news", "user": "shop", "stream": "news", "state": "sending",
+     "from": "news@shop.example", "progress": progress(60, 140000, 10000),
+     "counts": {"accepted": 200000, "waiting": 50000, "delivered": 140000, "bounced": 3000, "suppressed": 7000,
+                "complaints": 12},
+     "waiting_reasons": ["31000 for yahoo.example: the last deferral was: 421 4.7.0 [TSS04] temporarily deferred"],
+     "receivers": [{"destination": "yahoo.example", "waiting": 31000, "delivered": 9000, "failed": 400,
+                    "last_deferral": "421 4.7.0 [TSS04] temporarily deferred"},
+                   {"waiting": 19000, "delivered": 131000, "failed": 9600}],
+     "failure_reasons": [{"reason": "suppressed", "recipients": 7000},
+                         {"reason": "unknown_user", "recipients": 3000, "example": "550 5.1.1 no such user"}]},
+    {"id": "M0H5R6W2N9F4G7JA", "subject": "Sale for {{name}}", "stream": "bulk", "state": "scheduled",
+     "from": "sale@shop.example", "start_at": ago(hours=-1), "counts": {"accepted": 900, "waiting": 900}}]}
+
 # Of a node that has only begun to read its queue.
 READING: State = {"at": ago(), "headline": "The queue is being read."}
 
@@ -150,6 +172,11 @@ def hostile() -> State:
     state["hosted"] = copy.deepcopy(HOSTED)
     for one in state["hosted"]["primaries"]:
         one.update(primary=HOSTILE, state=HOSTILE, reason=f"421 \u202e{HOSTILE}", first_expiry_domain=HOSTILE)
+    state["mailings"] = copy.deepcopy(MAILINGS["mailings"][:1])
+    state["mailings"][0].update(
+        {"name": HOSTILE, "from": HOSTILE, "user": HOSTILE, "waiting_reasons": [f"\u202e{HOSTILE}"],
+         "receivers": [{"destination": HOSTILE, "last_deferral": HOSTILE}],
+         "failure_reasons": [{"reason": HOSTILE, "example": HOSTILE}]})
     state.update(name=HOSTILE, headline=HOSTILE)
     state["nodes"][0].update(hostname=HOSTILE, state=HOSTILE, version=HOSTILE, load_part=HOSTILE)
     return state

@@ -2,6 +2,7 @@
 // the data that is still shown.
 
 import { showDay } from "./day.js";
+import { showMailings } from "./mailings.js";
 import {
   at, commandLine, each, element, moodMark, moodOf, say, showCommand, showLines, showMood,
 } from "./parts.js";
@@ -142,6 +143,7 @@ function showOverview(overview) {
   showNow(overview, now);
   showConcerns(overview.concerns || [], now);
   showNodes(overview.nodes || []);
+  showMailings(overview.mailings || [], now);
   showHosted(overview.hosted || {}, now);
   showDestinations(overview.destinations || [], now);
   showDay(overview.day);

@@ -112,8 +112,10 @@ void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRo
                  ListProblems* problems) {
   CsvRowParser parser(layout.separator, /*strict=*/true);
   size_t first_line = 0;
-  for (ListLines lines(text); parser.in_row() ? lines.Next() : lines.NextEntry();) {
+  for (ListLines lines(text); lines.Next();) {
     if (!parser.in_row()) {
+      const std::string_view content = Trimmed(lines.line());
+      if (content.empty() || (layout.has_comments && content.front() == '#')) continue;
       if (lines.number() <= layout.header_line || IsSeparatorLine(lines.line())) continue;
       first_line = lines.number();
     }

@@ -20,6 +20,7 @@ struct CsvLayout {
   char separator = ',';
   size_t header_line = 0;  // 0: the file has no header.
   std::vector<std::string> header;
+  bool has_comments = true;  // Lines that begin with '#' are skipped.
 };
 
 // The cells of one line, without quotes and surrounding blanks.

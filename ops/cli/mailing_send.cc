@@ -1,0 +1,575 @@
+// `holdfast mailing send`: reads a list and a template, uploads them as a draft, and starts it.
+#include <absl/numeric/int128.h>
+#include <absl/time/clock.h>
+#include <fmt/ranges.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "node/config/sender_key.h"
+#include "ops/cli/formats/csv_rows.h"
+#include "ops/cli/formats/mailing_list.h"
+#include "ops/cli/list_input.h"
+#include "ops/cli/mailing.h"
+#include "ops/cli/output/mailing_print.h"
+#include "ops/cli/output/table_print.h"
+#include "ops/cli/time_span.h"
+
+namespace holdfast::cli {
+namespace {
+
+struct MailingSendArguments {
+  admin::CreateMailingRequest request;
+  MailingListOptions list_options;
+  std::string list;
+  std::string html;
+  std::string text;
+  std::vector<std::string> headers;
+  std::vector<std::string> attachments;
+  std::vector<std::string> tags;
+  std::string at;
+  std::string not_after;
+  std::string test_to;
+  bool allow_raw_html = false;
+  bool skip_invalid = false;
+  bool no_summary = false;
+  bool dry_run = false;
+  bool again = false;
+  bool no_wait = false;
+};
+
+void AppendMailingJsonText(std::string_view text, std::string* json) {
+  *json += '"';
+  for (const char c : text) {
+    if (c >= 0 && c < ' ') {
+      *json += format("\\u{:04x}", static_cast<int>(c));
+      continue;
+    }
+    if (c == '"' || c == '\\') *json += '\\';
+    *json += c;
+  }
+  *json += '"';
+}
+
+// "first_name" for "First Name".
+std::string MailingVariableName(std::string_view column) {
+  std::string name;
+  for (const char c : column) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= 0x80 || absl::ascii_isalnum(byte)) {
+      name += absl::ascii_tolower(byte);
+    } else if (!name.empty() && name.back() != '_') {
+      name += '_';
+    }
+  }
+  if (name.ends_with('_')) name.pop_back();
+  return name;
+}
+
+// Turns the rows of a list into recipients. A column is a variable under its own name and under
+// MailingVariableName(). Columns that the template does not mention are not sent to the cluster.
+class MailingColumns {
+ public:
+  MailingColumns(const MailingList& list, const admin::MailingContent& content) {
+    std::string texts = format("{}\n{}\n{}\n{}\n{}", content.from(), content.reply_to(),
+                               content.subject(), content.text(), content.html());
+    for (const admin::MailingHeader& header : content.headers()) texts += header.value();
+    std::unordered_set<std::string> taken = {""};
+    for (const bool exact : {true, false}) {
+      for (size_t i = 0; i < list.columns.size(); ++i) {
+        std::string name = exact ? list.columns[i] : MailingVariableName(list.columns[i]);
+        // The built-in `email` is the bare address.
+        if (!taken.insert(name).second || (name == "email" && i == list.address_column)) continue;
+        if (name == "name" || (name == "full_name" && !name_column_)) name_column_ = i;
+        if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
+      }
+    }
+  }
+
+  admin::MailingRecipient Recipient(std::string_view address,
+                                    const std::vector<std::string>& cells) const {
+    admin::MailingRecipient recipient;
+    recipient.set_address(std::string(address));
+    if (name_column_) recipient.set_name(cells[*name_column_]);
+    if (variables_.empty()) return recipient;
+    std::string& json = *recipient.mutable_variables();
+    for (const auto& [name, column] : variables_) {
+      json += json.empty() ? '{' : ',';
+      AppendMailingJsonText(name, &json);
+      json += ':';
+      AppendMailingJsonText(cells[column], &json);
+    }
+    json += '}';
+    return recipient;
+  }
+
+ private:
+  std::vector<std::pair<std::string, size_t>> variables_;
+  std::optional<size_t> name_column_;
+};
+
+// FNV-1a with 128 bits. It only has to tell one operator's inputs apart.
+class MailingInputHash {
+ public:
+  void Add(std::string_view bytes) {
+    constexpr absl::uint128 kPrime = absl::MakeUint128(uint64_t{1} << 24, 0x13B);
+    for (const char c : bytes) hash_ = (hash_ ^ static_cast<unsigned char>(c)) * kPrime;
+    hash_ = (hash_ ^ bytes.size()) * kPrime;
+  }
+  std::string Text() const {
+    return format("{:016x}{:016x}", absl::Uint128High64(hash_), absl::Uint128Low64(hash_));
+  }
+
+ private:
+  absl::uint128 hash_ = absl::MakeUint128(0x6C62272E07BB0142, 0x62B821756295C58D);
+};
+
+// A duration counts from `base`.
+int64_t MailingMomentOf(const std::string& option, const std::string& text, int64_t base) {
+  if (text.find('-') != std::string::npos) return MomentOf(option, text);
+  return base + static_cast<int64_t>(SecondsOf(option, text));
+}
+
+class MailingSender {
+ public:
+  MailingSender(Session& session, MailingSendArguments arguments)
+      : session_(session), arguments_(std::move(arguments)), request_(arguments_.request) {}
+
+  void Run() {
+    ReadOptions();
+    if (!ReadContent() || !ReadRecipients()) return;
+    if (!arguments_.test_to.empty()) return SendSample();
+    // Most mistakes show in the first batch, before a draft exists.
+    if (!CheckBatch(0)) return;
+    if (arguments_.dry_run) return CheckOtherBatches();
+    if (!FindDraft()) return;
+    if (result_.mailing().state() == "draft") {
+      if (!Upload() || !Start()) return;
+      Say(format("mailing {}: {}", result_.mailing().id(), RowsText()));
+    } else {
+      Say(
+          format("mailing {}: this list and content were submitted at {}; to send them once more, "
+                 "use --again",
+                 result_.mailing().id(), TimeText(result_.mailing().created())));
+    }
+    Follow();
+  }
+
+ private:
+  template <typename Request>
+  bool Call(Session::Method<MailingStub, Request, admin::MailingResponse> method,
+            const Request& request, admin::MailingResponse* response) {
+    session_.AllowSeconds(session_.options().timeout_seconds);
+    return session_.Call(method, request, response);
+  }
+  void Say(const std::string& line) {
+    if (!session_.json()) session_.out() << line << std::endl;
+  }
+  void Warn(const std::string& text) {
+    if (!session_.json()) session_.err() << "warning: " << Shown(text) << '\n';
+    result_.add_warnings(text);
+  }
+
+  void ReadOptions() {
+    if (arguments_.html.empty() && arguments_.text.empty()) {
+      throw CLI::ValidationError("--html or --text is required");
+    }
+    constexpr int64_t kPastSecondsMax = 600;
+    int64_t start = absl::ToUnixSeconds(absl::Now());
+    if (!arguments_.at.empty()) {
+      const int64_t at = MailingMomentOf("--at", arguments_.at, start);
+      if (at < start - kPastSecondsMax) {
+        throw CLI::ValidationError("--at", "the time is in the past; omit --at to start at once");
+      }
+      request_.mutable_start_at()->set_seconds(start = at);
+    }
+    if (!arguments_.not_after.empty()) {
+      request_.mutable_not_after()->set_seconds(
+          MailingMomentOf("--not-after", arguments_.not_after, start));
+    }
+    for (const std::string& header : arguments_.headers) {
+      const size_t colon = header.find(':');
+      if (colon == std::string::npos) {
+        throw CLI::ValidationError("--header", "expected \"Name: value\"");
+      }
+      admin::MailingHeader& added = *request_.mutable_content()->add_headers();
+      added.set_name(header.substr(0, colon));
+      added.set_value(std::string(Trimmed(std::string_view(header).substr(colon + 1))));
+    }
+    request_.mutable_tags()->Assign(arguments_.tags.begin(), arguments_.tags.end());
+    request_.mutable_content()->set_allow_raw_html(arguments_.allow_raw_html);
+    request_.set_skip_invalid(arguments_.skip_invalid);
+    request_.set_no_summary(arguments_.no_summary);
+  }
+
+  bool ReadPart(const std::string& path, std::string* text) {
+    if (path.empty()) return true;
+    const std::optional<std::string> bytes = ReadListFile(session_, path);
+    if (!bytes) return false;
+    bool guessed = false;
+    ListProblems problems;
+    *text = DecodeSavedText(*bytes, &guessed, &problems);
+    if (problems.empty() && text->empty()) problems.Add(0, "the file is empty");
+    if (guessed) Warn(format("{}: the file is not in UTF-8 and was read as Windows-1252", path));
+    return Report(path, problems);
+  }
+
+  bool ReadContent() {
+    admin::MailingContent& content = *request_.mutable_content();
+    if (!ReadPart(arguments_.html, content.mutable_html())) return false;
+    if (!ReadPart(arguments_.text, content.mutable_text())) return false;
+    for (const std::string& path : arguments_.attachments) {
+      std::optional<std::string> bytes = ReadListFile(session_, path);
+      if (!bytes) return false;
+      admin::MailingAttachment& attachment = *content.add_attachments();
+      attachment.set_filename(std::filesystem::path(path).filename());
+      attachment.set_content(*std::move(bytes));
+    }
+    constexpr size_t kContentBytesMax = 10 << 20;
+    if (content.ByteSizeLong() <= kContentBytesMax) return true;
+    session_.Fail("the template and its attachments are larger than 10 MiB; link to large files");
+    return false;
+  }
+
+  // Whether there are no problems.
+  bool Report(const std::string& path, const ListProblems& problems) {
+    for (const ListProblem& problem : problems.first()) {
+      session_.Fail(format("{}: {}", ListPlace(path, problem.line), problem.text));
+    }
+    if (problems.count() > problems.first().size()) {
+      session_.Fail(format("{} of {} problems are shown", problems.first().size(),
+                           CountText(problems.count())));
+    }
+    return problems.empty();
+  }
+
+  // `count` rows are invalid, and `listed` has the first of them. Whether to go on.
+  bool AcceptInvalid(const ListProblems& listed, size_t count) {
+    if (count == 0) return true;
+    if (!arguments_.skip_invalid) {
+      Report(arguments_.list, listed);
+      session_.Fail("nothing was sent; correct these rows, or omit them with --skip-invalid");
+      return false;
+    }
+    for (const ListProblem& problem : listed.first()) {
+      if (++skips_shown_ > ListProblems::kKeptMax) break;
+      Warn(format("{}: skipped: {}", ListPlace(arguments_.list, problem.line), problem.text));
+    }
+    result_.set_invalid(result_.invalid() + static_cast<uint32_t>(count));
+    return true;
+  }
+
+  bool ReadRecipients() {
+    const std::optional<std::string> bytes = ReadListFile(session_, arguments_.list);
+    if (!bytes) return false;
+    std::optional<MailingColumns> columns;
+    std::unordered_set<std::string> seen;
+    std::unordered_map<std::string, uint32_t> by_domain;
+    ListProblems unreadable;
+    ListProblems invalid;
+    const auto take = [&](size_t line, std::string_view address,
+                          const std::vector<std::string>& cells) {
+      if (!columns) columns.emplace(list_, request_.content());
+      std::optional<std::string> key = node::SenderKey(address);
+      if (!key || key->starts_with('@')) {
+        invalid.Add(line, address.empty()
+                              ? "the address is missing"
+                              : format("{} is not a valid mail address", ListExcerpt(address)));
+      } else if (!seen.insert(*key).second) {
+        result_.set_duplicates(result_.duplicates() + 1);
+      } else {
+        recipients_.push_back(columns->Recipient(address, cells));
+        lines_.push_back(line);
+        largest_domain_ = std::max(largest_domain_, ++by_domain[key->substr(key->rfind('@'))]);
+      }
+    };
+    list_ = ReadMailingList(*bytes, arguments_.list_options, take, &unreadable, &list_);
+    for (const std::string& note : list_.notes) {
+      Warn(format("{}: {}", ListPlace(arguments_.list, 0), note));
+    }
+    if (!Report(arguments_.list, unreadable) || !AcceptInvalid(invalid, invalid.count())) {
+      return false;
+    }
+    if (recipients_.empty()) {
+      session_.Fail(format("{} has no recipients", ListPlace(arguments_.list, 0)));
+      return false;
+    }
+    DivideIntoBatches();
+    return true;
+  }
+
+  // Depends only on the input, so that a second run makes the same batches. Several batches for
+  // each queue group spread the work evenly.
+  void DivideIntoBatches() {
+    constexpr size_t kBatchBytesMax = 2 << 20;
+    const size_t rows_max = std::clamp<size_t>((recipients_.size() + 47) / 48, 250, 10'000);
+    size_t bytes = 0;
+    for (size_t i = 0; i < recipients_.size(); ++i) {
+      const size_t row_bytes = recipients_[i].ByteSizeLong();
+      if (i == 0 || i - bounds_.back() == rows_max || bytes + row_bytes > kBatchBytesMax) {
+        bounds_.push_back(i);
+        bytes = 0;
+      }
+      bytes += row_bytes;
+    }
+    bounds_.push_back(recipients_.size());
+  }
+  size_t batches() const { return bounds_.size() - 1; }
+  template <typename Request>
+  void AddBatch(size_t batch, Request* request) const {
+    for (size_t i = bounds_[batch]; i < bounds_[batch + 1]; ++i) {
+      *request->add_recipients() = recipients_[i];
+    }
+  }
+
+  // Adds the node's verdict on a batch to the result. Whether to go on.
+  bool TakeVerdict(size_t batch, const admin::MailingResponse& response) {
+    ListProblems problems;
+    for (const admin::MailingProblem& problem : response.problems()) {
+      problems.Add(lines_.at(bounds_[batch] + problem.index()), problem.text());
+    }
+    if (batch == 0 && response.refused() && response.valid() == 0) {
+      std::vector<std::string> names = list_.columns;
+      std::erase(names, "");
+      session_.Fail(format("{}: {}", ListPlace(arguments_.list, problems.first().at(0).line),
+                           problems.first()[0].text));
+      session_.Fail(format("nothing was sent; the columns are: {}", fmt::join(names, ", ")));
+      return false;
+    }
+    result_.set_valid(result_.valid() + response.valid());
+    result_.set_duplicates(result_.duplicates() + response.duplicates());
+    return AcceptInvalid(problems, response.invalid());
+  }
+
+  bool CheckBatch(size_t batch) {
+    admin::CreateMailingRequest request = request_;
+    request.set_dry_run(true);
+    request.set_no_warnings(batch > 0);
+    request.set_expected_recipients(largest_domain_);
+    AddBatch(batch, &request);
+    admin::MailingResponse response;
+    if (!Call(&MailingStub::CreateMailing, request, &response)) return false;
+    for (const std::string& warning : response.warnings()) Warn(warning);
+    // The upload counts the batch.
+    if (!arguments_.dry_run && !response.refused()) return true;
+    return TakeVerdict(batch, response);
+  }
+
+  void CheckOtherBatches() {
+    for (size_t batch = 1; batch < batches(); ++batch) {
+      if (!CheckBatch(batch)) return;
+    }
+    if (session_.json()) session_.PrintJson(result_);
+    Say(format("dry run: {}; nothing was sent", RowsText()));
+  }
+
+  void SendSample() {
+    request_.clear_start_at();
+    request_.clear_not_after();
+    request_.set_no_summary(true);
+    request_.set_skip_invalid(false);
+    request_.set_name(request_.name().empty() ? "test" : format("test of {}", request_.name()));
+    admin::MailingRecipient& recipient = *request_.add_recipients() = recipients_.front();
+    recipient.set_address(arguments_.test_to);
+    admin::MailingResponse response;
+    if (!Call(&MailingStub::CreateMailing, request_, &response)) return;
+    for (const std::string& warning : response.warnings()) Warn(warning);
+    if (response.refused()) {
+      return session_.Fail(format("the sample was not sent: {}", response.problems(0).text()));
+    }
+    result_.set_valid(1);
+    *result_.mutable_mailing() = response.mailing();
+    Say(format("mailing {}: one sample for {}, with the values of line {}", response.mailing().id(),
+               Shown(arguments_.test_to), lines_.front()));
+    Follow();
+    if (result_.mailing().state() == "finished" && result_.mailing().counts().delivered() == 0) {
+      session_.Fail("the sample was not delivered");
+    }
+  }
+
+  // Creates the draft for this input, or finds the mailing that an earlier run created. With
+  // --again, the input's mailings are numbered, so that an interrupted repetition resumes too.
+  bool FindDraft() {
+    MailingInputHash hash;
+    hash.Add(request_.content().SerializeAsString());
+    for (const admin::MailingRecipient& one : recipients_) hash.Add(one.SerializeAsString());
+    admin::CreateMailingRequest request = request_;
+    request.set_draft(true);
+    request.set_no_warnings(true);
+    // A time such as "in two hours" differs in each run, so the times are given with the start.
+    request.clear_start_at();
+    request.clear_not_after();
+    for (int number = 1;; ++number) {
+      request.set_idempotency_key(format("list-{}-{}", hash.Text(), number));
+      admin::MailingResponse response;
+      session_.AllowSeconds(session_.options().timeout_seconds);
+      const grpc::Status status = session_.Ask(&MailingStub::CreateMailing, request, &response);
+      const bool has_other_options = status.error_code() == grpc::StatusCode::ALREADY_EXISTS;
+      if (!status.ok() && !has_other_options) {
+        session_.Fail(format("{}; nothing was sent", status.error_message()));
+        return false;
+      }
+      if (arguments_.again && response.mailing().state() != "draft") continue;
+      if (has_other_options) {
+        session_.Fail(
+            "this list and content were already submitted with other options; see `holdfast "
+            "mailing list`. To send them once more, use --again");
+        return false;
+      }
+      result_.set_repeated(response.repeated());
+      *result_.mutable_mailing() = response.mailing();
+      return true;
+    }
+  }
+
+  bool Upload() {
+    bool ok = true;
+    for (size_t batch = 0; ok && batch < batches(); ++batch) {
+      admin::AddMailingBatchRequest request;
+      request.set_id(result_.mailing().id());
+      request.set_batch(stored_batches_);
+      request.set_skip_invalid(arguments_.skip_invalid);
+      AddBatch(batch, &request);
+      const bool shows = session_.to_terminal() && !session_.json();
+      // The cursor returns to the start, so that the next text replaces this.
+      if (shows) session_.err() << format("{:>3}% stored\r", 100 * batch / batches()) << std::flush;
+      admin::MailingResponse response;
+      if (!Call(&MailingStub::AddMailingBatch, request, &response)) {
+        session_.Fail("nothing was sent yet; repeat the command to continue the upload");
+        return false;
+      }
+      ok = TakeVerdict(batch, response);
+      // A batch whose rows are all skipped is not stored.
+      if (!response.refused()) ++stored_batches_;
+    }
+    return ok;
+  }
+
+  bool Start() {
+    admin::StartMailingRequest request;
+    request.set_id(result_.mailing().id());
+    request.set_batches(stored_batches_);
+    if (request_.has_start_at()) *request.mutable_start_at() = request_.start_at();
+    if (request_.has_not_after()) *request.mutable_not_after() = request_.not_after();
+    admin::MailingResponse response;
+    if (!Call(&MailingStub::StartMailing, request, &response)) {
+      session_.Fail("repeat the command to start the mailing; it is not sent twice");
+      return false;
+    }
+    *result_.mutable_mailing() = response.mailing();
+    return true;
+  }
+
+  std::string RowsText() const {
+    std::string text = CountOf(result_.valid(), "recipient");
+    if (result_.duplicates() > 0) {
+      text += format(", {} removed", CountOf(result_.duplicates(), "duplicate"));
+    }
+    if (result_.invalid() > 0) {
+      text += format(", {} skipped", CountOf(result_.invalid(), "invalid row"));
+    }
+    return text;
+  }
+
+  void Follow() {
+    const std::string state = result_.mailing().state();
+    if (state == "scheduled") {
+      Say(format("sending begins at {}", TimeText(result_.mailing().start_at())));
+    } else if (!arguments_.no_wait) {
+      if (session_.to_terminal() && state != "finished") {
+        Say("Ctrl-C stops watching; the mailing continues.");
+      }
+      if (!WatchMailing(session_, &result_)) return;
+      const admin::Mailing& ended = result_.mailing();
+      Say(format("{}: {}", ended.state(), MailingCountsText(ended.counts())));
+      if (!ended.failure_reasons().empty()) {
+        Say(format("For the failures, run: holdfast mailing failures {}", ended.id()));
+      }
+    }
+    if (session_.json()) session_.PrintJson(result_);
+    if (result_.mailing().state() == "cancelled") session_.Fail("the mailing was cancelled");
+  }
+
+  Session& session_;
+  const MailingSendArguments arguments_;
+  admin::CreateMailingRequest request_;  // Without recipients.
+  MailingList list_;
+  std::vector<admin::MailingRecipient> recipients_;
+  std::vector<size_t> lines_;    // Of each recipient.
+  std::vector<size_t> bounds_;   // The first recipient of each batch, and then the end.
+  uint32_t largest_domain_ = 0;  // Its recipients.
+  uint32_t stored_batches_ = 0;
+  size_t skips_shown_ = 0;
+  admin::MailingResponse result_;
+};
+
+void AddMailingContentOptions(CLI::App& verb, MailingSendArguments& arguments) {
+  admin::MailingContent& content = *arguments.request.mutable_content();
+  verb.add_option("--list", arguments.list, "CSV file with an `email` column; - is standard input")
+      ->required();
+  verb.add_option("--column", arguments.list_options.address_column,
+                  "the address column, if it is not recognized");
+  verb.add_option("--from", *content.mutable_from(), "sender: ADDRESS or \"NAME <ADDRESS>\"")
+      ->required();
+  verb.add_option("--subject", *content.mutable_subject(), "subject (a template)")->required();
+  verb.add_option("--html", arguments.html, "file with the HTML part (a template)");
+  verb.add_option("--text", arguments.text, "file with the plain text part (a template)");
+  verb.add_option("--reply-to", *content.mutable_reply_to(), "address for replies");
+  verb.add_option("--header", arguments.headers,
+                  "further header field, \"Name: value\"; repeatable");
+  verb.add_option("--attach", arguments.attachments, "file to attach; repeatable");
+  verb.add_flag("--allow-raw-html", arguments.allow_raw_html,
+                "permit {{{column}}}, which inserts HTML without escaping");
+}
+
+}  // namespace
+
+void AddMailingSend(CLI::App& mailing, Session& session) {
+  CLI::App* const verb =
+      mailing.add_subcommand("send", "Send a template to the recipients in a CSV file");
+  const auto arguments = std::make_shared<MailingSendArguments>();
+  admin::CreateMailingRequest& request = arguments->request;
+  AddMailingContentOptions(*verb, *arguments);
+  verb->add_option("--name", *request.mutable_name(), "label for `holdfast mailing list`");
+  verb->add_option("--tag", arguments->tags, "label for events and webhooks; repeatable");
+  verb->add_option("--user", *request.mutable_user(),
+                   "send as this user, whose senders, limits and suppressions apply");
+  verb->add_option("--stream", *request.mutable_stream(), "default: bulk");
+  verb->add_option("--at", arguments->at,
+                   "start later: \"2026-12-17 09:00\" in local time, or a delay such as 2h");
+  verb->add_option("--not-after", arguments->not_after,
+                   "give up at this time, or this long after the start");
+  verb->add_flag("--skip-invalid", arguments->skip_invalid,
+                 "omit rows with an invalid address or value instead of refusing the list");
+  verb->add_flag("--no-summary", arguments->no_summary,
+                 "send no summary to the From address at the end");
+  CLI::Option* const dry_run = verb->add_flag(
+      "--dry-run", arguments->dry_run, "check all rows and the sending domain, and send nothing");
+  verb->add_option("--test-to", arguments->test_to,
+                   "send only one sample, with the values of the first row, to this address")
+      ->excludes(dry_run);
+  verb->add_flag("--again", arguments->again, "send the same list and content once more");
+  verb->add_flag("--no-wait", arguments->no_wait, "return when the mailing has started");
+  verb->footer(
+      "A template inserts a column as {{First Name}} or {{first_name}}.\n"
+      "Repeating the command continues an interrupted upload, and sends nothing twice.\n"
+      "--timeout applies to each request to the node.\n"
+      "Examples:\n"
+      "  holdfast mailing send --list people.csv --from news@shop.example "
+      "--subject \"Hello {{name}}\" --html news.html\n"
+      "  holdfast mailing send --list people.csv --from news@shop.example --subject News "
+      "--text news.txt --dry-run");
+  session.OnRun(verb, [&session, arguments] { MailingSender(session, *arguments).Run(); });
+}
+
+}  // namespace holdfast::cli

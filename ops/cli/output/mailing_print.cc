@@ -1,0 +1,134 @@
+#include "ops/cli/output/mailing_print.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "ops/cli/output/table_print.h"
+
+namespace holdfast::cli {
+namespace {
+
+std::string RemainingTimeText(double seconds) {
+  const auto whole = static_cast<uint64_t>(std::ceil(std::min(seconds, 1e9)));
+  if (whole < 120) return format("{} s", whole);
+  if (whole < 7200) return format("{} min", whole / 60);
+  return whole < 172'800 ? format("{} h", whole / 3600) : format("{} days", whole / 86'400);
+}
+
+void PrintMailingTables(const admin::Mailing& mailing, std::ostream& out) {
+  if (!mailing.receivers().empty()) {
+    Table table({{"RECEIVER"},
+                 {"WAITING", Align::kRight},
+                 {"DELIVERED", Align::kRight},
+                 {"FAILED", Align::kRight},
+                 {"LAST DEFERRAL"}});
+    for (const admin::MailingReceiver& one : mailing.receivers()) {
+      table.AddRow({one.destination().empty() ? "(others)" : CellText(one.destination(), 40),
+                    CountText(one.waiting()), CountText(one.delivered()), CountText(one.failed()),
+                    ReasonText(one.last_deferral())});
+    }
+    table.Print(out << '\n');
+  }
+  if (!mailing.failure_reasons().empty()) {
+    Table table({{"FAILURE"}, {"RECIPIENTS", Align::kRight}, {"EXAMPLE"}});
+    for (const admin::MailingFailureReason& one : mailing.failure_reasons()) {
+      table.AddRow({one.reason(), CountText(one.recipients()), ReasonText(one.example())});
+    }
+    table.Print(out << '\n');
+    out << format("\nFor the addresses, run: holdfast mailing failures {}\n", mailing.id());
+  }
+}
+
+}  // namespace
+
+void PrintMailings(const admin::ListMailingsResponse& list, std::ostream& out) {
+  if (list.mailings().empty()) {
+    out << "no mailings\n";
+    return;
+  }
+  Table table({{"ID"},
+               {"CREATED"},
+               {"USER"},
+               {"STATE"},
+               {"ACCEPTED", Align::kRight},
+               {"WAITING", Align::kRight},
+               {"DELIVERED", Align::kRight},
+               {"FAILED", Align::kRight},
+               {"NAME"}});
+  for (const admin::Mailing& one : list.mailings()) {
+    const admin::MailingCounts& counts = one.counts();
+    table.AddRow({one.id(), TimeText(one.created()), one.user().empty() ? "-" : one.user(),
+                  one.state(), CountText(counts.accepted()), CountText(counts.waiting()),
+                  CountText(counts.delivered()),
+                  CountText(counts.accepted() - counts.waiting() - counts.delivered()),
+                  CellText(one.name().empty() ? one.subject() : one.name(), 40)});
+  }
+  table.Print(out);
+}
+
+void PrintMailing(const admin::Mailing& mailing, std::ostream& out) {
+  const auto line = [&out](std::string_view name, const std::string& value) {
+    if (!value.empty()) out << format("{:<11}{}\n", name, Shown(value));
+  };
+  line(mailing.campaign() ? "campaign" : "mailing", mailing.id());
+  line("name", mailing.name());
+  line("state", mailing.reason().empty() ? mailing.state()
+                                         : format("{}: {}", mailing.state(), mailing.reason()));
+  line("user", mailing.user());
+  line("stream", mailing.stream());
+  line("from", mailing.from());
+  line("subject", mailing.subject());
+  line("created", TimeText(mailing.created()));
+  if (mailing.has_start_at()) line("start", TimeText(mailing.start_at()));
+  if (mailing.has_not_after()) line("not after", TimeText(mailing.not_after()));
+  if (mailing.has_ended()) line("ended", TimeText(mailing.ended()));
+  line("accepted", CountOf(mailing.counts().accepted(), "recipient"));
+  line("of these", MailingCountsText(mailing.counts()));
+  if (const uint32_t in_doubt = mailing.counts().in_doubt(); in_doubt > 0) {
+    line("in doubt", format("{}, which may have arrived twice", CountOf(in_doubt, "attempt")));
+  }
+  for (const std::string& reason : mailing.waiting_reasons()) line("waiting", reason);
+  PrintMailingTables(mailing, out);
+}
+
+std::string MailingCountsText(const admin::MailingCounts& counts) {
+  const std::pair<uint32_t, const char*> outcomes[] = {
+      {counts.waiting(), "waiting"},       {counts.delivered(), "delivered"},
+      {counts.bounced(), "bounced"},       {counts.expired(), "expired"},
+      {counts.suppressed(), "suppressed"}, {counts.cancelled(), "cancelled"}};
+  const std::pair<uint32_t, const char*> reports[] = {{counts.late_bounces(), "late bounce"},
+                                                      {counts.complaints(), "complaint"},
+                                                      {counts.unsubscribes(), "unsubscribe"}};
+  std::vector<std::string> parts;
+  std::vector<std::string> later;
+  for (const auto& [count, word] : outcomes) {
+    if (count > 0) parts.push_back(format("{} {}", CountText(count), word));
+  }
+  for (const auto& [count, noun] : reports) {
+    if (count > 0) later.push_back(CountOf(count, noun));
+  }
+  return format("{}{}{}", fmt::join(parts, ", "),
+                later.empty() ? "" : "; after delivery: ", fmt::join(later, ", "));
+}
+
+std::string MailingProgressLine(const admin::Mailing& mailing, double per_second) {
+  constexpr size_t kWidth = 20;
+  const uint64_t all = mailing.counts().accepted();
+  const uint64_t waiting = mailing.counts().waiting();
+  const uint64_t percent = all == 0 ? 0 : 100 * (all - waiting) / all;
+  std::string line = format("[{:-<{}}] {:>3}%  {} of {}", std::string(percent * kWidth / 100, '#'),
+                            kWidth, percent, CountText(all - waiting), CountText(all));
+  if (mailing.state() != "sending") return format("{}  {}", line, mailing.state());
+  if (per_second <= 0) return line;
+  return format(
+      "{}  {}/s  {} left", line,
+      per_second < 10 ? format("{:.1f}", per_second) : CountText(static_cast<uint64_t>(per_second)),
+      RemainingTimeText(static_cast<double>(waiting) / per_second));
+}
+
+}  // namespace holdfast::cli
