@@ -24,9 +24,16 @@
 
 namespace holdfast::node {
 
+struct RecipientTokens;  // node/suppression/recipient_tokens.h
+struct StreamAttempt;    // node/suppression/send_check.h
+struct Source;           // node/pools/source.h
+struct TemplatedMail;
+
 struct AttemptRecipient {
   uint32_t index = 0;  // In the message's list.
   smtp::TransactionRecipient recipient;
+  // If set, the recipient gets a transaction of its own.
+  std::shared_ptr<const RecipientTokens> tokens = nullptr;
 };
 
 // Whose word a message has: only mail of our own clients is signed.
@@ -54,6 +61,9 @@ struct AttemptTask {
   smtp::Transaction transaction;
   std::vector<AttemptRecipient> recipients;
   std::vector<raft::BodyRef> bodies;
+  std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
+  std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
+  std::shared_ptr<Source> source;                  // Null likewise.
   // One snapshot serves the whole attempt.
   std::shared_ptr<const PolicySnapshot> policy;
   // Crashes make it suspect: no other suspect is attempted beside it.

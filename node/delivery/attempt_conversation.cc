@@ -9,10 +9,13 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/common/await_callback.h"
+#include "node/delivery/prefixed_content.h"
 #include "node/delivery/reply_rules.h"
 #include "node/delivery/route_options.h"
 #include "node/delivery/signed_content.h"
 #include "node/delivery/stored_content.h"
+#include "node/pools/source.h"
+#include "node/suppression/recipient_tokens.h"
 #include "smtp/dns/mx_lookup.h"
 
 namespace holdfast::node {
@@ -28,6 +31,27 @@ std::string RemoteText(const smtp::RemoteFacts& remote) {
     return fmt::format(FMT_COMPILE("{}:{}"), remote.host, remote.endpoint.port);
   return fmt::format(FMT_COMPILE("{} [{}]:{}"), remote.host, remote.endpoint.address.ToString(),
                      remote.endpoint.port);
+}
+
+bool NeedsOwnTransaction(const AttemptRecipient& recipient) {
+  return recipient.tokens != nullptr && recipient.tokens->own_transaction;
+}
+
+// The next transaction, for the first of the recipients that are due. Removes the others.
+smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* positions) {
+  smtp::Transaction transaction = task.transaction;
+  const AttemptRecipient& first = task.recipients[positions->front()];
+  if (NeedsOwnTransaction(first)) {
+    positions->resize(1);
+    // The null sender asks for no bounces.
+    if (!first.tokens->return_path.empty() && !transaction.reverse_path.empty()) {
+      transaction.reverse_path = first.tokens->return_path;
+    }
+  }
+  for (const size_t position : *positions) {
+    transaction.recipients.push_back(task.recipients[position].recipient);
+  }
+  return transaction;
 }
 
 }  // namespace
@@ -82,7 +106,10 @@ AttemptReport AttemptConversation::ReportNow() {
 }
 
 boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
-  for (int i = 0; i < kTransactionsMax && !aborted_ && !report_.not_sent; ++i) {
+  const auto own =
+      std::count_if(task_->recipients.begin(), task_->recipients.end(), NeedsOwnTransaction);
+  // Each of those may be offered to a second host.
+  for (int i = 0; i < kTransactionsMax + 2 * own && !aborted_ && !report_.not_sent; ++i) {
     if (connection_ == nullptr || !connection_->reusable()) {
       const bool found = co_await FindConnection();
       if (!found || aborted_) break;
@@ -104,6 +131,13 @@ absl::StatusOr<smtp::ConnectionOptions> AttemptConversation::MakeConnectionOptio
   options.core.recipients_max =
       task_->policy->DestinationFor(task_->destination).recipients_per_transaction_max;
   options.core.messages_max = task_->slot.messages_max;
+  if (const Source* const source = task_->source.get(); source != nullptr && source->IsBound()) {
+    (source->ip->is_v4() ? options.source_ipv4 : options.source_ipv6) = source->ip;
+    if (source->tunnel != nullptr) options.connector = source->tunnel;
+    if (!source->request.pool.empty() || route_.ehlo_name.empty()) {
+      options.core.ehlo_name = source->ehlo_name;
+    }
+  }
   options.stop = stop_;
   options.transcript = transcript_;
   return options;
@@ -142,7 +176,8 @@ boost::asio::awaitable<bool> AttemptConversation::PlanHosts(const smtp::Route& r
   incomplete_ = plan.incomplete;
   if (entered.ok()) {
     hops_ = std::move(plan.hops);
-    co_return true;
+    connections_.SetIdentity(Identity());
+    co_return KeepHostsOfSourceFamily();
   }
   WaitForNextHop(entered);
   co_return false;
@@ -164,13 +199,35 @@ const smtp::NextHop* AttemptConversation::NextUnasked() const {
   return next == hops_.end() ? nullptr : &*next;
 }
 
+std::string AttemptConversation::Identity() const {
+  std::string identity = IdentityOf(route_);
+  if (task_->source != nullptr) identity += task_->source->Identity();
+  return identity;
+}
+
+bool AttemptConversation::KeepHostsOfSourceFamily() {
+  if (task_->source == nullptr || !task_->source->IsBound()) return true;
+  const bool v4 = task_->source->ip->is_v4();
+  std::erase_if(hops_, [v4](const auto& hop) { return hop.endpoint.address.is_v4() != v4; });
+  if (!hops_.empty()) return true;
+  smtp::RecipientOutcome outcome;
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.phase = smtp::Phase::kConnect;
+  outcome.about = smtp::About::kHost;
+  outcome.answer.enhanced = {4, 4, 4};
+  outcome.answer.lines = {format("The next hop has no IPv{} address to reach from {}", v4 ? 4 : 6,
+                                 task_->source->ip->ToString())};
+  host_failover_.OnNoRoute(outcome);
+  return false;
+}
+
 std::string AttemptConversation::Demands() const {
   return fmt::format(FMT_COMPILE("{}{}"), DaneApplies(route_) ? "their wishes" : "",
                      sts_enforcement_.Key());
 }
 
 boost::asio::awaitable<void> AttemptConversation::TakeKept(const smtp::Route& route) {
-  connection_ = connections_.Take(route, tls_, IdentityOf(route_), Demands());
+  connection_ = connections_.Take(route, tls_, Identity(), Demands());
   if (connection_ == nullptr || sts_enforcement_.Accepts(connection_->remote().host)) co_return;
   const std::unique_ptr<smtp::Connection> of_others = std::move(connection_);
   co_await of_others->Quit();
@@ -307,15 +364,42 @@ boost::asio::awaitable<void> AttemptConversation::LeaveHost() {
   co_await left->Quit();
 }
 
+boost::asio::awaitable<bool> AttemptConversation::Render(const std::vector<size_t>& positions,
+                                                         StoredContent& stored,
+                                                         RenderedContent& rendered,
+                                                         smtp::Transaction* transaction) {
+  absl::Status status =
+      co_await rendered.Load(runner_.templates_, task_->bodies.front().key, stored);
+  if (!status.ok()) {
+    TakeOwnFailure(status, stored.unreadable());
+    co_return false;
+  }
+  const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
+  status = rendered.Render(*task_->templated, tokens == nullptr ? "" : tokens->unsubscribe_url,
+                           transaction);
+  if (status.ok()) co_return true;
+  smtp::TransactionResult result;
+  smtp::RecipientOutcome& outcome = result.recipients.emplace_back();
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.answer.enhanced = {4, 3, 5};
+  outcome.answer.lines = {format("the message cannot be rendered: {}", Message(status))};
+  host_failover_.OnTransaction("", positions, result);
+  co_return false;
+}
+
 boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   connection_->SetTranscript(transcript_);
-  const std::vector<size_t> positions = host_failover_.Due();
-  smtp::Transaction transaction = task_->transaction;
-  for (const size_t position : positions) {
-    transaction.recipients.push_back(task_->recipients[position].recipient);
-  }
+  std::vector<size_t> positions = host_failover_.Due();
+  if (positions.empty()) co_return;
+  smtp::Transaction transaction = NextTransaction(*task_, &positions);
+  const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
   StoredContent stored(runner_.store_, task_->bodies);
-  smtp::FittedContent content(stored);
+  RenderedContent rendered;
+  if (task_->templated != nullptr) {
+    const bool ready = co_await Render(positions, stored, rendered, &transaction);
+    if (!ready) co_return;
+  }
+  smtp::FittedContent content(task_->templated ? rendered : static_cast<smtp::StoredBody&>(stored));
   absl::StatusOr<smtp::Transaction> fitted =
       co_await content.Fit(connection_->capabilities(), std::move(transaction));
   if (!fitted.ok()) {
@@ -326,9 +410,13 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     Log(LogLevel::kInfo, "converted",
         {{"queue_id", task_->queue_id}, {"reason", content.converted()}});
   }
-  SignedContent leaving(content, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
-  absl::Status signing =
-      co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
+  PrefixedContent prefixed(content);
+  SignedContent leaving(prefixed, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
+  absl::Status signing;
+  if (tokens != nullptr && !tokens->fields.empty()) signing = co_await prefixed.AddFields(tokens);
+  if (signing.ok()) {
+    signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
+  }
   if (!signing.ok()) {
     TakeOwnFailure(signing, stored.unreadable());
     co_return;
@@ -338,7 +426,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     AwaitKey(positions, leaving.key_problem());
     co_return;
   }
-  fitted->content_bytes += leaving.field_bytes();
+  fitted->content_bytes += prefixed.field_bytes() + leaving.field_bytes();
   smtp::TransactionResult result = co_await connection_->Send(*std::move(fitted), leaving, *this);
   if (!result.own_failure.ok() && !result.dot_sent) {
     TakeOwnFailure(result.own_failure, stored.unreadable());

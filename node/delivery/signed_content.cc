@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/suppression/send_check.h"
 
 namespace holdfast::node {
 namespace {
@@ -72,7 +73,8 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
       keys_->For(domain, also);
   if (!keys.ok()) key_problem_ = std::string(Message(keys.status()));
   if (!keys.ok() || keys->empty()) co_return absl::OkStatus();
-  smtp::DkimContent whole(smtp::DkimContent::kAll, stamps_);
+  smtp::DkimContent whole(smtp::DkimContent::kAll, stamps_,
+                          mail.stream != nullptr && mail.stream->origin.bulk);
   read = co_await Read(whole);
   if (!read.ok()) co_return read;
   std::string all;

@@ -27,7 +27,7 @@ absl::Status DkimContent::Finish() {
   normal_.clear();
   lines_.Finish(&normal_);
   if (!Take(normal_)) return absl::InvalidArgumentError("its header is too long");
-  HOLDFAST_ASSIGN_OR_RETURN(fields_, SelectFields(header_.fields(), stamps_));
+  HOLDFAST_ASSIGN_OR_RETURN(fields_, SelectFields(header_.fields(), stamps_, bulk_));
   body_hash_ = body_.Finish();
   return absl::OkStatus();
 }

@@ -34,7 +34,9 @@ namespace holdfast::smtp {
 class DkimContent {
  public:
   enum What { kHeader, kAll };
-  explicit DkimContent(What what, Stamps stamps = Stamps::kKept) : what_(what), stamps_(stamps) {}
+  // See SelectFields() for `stamps` and `bulk`.
+  explicit DkimContent(What what, Stamps stamps = Stamps::kKept, bool bulk = false)
+      : what_(what), stamps_(stamps), bulk_(bulk) {}
 
   // False once no more input is needed.
   bool Feed(std::string_view piece);
@@ -48,6 +50,7 @@ class DkimContent {
 
   const What what_;
   const Stamps stamps_;
+  const bool bulk_;
   ContentScanner lines_{BareLineEnds::kNormalise};
   std::string normal_;
   DkimHeader header_;

@@ -15,6 +15,7 @@ constexpr size_t kSignedFieldsMax = 50;
 struct SignedName {
   std::string_view name;  // As written in h=.
   bool oversigned;        // Listed once more than it occurs.
+  bool only_bulk = false;
 };
 constexpr SignedName kSignedNames[] = {
     {"From", true},
@@ -33,6 +34,9 @@ constexpr SignedName kSignedNames[] = {
     {"List-Id", false},
     {"List-Unsubscribe", false},
     {"List-Unsubscribe-Post", false},
+    {"Feedback-ID", false, true},
+    {"CFBL-Address", false, true},
+    {"CFBL-Feedback-ID", false, true},
 };
 
 }  // namespace
@@ -88,12 +92,13 @@ Stamps StampsAt(std::string_view host) {
   return is_ses ? Stamps::kReplaced : Stamps::kKept;
 }
 
-absl::StatusOr<SignedFields> SelectFields(const std::vector<DkimHeaderField>& fields,
-                                          Stamps stamps) {
+absl::StatusOr<SignedFields> SelectFields(const std::vector<DkimHeaderField>& fields, Stamps stamps,
+                                          bool bulk) {
   SignedFields chosen;
   for (const SignedName& wanted : kSignedNames) {
     const std::string name = ToLowerAscii(wanted.name);
-    if (stamps == Stamps::kReplaced && (name == "date" || name == "message-id")) continue;
+    const bool is_stamp = name == "date" || name == "message-id" || name == "feedback-id";
+    if ((stamps == Stamps::kReplaced && is_stamp) || (wanted.only_bulk && !bulk)) continue;
     size_t found = 0;
     // RFC 6376 5.4.2: the last one first.
     for (auto field = fields.rbegin(); field != fields.rend(); ++field) {

@@ -59,13 +59,13 @@ struct SignedFields {
   std::vector<std::string_view> names;  // For h=, in the order in which they are hashed.
   std::string canonical;                // The canonicalized fields to hash.
 };
-// Whether the next hop replaces Message-ID and Date, which would break a signature over them.
+// Whether the next hop replaces Message-ID, Date and Feedback-ID, which breaks their signature.
 enum class Stamps { kKept, kReplaced };
 // `host`: the next hop's name in lower case. Only Amazon SES is known to replace them.
 Stamps StampsAt(std::string_view host);
 
-// kInvalidArgument: a field occurs too often.
+// `bulk`: also the fields for feedback loops. kInvalidArgument: a field occurs too often.
 absl::StatusOr<SignedFields> SelectFields(const std::vector<DkimHeaderField>& fields,
-                                          Stamps stamps = Stamps::kKept);
+                                          Stamps stamps = Stamps::kKept, bool bulk = false);
 
 }  // namespace holdfast::smtp

@@ -270,11 +270,13 @@ void MailChecker::OnDot(NodeId node, uint64_t boot_id, const std::string& sender
 void MailChecker::OnTaken(const std::string& sender, const std::vector<std::string>& recipients,
                           const std::string& content) {
   if (sender.empty()) return OnNotice(content);
+  std::string_view sent = content;
+  if (sent.starts_with("Feedback-ID: ")) sent.remove_prefix(sent.find('\n') + 1);  // Bulk mail.
   for (const std::string& address : recipients) {
     const auto found = recipients_.find(address);
     if (found == recipients_.end()) return Fail("a remote got mail to a stranger: " + address);
     Recipient& recipient = found->second;
-    if (messages_.at(recipient.token).content != content) {
+    if (messages_.at(recipient.token).content != sent) {
       Fail("a remote got other content than was sent to " + address);
     }
     // Before the last one an attempt was in doubt; that it was may be recorded later.

@@ -1,0 +1,409 @@
+// `holdfast suppression ...`: the table of addresses that mail in streams is not sent to.
+#include <absl/time/clock.h>
+#include <absl/time/time.h>
+#include <fmt/ranges.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "base/utf8.h"
+#include "ops/cli/formats/mailing_list.h"
+#include "ops/cli/list_input.h"
+#include "ops/cli/output/table_print.h"
+#include "ops/cli/session.h"
+#include "proto/suppression.grpc.pb.h"
+
+namespace holdfast::cli {
+namespace {
+
+using SuppressionStub = admin::SuppressionTable::Stub;
+using SuppressionChoice = std::shared_ptr<admin::SuppressionSelection>;
+
+constexpr std::string_view kSuppressionColumns[] = {
+    "address", "hash", "owner", "stream", "reason", "since", "until", "note", "forgotten"};
+
+// --user, --trusted-clients, --everybody, --stream and --reason.
+SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
+  const auto scope = std::make_shared<admin::SuppressionSelection>();
+  CLI::Option* const user =
+      verb->add_option_function<std::string>(
+              "--user", [scope](const std::string& name) { scope->set_owner(name); },
+              adds ? "stop only this user's mail" : "only rows for this user's mail")
+          ->type_name("NAME");
+  CLI::Option* const trusted =
+      verb->add_flag_callback(
+              "--trusted-clients", [scope] { scope->set_owner(""); },
+              adds ? "stop only mail that has no user" : "only rows for mail that has no user")
+          ->excludes(user);
+  verb->add_flag_callback(
+          "--everybody", [scope] { scope->set_owner("*"); },
+          adds ? "stop everybody's mail; the default" : "only rows for everybody's mail")
+      ->excludes(user)
+      ->excludes(trusted);
+  verb->add_option_function<std::string>(
+          "--stream", [scope](const std::string& name) { scope->set_stream(name); },
+          adds ? "stop only mail in this stream; default: all streams"
+               : "only rows for this stream")
+      ->type_name("NAME");
+  verb->add_option(
+          "--reason", *scope->mutable_reason(),
+          adds ? "why the address is suppressed; default: manual" : "only rows with this reason")
+      ->check(CLI::IsMember(std::vector<std::string>{"manual", "unknown_recipient", "mailbox_full",
+                                                     "complaint", "unsubscribe"}));
+  return scope;
+}
+
+// Options that were given replace what the entry has.
+void ApplySuppressionScope(const admin::SuppressionSelection& scope,
+                           admin::SuppressionEntry* entry) {
+  if (scope.has_owner()) entry->set_owner(scope.owner());
+  if (scope.has_stream()) entry->set_stream(scope.stream());
+  if (!scope.reason().empty()) entry->set_reason(scope.reason());
+}
+
+std::string SuppressionOwnerText(const std::string& owner) {
+  if (owner.empty()) return "trusted clients";
+  return owner == "*" ? "everybody" : format("user {}", Shown(owner));
+}
+
+// False when a call failed.
+bool ForEachSuppressionPage(Session& session, admin::SuppressionListRequest request,
+                            const std::function<void(admin::SuppressionListResponse&)>& take) {
+  do {
+    session.AllowSeconds(session.options().timeout_seconds);
+    admin::SuppressionListResponse page;
+    if (!session.Call(&SuppressionStub::SuppressionList, request, &page)) return false;
+    request.set_page_token(page.next_page_token());
+    take(page);
+  } while (!request.page_token().empty());
+  return true;
+}
+
+void RunSuppressionAdd(Session& session, const admin::SuppressionSelection& scope,
+                       admin::SuppressionEntry entry) {
+  entry.set_owner("*");
+  ApplySuppressionScope(scope, &entry);
+  admin::SuppressionAddRequest request;
+  *request.add_entries() = entry;
+  admin::SuppressionAddResponse response;
+  if (!session.Call(&SuppressionStub::SuppressionAdd, request, &response)) return;
+  if (!response.problems().empty()) return session.Fail(response.problems(0).text());
+  if (entry.forgotten()) {
+    admin::SuppressionRemoveRequest erase;
+    erase.mutable_selection()->set_address(entry.address());
+    if (scope.has_owner()) erase.mutable_selection()->set_owner(scope.owner());
+    erase.set_forget(true);
+    erase.set_keep_suppressed(true);
+    admin::SuppressionRemoveResponse erased;
+    if (!session.Call(&SuppressionStub::SuppressionRemove, erase, &erased)) return;
+  }
+  if (session.json()) return session.PrintJson(response);
+  session.out() << format(
+      "{} {} suppressed for {}, in {}{}\n", Shown(entry.address()),
+      response.added() > 0 ? "is now" : "was already", SuppressionOwnerText(entry.owner()),
+      entry.stream().empty() ? "all streams" : format("stream {}", entry.stream()),
+      entry.forgotten() ? "; only its hash is stored" : "");
+}
+
+void AddSuppressionAdd(CLI::App* group, Session& session) {
+  CLI::App* const verb = group->add_subcommand("add", "Stop mail in streams to an address");
+  const auto entry = std::make_shared<admin::SuppressionEntry>();
+  verb->add_option("ADDRESS", *entry->mutable_address(), "the recipient")->required();
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
+  verb->add_option("--note", *entry->mutable_note(), "stored with the row; at most 200 bytes");
+  verb->add_flag_callback(
+      "--forget", [entry] { entry->set_forgotten(true); },
+      "store only a hash of the address, and erase it from its other rows");
+  verb->footer(
+      "Queued mail is stopped too. Mail outside streams is not checked against this table.\n"
+      "Examples:\n"
+      "  holdfast suppression add anna@example.com --note \"asked by phone\"\n"
+      "  holdfast suppression add anna@example.com --user shop --stream news --reason unsubscribe");
+  session.OnChange(verb, [&session, scope, entry] { RunSuppressionAdd(session, *scope, *entry); });
+}
+
+void AddSuppressionRemove(CLI::App* group, Session& session) {
+  CLI::App* const verb = group->add_subcommand("remove", "Allow mail to an address again");
+  const auto request = std::make_shared<admin::SuppressionRemoveRequest>();
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, or its hash")->required();
+  verb->add_option("--note", *request->mutable_reason(), "recorded in the audit log");
+  verb->add_flag_callback(
+      "--forget", [request] { request->set_forget(true); }, "also erase the address from its rows");
+  verb->footer(
+      "Without options, the suppressions of all users and streams are removed.\n"
+      "Examples:\n"
+      "  holdfast suppression remove anna@example.com --user shop --note \"subscribed again\"");
+  session.OnChange(verb, [&session, scope, request] {
+    *request->mutable_selection() = *scope;
+    admin::SuppressionRemoveResponse response;
+    if (!session.Call(&SuppressionStub::SuppressionRemove, *request, &response)) return;
+    if (response.rows() == 0) {
+      return session.Fail(
+          format("{0} has no such suppression; `holdfast suppression show {0}` shows its rows",
+                 Shown(scope->address())));
+    }
+    if (session.json()) return session.PrintJson(response);
+    session.out() << format("removed {} of {}{}\n", CountOf(response.rows(), "suppression"),
+                            Shown(scope->address()),
+                            request->forget() ? ", and erased the address" : "");
+  });
+}
+
+void PrintSuppressions(const admin::SuppressionListResponse& rows, std::ostream& out) {
+  Table table({{"MAIL OF"}, {"STREAM"}, {"REASON"}, {"SINCE"}, {"STATE"}, {"NOTE"}});
+  for (const admin::SuppressionEntry& row : rows.entries()) {
+    std::string state = "suppressed";
+    if (row.has_removed()) {
+      state = format("removed {}", TimeText(row.removed()));
+    } else if (row.has_until()) {
+      const bool is_over = row.until().seconds() <= absl::ToUnixSeconds(absl::Now());
+      state = format("{} {}", is_over ? "expired" : "suppressed until", TimeText(row.until()));
+    }
+    table.AddRow({SuppressionOwnerText(row.owner()),
+                  row.stream().empty() ? "all" : Shown(row.stream()), row.reason(),
+                  TimeText(row.since()), state,
+                  row.forgotten() ? "(address erased)" : ReasonText(row.note())});
+  }
+  table.Print(out);
+}
+
+void AddSuppressionShow(CLI::App* group, Session& session) {
+  CLI::App* const verb =
+      group->add_subcommand("show", "Show whether, why and since when an address is suppressed");
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, or its hash")->required();
+  verb->footer("Examples:\n  holdfast suppression show anna@example.com");
+  session.OnRun(verb, [&session, scope] {
+    if (scope->address().empty()) return session.Fail("the address is empty");
+    admin::SuppressionListRequest request;
+    *request.mutable_selection() = *scope;
+    request.set_inactive(true);
+    admin::SuppressionListResponse all;
+    const auto take = [&all](auto& page) { all.mutable_entries()->MergeFrom(page.entries()); };
+    if (!ForEachSuppressionPage(session, request, take)) return;
+    if (session.json()) return session.PrintJson(all);
+    if (!all.entries().empty()) return PrintSuppressions(all, session.out());
+    session.out() << format("{} is not in the suppression table\n", Shown(scope->address()));
+  });
+}
+
+std::string ExportedTime(const google::protobuf::Timestamp& time) {
+  if (time.seconds() == 0) return "";
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E6SZ",
+                          absl::FromUnixSeconds(time.seconds()) + absl::Nanoseconds(time.nanos()),
+                          absl::UTCTimeZone());
+}
+
+void AddSuppressionExport(CLI::App* group, Session& session) {
+  CLI::App* const verb =
+      group->add_subcommand("export", "Write the suppressions in force as CSV, ordered by hash");
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  verb->footer(
+      "With --output json, it writes one JSON object in each line.\n"
+      "Examples:\n"
+      "  holdfast suppression export > suppressions.csv\n"
+      "  holdfast suppression export --user shop --reason unsubscribe");
+  session.OnRun(verb, [&session, scope] {
+    admin::SuppressionListRequest request;
+    *request.mutable_selection() = *scope;
+    std::string text = format("{}\n", fmt::join(kSuppressionColumns, ","));
+    ForEachSuppressionPage(session, request, [&](const admin::SuppressionListResponse& page) {
+      for (const admin::SuppressionEntry& row : page.entries()) {
+        if (session.json()) {
+          session.PrintJson(row);
+          continue;
+        }
+        text += format("{},{},{},{},{},{},{},{},{}\n", SpreadsheetCell(row.address()), row.hash(),
+                       SpreadsheetCell(row.owner()), SpreadsheetCell(row.stream()), row.reason(),
+                       ExportedTime(row.since()), ExportedTime(row.until()),
+                       SpreadsheetCell(row.note()), row.forgotten() ? "yes" : "");
+      }
+      if (!session.json()) session.out() << std::exchange(text, "");
+    });
+    if (!session.out().flush()) session.Fail("the export could not be written completely");
+  });
+}
+
+// Sends a file's rows in calls of bounded size, and collects the results.
+class SuppressionImport {
+ public:
+  SuppressionImport(Session& session, std::string path, const admin::SuppressionSelection& scope)
+      : session_(session), path_(std::move(path)), scope_(scope) {
+    request_.set_skip_invalid(true);
+    request_.set_source(MendUtf8(ListPlace(path_, 0)));
+  }
+
+  void Run(std::string_view bytes, const MailingListOptions& options) {
+    const auto take = [this](size_t line, std::string_view address, const auto& cells) {
+      if (!failed_) Take(line, address, cells);
+    };
+    const MailingList list = ReadMailingList(bytes, options, take, &problems_, &header_);
+    for (const std::string& note : list.notes) session_.err() << "note: " << note << "\n";
+    if (!failed_ && !lines_.empty()) Flush();
+    if (failed_) {
+      return session_.Fail("the import is incomplete; repeat it, which skips the rows that exist");
+    }
+    Report();
+  }
+
+ private:
+  static constexpr size_t kRowsPerCall = 10'000;
+  static constexpr size_t kBytesPerCall = 2 << 20;
+
+  // Removes the apostrophe that SpreadsheetCell() puts before a formula.
+  static std::string Unguarded(const std::string& cell) {
+    const bool is_guarded = cell.size() > 1 && cell.front() == '\'' &&
+                            std::string_view("=+-@").find(cell[1]) != std::string_view::npos;
+    return cell.substr(is_guarded ? 1 : 0);
+  }
+
+  static bool ReadTime(const std::string& cell, google::protobuf::Timestamp* out) {
+    absl::Time time;
+    if (!absl::ParseTime(absl::RFC3339_full, cell, &time, nullptr)) return false;
+    const timespec parts = absl::ToTimespec(time);
+    out->set_seconds(parts.tv_sec);
+    out->set_nanos(static_cast<int32_t>(parts.tv_nsec));
+    return true;
+  }
+
+  // The cells are in the order of kSuppressionColumns.
+  static bool ReadExported(const std::vector<std::string>& cells, admin::SuppressionEntry* entry) {
+    entry->set_address(Unguarded(cells[0]));
+    entry->set_hash(cells[1]);
+    entry->set_owner(Unguarded(cells[2]));
+    entry->set_stream(Unguarded(cells[3]));
+    entry->set_reason(cells[4]);
+    entry->set_note(Unguarded(cells[7]));
+    entry->set_forgotten(cells[8] == "yes");
+    return ReadTime(cells[5], entry->mutable_since()) &&
+           (cells[6].empty() || ReadTime(cells[6], entry->mutable_until()));
+  }
+
+  void Take(size_t line, std::string_view address, const std::vector<std::string>& cells) {
+    admin::SuppressionEntry entry;
+    if (!std::equal(header_.columns.begin(), header_.columns.end(), std::begin(kSuppressionColumns),
+                    std::end(kSuppressionColumns))) {
+      entry.set_address(MendUtf8(address));
+      entry.set_owner("*");
+    } else if (!ReadExported(cells, &entry)) {
+      return problems_.Add(line, "`since` or `until` is not a time like 2026-01-02T03:04:05Z");
+    }
+    ApplySuppressionScope(scope_, &entry);
+    const size_t size = entry.ByteSizeLong();
+    if (size > kBytesPerCall / 1000) return problems_.Add(line, "the row is too long");
+    bytes_ += size;
+    *request_.add_entries() = std::move(entry);
+    lines_.push_back(line);
+    if (lines_.size() == kRowsPerCall || bytes_ >= kBytesPerCall) Flush();
+  }
+
+  void Flush() {
+    session_.AllowSeconds(session_.options().timeout_seconds);
+    admin::SuppressionAddResponse part;
+    failed_ = !session_.Call(&SuppressionStub::SuppressionAdd, request_, &part);
+    total_.set_added(total_.added() + part.added());
+    total_.set_existed(total_.existed() + part.existed());
+    total_.set_removed_later(total_.removed_later() + part.removed_later());
+    unlisted_ += part.invalid() - static_cast<uint64_t>(part.problems_size());
+    for (const auto& problem : part.problems()) {
+      problems_.Add(problem.index() < lines_.size() ? lines_[problem.index()] : 0, problem.text());
+    }
+    request_.clear_entries();
+    request_.set_continued(total_.added() > 0);
+    lines_.clear();
+    bytes_ = 0;
+  }
+
+  void Report() {
+    total_.set_invalid(problems_.count() + unlisted_);
+    if (session_.json()) {
+      session_.PrintJson(total_);
+    } else {
+      session_.out() << format("{} added, {} already suppressed", CountText(total_.added()),
+                               CountText(total_.existed()));
+      if (total_.removed_later() > 0) {
+        session_.out() << format(", {} skipped because they were removed after the export",
+                                 CountText(total_.removed_later()));
+      }
+      session_.out() << "\n";
+    }
+    if (problems_.empty()) return;
+    for (const ListProblem& problem : problems_.first()) {
+      session_.Fail(format("{}: {}", ListPlace(path_, problem.line), Shown(problem.text)));
+    }
+    session_.Fail(format("{} in the file; the other rows were imported. Correct it and repeat",
+                         CountOf(total_.invalid(), "problem")));
+  }
+
+  Session& session_;
+  const std::string path_;
+  const admin::SuppressionSelection scope_;
+  MailingList header_;
+  ListProblems problems_;
+  uint64_t unlisted_ = 0;  // Invalid rows that the node only counted.
+  admin::SuppressionAddRequest request_;
+  std::vector<size_t> lines_;  // Of the request's entries.
+  size_t bytes_ = 0;
+  admin::SuppressionAddResponse total_;
+  bool failed_ = false;
+};
+
+void AddSuppressionImport(CLI::App* group, Session& session) {
+  CLI::App* const verb = group->add_subcommand("import", "Add the addresses of a CSV file");
+  const auto path = std::make_shared<std::string>();
+  const auto options = std::make_shared<MailingListOptions>();
+  verb->add_option("FILE", *path, "CSV, or one address in each line; - is standard input")
+      ->required();
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
+  verb->add_option("--address-column", options->address_column,
+                   "the column with the addresses, if its name is not recognized")
+      ->type_name("NAME");
+  verb->footer(
+      "A file from `holdfast suppression export` keeps its users, streams, reasons and times.\n"
+      "Bad rows are listed and skipped. Repeating an import is safe.\n"
+      "Examples:\n"
+      "  holdfast suppression import bounces.csv --user shop --reason unknown_recipient");
+  session.OnChange(verb, [&session, path, options, scope] {
+    const std::optional<std::string> bytes = ReadListFile(session, *path);
+    if (bytes) SuppressionImport(session, *path, *scope).Run(*bytes, *options);
+  });
+}
+
+void AddSuppressionRotateKey(CLI::App* group, Session& session) {
+  CLI::App* const verb = group->add_subcommand(
+      "rotate-key", "Use a new key for the return paths and unsubscribe links of new mail");
+  verb->footer(
+      "The cluster creates the first key itself. Links in mail that was sent stay valid.\n"
+      "Examples:\n  holdfast suppression rotate-key");
+  session.OnChange(verb, [&session] {
+    admin::SuppressionRotateKeyResponse response;
+    if (!session.Call(&SuppressionStub::SuppressionRotateKey, {}, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    session.out() << "mail that is accepted from now on uses a new key\n";
+  });
+}
+
+}  // namespace
+
+void AddSuppression(CLI::App& app, Session& session) {
+  CLI::App* const group =
+      app.add_subcommand("suppression", "Manage addresses that mail in streams is not sent to");
+  group->require_subcommand(1);
+  group->footer(
+      "Examples:\n"
+      "  holdfast suppression show anna@example.com\n"
+      "  holdfast suppression import bounces.csv --user shop");
+  AddSuppressionAdd(group, session);
+  AddSuppressionRemove(group, session);
+  AddSuppressionShow(group, session);
+  AddSuppressionImport(group, session);
+  AddSuppressionExport(group, session);
+  AddSuppressionRotateKey(group, session);
+}
+
+}  // namespace holdfast::cli
