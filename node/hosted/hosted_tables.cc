@@ -11,14 +11,6 @@
 namespace holdfast::node {
 namespace {
 
-HostedSettings DecodeHostedSettings(const std::string& value) {
-  admin::HostedDomain row;
-  // A restored row comes from a file. Without a primary, the domain's mail waits until an operator
-  // replaces the row; a CHECK would stop every node, at every start.
-  if (!row.ParseFromString(value)) return {"", std::string(kDefaultProfile), ""};
-  return {row.primary(), row.profile(), row.contact()};
-}
-
 void PublishHostedDomains(const TableUpdate& update, PolicyHolder& holder) {
   const std::shared_ptr<const PolicySnapshot> policy = holder.Current();
   const HostedDomains& before = *policy->hosted_domains();
@@ -61,6 +53,14 @@ std::string EncodeHostedSettings(const HostedSettings& settings) {
   row.set_profile(settings.profile_name);
   row.set_contact(settings.contact);
   return row.SerializeAsString();
+}
+
+HostedSettings DecodeHostedSettings(const std::string& value) {
+  admin::HostedDomain row;
+  // A restored row comes from a file. Without a primary, the domain's mail waits until an operator
+  // replaces the row; a CHECK would stop every node, at every start.
+  if (!row.ParseFromString(value)) return {"", std::string(kDefaultProfile), ""};
+  return {row.primary(), row.profile(), row.contact()};
 }
 
 std::vector<std::string> AliasTargets(std::string_view value) {

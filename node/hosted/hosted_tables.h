@@ -32,6 +32,8 @@ std::string ListKey(std::string_view local_part);
 std::string LocalPartOfKey(std::string_view key);
 
 std::string EncodeHostedSettings(const HostedSettings& settings);
+// A row that cannot be decoded gives settings without a primary.
+HostedSettings DecodeHostedSettings(const std::string& value);
 std::vector<std::string> AliasTargets(std::string_view value);
 
 struct ListEntry {

@@ -20,6 +20,7 @@
 #include "node/admin/admin_views.h"
 #include "node/common/version.h"
 #include "node/config/config_reader.h"
+#include "node/control/hosted_domains.h"
 #include "node/groups/propose_and_wait.h"
 #include "node/records/record_store.h"
 #include "node/services/audit_service.h"
@@ -242,9 +243,17 @@ absl::Status BackupService::Restore(const AdminCall& call,
   }
   // The rows are staged first, so that a damaged file changes nothing, and are switched last,
   // because hosted domains name profiles of the policy.
-  TableRestore tables(parts_.tables, {.force = request.force(), .dry_run = request.dry_run()},
-                      response);
+  const std::shared_ptr<const PolicySnapshot> current = parts_.policy.Current();
+  const PolicySettings& in_effect = backup.policies().empty() ? current->settings() : policy;
+  TableRestore tables(parts_.tables, {request.force(), request.dry_run(), &in_effect}, response);
   if (!backup.tables().empty()) HOLDFAST_RETURN_IF_ERROR(read_rows(tables));
+  const std::vector<ConfigProblem> problems =
+      HostedConflicts(in_effect, *current->hosted_domains());
+  if (!problems.empty()) {
+    return MakeStatus(StatusCode::kFailedPrecondition,
+                      "the backup's policy does not fit this cluster: {}; nothing was changed",
+                      problems.front().text);
+  }
   if (request.dry_run()) return absl::OkStatus();
   HOLDFAST_RETURN_IF_ERROR(CarryOut(call, request.reason(), plan, backup));
   return Annotate(tables.Commit({call.Audited(), "restore", request.reason(),

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/hosted/hosted_tables.h"
 
 namespace holdfast::node {
 namespace {
@@ -114,6 +115,9 @@ absl::Status TableRestore::BeginList(const admin::BackupList& list) {
 
 absl::Status TableRestore::AddRow(std::string_view key, std::string_view value) {
   ++list_->rows;
+  if (list_->table == kHostedDomainsTable && options_.policy != nullptr) {
+    HOLDFAST_RETURN_IF_ERROR(CheckHostedDomain(key, value));
+  }
   if (list_->existing && !list_->conflicts) {
     HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found,
                               store_.reader().Find(list_->table, list_->name, key));
@@ -124,6 +128,23 @@ absl::Status TableRestore::AddRow(std::string_view key, std::string_view value) 
     }
   }
   return options_.dry_run ? absl::OkStatus() : load_.Put(list_->table, list_->name, key, value);
+}
+
+absl::Status TableRestore::CheckHostedDomain(std::string_view key, std::string_view value) {
+  const HostedSettings settings = DecodeHostedSettings(std::string(value));
+  if (!list_->name.empty() || settings.primary.empty()) return MalformedRows();
+  if (const auto why = PolicyConflict(*options_.policy, std::string(key), settings.profile_name)) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "the backup hosts {}, but {}; nothing was changed", MendUtf8(key), *why);
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, store_.reader().Find(list_->table, "", key));
+  if (!found.row) ++list_->new_domains;
+  if (list_->new_domains + (list_->existing ? list_->existing->rows : 0) > kHostedDomainsMax) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "the cluster would host more than {} domains; nothing was changed",
+                      kHostedDomainsMax);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status TableRestore::EndList() {

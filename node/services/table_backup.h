@@ -18,6 +18,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "node/config/settings.h"
 #include "node/tables/table_load.h"
 #include "node/tables/table_store.h"
 #include "proto/backup.pb.h"
@@ -35,6 +36,9 @@ class TableRestore {
   struct Options {
     bool force = false;
     bool dry_run = false;
+    // The policy that will be in effect. Hosted domains that conflict with it are refused.
+    // Null: they are not checked.
+    const PolicySettings* policy = nullptr;
   };
 
   // Adds the sizes of the tables, and what is replaced, to `summary`, which outlives it.
@@ -54,11 +58,13 @@ class TableRestore {
     std::string name;
     std::optional<TableList> existing;
     uint64_t rows = 0;
+    uint64_t new_domains = 0;
     bool conflicts = false;
   };
 
   absl::Status BeginList(const admin::BackupList& list);
   absl::Status AddRow(std::string_view key, std::string_view value);
+  absl::Status CheckHostedDomain(std::string_view key, std::string_view value);
   absl::Status EndList();
   absl::Status NoteConflict();
 

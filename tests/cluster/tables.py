@@ -174,6 +174,15 @@ def a_backup_has_the_tables(world):
         expect_lists(world, new)
 
 
+def a_restore_refuses_a_policy_without_a_domains_profile(world):
+    with harness.Node(harness.NodeOptions(policy_extra='domain_profiles { name: "own" }')) as new:
+        new.start()
+        new.cli("hosted", "add", "own.example", "--primary", "[192.0.2.1]", "--profile", "own")
+        refused = new.cli("restore", str(world.backup), "--force", check=False)
+        expect(refused.returncode == 1 and "no profile `own`" in refused.stderr, refused.stderr)
+        expect_equal((exported(new), new.status()["policy_version"]), ([], "1"), "lists and policy")
+
+
 def a_survivor_keeps_the_tables(world):
     last = world.cluster.nodes[0]
     for node in world.cluster.nodes[1:]:
@@ -225,6 +234,7 @@ CASES = (
     ("a snapshot has the tables", a_snapshot_has_the_tables),
     ("the overview shows a primary that is down", the_overview_shows_a_primary_that_is_down),
     ("a backup has the tables", a_backup_has_the_tables),
+    ("a restore refuses a policy without a domain's profile", a_restore_refuses_a_policy_without_a_domains_profile),
     ("a survivor keeps the tables", a_survivor_keeps_the_tables),
 )
 
