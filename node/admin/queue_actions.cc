@@ -15,6 +15,7 @@
 #include "node/admin/queue_position.h"
 #include "node/bounce/backscatter.h"
 #include "node/bounce/notice_writer.h"
+#include "node/dispatch/keep_stamp.h"
 #include "node/groups/group_tables.h"
 #include "node/groups/propose_and_wait.h"
 #include "node/groups/waiter.h"
@@ -104,6 +105,7 @@ command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCa
   const NoticeWriter writer(parts_.store, message.group, parts_.hostname, parts_.next_queue_id);
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
+  StampKeepPeriods(message.view.row.envelope(), *policy, &bounce);
   for (MadeNotice& made : writer.Make(message.view, facts, *policy, now)) {
     command::Enqueue& enqueue = *bounce.add_notices()->mutable_enqueue();
     enqueue = made.enqueue;

@@ -16,6 +16,17 @@
 
 namespace holdfast::node {
 
+// 0 unless the recipient with this index is in a hosted domain that keeps copies.
+inline uint32_t KeepSecondsOf(const command::Envelope& envelope, uint32_t recipient,
+                              const PolicySnapshot& policy) {
+  const HostedDomain* const domain =
+      policy.Hosted(envelope.recipients(static_cast<int>(recipient)).destination());
+  if (domain == nullptr) return 0;
+  return static_cast<uint32_t>(
+      std::clamp<int64_t>(absl::ToInt64Seconds(domain->profile->keep_delivered), 0,
+                          std::numeric_limits<uint32_t>::max()));
+}
+
 // A longer period that the outcome already has stays.
 inline void StampKeepPeriods(const command::Envelope& envelope, const PolicySnapshot& policy,
                              command::AttemptOutcome* outcome) {
@@ -24,12 +35,19 @@ inline void StampKeepPeriods(const command::Envelope& envelope, const PolicySnap
     if (one.result() == command::RESULT_DEFERRED || one.result() == command::RESULT_NOT_SENT) {
       continue;
     }
-    const HostedDomain* const domain =
-        policy.Hosted(envelope.recipients(static_cast<int>(one.recipient())).destination());
-    if (domain == nullptr) continue;
-    one.set_keep_seconds(static_cast<uint32_t>(
-        std::clamp<int64_t>(absl::ToInt64Seconds(domain->profile->keep_delivered),
-                            one.keep_seconds(), std::numeric_limits<uint32_t>::max())));
+    one.set_keep_seconds(
+        std::max(one.keep_seconds(), KeepSecondsOf(envelope, one.recipient(), policy)));
+  }
+}
+
+// The same for the recipients that an operator bounces.
+inline void StampKeepPeriods(const command::Envelope& envelope, const PolicySnapshot& policy,
+                             command::Bounce* bounce) {
+  for (int i = 0; i < bounce->recipients_size(); ++i) {
+    const uint32_t seconds = KeepSecondsOf(envelope, bounce->recipients(i), policy);
+    if (seconds == 0) continue;
+    bounce->mutable_keep_seconds()->Resize(bounce->recipients_size(), 0);
+    bounce->set_keep_seconds(i, std::max(bounce->keep_seconds(i), seconds));
   }
 }
 

@@ -221,6 +221,18 @@ def refused_mail_is_kept_and_redelivered():
         expect_equal(len(world.outside.records()), 0, "DSNs")
 
 
+def mail_that_an_operator_bounces_is_kept():
+    with World(profile='keep_delivered: "1h" dsn: ALWAYS') as world:
+        world.primary.stop()
+        accept(world, [ALICE], "bounced")
+
+        def bounced():
+            world.node.cli("queue", "bounce", "--destination", DOMAIN, "--reason", "test", check=False)
+            return world.outside.records()
+        cases.wait_until(bounced, SECONDS, "a DSN", poll=0.3)
+        wait_copies(world.node, 1)
+
+
 def redelivery_starts_slowly():
     with World(1, KEEP, postfix_primary=False) as world:
         node = world.node
@@ -344,6 +356,7 @@ if __name__ == "__main__":
         ("rolled-back mailboxes are refilled", rolled_back_mailboxes_are_refilled),
         ("bad selections are refused", bad_selections_are_refused),
         ("refused mail is kept and redelivered", refused_mail_is_kept_and_redelivered),
+        ("mail that an operator bounces is kept", mail_that_an_operator_bounces_is_kept),
         ("redelivery starts slowly", redelivery_starts_slowly),
         ("mail is read during an outage", mail_is_read_during_an_outage),
         ("copies expire and are evicted", copies_expire_and_are_evicted)]))
