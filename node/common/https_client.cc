@@ -93,6 +93,8 @@ struct FreeEasy {
 
 }  // namespace
 
+absl::Status CheckHttpsUrl(const HttpsRequest& request) { return TargetOf(request).status(); }
+
 struct HttpsClient::Impl {
   struct Fetching {
     HttpsRequest request;

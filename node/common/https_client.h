@@ -53,6 +53,9 @@ struct HttpsAnswer {
   std::string body;
 };
 
+// kInvalidArgument: Fetch() would refuse the request's URL.
+absl::Status CheckHttpsUrl(const HttpsRequest& request);
+
 class HttpsClient {
  public:
   static constexpr size_t kRequestsMax = 100;

@@ -140,6 +140,25 @@ absl::Status EventFeed::Read(GroupId group, const history::GroupCover& cover) {
   if (!found_any && cover.last_event() <= last && WasDropped(cover.last_event(), place)) {
     Miss(group, cover.last_event(), absl::InfinitePast(), absl::FromUnixMicros(cover.reached_us()));
   }
+  if (since_ != absl::InfinitePast() && reading.events.empty() && place.index <= last) {
+    place = {last + 1, 0};
+  }
+  return absl::OkStatus();
+}
+
+absl::Status EventFeed::Fill(GroupId group, const history::GroupCover& cover) {
+  Group& reading = groups_[group];
+  for (Place before = {0, 0}; reading.events.empty() && reading.read != before;) {
+    before = reading.read;
+    HOLDFAST_RETURN_IF_ERROR(Read(group, cover));
+  }
+  if (since_ == absl::InfinitePast()) return absl::OkStatus();
+  // The cursor passes the events before `since_`, so that whoever resumes need not read them.
+  if (reading.events.empty()) {
+    next_[group] = reading.read;
+  } else if (const auto& first = reading.events.front(); first.ordinal() != kBehindAll) {
+    next_[group] = {first.index(), first.ordinal()};
+  }
   return absl::OkStatus();
 }
 
@@ -148,7 +167,7 @@ absl::StatusOr<std::vector<admin::MailEvent>> EventFeed::Next() {
   for (const auto& [group, cover] : history_.covers()) {
     const auto [reading, is_new] = groups_.try_emplace(group);
     if (is_new) reading->second.read = next_[group];
-    if (reading->second.events.empty()) HOLDFAST_RETURN_IF_ERROR(Read(group, cover));
+    HOLDFAST_RETURN_IF_ERROR(Fill(group, cover));
   }
   // Groups have no common order, so they are merged by time for readability.
   std::vector<admin::MailEvent> events;

@@ -42,12 +42,16 @@ class EventFeed {
   static absl::StatusOr<Places> ReadCursor(std::string_view cursor);
   static std::string CursorOf(const Places& places);
 
-  EventFeed(const History& history, Places places) : history_(history), next_(std::move(places)) {}
+  // With `since`, it continues a feed that began at that time.
+  EventFeed(const History& history, Places places, absl::Time since = absl::InfinitePast())
+      : history_(history), since_(since), next_(std::move(places)) {}
   // Reads all events since that time.
   EventFeed(const History& history, absl::Time since);
 
   // The next batch of events; empty if there are none for now.
   absl::StatusOr<std::vector<admin::MailEvent>> Next();
+  // The position after all events that Next() has returned.
+  const Places& places() const { return next_; }
 
  private:
   struct Group {
@@ -56,6 +60,8 @@ class EventFeed {
   };
 
   absl::Status Read(GroupId group, const history::GroupCover& cover);
+  // Reads until the group has events in memory, or none are available.
+  absl::Status Fill(GroupId group, const history::GroupCover& cover);
   // Whether events from `place` on were pruned. `before` is the entry with events that precedes the
   // first remaining one.
   bool WasDropped(uint64_t before, const Place& place) const;

@@ -63,14 +63,15 @@ class IdReader {
   bool at_end_ = false;
 };
 
-// Tracks whether all recipients of a message are final. Later segments then have no events for it.
+// Tracks whether all recipients of a message are final. Later segments then have no events for it,
+// except for feedback about mail in a stream.
 class Ends {
  public:
   void Note(const std::string& queue_id, const admin::MailEvent& event) {
     constexpr std::array kEnds = std::to_array<std::string_view>(
         {"delivered", "bounced", "expired", "suppressed", "removed"});
     if (event.queue_id() != queue_id) return;
-    if (event.type() == "accepted") recipients_ = event.recipients_size();
+    if (event.type() == "accepted" && event.stream().empty()) recipients_ = event.recipients_size();
     if (std::find(kEnds.begin(), kEnds.end(), event.type()) != kEnds.end()) ++ended_;
   }
   bool all() const { return recipients_ > 0 && ended_ >= recipients_; }
@@ -79,6 +80,14 @@ class Ends {
   int recipients_ = 0;
   int ended_ = 0;
 };
+
+// Feedback may be in another group than its message, so it is sorted by time, after all else.
+int64_t FeedbackOrder(const admin::MailEvent& event) {
+  const std::string& type = event.type();
+  const bool is_feedback =
+      event.late() || type == "complained" || type == "unsubscribed" || type == "unclassified";
+  return is_feedback ? event.time().seconds() * 1'000'000 + event.time().nanos() / 1000 : 0;
+}
 
 // Visits the events of the entries that concern a message. They may include other messages' events.
 absl::Status VisitMessage(const Segment& segment, const std::string& queue_id,
@@ -328,7 +337,7 @@ absl::Status HistoryStore::Find(const Term& term, std::string_view below, absl::
 
 absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::string& queue_id,
                                                                 size_t events_max) const {
-  using Place = std::tuple<uint32_t, uint64_t, uint32_t>;
+  using Place = std::tuple<int64_t, uint32_t, uint64_t, uint32_t>;
   std::map<Place, admin::MailEvent> events;
   Message message;
   Ends ends;
@@ -341,7 +350,8 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
       return;
     }
     event.set_id(EventId(group, logged.index(), logged.ordinal()));
-    events[{group.value(), logged.index(), logged.ordinal()}] = std::move(event);
+    const Place place{FeedbackOrder(event), group.value(), logged.index(), logged.ordinal()};
+    events[place] = std::move(event);
   };
   for (const std::shared_ptr<const Segment>& segment : SegmentsSince(TimeOf(queue_id))) {
     HOLDFAST_RETURN_IF_ERROR(VisitMessage(*segment, queue_id, take));

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "node/history/event_feed.h"
+#include "node/history/event_reader.h"
 #include "node/peers/fake_peers.h"
 #include "queue/testing/test_queue.h"
 
@@ -56,6 +57,18 @@ class Log {
   void Deliver(uint32_t id) {
     Enqueue(id);
     End(id, command::RESULT_DELIVERED);
+  }
+
+  void Complain(uint32_t id, const std::string& user) {
+    command::Command command;
+    command.mutable_raise_state_version()->set_version(3);
+    Add(command, 0);
+    command::Feedback& feedback = *command.mutable_feedback();
+    feedback.set_kind(command::Feedback::COMPLAINT);
+    feedback.set_queue_id(TestId(id).ToString());
+    feedback.set_stamped_us(int64_t{id + 5} * 1'000'000);
+    feedback.set_user(user);
+    Add(command, 0);
   }
 
   uint64_t last() const { return entries_.size(); }
@@ -167,6 +180,33 @@ TEST_F(HistoryTest, KnowsAMessageThatHasLeft) {
               ElementsAre(TestId(2).ToString(), TestId(1).ToString()));
   EXPECT_THAT(FindTo(*history, "c@TWO.test"), ElementsAre(TestId(2).ToString()));
   EXPECT_THAT(FindTo(*history, "d@two.test"), IsEmpty());
+}
+
+TEST_F(HistoryTest, PagesHaveEachEventOfOneUserOnce) {
+  const auto history = Start("pages", alone_);
+  for (uint32_t id = 1; id <= 10; ++id) {
+    log_.Deliver(id);
+    log_.Complain(id, id % 2 == 0 ? "shop" : "other");
+  }
+  log_.GiveTo(*history, 1, log_.last());
+  EXPECT_THAT(TypesOf(*history, 2), ElementsAre("accepted", "delivered", "complained"));
+  EventQuery query;
+  query.filter.user = "shop";
+  query.since = absl::FromUnixSeconds(9);
+  query.events_max = 3;
+  std::vector<std::string> ids;
+  for (const size_t expected : {3, 1, 0}) {
+    const absl::StatusOr<EventPage> page = ReadEvents(history.get(), clock_, query);
+    ASSERT_TRUE(page.ok()) << page.status();
+    EXPECT_EQ(page->events.size(), expected);
+    EXPECT_EQ(page->more, expected == 3);
+    for (const admin::MailEvent& event : page->events) ids.push_back(event.queue_id());
+    query.after = page->cursor;
+  }
+  EXPECT_THAT(ids, ElementsAre(TestId(4).ToString(), TestId(6).ToString(), TestId(8).ToString(),
+                               TestId(10).ToString()));
+  query.after = "nonsense";
+  EXPECT_TRUE(absl::IsInvalidArgument(ReadEvents(history.get(), clock_, query).status()));
 }
 
 TEST_F(HistoryTest, WhatIsAppliedAgainAfterACrashIsThereOnce) {

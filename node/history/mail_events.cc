@@ -4,7 +4,8 @@
 #include <string>
 #include <variant>
 
-#include "node/history/bounce_class.h"
+#include "node/bounce/bounce_class.h"
+#include "queue/state/feedback.h"
 
 namespace holdfast::node {
 namespace {
@@ -27,6 +28,7 @@ const command::Enqueue* FindEnqueue(std::string_view queue_id, const command::Co
   };
   if (command.has_warn()) return among(command.warn().notices());
   if (command.has_bounce()) return among(command.bounce().notices());
+  if (command.has_mailing()) return among(command.mailing().change().notices());
   for (const command::AttemptOutcome& outcome : command.outcomes().attempts()) {
     if (const command::Enqueue* const found = among(outcome.notices())) return found;
   }
@@ -40,7 +42,6 @@ void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   event.set_client(envelope.client());
   event.set_client_name(envelope.client_name());
   event.set_ehlo(envelope.ehlo());
-  event.set_user(envelope.auth_user());
   event.set_policy_client(envelope.policy_client());
   event.set_client_tls(envelope.client_tls());
   event.set_from_address(envelope.from_address());
@@ -49,6 +50,35 @@ void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   event.set_sender_spf(envelope.sender_spf());
   event.set_listener(envelope.listener());
   event.set_node_id(envelope.node_id());
+}
+
+void SetLabels(const queue::MessageLabels& labels, MailEvent& event) {
+  event.set_stream(labels.stream);
+  event.set_mailing(labels.mailing);
+  event.set_campaign(labels.campaign);
+  for (const std::string& tag : labels.tags) event.add_tags(tag);
+  event.set_metadata(labels.metadata);
+}
+
+void SetFeedback(const command::Feedback& feedback, MailEvent& event) {
+  event.set_queue_id(feedback.queue_id());
+  event.set_sender(feedback.sender());
+  event.set_message_id(feedback.message_id());
+  if (!feedback.address().empty()) event.add_recipients(feedback.address());
+  event.set_user(feedback.user());
+  event.set_stream(feedback.stream());
+  event.set_mailing(feedback.mailing());
+  event.set_campaign(feedback.campaign());
+  *event.mutable_tags() = feedback.tags();
+  event.set_metadata(feedback.metadata());
+  event.set_remote(feedback.remote());
+  event.set_code(feedback.code());
+  event.set_enhanced(feedback.enhanced());
+  event.set_text(feedback.text());
+  event.set_bounce_class(feedback.bounce_class());
+  event.set_late(feedback.kind() == command::Feedback::BOUNCE ||
+                 feedback.kind() == command::Feedback::DELAY);
+  event.set_suppresses(feedback.suppress());
 }
 
 void SetReply(const queue::Reply& reply, MailEvent& event) {
@@ -73,7 +103,12 @@ class Maker {
     MailEvent& event = Begin("accepted", accepted.message, accepted.message.accepted);
     event.set_bytes(accepted.message.bytes);
     const command::Enqueue* const enqueue = FindEnqueue(event.queue_id(), command_);
-    if (enqueue != nullptr) SetEnvelope(enqueue->envelope(), event);
+    if (enqueue != nullptr) return SetEnvelope(enqueue->envelope(), event);
+    // The command that expands a mailing has no envelopes.
+    if (const queue::MessageLabels* const labels = accepted.message.labels.get()) {
+      event.add_recipients(labels->only_recipient);
+      event.set_from_address(labels->from_address);
+    }
   }
   void operator()(const queue::RecipientFinal& final) {
     const std::string_view type = queue::RecipientEndName(final.end);
@@ -114,6 +149,11 @@ class Maker {
       return;
     }
   }
+  void operator()(const queue::FeedbackRecorded& recorded) {
+    const command::Feedback& feedback = *recorded.feedback;
+    SetFeedback(feedback, Begin(queue::FeedbackEventType(feedback), {},
+                                absl::FromUnixMicros(feedback.stamped_us())));
+  }
   template <typename Other>
   void operator()(const Other&) {}
 
@@ -126,6 +166,8 @@ class Maker {
     event.mutable_queue_id()->assign(message.queue_id.text());
     event.set_sender(message.sender);
     event.set_message_id(message.message_id);
+    if (!message.user.empty()) event.set_user(message.user);
+    if (message.labels != nullptr) SetLabels(*message.labels, event);
     SetTime(at, event.mutable_time());
     return event;
   }

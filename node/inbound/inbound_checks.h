@@ -24,7 +24,15 @@ class InboundDns;
 
 class InboundChecks final : public smtp::SessionCheckSource {
  public:
-  enum Position : size_t { kBlocklists, kRecipients, kFilters, kSenderSpf, kEtrn, kPositions };
+  enum Position : size_t {
+    kBlocklists,
+    kReturnDomains,
+    kRecipients,
+    kFilters,
+    kSenderSpf,
+    kEtrn,
+    kPositions
+  };
 
   // Before Start().
   void Set(Position position, smtp::SessionCheckSource* source) { sources_[position] = source; }

@@ -14,6 +14,7 @@ namespace {
 
 // Only the fields that the figures need.
 std::optional<queue::Event> EventOf(const admin::MailEvent& event) {
+  if (event.late()) return std::nullopt;  // The figures count our own attempts.
   const absl::Time at =
       absl::FromUnixMicros(google::protobuf::util::TimeUtil::TimestampToMicroseconds(event.time()));
   const queue::Reply reply = {event.code(), event.enhanced(), event.text(), event.remote(), ""};

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "base/text.h"
-#include "node/history/bounce_class.h"
+#include "node/bounce/bounce_class.h"
 
 namespace holdfast::node {
 namespace {

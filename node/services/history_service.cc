@@ -3,7 +3,6 @@
 #include <google/protobuf/util/time_util.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <optional>
 #include <utility>
@@ -12,6 +11,7 @@
 #include "node/admin/admin_call.h"
 #include "node/common/guarded_clock.h"
 #include "node/history/event_feed.h"
+#include "node/history/event_reader.h"
 #include "node/history/mail_events.h"
 #include "proto/history.grpc.pb.h"
 #include "queue/state/queue_types.h"
@@ -31,10 +31,6 @@ constexpr int kFollowersMax = 4;
 constexpr absl::Duration kFreshTimeout = absl::Seconds(2);
 constexpr absl::Duration kCatchUpTimeout = absl::Seconds(1);
 constexpr absl::Duration kLookInterval = absl::Milliseconds(500);
-
-constexpr std::array kTypes =
-    std::to_array<std::string_view>({"accepted", "delivered", "deferred", "bounced", "expired",
-                                     "suppressed", "removed", "held", "released", "missing"});
 
 absl::Time FromProto(const google::protobuf::Timestamp& time) {
   return absl::FromUnixMicros(TimeUtil::TimestampToMicroseconds(time));
@@ -219,11 +215,7 @@ class HistoryService final : public admin::History::Service {
   absl::Status Follow(const grpc::ServerContext& context, const admin::EventsRequest& request,
                       grpc::ServerWriter<admin::MailEvent>& writer) const {
     HOLDFAST_RETURN_IF_ERROR(CheckHistory());
-    for (const std::string& type : request.types()) {
-      if (std::find(kTypes.begin(), kTypes.end(), type) != kTypes.end()) continue;
-      return MakeStatus(absl::StatusCode::kInvalidArgument, "unknown event type `{}`",
-                        std::string_view(type).substr(0, 100));
-    }
+    for (const std::string& type : request.types()) HOLDFAST_RETURN_IF_ERROR(CheckEventType(type));
     History& history = *parts_.history;
     if (!request.follow()) history.CatchUp(kCatchUpTimeout);
     std::optional<EventFeed> feed;

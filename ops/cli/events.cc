@@ -61,8 +61,7 @@ void AddEvents(CLI::App& app, Session& session) {
             for (const std::string& type : types) request->add_types(type);
           },
           "only these event types: accepted, delivered, deferred, bounced, expired, suppressed, "
-          "removed, held, "
-          "released")
+          "removed, held, released, complained, unsubscribed, unclassified")
       ->delimiter(',')
       ->type_name("TYPE,...");
   events

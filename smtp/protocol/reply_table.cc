@@ -301,6 +301,9 @@ constexpr ReplyMeaning kRows[] = {
     {kClientAddress, "", "", "spamcop", &kSpamCop},
     {kClientAddress, "", "", "ipcheck.proofpoint.com|proofpoint.com/dnsbl", &kProofpoint},
 
+    // Some servers use X.1.1 for a sender that they cannot verify, or that the recipient blocks.
+    {kPolicy, "", "1.", "sender address|sender rejected|sender verify|recipient preferences"},
+
     // A code that says that the address does not exist outranks the general words below.
     {kNoSuchRecipient, "5", "1.1|1.2|1.6|1.10", "user unknown|unknown user|no such"},
 
@@ -352,7 +355,9 @@ constexpr ReplyMeaning kRows[] = {
      "mailbox unavailable|user not found|recipient not found|does not exist|doesn't exist|"
      "user not exist|invalid recipient|unknown recipient|recipient unknown|account is disabled|"
      "mailbox is disabled|disabled recipient|user doesn't have a|not our user|"
-     "not a registered gateway user"},
+     "not a registered gateway user|address couldn't be found"},
+    // X.4.4 is also used for a failed lookup.
+    {kNoSuchRecipient, "5", "4.4", "host not found|invalid domain|illegal host"},
 
     // RFC 3463, and RFC 5321 4.2.3 for 552.
     {kNoSuchRecipient, "", "1.0|1.1|1.2|1.3|1.6|1.10|2.1"},

@@ -45,6 +45,8 @@ void AddAcceptance(const admin::MailEvent& event, Line& line) {
   line.Add("client", event.client());
   line.Add("SPF", event.sender_spf());
   line.Add("user", event.user());
+  line.Add("stream", event.stream());
+  line.Add("mailing", event.campaign().empty() ? event.mailing() : event.campaign());
   line.Add("policy client", event.policy_client());
   if (event.from_address() != event.sender()) line.Add("From:", event.from_address());
   line.Add("subject", event.subject());
@@ -61,6 +63,8 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
   if (!said) answer += event.enhanced() + " ";
   line.Add("", answer + event.text(), kAnswerCharactersMax);
   line.Add("reason", event.bounce_class());
+  if (event.late()) line.Add("", "reported by a DSN");
+  if (event.suppresses()) line.Add("", "address suppressed");
   line.Add("by", event.actor());
   if (event.dsn_withheld()) line.Add("", "sender not told (SPF did not pass)");
   line.Add("sent from", event.local());

@@ -1,4 +1,4 @@
-// node/history/bounce_class.h
+// node/bounce/bounce_class.h
 // Classifies a bounce by what the sender should do: remove the address from the list, try again
 // later, or find out why the receiver rejects the cluster.
 // Threads: pure function.

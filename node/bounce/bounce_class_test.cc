@@ -1,4 +1,4 @@
-#include "node/history/bounce_class.h"
+#include "node/bounce/bounce_class.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,223 @@
+#include "smtp/reports/report.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/characters.h"
+#include "smtp/mime/header_fields.h"
+#include "smtp/mime/mime_reader.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::smtp {
+namespace {
+
+std::string Unfolded(std::string_view text) {
+  std::string line;
+  for (const char c : Trimmed(text)) {
+    if (!IsBlankOrLineEnd(c)) {
+      line.push_back(c);
+    } else if (!line.ends_with(' ')) {
+      line.push_back(' ');
+    }
+  }
+  return Printable(line, kReportFieldBytesMax);
+}
+
+// "rfc822; jane@big.example" becomes "jane@big.example".
+std::string WithoutType(const std::string& value) {
+  const size_t semicolon = value.find(';');
+  if (semicolon == std::string::npos) return value;
+  const std::string_view type = Trimmed(std::string_view(value).substr(0, semicolon));
+  if (type.find(' ') != std::string_view::npos) return value;
+  return std::string(Trimmed(std::string_view(value).substr(semicolon + 1)));
+}
+
+std::string WithoutBrackets(const std::string& address) {
+  const bool bracketed = address.starts_with('<') && address.ends_with('>');
+  return bracketed ? address.substr(1, address.size() - 2) : address;
+}
+
+// In lower case, and without a comment that follows.
+std::string Keyword(std::string_view value) {
+  return ToLowerAscii(value.substr(0, value.find_first_of(" (;")));
+}
+
+std::string FromQuotedPrintable(std::string_view text) {
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const std::string_view next = text[i] == '=' ? text.substr(i + 1, 2) : "";
+    if (next == "\r\n") {
+      i += 2;
+    } else if (next.size() == 2 && HexDigitValue(next[0]) >= 0 && HexDigitValue(next[1]) >= 0) {
+      out.push_back(static_cast<char>(HexDigitValue(next[0]) * 16 + HexDigitValue(next[1])));
+      i += 2;
+    } else {
+      out.push_back(text[i]);
+    }
+  }
+  return out;
+}
+
+std::string FromBase64(std::string text) {
+  std::erase_if(text, [](char c) { return !absl::ascii_isalnum(c) && c != '+' && c != '/'; });
+  // A truncated part may end with one digit, which encodes no octet.
+  if (text.size() % 4 == 1) text.pop_back();
+  std::string out;
+  if (!absl::Base64Unescape(text, &out)) out.clear();
+  return out;
+}
+
+std::string_view HeaderSectionOf(std::string_view message) {
+  message = message.substr(std::min(message.find_first_not_of("\r\n"), message.size()));
+  return message.substr(0, std::min(message.find("\r\n\r\n"), message.find("\n\n")));
+}
+
+// Collects the first part of each kind that a report has.
+class ReportParts final : public MimeVisitor {
+ public:
+  std::string explanation;
+  std::string status;
+  std::string feedback;
+  std::string original;
+
+ private:
+  void OnHeader(bool of_message, size_t levels) override {
+    const bool outermost = std::exchange(first_header_, false);
+    if (attached_at_ && !of_message && levels <= *attached_at_) attached_at_.reset();
+    in_original_header_ = of_message && !outermost && !attached_at_ && original.empty();
+    if (of_message && !outermost && !attached_at_) attached_at_ = levels;
+  }
+
+  void OnField(const FieldPiece& field) override {
+    if (in_original_header_) Append(field.text, original);
+  }
+
+  void OnHeaderEnd(const PartFacts& facts) override {
+    encoding_ = facts.encoding;
+    target_ = attached_at_ || facts.shape != PartShape::kSingle ? nullptr : TargetOf(facts.type);
+    if (target_ != nullptr && !target_->empty()) target_ = nullptr;
+  }
+
+  std::string* TargetOf(const MimeType& type) {
+    const std::string& name = type.subtype;
+    if (type.type.empty() || type.is("text", "plain")) return &explanation;
+    if (name == "delivery-status" || name == "global-delivery-status") return &status;
+    if (name == "feedback-report") return &feedback;
+    // Some senders write "rfc822-header".
+    if (name.starts_with("rfc822") || name == "global" || name == "global-headers") {
+      return &original;
+    }
+    return nullptr;
+  }
+
+  void OnText(std::string_view text) override {
+    if (target_ != nullptr) Append(text, *target_);
+  }
+  void OnLineEnd() override { OnText("\r\n"); }
+  void OnBetween(std::string_view /*bytes*/) override {}
+
+  void OnBodyEnd(bool /*last*/) override {
+    if (target_ == nullptr) return;
+    if (encoding_ == TransferEncoding::kQuotedPrintable) *target_ = FromQuotedPrintable(*target_);
+    if (encoding_ == TransferEncoding::kBase64) *target_ = FromBase64(std::move(*target_));
+    target_ = nullptr;
+  }
+
+  static void Append(std::string_view text, std::string& to) {
+    to.append(text.substr(0, kReportPartBytesMax - to.size()));
+  }
+
+  bool first_header_ = true;
+  bool in_original_header_ = false;
+  std::optional<size_t> attached_at_;  // Inside an attached message: the multiparts around it.
+  std::string* target_ = nullptr;
+  TransferEncoding encoding_ = TransferEncoding::kSevenBit;
+};
+
+// Some servers omit the empty line between recipients, so a repeated field also begins the next.
+std::vector<ReportedRecipient> ReadRecipients(std::string_view fields) {
+  std::vector<ReportedRecipient> recipients;
+  std::vector<std::string> seen;
+  bool begins = true;
+  while (true) {
+    begins = begins || fields.starts_with("\r\n") || fields.starts_with('\n');
+    const std::optional<HeaderField> field = TakeField(fields);
+    if (!field) break;
+    const std::string name = ToLowerAscii(field->name);
+    const bool known = name == "final-recipient" || name == "original-recipient" ||
+                       name == "action" || name == "status" || name == "remote-mta" ||
+                       name == "diagnostic-code";
+    if (!known) continue;
+    if (std::exchange(begins, false) || std::find(seen.begin(), seen.end(), name) != seen.end()) {
+      if (recipients.size() == kReportRecipientsMax) break;
+      recipients.emplace_back();
+      seen.clear();
+    }
+    seen.push_back(name);
+    ReportedRecipient& recipient = recipients.back();
+    const std::string value = Unfolded(field->text);
+    if (name == "final-recipient") {
+      recipient.final_recipient = WithoutBrackets(WithoutType(value));
+    } else if (name == "original-recipient") {
+      recipient.original_recipient = WithoutBrackets(WithoutType(value));
+    } else if (name == "action") {
+      recipient.action = Keyword(value);
+    } else if (name == "status") {
+      recipient.status = ParseEnhancedCode(Keyword(value)).value_or(EnhancedCode{});
+      const size_t open = value.find('(');
+      if (open != std::string::npos && value.ends_with(')')) {
+        recipient.status_comment = value.substr(open + 1, value.size() - open - 2);
+      }
+    } else if (name == "remote-mta") {
+      recipient.remote_mta = WithoutType(value);
+    } else {
+      recipient.diagnostic = WithoutType(value);
+    }
+  }
+  std::erase_if(recipients, [](const ReportedRecipient& recipient) {
+    return recipient.action.empty() && recipient.status.class_digit == 0;
+  });
+  return recipients;
+}
+
+std::string FirstValue(std::string_view header, std::string_view name) {
+  std::vector<std::string> values = FieldValues(header, name);
+  return values.empty() ? std::string() : std::move(values.front());
+}
+
+}  // namespace
+
+std::vector<std::string> FieldValues(std::string_view header, std::string_view name) {
+  std::vector<std::string> values;
+  while (const std::optional<HeaderField> field = TakeField(header)) {
+    if (EqualsIgnoreCase(field->name, name)) values.push_back(Unfolded(field->text));
+  }
+  return values;
+}
+
+Report ParseReport(std::string_view content) {
+  ReportParts parts;
+  MimeReader reader(parts);
+  reader.Feed(content);
+  reader.Finish();
+  Report report;
+  report.explanation = std::move(parts.explanation);
+  report.original_header = HeaderSectionOf(parts.original);
+  report.feedback_type = Keyword(FirstValue(parts.feedback, "Feedback-Type"));
+  if (!report.feedback_type.empty()) {
+    report.kind = ReportKind::kFeedback;
+    report.original_mail_from = WithoutBrackets(FirstValue(parts.feedback, "Original-Mail-From"));
+    return report;
+  }
+  report.recipients = ReadRecipients(parts.status);
+  if (!report.recipients.empty()) report.kind = ReportKind::kDeliveryStatus;
+  return report;
+}
+
+bool IsComplaint(const Report& report) {
+  return report.feedback_type == "abuse" || report.feedback_type == "opt-out";
+}
+
+}  // namespace holdfast::smtp

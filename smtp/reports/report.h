@@ -1,0 +1,62 @@
+// smtp/reports/report.h
+// ParseReport reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (ARF,
+// RFC 5965). It finds the machine-readable part by its media type, in any multipart. A report
+// inside an attached message is ignored, because it is about another message.
+//
+// Threads: pure functions.
+// Errors:  none. Real reports often violate the grammar, so what cannot be read is left empty, and
+//          other mail has ReportKind::kUnknown. Truncated content is read as far as it goes.
+// Limits:  kReportPartBytesMax of each part and kReportRecipientsMax recipients are read. Field
+//          values are unfolded, made printable, and cut to kReportFieldBytesMax.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::smtp {
+
+inline constexpr size_t kReportPartBytesMax = 64 << 10;
+inline constexpr size_t kReportRecipientsMax = 100;
+inline constexpr size_t kReportFieldBytesMax = 1024;
+
+enum class ReportKind { kUnknown, kDeliveryStatus, kFeedback };
+
+// The per-recipient fields of a DSN (RFC 3464 2.3), without types such as "rfc822;".
+struct ReportedRecipient {
+  std::string final_recipient;
+  std::string original_recipient;
+  std::string action;   // In lower case: "failed", "delayed", "delivered", ...
+  EnhancedCode status;  // All zero if it is missing.
+  std::string status_comment;
+  std::string remote_mta;
+  std::string diagnostic;
+};
+
+struct Report {
+  ReportKind kind = ReportKind::kUnknown;
+  std::string explanation;  // The first text part, which is meant for people.
+  // The header section of the message that is reported on, as it was returned.
+  std::string original_header;
+
+  // For kDeliveryStatus; at least one.
+  std::vector<ReportedRecipient> recipients;
+
+  // For kFeedback.
+  std::string feedback_type;  // In lower case: "abuse", "opt-out", "auth-failure", ...
+  std::string original_mail_from;
+};
+
+Report ParseReport(std::string_view content);
+
+// Whether a recipient has asked not to get such mail. Other types, such as "auth-failure" and
+// "not-spam", are not complaints.
+bool IsComplaint(const Report& report);
+
+// The values of all fields `name` of a header section, in order.
+std::vector<std::string> FieldValues(std::string_view header, std::string_view name);
+
+}  // namespace holdfast::smtp
