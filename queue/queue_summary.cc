@@ -5,6 +5,7 @@
 #include "queue/queue_view.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_rows.h"
 #include "queue/view_token.h"
 
 namespace holdfast::queue {
@@ -56,15 +57,17 @@ class Largest {
   std::vector<DestinationSummary> heap_;  // The smallest in front.
 };
 
-DestinationSummary SummaryOf(std::string destination, const rows::DestinationRow& row,
-                             absl::Time now) {
+DestinationSummary SummaryOf(const TablesReader& reader, std::string destination,
+                             const rows::DestinationRow& row, absl::Time now) {
   DestinationSummary summary;
   summary.destination = std::move(destination);
   summary.ready_units = row.ready_units();
   summary.in_doubt_units = row.intent_units();
   summary.held_units = row.held_units();
   summary.recipients = row.recipients();
-  if (row.ready_units() > 0) summary.next_due = absl::FromUnixMicros(row.wake_us());
+  if (row.ready_units() > 0) {
+    summary.next_due = absl::FromUnixMicros(ReadNextDueUs(reader, summary.destination, row));
+  }
   const int64_t now_minute = absl::ToUnixSeconds(now) / 60;
   for (const rows::AgeSlot& slot : row.ages()) {
     const uint64_t middle = slot.start() + (uint64_t{1} << slot.width_bits()) / 2;
@@ -127,7 +130,7 @@ absl::StatusOr<QueueSummary> SummariseByDestination(const TablesReader& reader, 
         rows::DestinationRow row;
         bad = destination ? DecodeRow(value, &row) : absl::DataLossError("unreadable key");
         if (!bad.ok()) return false;
-        largest.Add(SummaryOf(*std::move(destination), row, now));
+        largest.Add(SummaryOf(reader, *std::move(destination), row, now));
         last = key;
         return true;
       });

@@ -10,6 +10,7 @@
 #include "node/config/config_reader.h"
 #include "node/control/hosted_domains.h"
 #include "node/groups/propose_and_wait.h"
+#include "node/streams/streams.h"
 #include "proto/admin.pb.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
@@ -65,6 +66,9 @@ std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const 
     if (policy.ok()) {
       AddProblems(HostedConflicts(policy.settings, *parts.policy.Current()->hosted_domains()),
                   response->mutable_problems());
+      const absl::Status removed =
+          CheckRemovedStreams(parts.groups, parts.policy.Current()->settings(), policy.settings);
+      if (!removed.ok()) response->add_problems()->set_text(std::string(Message(removed)));
     }
     AddProblems(policy.warnings, response->mutable_warnings());
     return std::move(plain.text);

@@ -19,6 +19,7 @@
 #include "node/limits/destination_limits.h"
 #include "node/limits/route_selector.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -162,7 +163,11 @@ MessageWaits NodeBackend::WaitsOf(const AdminCall& call, GroupId group,
   if (!status || !status->leading) return LoginWaitsOf(parts_, messages);
   std::vector<queue::QueueId> ids;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const bool by_mailer = DependsOnMailer(*policy, parts_.clock.Now());
+  const auto is_in_stream = [](const queue::MessageView& view) {
+    return !view.row.envelope().stream().empty();
+  };
+  const bool by_mailer = DependsOnMailer(*policy, parts_.clock.Now()) ||
+                         std::any_of(messages.begin(), messages.end(), is_in_stream);
   std::map<std::string, WaitingMail> mail;
   for (const queue::MessageView& view : messages) {
     if (!view.next_attempt) continue;
@@ -209,7 +214,8 @@ absl::Status NodeBackend::TellWaits(const AdminCall& call,
       if (counts.ready_units() == 0) continue;
       ReadyMail& mail = ready[row.destination()];
       mail.units += counts.ready_units();
-      mail.next_due = std::min(mail.next_due, absl::FromUnixMicros(counts.wake_us()));
+      const int64_t due_us = queue::ReadNextDueUs(reader, row.destination(), counts);
+      mail.next_due = std::min(mail.next_due, absl::FromUnixMicros(due_us));
     }
   }
   if (ready.empty()) return absl::OkStatus();

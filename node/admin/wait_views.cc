@@ -31,7 +31,8 @@ void SetWaitTarget(const WaitText& wait, Row* row) {
 
 std::string WaitName(const queue::MessageView& view, std::string_view destination, bool by_mailer) {
   const command::Envelope& envelope = view.row.envelope();
-  return by_mailer ? format("{}\n{}\n{}", destination, envelope.sender(), envelope.auth_user())
+  return by_mailer ? format("{}\n{}\n{}\n{}", destination, envelope.sender(), envelope.auth_user(),
+                            envelope.stream())
                    : std::string(destination);
 }
 

@@ -11,7 +11,9 @@
 #include "node/config/domain_profile_reader.h"
 #include "node/config/milter_reader.h"
 #include "node/config/network_hint.h"
+#include "node/config/pool_reader.h"
 #include "node/config/primary.h"
+#include "node/config/stream_reader.h"
 #include "node/config/trust_reader.h"
 #include "proto/config.pb.h"
 #include "smtp/protocol/address.h"
@@ -66,6 +68,8 @@ class PolicyReader {
     ReadTlsExceptions(root_, options_, &settings_);
     settings_.milters = ReadMilters(root_);
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
+    settings_.streams = ReadStreams(root_);
+    settings_.pools = ReadPools(root_);
     settings_.blocklists = ReadBlocklists(root_, options_);
     return std::move(settings_);
   }
@@ -251,13 +255,14 @@ class PolicyReader {
     return rules;
   }
 
-  static void ReadRate(const ConfigScope& scope, std::optional<RateLimit>* rate) {
-    if (!scope.Has("message_rate")) return;
-    const std::string text = scope.Text("message_rate");
+  static void ReadRate(const ConfigScope& scope, std::optional<RateLimit>* rate,
+                       std::string_view field = "message_rate") {
+    if (!scope.Has(field)) return;
+    const std::string text = scope.Text(field);
     *rate = ParseRate(text);
     if (!*rate) {
       scope.Problem(
-          "message_rate",
+          field,
           format("`{}` is not a valid rate; expected messages per time, such as \"100/1m\"", text));
     }
   }
@@ -278,6 +283,8 @@ class PolicyReader {
     scope.ReadNumber("message_bytes_max", &limits.message_bytes_max, 1024, uint64_t{2} << 30);
     scope.ReadNumber("recipients_max", &limits.recipients_max, 1, 10000);
     scope.ReadNumber("notice_content_bytes_max", &limits.notice_content_bytes_max, 0, 1 << 20);
+    scope.ReadDuration("future_release_max", &limits.future_release_max,
+                       {absl::Seconds(1), absl::Hours(24 * 30)});
     ReadDestinationLimits(scope, "connections_per_destination_max", &general_);
   }
 
@@ -525,7 +532,7 @@ class PolicyReader {
   void ReadNextHops() {
     const DestinationSettings& destinations = settings_.destinations.at("*");
     NextHopSettings general{"*", destinations.connections_max,
-                            destinations.messages_per_connection_max, std::nullopt};
+                            destinations.messages_per_connection_max, std::nullopt, std::nullopt};
     const ConfigScope limits = root_.Nested("limits");
     general.is_given = limits.Has("connections_per_next_hop_max");
     limits.ReadNumber("connections_per_next_hop_max", &general.connections_max, 1, kCountMax);
@@ -548,6 +555,7 @@ class PolicyReader {
       scope.ReadNumber("messages_per_connection_max", &rule.messages_per_connection_max, 1,
                        kCountMax);
       ReadRate(scope, &rule.message_rate);
+      ReadRate(scope, &rule.address_message_rate, "address_message_rate");
       if (!settings_.next_hops.emplace(rule.pattern, rule).second) {
         scope.Problem("host", format("two rules for next hop `{}`; keep one", rule.pattern));
       }

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <vector>
 
 namespace holdfast::node {
@@ -76,6 +77,29 @@ TEST(AttemptGateTest, ALimitOfZeroStillLetsOneThrough) {
   Started started;
   gate.Enter("a.test", 0, 1, started.As("one"));
   EXPECT_EQ(started.order.size(), 1u);
+}
+
+TEST(AttemptGateTest, BulkMailLeavesATenthOfTheAttempts) {
+  AttemptGate gate(20, 1000);
+  Started started;
+  for (int i = 0; i < 30; ++i) gate.Enter("a.test", 18, 1, started.As("bulk"), /*bulk=*/true);
+  gate.Enter("b.test", 18, 1, started.As("bulk"), /*bulk=*/true);
+  EXPECT_EQ(gate.running(), 18u);
+  EXPECT_EQ(gate.bulk_room(), 0u);
+  EXPECT_FALSE(gate.crowded());
+  gate.Enter("a.test", 18, 1, started.As("reset"));
+  EXPECT_EQ(started.order.back(), "reset");
+}
+
+TEST(AttemptGateTest, BulkMailGetsEveryTenthStart) {
+  AttemptGate gate(1, 1000);
+  Started started;
+  gate.Enter("a.test", 9, 1, started.As("first"));
+  for (int i = 0; i < 100; ++i) gate.Enter("a.test", 9, 1, started.As("bulk"), /*bulk=*/true);
+  for (int i = 0; i < 100; ++i) gate.Enter("a.test", 9, 1, started.As("other"));
+  for (int i = 0; i < 100; ++i) gate.Leave("a.test", started.order.back() == "bulk");
+  EXPECT_EQ(started.order[1], "other");
+  EXPECT_EQ(std::count(started.order.begin(), started.order.end(), "bulk"), 10);
 }
 
 }  // namespace

@@ -24,8 +24,8 @@ WaitText Make(const std::string& what, std::optional<absl::Time> until, std::str
 WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl::Time now,
                 absl::Duration since_boot) {
   using Why = queue::PermitWait::Why;
-  const std::string name =
-      key.is_next_hop() ? format("next hop {}", key.name()) : std::string(key.name());
+  const std::string_view kind = key.is_next_hop() ? "next hop " : key.is_stream() ? "stream " : "";
+  const std::string name = format("{}{}", kind, key.name());
   const absl::Time until = NextWholeSecond(now + (wait.until - since_boot));
   switch (wait.why) {
     case Why::kNothing:

@@ -85,6 +85,16 @@ smtp::ClientStanding Admission::StandingOf(const smtp::ClientFacts& client) {
   return rules == nullptr ? smtp::ClientStanding() : rules->relay.StandingOf(client);
 }
 
+std::optional<smtp::ReleaseOffer> Admission::OfferFutureRelease(const smtp::ClientFacts& client) {
+  const Clock* const clock = clock_.load(std::memory_order_acquire);
+  const std::shared_ptr<const Rules> rules = Current();
+  if (clock == nullptr || rules == nullptr) return std::nullopt;
+  const absl::Duration hold_max = rules->policy->settings().limits.future_release_max;
+  if (hold_max == absl::ZeroDuration()) return std::nullopt;
+  if (!client.roles.submission && !StandingOf(client).trusted) return std::nullopt;
+  return smtp::ReleaseOffer{clock->Now(), hold_max};
+}
+
 smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
                                      const smtp::MailCommand& command) {
   smtp::MailDecision decision;
@@ -107,6 +117,9 @@ smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
     return decision;
   }
   decision = rules->relay.OnMail(client, command);
+  if (command.release_at && !decision.trusted && !decision.refusal) {
+    decision.refusal = smtp::Reply(530, {5, 7, 0}, "Authentication is required for future release");
+  }
   decision.refuse_bare_newlines =
       !decision.trusted && rules->policy->settings().bare_newlines == BareNewlines::kRefuse;
   decision.keep_subject = rules->policy->settings().keep_subjects;

@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "base/mutex.h"
 #include "node/control/policy.h"
 #include "node/control/records.h"
@@ -35,8 +36,11 @@ class Admission final : public smtp::AdmissionPolicy {
 
   // Senders are kept to their limits from now on. It outlives all sessions.
   void SetRates(SenderRateLimiter* rates) { rates_.store(rates, std::memory_order_release); }
+  // Without a clock, FUTURERELEASE is not offered. It outlives all sessions.
+  void SetClock(const Clock* clock) { clock_.store(clock, std::memory_order_release); }
 
   smtp::ClientStanding StandingOf(const smtp::ClientFacts& client) override;
+  std::optional<smtp::ReleaseOffer> OfferFutureRelease(const smtp::ClientFacts& client) override;
   smtp::MailDecision OnMail(const smtp::ClientFacts& client,
                             const smtp::MailCommand& command) override;
   smtp::RcptDecision OnRcpt(const smtp::ClientFacts& client, const smtp::MailCommand& mail,
@@ -58,6 +62,7 @@ class Admission final : public smtp::AdmissionPolicy {
   const RecordHolder& records_;
   const std::string hostname_;
   std::atomic<SenderRateLimiter*> rates_{nullptr};
+  std::atomic<const Clock*> clock_{nullptr};
   mutable Mutex mutex_;
   std::shared_ptr<const Rules> rules_ ABSL_GUARDED_BY(mutex_);
 };

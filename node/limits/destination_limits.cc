@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "node/config/stream_settings.h"
 #include "node/limits/next_hops.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/ip_address.h"
@@ -13,6 +14,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr uint16_t kSmtpPort = 25;
+// A stream has no connection limit; this one is never reached.
+constexpr uint32_t kStreamConnections = 1'000'000;
 // The minimum backoff, even with shorter retry intervals.
 constexpr absl::Duration kBackoffMin = absl::Seconds(1);
 
@@ -70,13 +73,20 @@ queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, std::string_view
   limits.recipients_per_transaction_max = settings.recipients_per_transaction_max;
   limits.messages_per_connection_max = settings.messages_per_connection_max;
   SetRate(settings.message_rate, &limits);
-  limits.rest = BoundsOf(settings.retry);
+  limits.backoff = BoundsOf(settings.retry);
   // The sender is unknown here. Mail that expires later is found by the next probe.
   limits.expiry = std::max(settings.retry.expiry, settings.retry.null_sender_expiry);
   return limits;
 }
 
 queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, const queue::LimitKey& key) {
+  if (key.is_stream()) {
+    queue::DestinationLimits limits;
+    limits.concurrency_max = kStreamConnections;
+    const StreamSettings* const stream = FindStream(policy.settings(), key.name());
+    if (stream != nullptr) SetRate(stream->message_rate, &limits);
+    return limits;
+  }
   if (!key.is_next_hop()) return LimitsOf(policy, key.name());
   return LimitsOfRule(RuleOf(policy, HostOf(key.name()), ""));
 }
@@ -96,8 +106,8 @@ std::optional<queue::NextHopLimits> PlaceOf(const PolicySnapshot& policy,
   limits.recipients_per_transaction_max = own.recipients_per_transaction_max;
   limits.messages_per_connection_max =
       std::min(limits.messages_per_connection_max, own.messages_per_connection_max);
-  limits.rest = BoundsOf(own.retry);
-  limits.rest.has_others = site.has_others;
+  limits.backoff = BoundsOf(own.retry);
+  limits.backoff.has_others = site.has_others;
   return queue::NextHopLimits{queue::LimitKey::NextHop(name), site.Name(), limits};
 }
 

@@ -18,7 +18,7 @@ namespace holdfast::node {
 struct NextHopSite;
 
 queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, std::string_view destination);
-// For a next hop; omits the limits that depend on the destination.
+// For a next hop or stream; omits the limits that depend on the destination.
 queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, const queue::LimitKey& key);
 
 // The NextHopLimits of a site, with its limits for this destination; see NextHops::For().

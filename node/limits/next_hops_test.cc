@@ -73,12 +73,13 @@ TEST(NextHopsTest, AHostIsTheOnlyOneOrOneOfSeveral) {
   const PolicySnapshot policy =
       Policy("routes { destination: 'routed.test' next_hop: 'provider.test' }");
   NextHops hops;
-  EXPECT_FALSE(hops.Learn(policy, "a.test", {"mx.test", "192.0.2.1", 25})->limits.rest.has_others);
+  EXPECT_FALSE(
+      hops.Learn(policy, "a.test", {"mx.test", "192.0.2.1", 25})->limits.backoff.has_others);
   const NextHopSite with_backup{"mx.test", "192.0.2.1", 25, true};
-  EXPECT_TRUE(hops.Learn(policy, "b.test", with_backup)->limits.rest.has_others);
-  EXPECT_TRUE(hops.For(policy, "b.test")->limits.rest.has_others);
+  EXPECT_TRUE(hops.Learn(policy, "b.test", with_backup)->limits.backoff.has_others);
+  EXPECT_TRUE(hops.For(policy, "b.test")->limits.backoff.has_others);
   // All destinations on that route have the same hosts.
-  EXPECT_FALSE(hops.Learn(policy, "routed.test", with_backup)->limits.rest.has_others);
+  EXPECT_FALSE(hops.Learn(policy, "routed.test", with_backup)->limits.backoff.has_others);
 }
 
 TEST(NextHopsTest, AllWhoUseOneSmarthostsDomainKnowItsHostsTogether) {
@@ -135,8 +136,8 @@ TEST(NextHopsTest, ADestinationsOwnRuleMayGoBeyondALimitThatNobodySet) {
 TEST(DestinationLimitsTest, RestsKeepToTheWaitsOfRetries) {
   const PolicySnapshot policy = Policy("retry { waits: '1s' waits: '7s' waits: '2s' }");
   const queue::DestinationLimits limits = LimitsOf(policy, "a.test");
-  EXPECT_EQ(limits.rest.first, absl::Seconds(1));
-  EXPECT_EQ(limits.rest.longest, absl::Seconds(7));
+  EXPECT_EQ(limits.backoff.first, absl::Seconds(1));
+  EXPECT_EQ(limits.backoff.longest, absl::Seconds(7));
 }
 
 }  // namespace

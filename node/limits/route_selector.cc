@@ -6,11 +6,13 @@
 
 #include "base/text.h"
 #include "node/config/config_values.h"
+#include "node/config/stream_settings.h"
 #include "node/control/pauses.h"
 #include "node/limits/destination_limits.h"
 #include "node/limits/pause_lookup.h"
 #include "proto/command.pb.h"
 #include "queue/schedule/paused_times.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
 
@@ -25,8 +27,12 @@ std::string BackoffKey(const RouteSettings& route, std::string_view destination)
                 static_cast<int>(route.tls));
 }
 
+std::vector<std::string> PoolBars(std::string_view stream, std::string_view place) {
+  return {format("pool {}", stream), format("pool {} {}", stream, place)};
+}
+
 queue::Originator MailerOf(const command::Envelope& envelope) {
-  return {envelope.sender(), envelope.auth_user()};
+  return {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)};
 }
 
 bool RouteSelector::DependsOnOriginator() const {
@@ -77,6 +83,18 @@ queue::Route RouteSelector::Of(std::string_view destination,
                           BackoffKey(route, destination)};
   lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, originator);
   return lane_route;
+}
+
+void RouteSelector::AddStreamRules(std::string_view stream, std::string_view destination,
+                                   queue::Route* route) const {
+  route->bars = PoolBars(stream, route->next_hop ? route->next_hop->key.name() : destination);
+  const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+  const StreamSettings* const settings = FindStream(policy->settings(), stream);
+  if (settings != nullptr && settings->expiry) route->limits.expiry = settings->expiry;
+}
+
+queue::DestinationLimits RouteSelector::StreamLimits(std::string_view stream) const {
+  return LimitsOf(*policy_.Current(), queue::LimitKey::Stream(stream));
 }
 
 }  // namespace holdfast::node

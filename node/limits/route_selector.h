@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/clock.h"
 #include "node/control/policy.h"
@@ -34,6 +35,9 @@ class RouteSelector final : public queue::RouteLookup {
   std::string LaneOf(std::string_view destination,
                      const queue::Originator& originator) const override;
   queue::Route Of(std::string_view destination, const queue::Originator& originator) const override;
+  void AddStreamRules(std::string_view stream, std::string_view destination,
+                      queue::Route* route) const override;
+  queue::DestinationLimits StreamLimits(std::string_view stream) const override;
 
  private:
   queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
@@ -50,6 +54,9 @@ bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now);
 // See queue::Route::name. Mail with the same name fails together if no host is found or the
 // required TLS is unavailable.
 std::string BackoffKey(const RouteSettings& route, std::string_view destination);
+// The names that node/pools bars while a stream has no source address at all, or none for a place:
+// the next hop if that is known, otherwise the destination.
+std::vector<std::string> PoolBars(std::string_view stream, std::string_view place);
 queue::Originator MailerOf(const command::Envelope& envelope);
 
 }  // namespace holdfast::node

@@ -20,6 +20,8 @@ void PutAsk(const ShareAsk& ask, peer_call::ShareAsk* to) {
   to->set_connections_wanted(static_cast<uint32_t>(ask.wanted.connections));
   to->set_millimessages_wanted(static_cast<uint64_t>(std::ceil(ask.wanted.messages * kMilli)));
   to->set_connections_open(ask.open);
+  to->set_bulk_connections_wanted(static_cast<uint32_t>(ask.bulk.connections));
+  to->set_bulk_millimessages_wanted(static_cast<uint64_t>(std::floor(ask.bulk.messages * kMilli)));
   if (ask.waits) {
     to->set_waits_ms(static_cast<uint32_t>(
         std::clamp<int64_t>(absl::ToInt64Milliseconds(*ask.waits), 1, kWaitsMsMax)));
@@ -39,7 +41,8 @@ ShareAsk AskOf(const peer_call::ShareAsk& ask) {
           amount(ask.connections_enforced(), ask.millimessages_enforced()),
           amount(ask.connections_wanted(), ask.millimessages_wanted()),
           ask.connections_open(),
-          waits};
+          waits,
+          amount(ask.bulk_connections_wanted(), ask.bulk_millimessages_wanted())};
 }
 
 void PutGrant(const ShareGrant& grant, peer_call::ShareGrant* to) {

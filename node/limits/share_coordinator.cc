@@ -44,6 +44,25 @@ double WholePart(double capacity, const std::vector<double>& demands, size_t min
   return std::min(demands[mine], part);
 }
 
+// Divides `capacity` by the demands in `priority`, except for as much of `reserve` as bulk mail
+// wants. Then divides the rest by the demands of bulk mail, which are those in `demands` beyond
+// `priority`. `part(capacity, demands, i)` is the fair part of node i.
+template <typename Part>
+double PartByPriority(double capacity, double reserve, const std::vector<double>& priority,
+                      std::vector<double> demands, size_t mine, const Part& part) {
+  if (priority == demands) return part(capacity, demands, mine);
+  for (size_t i = 0; i < demands.size(); ++i) demands[i] = Rest(demands[i], priority[i]);
+  reserve = std::min(reserve, std::accumulate(demands.begin(), demands.end(), 0.0));
+  double left = capacity;
+  double own = 0;
+  for (size_t i = 0; i < demands.size(); ++i) {
+    const double first = part(capacity - reserve, priority, i);
+    if (i == mine) own = first;
+    left = Rest(left, first);
+  }
+  return own + part(left, demands, mine);
+}
+
 }  // namespace
 
 void ShareCoordinator::SetVoters(std::vector<ShareVoter> voters, absl::Duration now) {
@@ -164,6 +183,8 @@ queue::Allowance ShareCoordinator::FairShare(NodeId node, const Shares& shares,
   const queue::Allowance free = FreeOf(limits, voters_.size());
   std::vector<double> connections;
   std::vector<double> messages;
+  std::vector<double> priority_connections;
+  std::vector<double> priority_messages;
   std::vector<const Share*> partakers;
   size_t mine = 0;
   for (const NodeId other : Everybody(shares)) {
@@ -178,6 +199,10 @@ queue::Allowance ShareCoordinator::FairShare(NodeId node, const Shares& shares,
     const queue::Allowance wanted = Most(share->second.wanted, free);
     connections.push_back(std::floor(wanted.connections));
     messages.push_back(wanted.messages);
+    const queue::Allowance& bulk = share->second.bulk;
+    priority_connections.push_back(
+        std::floor(std::max(wanted.connections - bulk.connections, free.connections)));
+    priority_messages.push_back(std::max(wanted.messages - bulk.messages, free.messages));
     partakers.push_back(&share->second);
   }
   std::vector<size_t> order(connections.size());
@@ -187,10 +212,17 @@ queue::Allowance ShareCoordinator::FairShare(NodeId node, const Shares& shares,
       return GoesFirst(*partakers[one], *partakers[other], now);
     });
   }
-  queue::Allowance fair;
-  fair.connections = WholePart(capacity.connections, connections, mine, order);
-  fair.messages = std::min(messages[mine], FairLevel(capacity.messages, messages));
-  return fair;
+  const auto whole = [&order](double all, const std::vector<double>& demands, size_t one) {
+    return WholePart(all, demands, one, order);
+  };
+  const auto any = [](double all, const std::vector<double>& demands, size_t one) {
+    return std::min(demands[one], FairLevel(all, demands));
+  };
+  const double reserve = std::floor(capacity.connections / queue::kBulkShareDivisor);
+  return {
+      PartByPriority(capacity.connections, reserve, priority_connections, connections, mine, whole),
+      PartByPriority(capacity.messages, capacity.messages / queue::kBulkShareDivisor,
+                     priority_messages, messages, mine, any)};
 }
 
 std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& ask,
@@ -213,6 +245,7 @@ std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& a
   mine.open = ask.open;
   mine.keeps_to_term = ask.term == term_ && ask.grant != 0;
   mine.wanted = Least(ask.wanted, LimitOf(limits));
+  mine.bulk = ask.bulk;
   mine.asked = now;
 
   queue::Allowance left = LimitOf(limits);

@@ -2,7 +2,7 @@
 // ShareCoordinator is the granting side of the limits of all destinations and next hops that hash
 // to one queue group, for one term of its leader. It divides each limit among the nodes that ask,
 // by demand: nobody gets more than it wants, and those that want more get equal parts (max-min
-// fairness).
+// fairness). Nine tenths of a limit are first divided by what mail other than bulk wants.
 //
 // What it promises: all that nodes may use at any time, as far as it granted it or they use it
 // without asking, is at most the limit. So
@@ -79,6 +79,7 @@ class ShareCoordinator {
     // The most that the node may keep to now, having heard of the newest grant or not.
     queue::Allowance pending;
     queue::Allowance wanted;
+    queue::Allowance bulk;  // The part of it that only bulk mail wants.
     uint32_t open = 0;
     bool keeps_to_term = false;  // To a grant of this term, when it asked last.
     absl::Duration asked = -absl::InfiniteDuration();     // Last.

@@ -227,6 +227,7 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
   permits_.Advance(parts_.clock.SinceBoot());
   permits_.VisitDemands([&](const queue::LimitKey& key, const queue::DestinationLimits& limits,
                             const queue::PermitDemand& demand) {
+    if (key.is_stream()) return;
     views.push_back({key, limits, holder_.Allowed(key, limits), demand, permits_.in_use(key),
                      permits_.WaitAt(key, limits)});
   });
@@ -242,6 +243,29 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
 
 ShareExchange::Waiting ShareExchange::WaitOf(std::string_view destination,
                                              const queue::Originator* originator) {
+  Waiting waiting = PlaceWaitOf(destination, originator);
+  if (originator == nullptr || originator->subqueue.is_default()) return waiting;
+  if (waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
+  return StreamWaitOf(destination, *originator);
+}
+
+ShareExchange::Waiting ShareExchange::StreamWaitOf(std::string_view destination,
+                                                   const queue::Originator& originator) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const std::string& stream = originator.subqueue.stream;
+  const queue::LimitKey key = queue::LimitKey::Stream(stream);
+  const std::optional<queue::NextHopLimits> next_hop =
+      next_hops_.For(*policy, policy->RouteFor(destination, originator.sender), destination);
+  for (const std::string& name : PoolBars(stream, next_hop ? next_hop->key.name() : destination)) {
+    const queue::PermitWait bar = permits_.BarOf(name);
+    if (bar.why != queue::PermitWait::Why::kNothing) return {key, bar};
+  }
+  return {key, permits_.WaitAt(key, LimitsOf(*policy, key))};
+}
+
+ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
+                                                  const queue::Originator* originator) {
+  const bool bulk = originator != nullptr && originator->subqueue.bulk;
   const absl::Duration now = parts_.clock.SinceBoot();
   permits_.Advance(now);
   next_hops_.Advance(now);
@@ -257,13 +281,13 @@ ShareExchange::Waiting ShareExchange::WaitOf(std::string_view destination,
     return {key, {queue::PermitWait::Why::kPaused, now + (pause->until - wall), pause->Because()}};
   }
   const queue::DestinationLimits limits = LimitsOf(*policy, destination);
-  Waiting waiting{own, permits_.WaitAt(own, limits)};
+  Waiting waiting{own, permits_.WaitAt(own, limits, bulk)};
   if (waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
   const RouteSettings& route = originator == nullptr
                                    ? policy->RouteFor(destination)
                                    : policy->RouteFor(destination, originator->sender);
   const std::string route_key = BackoffKey(route, destination);
-  const absl::Duration rests = permits_.route_backoffs().BackoffUntil(route_key, limits.rest);
+  const absl::Duration rests = permits_.route_backoffs().BackoffUntil(route_key, limits.backoff);
   if (rests > now) {
     return {own,
             {queue::PermitWait::Why::kBackoff, rests, permits_.route_backoffs().WhyOf(route_key)}};
@@ -272,7 +296,7 @@ ShareExchange::Waiting ShareExchange::WaitOf(std::string_view destination,
   if (!next_hop) return waiting;
   const queue::PermitWait bar = permits_.BarOf(next_hop->login);
   if (bar.why != queue::PermitWait::Why::kNothing) return {next_hop->key, bar};
-  return {next_hop->key, permits_.WaitAt(next_hop->key, next_hop->limits)};
+  return {next_hop->key, permits_.WaitAt(next_hop->key, next_hop->limits, bulk)};
 }
 
 }  // namespace holdfast::node

@@ -98,6 +98,9 @@ class ShareExchange {
   Waiting WaitOf(std::string_view destination, const queue::Originator* originator = nullptr);
 
  private:
+  // The same for the limits of the destination and its next hop, and for those of a stream.
+  Waiting PlaceWaitOf(std::string_view destination, const queue::Originator* originator);
+  Waiting StreamWaitOf(std::string_view destination, const queue::Originator& originator);
   // `turns_only`: only where nodes take turns.
   void Round(absl::Duration now, bool turns_only);
   void CloseSurplus(const std::vector<queue::LimitKey>& places);

@@ -55,6 +55,12 @@ std::optional<ShareAsk> ShareHolder::Ask(const queue::LimitKey& key,
   ask.grant = found->second.grant;
   ask.enforced = Allowed(key, limits);
   ask.wanted = Least(demand.wanted, LimitOf(limits));
+  // The limit cuts what bulk mail wants first.
+  const queue::Allowance priority =
+      Least(ask.wanted, {demand.wanted.connections - demand.bulk.connections,
+                         demand.wanted.messages - demand.bulk.messages});
+  ask.bulk = {ask.wanted.connections - priority.connections,
+              ask.wanted.messages - priority.messages};
   ask.open = demand.open;
   ask.waits = now_ - found->second.waits_since;
   return ask;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 
 #include "node/limits/share_coordinator.h"
 #include "node/limits/share_holder.h"
@@ -35,6 +36,7 @@ class Desk {
   double Ask(NodeId node, double wanted, uint32_t open = 0) {
     Said& said = said_[node];
     ShareAsk ask{kSharedKey, said.term, said.grant, {said.keeps, 0}, {wanted, 0}, open, waits};
+    ask.bulk.connections = bulk[node];
     EXPECT_TRUE(coordinator.Begin(node, 1, ++said.sequence));
     const std::optional<ShareGrant> grant = coordinator.OnAsk(node, ask, limits, now);
     EXPECT_TRUE(grant);
@@ -50,6 +52,7 @@ class Desk {
   absl::Duration now = absl::Seconds(1000);
   bool lost = false;  // Answers don't arrive.
   std::optional<absl::Duration> waits;
+  std::map<NodeId, double> bulk;  // The part of what a node wants that is for bulk mail.
 
  private:
   struct Said {
@@ -60,6 +63,21 @@ class Desk {
   };
   std::map<NodeId, Said> said_;
 };
+
+TEST(SharePriorityTest, BulkMailGetsWhatOtherMailLeavesAndATenthAtLeast) {
+  for (const auto& [wanted, share, bulk_share] :
+       {std::tuple(70.0, 70.0, 22.0), std::tuple(100.0, 75.0, 17.0), std::tuple(0.0, 8.0, 84.0)}) {
+    Desk desk(100);
+    desk.bulk[kA] = 100;
+    for (int round = 0; round < 4; ++round) {
+      desk.Ask(kA, 100);
+      desk.Ask(kB, wanted);
+    }
+    // Eight are set aside for the third node, and each node has eight without asking.
+    EXPECT_EQ(desk.Ask(kB, wanted), share);
+    EXPECT_EQ(desk.Ask(kA, 100), bulk_share);
+  }
+}
 
 TEST(ShareAmountsTest, FloorAndFree) {
   EXPECT_EQ(FloorOf(Limits(20, 30), 3), (queue::Allowance{6, 10}));

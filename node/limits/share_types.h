@@ -60,6 +60,7 @@ struct ShareAsk {
   uint32_t open = 0;
   // For how long it has been asking without an answer. 0.1.0 does not say it.
   std::optional<absl::Duration> waits = {};
+  queue::Allowance bulk = {};  // The part of `wanted` that only bulk mail wants.
 };
 
 struct ShareGrant {

@@ -1,7 +1,6 @@
 #include "node/outage/return_sweep.h"
 
 #include <algorithm>
-#include <limits>
 #include <optional>
 #include <vector>
 
@@ -21,17 +20,19 @@ ReturnSweep::Batch ReturnSweep::Step(const queue::TablesReader& reader, absl::Ti
   size_t budget = kRowsPerStep;
   while (budget > 0 && !domains_.empty()) {
     auto& [domain, progress] = *domains_.begin();
-    const queue::KeyRange range =
-        queue::ListRange(queue::UnitList::kReady, domain, absl::ToUnixMicros(now) + 1,
-                         std::numeric_limits<int64_t>::max());
+    // The mail of streams follows the other mail, and has its own order of due times.
+    const int64_t later_us = absl::ToUnixMicros(now) + 1;
+    const queue::KeyRange range{queue::ListRange(queue::UnitList::kReady, domain, later_us, 0).from,
+                                queue::ListRange(queue::UnitList::kReady, domain).to};
     std::vector<queue::UnitKey> units;
     std::string last;
     const queue::ScanEnd end = reader.Scan(std::max(range.from, progress.from), range.to, budget,
-                                           [&units, &last](std::string_view key, std::string_view) {
+                                           [&](std::string_view key, std::string_view) {
                                              last = key;
                                              const std::optional<queue::ListKey> listed =
                                                  queue::DecodeListKey(key);
-                                             if (listed) units.push_back(listed->unit);
+                                             if (listed && listed->due_us >= later_us)
+                                               units.push_back(listed->unit);
                                              return true;
                                            });
     budget -= std::clamp<size_t>(end.rows, 1, budget);

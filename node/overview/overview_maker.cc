@@ -23,6 +23,7 @@
 #include "node/overview/standing_concerns.h"
 #include "proto/admin.pb.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -156,7 +157,8 @@ void OverviewMaker::AskAbout(std::vector<DestinationFacts>* all, absl::Time now)
       if (!counts.ok() || counts->ready_units() == 0) continue;
       ReadyMail& mail = ready[one->name];
       mail.units += counts->ready_units();
-      mail.next_due = std::min(mail.next_due, absl::FromUnixMicros(counts->wake_us()));
+      const int64_t due_us = queue::ReadNextDueUs(reader, one->name, *counts);
+      mail.next_due = std::min(mail.next_due, absl::FromUnixMicros(due_us));
     }
   }
   if (ready.empty()) return;

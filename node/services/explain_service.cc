@@ -16,6 +16,7 @@
 #include "node/delivery/mail_trust.h"
 #include "node/explain/route_question.h"
 #include "proto/explain.grpc.pb.h"
+#include "queue/state/subqueue_rows.h"
 #include "smtp/dkim/dkim_header.h"
 
 namespace holdfast::node {
@@ -37,7 +38,8 @@ std::string DomainOf(const std::string& sender) {
 }
 
 // A delay of the message itself, regardless of its destination; empty if there is none.
-std::string OwnWait(const admin::QueueEntry& entry, std::string* advice) {
+std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& view, absl::Time now,
+                    std::string* advice) {
   switch (entry.state()) {
     case admin::HELD:
       *advice = format("run `holdfast queue release {}` to deliver it", entry.queue_id());
@@ -46,8 +48,12 @@ std::string OwnWait(const admin::QueueEntry& entry, std::string* advice) {
       *advice = "no action needed; the policy's in_doubt setting resolves it";
       return format("in doubt: {}", entry.state_reason());
     default:
-      return "";
+      break;
   }
+  if (view.mailing_pauses.empty() || view.mailing_pauses.back().until <= now) return "";
+  const std::string& mailing = view.row.envelope().mailing();
+  *advice = format("run `holdfast mailing resume {}` to deliver it", mailing);
+  return format("the mailing {} is paused", mailing);
 }
 
 class ExplainService final : public admin::Explain::Service {
@@ -150,7 +156,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
   smtp::DkimHeader fields;
   (void)fields.Feed(header);
   std::string advice;
-  const std::string own = OwnWait(shown.message(), &advice);
+  const std::string own = OwnWait(shown.message(), found.view, parts_.clock.Now(), &advice);
   std::set<std::string> told;
   for (const admin::RecipientStatus& recipient : shown.recipients()) {
     const bool open = recipient.outcome() == "open" || recipient.outcome() == "in doubt";
@@ -161,6 +167,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     question.recipient = recipient.address();
     question.sender = envelope.sender();
     question.user = envelope.auth_user();
+    question.subqueue = queue::SubqueueOf(envelope);
     question.from_domain = smtp::FromDomain(fields.fields());
     question.vouched = MailTrustOf(envelope);
     WaitText wait;

@@ -10,6 +10,8 @@
 
 #include "base/text.h"
 #include "node/common/ask_context.h"
+#include "node/config/config_values.h"
+#include "node/config/stream_settings.h"
 #include "node/control/hosted_domains.h"
 #include "node/domains/domain_signer.h"
 #include "node/explain/known_answers.h"
@@ -33,6 +35,7 @@ struct Limits {
   WaitText wait;
   queue::PermitWait::Why why = queue::PermitWait::Why::kNothing;
   std::string waits_at;
+  bool waits_for_stream = false;
 };
 
 // Runs on the apply context. `mailer` is null for any sender.
@@ -45,6 +48,7 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   found.wait = TextOf(waiting.key, waiting.wait, clock.Now(), clock.SinceBoot());
   found.why = waiting.wait.why;
   found.waits_at = std::string(waiting.key.name());
+  found.waits_for_stream = waiting.key.is_stream();
   const queue::LimitKey own = queue::LimitKey::Destination(destination);
   found.places.push_back(
       {destination, shares.permits().in_use(own), LimitsOf(policy, destination)});
@@ -67,6 +71,12 @@ std::string UseText(const LimitUsage& use) {
 
 std::string AdviceFor(const Limits& found) {
   using Why = queue::PermitWait::Why;
+  if (found.waits_for_stream && found.why == Why::kRate) {
+    return format("the limit is message_rate of the stream {} in the policy", found.waits_at);
+  }
+  if (found.waits_for_stream && found.why == Why::kBackoff) {
+    return "`holdfast pool list` shows the source addresses and their limits";
+  }
   switch (found.why) {
     case Why::kPaused:
       return format("run `holdfast destination resume` to end the pause of {}", found.waits_at);
@@ -81,6 +91,19 @@ std::string AdviceFor(const Limits& found) {
       break;
   }
   return "";
+}
+
+std::string StreamText(const PolicySnapshot& policy, const queue::Subqueue& subqueue) {
+  if (subqueue.is_default()) return "";
+  std::string text = format("{}, {}", subqueue.stream,
+                            subqueue.bulk ? "bulk: other mail goes first" : "transactional");
+  const StreamSettings* const stream = FindStream(policy.settings(), subqueue.stream);
+  if (stream != nullptr && stream->message_rate) {
+    text += format("; {} messages in {}", stream->message_rate->count,
+                   DurationText(stream->message_rate->per));
+  }
+  if (!subqueue.mailing.empty()) text += format("; mailing {}", subqueue.mailing);
+  return text;
 }
 
 std::string RouteText(const RouteProbeReport& report, const PolicySnapshot& policy,
@@ -163,7 +186,7 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
                                            admin::ExplainResponse* response, WaitText* wait) const {
   std::optional<queue::Originator> mailer;
   if (question.sender || !question.user.empty()) {
-    mailer = {question.sender.value_or(""), question.user};
+    mailer = {question.sender.value_or(""), question.user, question.subqueue};
   }
   // It holds its own reference to the policy, because it may run after this call has timed out.
   const std::optional<Limits> found = Ask(
@@ -175,6 +198,7 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
   if (!found) return absl::UnavailableError("the node is busy");
   std::vector<std::string> uses;
   for (const LimitUsage& use : found->places) uses.push_back(UseText(use));
+  AddLine("stream", StreamText(policy, question.subqueue), "", response);
   AddLine("limits", format("{}", fmt::join(uses, "; ")), "", response);
   if (const std::string* const why = policy.Suppressed(question.recipient)) {
     AddLine("suppressed", format("the recipient is suppressed: {}", *why),

@@ -22,6 +22,7 @@
 #include "node/dkim/dkim_keys.h"
 #include "node/explain/wait_text.h"
 #include "proto/explain.pb.h"
+#include "queue/state/subqueue.h"
 
 namespace holdfast::node {
 
@@ -33,6 +34,7 @@ struct ExplainQuestion {
   std::string from_domain;            // The From domain, for DKIM; empty: unknown.
   MailTrust vouched = MailTrust::kUs;
   bool connect = false;
+  queue::Subqueue subqueue;
 };
 
 class RouteExplainer {

@@ -50,6 +50,8 @@ void EncodeEnvelope(const smtp::Envelope& envelope, const smtp::FinalFacts& fact
   out->set_content_bytes(facts.bytes);
   out->set_header_bytes(header_bytes);
   out->set_sender_spf(envelope.sender_spf);
+  for (const std::string& tag : envelope.tags) out->add_tags(tag);
+  out->set_metadata(envelope.metadata);
 }
 
 void EncodeOrigin(const smtp::Envelope& envelope, const smtp::FinalFacts& facts, NodeId node,

@@ -9,6 +9,8 @@ namespace {
 
 // Of the messages allowed in a period, so many may go at once.
 constexpr double kBurst = 0.1;
+constexpr uint32_t kOvertakenPerBulkPermit = kBulkShareDivisor - 1;
+constexpr double kBulkPart = 1 - 1.0 / kBulkShareDivisor;
 // Sums of small parts miss a whole by less.
 constexpr double kRounding = 1e-6;
 // A message counts for 1/e after so long, when we ask how many go now.
@@ -44,25 +46,33 @@ void AttemptPermits::DropOldWishes(Entry& entry) const {
 void AttemptPermits::FillTokens(Entry& entry, double messages) const {
   const double full = std::max(messages * kBurst, 1.0);
   if (entry.tokens_at == -absl::InfiniteDuration()) {
-    entry.tokens = full;
+    entry.tokens = entry.bulk_tokens = full;
   } else if (entry.limits.rate_period > absl::ZeroDuration()) {
-    entry.tokens += messages * absl::FDivDuration(now_ - entry.tokens_at, entry.limits.rate_period);
+    const double more =
+        messages * absl::FDivDuration(now_ - entry.tokens_at, entry.limits.rate_period);
+    entry.tokens += more;
+    entry.bulk_tokens += more * kBulkPart;
   }
   entry.tokens = std::min(entry.tokens, full);
+  // A burst of bulk mail leaves at least one message, if the burst has two.
+  const double bulk_full = std::max(std::min(full * kBulkPart, full - 1), 1.0);
+  entry.bulk_tokens = std::min(entry.bulk_tokens, bulk_full);
   entry.tokens_at = now_;
 }
 
-void AttemptPermits::CountMessage(Entry& entry) const {
-  entry.recent = entry.recent * Decay(now_ - entry.recent_at) + 1;
-  entry.recent_at = now_;
+void AttemptPermits::CountMessage(Usage& usage) const {
+  usage.recent = usage.recent * Decay(now_ - usage.recent_at) + 1;
+  usage.recent_at = now_;
 }
 
-void AttemptPermits::Remember(Entry& entry, uint32_t asker, uint32_t more) {
+void AttemptPermits::Remember(Entry& entry, uint32_t asker, const PermitWant& want) {
+  const uint32_t more = std::max(want.more, 1u);
   const auto same = std::find_if(entry.wishes.begin(), entry.wishes.end(),
                                  [asker](const Wish& wish) { return wish.asker == asker; });
   if (same == entry.wishes.end()) {
     const bool has_turn = entry.served == asker && now_ < entry.served_since + options_.turn;
-    entry.wishes.insert(has_turn ? entry.wishes.begin() : entry.wishes.end(), {asker, more, now_});
+    entry.wishes.insert(has_turn ? entry.wishes.begin() : entry.wishes.end(),
+                        {asker, more, now_, want.bulk});
   } else {
     same->more = more;
     same->asked = now_;
@@ -71,19 +81,40 @@ void AttemptPermits::Remember(Entry& entry, uint32_t asker, uint32_t more) {
 }
 
 // The turn of one that is served again and again ends all the same: others may be waiting.
-void AttemptPermits::Serve(Entry& entry, uint32_t asker) const {
+void AttemptPermits::Serve(Entry& entry, uint32_t asker, const PermitWant& want) const {
   std::erase_if(entry.wishes, [asker](const Wish& wish) { return wish.asker == asker; });
   if (entry.served != asker) entry.served_since = now_;
   entry.served = asker;
+  CountMessage(entry.all);
+  if (want.limits.rate_messages > 0) entry.tokens -= 1;
+  if (want.bulk) {
+    if (want.limits.rate_messages > 0) entry.bulk_tokens -= 1;
+    entry.overtaken -= std::min(entry.overtaken, kOvertakenPerBulkPermit);
+    return;
+  }
+  CountMessage(entry.priority);
+  const bool bulk_waits = std::any_of(entry.wishes.begin(), entry.wishes.end(),
+                                      [](const Wish& wish) { return wish.bulk; });
+  // Many permits may come back at once, but bulk mail saves up no more than for one such round.
+  const auto saved_max = static_cast<uint32_t>(entry.slots.size()) + kOvertakenPerBulkPermit;
+  entry.overtaken = bulk_waits ? std::min(entry.overtaken + 1, saved_max) : 0;
 }
 
 void AttemptPermits::CountWishes(Entry& entry) {
   uint32_t wanted = entry.busy;
-  for (const Wish& wish : entry.wishes) wanted += wish.more;
+  uint32_t priority = std::min(entry.priority_attempts, entry.busy);
+  for (const Wish& wish : entry.wishes) {
+    wanted += wish.more;
+    if (!wish.bulk) priority += wish.more;
+  }
   // What it bears may double with the next round; more would lie idle here, and others want it.
   wanted = std::min(wanted, std::max(entry.busy, 2 * entry.health.Concurrency(options_.health)));
-  if (wanted > std::max(entry.peak, entry.last_peak)) shortage_ = true;
-  entry.peak = std::max(entry.peak, wanted);
+  const auto count = [this](Usage& usage, uint32_t connections) {
+    if (connections > std::max(usage.peak, usage.last_peak)) shortage_ = true;
+    usage.peak = std::max(usage.peak, connections);
+  };
+  count(entry.all, wanted);
+  count(entry.priority, std::min(priority, wanted));
 }
 
 void AttemptPermits::WantMore(uint32_t asker, const LimitKey& key, uint32_t more) {
@@ -107,31 +138,81 @@ AttemptPermits::Entry* AttemptPermits::Find(const LimitKey& key) {
 double AttemptPermits::ConnectionsAt(const Entry& entry, const DestinationLimits& limits,
                                      const Allowance& allowance) const {
   return std::min<double>(allowance.connections,
-                          entry.health.Concurrency(options_.health, limits.rest.has_others));
+                          entry.health.Concurrency(options_.health, limits.backoff.has_others));
 }
 
-uint32_t AttemptPermits::AheadOf(const Entry& entry, uint32_t asker) {
+uint32_t AttemptPermits::AheadOfKind(const Entry& entry, uint32_t asker, bool bulk) {
   uint32_t ahead = 0;
   for (const Wish& wish : entry.wishes) {
     if (wish.asker == asker) break;
-    ++ahead;
+    if (wish.bulk == bulk) ++ahead;
   }
   return ahead;
+}
+
+// Nobody waits for bulk mail that has used up its part of the rate.
+uint32_t AttemptPermits::OwedToBulk(const Entry& entry) {
+  const uint32_t owed = entry.overtaken / kOvertakenPerBulkPermit;
+  if (entry.limits.rate_messages == 0) return owed;
+  return static_cast<uint32_t>(std::clamp<double>(entry.bulk_tokens + kRounding, 0, owed));
+}
+
+uint32_t AttemptPermits::AheadOf(const Entry& entry, uint32_t asker, bool bulk) {
+  const uint32_t same = AheadOfKind(entry, asker, bulk);
+  const auto others =
+      static_cast<uint32_t>(std::count_if(entry.wishes.begin(), entry.wishes.end(),
+                                          [bulk](const Wish& wish) { return wish.bulk != bulk; }));
+  if (others == 0) return same;
+  if (!bulk) return same + OwedToBulk(entry);
+  return same < OwedToBulk(entry) ? same : same + others;
+}
+
+const AttemptPermits::Wish* AttemptPermits::FirstWish(const Entry& entry) {
+  if (entry.wishes.empty()) return nullptr;
+  const auto first =
+      std::find_if(entry.wishes.begin(), entry.wishes.end(),
+                   [bulk = OwedToBulk(entry) > 0](const Wish& wish) { return wish.bulk == bulk; });
+  return first == entry.wishes.end() ? &entry.wishes.front() : &*first;
 }
 
 bool AttemptPermits::HasMessage(Entry& entry, uint32_t asker, const PermitWant& want,
                                 const Allowance& allowance) {
   if (want.limits.rate_messages == 0) return true;
   FillTokens(entry, allowance.messages);
-  if (entry.tokens < 1) entry.short_of_tokens = now_;
-  return entry.tokens + kRounding >= 1 + AheadOf(entry, asker);
+  if (entry.tokens < 1 || (want.bulk && entry.bulk_tokens < 1)) {
+    entry.all.short_of_tokens = now_;
+    if (!want.bulk) entry.priority.short_of_tokens = now_;
+  }
+  if (want.bulk && entry.bulk_tokens + kRounding < 1 + AheadOfKind(entry, asker, true))
+    return false;
+  return entry.tokens + kRounding >= 1 + AheadOf(entry, asker, want.bulk);
+}
+
+bool AttemptPermits::MayTakeMessage(uint32_t asker, const PermitWant& want) {
+  Entry& entry = entries_.try_emplace(want.key, options_.health).first->second;
+  entry.limits = want.limits;
+  DropOldWishes(entry);
+  if (HasMessage(entry, asker, want, allowance_for_(want.key, want.limits))) return true;
+  Remember(entry, asker, want);
+  return false;
+}
+
+void AttemptPermits::TakeMessage(uint32_t asker, const PermitWant& want) {
+  Entry* const entry = Find(want.key);
+  if (entry == nullptr) return;
+  Serve(*entry, asker, want);
+  if (entry->tokens + kRounding >= 1) WakeFirst(*entry);
+}
+
+void AttemptPermits::GiveBackMessage(const LimitKey& key) {
+  if (Entry* const entry = Find(key)) entry->tokens += 1;
 }
 
 PermitWait::Why AttemptPermits::Lacks(Entry& entry, uint32_t asker, const PermitWant& want,
                                       const Allowance& allowance) {
-  if (now_ < entry.health.BackoffUntil(want.limits.rest)) return PermitWait::Why::kBackoff;
+  if (now_ < entry.health.BackoffUntil(want.limits.backoff)) return PermitWait::Why::kBackoff;
   const uint32_t taken = want.needs_new_connection ? OpenAt(entry) : entry.busy;
-  if (taken + AheadOf(entry, asker) + 1 > ConnectionsAt(entry, want.limits, allowance)) {
+  if (taken + AheadOf(entry, asker, want.bulk) + 1 > ConnectionsAt(entry, want.limits, allowance)) {
     return PermitWait::Why::kConnections;
   }
   return HasMessage(entry, asker, want, allowance) ? PermitWait::Why::kNothing
@@ -140,9 +221,7 @@ PermitWait::Why AttemptPermits::Lacks(Entry& entry, uint32_t asker, const Permit
 
 uint32_t AttemptPermits::TakeSlot(Entry& entry, uint32_t asker, const PermitWant& want,
                                   const Allowance& allowance) {
-  Serve(entry, asker);
-  if (want.limits.rate_messages > 0) entry.tokens -= 1;
-  CountMessage(entry);
+  Serve(entry, asker, want);
   const double connections = ConnectionsAt(entry, want.limits, allowance);
   const uint32_t number = FreeSlot(entry, want, connections);
   Slot& slot = entry.slots[number];
@@ -155,7 +234,11 @@ uint32_t AttemptPermits::TakeSlot(Entry& entry, uint32_t asker, const PermitWant
           .line = want.line,
           .taken = now_,
           .released = slot.released};
-  entry.peak = std::max(entry.peak, ++entry.busy);
+  entry.all.peak = std::max(entry.all.peak, ++entry.busy);
+  if (!want.bulk) {
+    entry.priority.peak =
+        std::max(entry.priority.peak, std::min(++entry.priority_attempts, entry.busy));
+  }
   // Permits that came back together woke one asker together.
   const bool is_more = entry.busy + 1 <= connections &&
                        (want.limits.rate_messages == 0 || entry.tokens + kRounding >= 1);
@@ -172,7 +255,7 @@ bool AttemptPermits::MayBeFollowed(const Slot& slot, uint64_t line) const {
 // shrank are to end.
 bool AttemptPermits::TakesBehind(Entry& entry, uint32_t asker, const PermitWant& want) {
   const Allowance allowance = allowance_for_(want.key, want.limits);
-  return now_ >= entry.health.BackoffUntil(want.limits.rest) &&
+  return now_ >= entry.health.BackoffUntil(want.limits.backoff) &&
          !entry.health.IsProbed(options_.health) &&
          entry.busy <= ConnectionsAt(entry, want.limits, allowance) &&
          HasMessage(entry, asker, want, allowance);
@@ -189,9 +272,8 @@ std::optional<uint32_t> AttemptPermits::OtherSlot(const Entry& entry, const Entr
 }
 
 void AttemptPermits::Follow(Entry& entry, uint32_t asker, const PermitWant& want, uint32_t number) {
-  Serve(entry, asker);
-  if (want.limits.rate_messages > 0) entry.tokens -= 1;
-  CountMessage(entry);
+  Serve(entry, asker, want);
+  if (!want.bulk) ++entry.priority_attempts;
   entry.slots[number].followed = true;
 }
 
@@ -227,8 +309,8 @@ PermitsTaken AttemptPermits::TakeBehind(uint32_t asker, std::span<const PermitWa
     ++found;
     if (!oldest || slot.taken < place->slots[*oldest].taken) oldest = number;
   }
-  const uint32_t ahead =
-      std::max(AheadOf(*place, asker), first == nullptr ? 0 : AheadOf(*first, asker));
+  const uint32_t ahead = std::max(AheadOf(*place, asker, want.bulk),
+                                  first == nullptr ? 0 : AheadOf(*first, asker, want.bulk));
   if (found <= ahead) return {};
   PermitsTaken taken;
   taken.warm = taken.behind = true;
@@ -266,7 +348,7 @@ PermitsTaken AttemptPermits::TakeAll(uint32_t asker, std::span<const PermitWant>
       if (PermitsTaken behind = TakeBehind(asker, wants)) return behind;
     }
     // A rest is not waited for in turns.
-    if (lacks != PermitWait::Why::kBackoff) Remember(entry, asker, std::max(want.more, 1u));
+    if (lacks != PermitWait::Why::kBackoff) Remember(entry, asker, want);
     taken.lacking = places.size() - 1;
     // Others are not to wait behind it where it can't go on.
     for (size_t i = 0; i + 1 < places.size(); ++i) DropWish(asker, *places[i].first);
@@ -311,18 +393,23 @@ uint32_t AttemptPermits::FreeSlot(Entry& entry, const PermitWant& want, double c
 }
 
 void AttemptPermits::WakeFirst(const Entry& entry) const {
-  if (wake_ && !entry.wishes.empty()) wake_(entry.wishes.front().asker);
+  const Wish* const first = FirstWish(entry);
+  if (wake_ && first != nullptr) wake_(first->asker % (1U << kAskerBits));
 }
 
 void AttemptPermits::OnMoreAllowed(const LimitKey& key) {
   if (const Entry* const entry = Find(key)) WakeFirst(*entry);
 }
 
-void AttemptPermits::GiveBack(const LimitKey& key, uint32_t number, bool used) {
+void AttemptPermits::GiveBack(const LimitKey& key, uint32_t number, bool used, bool bulk) {
   Entry* const entry = Find(key);
   if (entry == nullptr || number >= entry->slots.size() || !entry->slots[number].busy) return;
   Slot& slot = entry->slots[number];
-  if (!used && entry->limits.rate_messages > 0) entry->tokens += 1;
+  if (!used && entry->limits.rate_messages > 0) {
+    entry->tokens += 1;
+    if (bulk) entry->bulk_tokens += 1;
+  }
+  if (!bulk && entry->priority_attempts > 0) --entry->priority_attempts;
   if (used && now_ - slot.taken < options_.behind_within) slot.slow = false;
   if (!used && slot.followed) slot.slow = true;
   if (std::exchange(slot.followed, false)) {
@@ -337,7 +424,8 @@ void AttemptPermits::GiveBack(const LimitKey& key, uint32_t number, bool used) {
 }
 
 void AttemptPermits::DropWish(uint32_t asker, Entry& entry) {
-  const bool was_first = !entry.wishes.empty() && entry.wishes.front().asker == asker;
+  const Wish* const first = FirstWish(entry);
+  const bool was_first = first != nullptr && first->asker == asker;
   std::erase_if(entry.wishes, [asker](const Wish& wish) { return wish.asker == asker; });
   if (was_first) WakeFirst(entry);
 }
@@ -366,10 +454,10 @@ void AttemptPermits::Tell(const LimitKey& key, uint32_t slot, const AttemptFindi
       }
       return;
     case AttemptFinding::Kind::kUnreachable:
-      health.OnUnreachable(options_.health, limits.rest, finding.why, began, now_, luck);
+      health.OnUnreachable(options_.health, limits.backoff, finding.why, began, now_, luck);
       return;
     case AttemptFinding::Kind::kTooMany:
-      health.OnTooMany(options_.health, limits.rest, finding.why, entry->busy, began, now_);
+      health.OnTooMany(options_.health, limits.backoff, finding.why, entry->busy, began, now_);
       return;
   }
 }
@@ -407,19 +495,20 @@ PermitWait AttemptPermits::BarOf(const std::string& login) const {
   return found == bars_.end() || found->second.until <= now_ ? PermitWait{} : found->second;
 }
 
-PermitWait AttemptPermits::WaitAt(const LimitKey& key, const DestinationLimits& limits) const {
+PermitWait AttemptPermits::WaitAt(const LimitKey& key, const DestinationLimits& limits,
+                                  bool bulk) const {
   using Why = PermitWait::Why;
   const Entry* const entry = Find(key);
   if (entry == nullptr) return {};
-  const absl::Duration rests = entry->health.BackoffUntil(limits.rest);
+  const absl::Duration rests = entry->health.BackoffUntil(limits.backoff);
   if (now_ < rests) return {Why::kBackoff, rests, entry->health.why()};
   const Allowance allowance = allowance_for_(key, limits);
   if (entry->busy + 1 > ConnectionsAt(*entry, limits, allowance)) {
-    const bool is_probed = !limits.rest.has_others && entry->health.IsProbed(options_.health);
+    const bool is_probed = !limits.backoff.has_others && entry->health.IsProbed(options_.health);
     return {is_probed ? Why::kProbe : Why::kConnections, now_, entry->health.why()};
   }
   if (limits.rate_messages == 0 || allowance.messages <= 0) return {};
-  const double due = 1 - entry->tokens;
+  const double due = std::max(1 - entry->tokens, bulk ? (1 - entry->bulk_tokens) / kBulkPart : 0);
   const absl::Duration next = entry->tokens_at + limits.rate_period * (due / allowance.messages);
   return now_ < next ? PermitWait{Why::kRate, next, ""} : PermitWait{};
 }
@@ -430,20 +519,27 @@ uint32_t AttemptPermits::OpenAt(const Entry& entry) const {
                     [this](const Slot& slot) { return slot.busy || IsWarm(slot); }));
 }
 
+Allowance AttemptPermits::WantedBy(const Usage& usage, const DestinationLimits& limits) const {
+  const double all = limits.rate_messages;
+  const double recent = usage.recent * Decay(now_ - usage.recent_at) *
+                        absl::FDivDuration(limits.rate_period, kRecent);
+  const bool is_short = now_ - usage.short_of_tokens < kShortFor;
+  return {static_cast<double>(std::max(usage.peak, usage.last_peak)),
+          is_short ? all : std::min(all, recent * kWantedOverRecent)};
+}
+
 PermitDemand AttemptPermits::DemandOf(const Entry& entry) const {
   PermitDemand demand;
   demand.open = OpenAt(entry);
-  demand.wanted.connections = std::max({entry.peak, entry.last_peak, entry.busy});
-  const double all = entry.limits.rate_messages;
-  const double recent = entry.recent * Decay(now_ - entry.recent_at) *
-                        absl::FDivDuration(entry.limits.rate_period, kRecent);
-  demand.wanted.messages =
-      now_ - entry.short_of_tokens < kShortFor ? all : std::min(all, recent * kWantedOverRecent);
+  demand.wanted = WantedBy(entry.all, entry.limits);
+  const Allowance priority = WantedBy(entry.priority, entry.limits);
+  demand.bulk = {std::max(demand.wanted.connections - priority.connections, 0.0),
+                 std::max(demand.wanted.messages - priority.messages, 0.0)};
   return demand;
 }
 
 bool AttemptPermits::IsForgettable(const Entry& entry) const {
-  if (entry.busy > 0 || !entry.wishes.empty() || entry.peak > 0 || entry.last_peak > 0) {
+  if (entry.busy > 0 || !entry.wishes.empty() || entry.all.peak > 0 || entry.all.last_peak > 0) {
     return false;
   }
   if (OpenAt(entry) > 0) return false;
@@ -463,7 +559,11 @@ void AttemptPermits::VisitDemands(const Visitor& visitor) {
     auto& [key, entry] = *one;
     DropOldWishes(entry);
     visitor(key, entry.limits, DemandOf(entry));
-    if (next_peak) entry.last_peak = std::exchange(entry.peak, entry.busy);
+    if (next_peak) {
+      entry.all.last_peak = std::exchange(entry.all.peak, entry.busy);
+      entry.priority.last_peak =
+          std::exchange(entry.priority.peak, std::min(entry.priority_attempts, entry.busy));
+    }
     one = IsForgettable(entry) ? entries_.erase(one) : std::next(one);
   }
 }
@@ -471,10 +571,12 @@ void AttemptPermits::VisitDemands(const Visitor& visitor) {
 // What is known of places that don't answer is worth more than what any other says.
 void AttemptPermits::MakeRoom(size_t places) {
   std::erase_if(entries_, [this](const auto& one) {
-    return one.second.busy == 0 && one.second.health.IsForgettable(options_.health);
+    return one.second.busy == 0 && !one.first.is_stream() &&
+           one.second.health.IsForgettable(options_.health);
   });
   if (entries_.size() + places <= options_.places_max) return;
-  std::erase_if(entries_, [](const auto& one) { return one.second.busy == 0; });
+  std::erase_if(entries_,
+                [](const auto& one) { return one.second.busy == 0 && !one.first.is_stream(); });
 }
 
 PermitDemand AttemptPermits::DemandOf(const LimitKey& key) const {

@@ -28,6 +28,9 @@
 // period, with a burst of a tenth of it. How much this node is allowed, the caller says: all of the
 // policy's limits, or this node's share.
 //
+// Bulk mail waits behind all other askers, except that it gets every tenth permit. It uses at most
+// nine tenths of a rate, so that other mail usually finds an unused part.
+//
 // Threads: owned by the apply context; pure.
 // Limits:  options.places_max; slots and wishes by the schedulers' own limits.
 #pragma once
@@ -47,84 +50,11 @@
 
 #include "queue/schedule/health.h"
 #include "queue/schedule/limit_key.h"
+#include "queue/schedule/permit_types.h"
 #include "queue/schedule/route_backoffs.h"
 #include "queue/schedule/scheduler_types.h"
 
 namespace holdfast::queue {
-
-// What this node may do at a destination.
-struct Allowance {
-  double connections = 0;  // At once; the whole part counts.
-  double messages = 0;     // Per DestinationLimits::rate_period; of no account without a rate.
-  friend bool operator==(const Allowance&, const Allowance&) = default;
-};
-
-struct PermitOptions {
-  // So long an unused connection may stay open.
-  absl::Duration idle_lifetime = absl::Seconds(5);
-  // A scheduler that doesn't ask again for so long wants nothing any more.
-  absl::Duration wish_lifetime = absl::Milliseconds(500);
-  // Whose turn it is goes first for so long. Zero: for one permit.
-  absl::Duration turn = absl::ZeroDuration();
-  // Idle places are forgotten at once above so many; those with attempts never are.
-  size_t places_max = 50'000;
-  // An attempt may be granted behind another that began no longer ago than this, and over an open
-  // connection: it will probably be over soon. Where somebody waited in vain, only after one that
-  // took no longer. Zero: behind none.
-  absl::Duration behind_within = absl::ZeroDuration();
-  // What was found out about a place is forgotten after so long without attempts there.
-  absl::Duration health_lifetime = absl::Hours(2);
-  HealthOptions health = {};
-};
-
-// One of the permits that an attempt needs.
-struct PermitWant {
-  const LimitKey& key;
-  const DestinationLimits& limits;
-  // How many attempts the asker would begin now if it could, this one included.
-  uint32_t more = 1;
-  // It can't use a connection that is open already: those that are left open stand beside its own.
-  bool needs_new_connection = false;
-  uint64_t line = 0;  // Of the connection; see NextHopLimits.
-};
-
-struct PermitsTaken {
-  std::vector<uint32_t> slots;  // As the wants; empty when one was not to be had.
-  size_t lacking = 0;           // The first of these.
-  // An attempt ended in the last of the slots a moment ago, and may have left its connection open.
-  bool warm = false;
-  // Another attempt still has the connection: this one begins when that ends.
-  bool behind = false;
-  explicit operator bool() const { return !slots.empty(); }
-};
-
-// What holds up attempts at a place now.
-struct PermitWait {
-  enum class Why {
-    kNothing,
-    kBackoff,      // Nobody answers there, or it has too much of us.
-    kProbe,        // The same, and an attempt is finding out whether that is over.
-    kConnections,  // All that are allowed are in use.
-    kRate,
-    kPaused,  // By an operator. Permits know nothing of it.
-  };
-  Why why = Why::kNothing;
-  absl::Duration until;  // Since boot; with kBackoff, kRate and kPaused.
-  std::string answer;    // What the last attempt heard, if that is why.
-};
-
-// A connection that was left open and is one too many since the allowance shrank.
-struct SurplusConnection {
-  LimitKey key;
-  uint32_t slot = 0;
-  uint64_t use = 0;
-};
-
-// What a place takes and wants on this node, in the units of Allowance.
-struct PermitDemand {
-  uint32_t open = 0;  // Connections that may be open now: slots in use, and those not cold yet.
-  Allowance wanted;   // The most of late.
-};
 
 class AttemptPermits {
  public:
@@ -148,7 +78,12 @@ class AttemptPermits {
                                uint32_t more);
   // `used`: the attempt was begun. One that ended while it was behind another was not; the message
   // that was counted for it may go another time.
-  void GiveBack(const LimitKey& key, uint32_t slot, bool used = true);
+  void GiveBack(const LimitKey& key, uint32_t slot, bool used = true, bool bulk = false);
+  // For a limit that has only a rate, such as a stream's. False: the request is remembered, as in
+  // TakeAll(). TakeMessage() follows a true answer, if the message is granted.
+  bool MayTakeMessage(uint32_t asker, const PermitWant& want);
+  void TakeMessage(uint32_t asker, const PermitWant& want);
+  void GiveBackMessage(const LimitKey& key);
   // Whether attempts may be granted behind others now.
   void AllowBehind(bool allow) { allow_behind_ = allow; }
   // The asker, which has just been refused, would begin so many attempts there in all.
@@ -171,7 +106,7 @@ class AttemptPermits {
   const RouteBackoffs& route_backoffs() const { return route_backoffs_; }
   // Until when nothing begins there; in the past when it doesn't rest.
   absl::Duration BackoffUntil(const LimitKey& key, const BackoffBounds& bounds) const;
-  PermitWait WaitAt(const LimitKey& key, const DestinationLimits& limits) const;
+  PermitWait WaitAt(const LimitKey& key, const DestinationLimits& limits, bool bulk = false) const;
 
   // Nobody is let in by that login (NextHopLimits) until then, however well its host answers
   // others. In the past: it may be tried.
@@ -216,6 +151,17 @@ class AttemptPermits {
     uint32_t asker = 0;
     uint32_t more = 0;
     absl::Duration asked;
+    bool bulk = false;
+  };
+  // How much of a place one kind of mail uses and wants.
+  struct Usage {
+    // Messages of late, each counting for less the older it is.
+    double recent = 0;
+    absl::Duration recent_at;
+    absl::Duration short_of_tokens = -absl::InfiniteDuration();
+    // The most connections wanted, in this interval and the one before.
+    uint32_t peak = 0;
+    uint32_t last_peak = 0;
   };
   struct Entry {
     explicit Entry(const HealthOptions& options) : health(options) {}
@@ -227,13 +173,11 @@ class AttemptPermits {
     absl::Duration served_since = -absl::InfiniteDuration();
     double tokens = 0;
     absl::Duration tokens_at = -absl::InfiniteDuration();
-    // Messages of late, each counting for less the older it is.
-    double recent = 0;
-    absl::Duration recent_at;
-    absl::Duration short_of_tokens = -absl::InfiniteDuration();
-    // The most connections wanted, in this interval and the one before.
-    uint32_t peak = 0;
-    uint32_t last_peak = 0;
+    double bulk_tokens = 0;  // Bulk mail needs one of these too.
+    Usage all;
+    Usage priority;                  // Of the mail that is not bulk.
+    uint32_t priority_attempts = 0;  // Including those behind another.
+    uint32_t overtaken = 0;          // Permits that other mail took while bulk mail waited.
     Health health;
     absl::Duration told_at;
   };
@@ -241,7 +185,13 @@ class AttemptPermits {
   const Entry* Find(const LimitKey& key) const;
   Entry* Find(const LimitKey& key);
   // How many others are to be served before the asker.
-  static uint32_t AheadOf(const Entry& entry, uint32_t asker);
+  static uint32_t AheadOf(const Entry& entry, uint32_t asker, bool bulk);
+  // The same, counting only askers of its own kind.
+  static uint32_t AheadOfKind(const Entry& entry, uint32_t asker, bool bulk);
+  // How many permits bulk mail gets before other mail gets the next.
+  static uint32_t OwedToBulk(const Entry& entry);
+  // The wish that is served next; nullptr if there is none.
+  static const Wish* FirstWish(const Entry& entry);
   // Whether the asker could get a permit now; wishes ahead of its own are served first.
   PermitWait::Why Lacks(Entry& entry, uint32_t asker, const PermitWant& want,
                         const Allowance& allowance);
@@ -259,9 +209,9 @@ class AttemptPermits {
   void DropOldWishes(Entry& entry) const;
   // Wakes whose turn it is then, if it was the first.
   void DropWish(uint32_t asker, Entry& entry);
-  void Remember(Entry& entry, uint32_t asker, uint32_t more);
-  // It gets a permit.
-  void Serve(Entry& entry, uint32_t asker) const;
+  void Remember(Entry& entry, uint32_t asker, const PermitWant& want);
+  // It gets a permit, and a message is counted.
+  void Serve(Entry& entry, uint32_t asker, const PermitWant& want) const;
   void CountWishes(Entry& entry);
   void WakeFirst(const Entry& entry) const;
   bool IsWarm(const Slot& slot) const { return now_ - slot.released < options_.idle_lifetime; }
@@ -270,7 +220,8 @@ class AttemptPermits {
   double ConnectionsAt(const Entry& entry, const DestinationLimits& limits,
                        const Allowance& allowance) const;
   void FillTokens(Entry& entry, double messages) const;
-  void CountMessage(Entry& entry) const;
+  void CountMessage(Usage& usage) const;
+  Allowance WantedBy(const Usage& usage, const DestinationLimits& limits) const;
   PermitDemand DemandOf(const Entry& entry) const;
   bool IsForgettable(const Entry& entry) const;
   void MakeRoom(size_t places);

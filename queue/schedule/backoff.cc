@@ -9,11 +9,15 @@ using Why = PermitWait::Why;
 
 absl::Duration BackoffOf(const LimitKey& destination, const Route& route,
                          const AttemptPermits& permits) {
-  absl::Duration until = permits.BackoffUntil(destination, route.limits.rest);
-  until = std::max(until, permits.route_backoffs().BackoffUntil(route.name, route.limits.rest));
+  absl::Duration until = permits.BackoffUntil(destination, route.limits.backoff);
+  until = std::max(until, permits.route_backoffs().BackoffUntil(route.name, route.limits.backoff));
   if (const std::optional<NextHopLimits>& next_hop = route.next_hop) {
-    until = std::max(until, permits.BackoffUntil(next_hop->key, next_hop->limits.rest));
+    until = std::max(until, permits.BackoffUntil(next_hop->key, next_hop->limits.backoff));
     const PermitWait bar = permits.BarOf(next_hop->login);
+    if (bar.why == Why::kBackoff) until = std::max(until, bar.until);
+  }
+  for (const std::string& name : route.bars) {
+    const PermitWait bar = permits.BarOf(name);
     if (bar.why == Why::kBackoff) until = std::max(until, bar.until);
   }
   return until - permits.now();
@@ -24,6 +28,9 @@ std::string BackoffReason(const LimitKey& destination, const Route& route,
   const PermitWait own = permits.WaitAt(destination, route.limits);
   if (own.why == Why::kBackoff) return own.answer;
   if (std::string why = permits.route_backoffs().WhyOf(route.name); !why.empty()) return why;
+  for (const std::string& name : route.bars) {
+    if (const PermitWait bar = permits.BarOf(name); bar.why == Why::kBackoff) return bar.answer;
+  }
   const std::optional<NextHopLimits>& next_hop = route.next_hop;
   if (!next_hop) return own.answer;
   const PermitWait bar = permits.BarOf(next_hop->login);

@@ -115,7 +115,9 @@ class Destination {
   // Bookkeeping of the scheduler.
   bool active = false;
   bool remembered = false;
-  std::list<Destination*>::iterator place;  // In the list of active or of remembered ones.
+  // The next hop in whose line it waits, if it is active but not in the ring.
+  std::optional<LimitKey> parked_at;
+  std::list<Destination*>::iterator place;  // In the ring, that line, or the remembered ones.
   uint32_t granted_in_turn = 0;
   bool waits_for_permit = false;
   std::string served;  // The lane that had its turn last.
@@ -123,7 +125,7 @@ class Destination {
   absl::Time closed_until = absl::InfinitePast();
   uint64_t closed_as_of = 0;
   // While it rests: when to look for units past their expiry.
-  absl::Time look_for_expired = absl::InfinitePast();
+  absl::Time next_expiry_check = absl::InfinitePast();
 
  private:
   struct Known {

@@ -1,6 +1,6 @@
 // queue/schedule/limit_key.h
 // LimitKey identifies the subject of a limit: a destination, or a next hop that serves any number
-// of destinations (a smarthost, or the hosts of a large receiver).
+// of destinations (a smarthost, or the hosts of a large receiver), or a stream.
 //
 // Its text is used between nodes and as a map key. A destination's text is its name; a next hop's
 // has a suffix that no destination can have. A node that predates next-hop limits treats it as a
@@ -25,12 +25,17 @@ class LimitKey {
   static LimitKey NextHop(std::string_view name) {
     return LimitKey(std::string(name) + std::string(kNextHopMark));
   }
+  static LimitKey Stream(std::string_view name) {
+    return LimitKey(std::string(name) + std::string(kStreamMark));
+  }
   static LimitKey FromText(std::string text) { return LimitKey(std::move(text)); }
 
   const std::string& text() const { return text_; }
   bool is_next_hop() const { return text_.ends_with(kNextHopMark); }
+  bool is_stream() const { return text_.ends_with(kStreamMark); }
   std::string_view name() const {
     const std::string_view text = text_;
+    if (is_stream()) return text.substr(0, text.size() - kStreamMark.size());
     return is_next_hop() ? text.substr(0, text.size() - kNextHopMark.size()) : text;
   }
 
@@ -39,6 +44,7 @@ class LimitKey {
  private:
   // No domain or address literal has this suffix, and no domain rule matches it.
   static constexpr std::string_view kNextHopMark = "/next-hop";
+  static constexpr std::string_view kStreamMark = "/stream";
 
   explicit LimitKey(std::string text) : text_(std::move(text)) {}
 

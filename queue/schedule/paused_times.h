@@ -27,6 +27,8 @@ class PausedTimes {
   // The time at which `time` has elapsed since `from`, not counting pauses.
   absl::Time After(absl::Time from, absl::Duration time) const;
 
+  const std::vector<PausedSpan>& spans() const { return spans_; }
+
  private:
   std::vector<PausedSpan> spans_;  // Sorted and disjoint.
 };

@@ -8,8 +8,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "queue/schedule/scheduler_types.h"
+#include "queue/state/subqueue.h"
 
 namespace holdfast::queue {
 
@@ -17,6 +19,7 @@ namespace holdfast::queue {
 struct Originator {
   std::string sender;  // The reverse-path; empty for <>.
   std::string user;    // The SMTP AUTH user, or empty.
+  Subqueue subqueue = {};
 };
 
 struct Route {
@@ -26,6 +29,8 @@ struct Route {
   // The key of the route's own backoff (RouteBackoffs), since other senders' mail may go elsewhere.
   // If empty, a failure delays all mail for the destination.
   std::string name;
+  // The route is closed while one of these is barred (AttemptPermits::Bar()).
+  std::vector<std::string> bars = {};
 };
 
 class RouteLookup {
@@ -41,6 +46,12 @@ class RouteLookup {
   // lane. Never empty.
   virtual std::string LaneOf(std::string_view destination, const Originator& originator) const = 0;
   virtual Route Of(std::string_view destination, const Originator& originator) const = 0;
+
+  // These two are called only for mail in a stream. The first changes a result of Of().
+  virtual void AddStreamRules(std::string_view /*stream*/, std::string_view /*destination*/,
+                              Route* /*route*/) const {}
+  // Only the rate counts; it may be 0.
+  virtual DestinationLimits StreamLimits(std::string_view /*stream*/) const { return {}; }
 };
 
 }  // namespace holdfast::queue

@@ -16,10 +16,14 @@
 // node found out. Which way mail takes, RouteLookup says: of one destination's mail, what can't go
 // its way now keeps back nothing that can.
 //
+// Each subqueue (queue/state/subqueue.h) is scheduled separately. Bulk mail gets the attempts that
+// other mail leaves. A paused mailing costs one read at a time, however much mail it has.
+//
 // What it promises: a unit granted is not granted again before its OnAttemptEnded; destinations
 // take turns, one grant each, so a destination with a million messages delays nobody; a due
 // destination is found within one sweep of the wake index (options.wake_rows_per_tick rows a tick),
-// or, where its row was written more than a second after its time, within five seconds more;
+// or, where its row was written more than a second after its time, within five seconds more
+// (a minute while many destinations wait for one next hop);
 // a resting destination is probed by one attempt when its rest is over. It does not promise that a
 // granted unit still exists: read its row, and end the attempt with kGone when it does not.
 //
@@ -84,6 +88,11 @@ class Scheduler {
   void AskLimits(std::string_view destination);
   // Nothing at all is granted while paused (drain, outcomes can't be recorded).
   void SetPaused(bool paused);
+  // The same for bulk mail only.
+  void SetBulkPaused(bool paused);
+  // How many more attempts of bulk mail the node can start now. Without room, the group still keeps
+  // a few under way. Default: no limit.
+  void SetBulkRoom(size_t attempts);
   // Policy changed: active destinations ask for their limits again, and all rests are over, for
   // routes may have changed.
   void OnPolicy();
@@ -93,7 +102,8 @@ class Scheduler {
 
  private:
   class Core;
-  std::unique_ptr<Core> core_;
+  class Cores;
+  std::unique_ptr<Cores> cores_;
 };
 
 }  // namespace holdfast::queue

@@ -11,22 +11,26 @@ namespace {
 constexpr int kYieldersLookedAt = 16;
 // The most slots taken from other destinations per tick, when each newly active destination has to
 // read its messages (with lanes).
-constexpr int kPlacesTakenPerTick = 20;
+constexpr int kSlotsTakenPerTick = 20;
 // All due mail of a destination was in flight at its last check, at most this long ago.
 constexpr absl::Duration kLookAgain = absl::Seconds(5);
 // Rows normally enter the index of due destinations at most this long after their due time. A full
 // sweep finds the exceptions.
 constexpr absl::Duration kRowsLate = absl::Seconds(1);
 constexpr absl::Duration kSweepAllAtLeast = absl::Seconds(5);
+// With a backlog, the interval between full sweeps grows with its rows.
+constexpr absl::Duration kSweepIntervalPerRow = absl::Milliseconds(5);
+constexpr absl::Duration kSweepIntervalMax = absl::Minutes(1);
 // If attempts are requested for more units than this, all backoffs end.
 constexpr size_t kAskedMax = 1000;
 
 // The time of the first wake row from this key on. InfiniteFuture: there is none.
-absl::Time FirstWakeFrom(const std::string& from, const TablesReader& reader) {
+absl::Time FirstWakeFrom(const Subqueue& subqueue, const std::string& from,
+                         const TablesReader& reader) {
   absl::Time first = absl::InfiniteFuture();
-  const std::string to = PrefixRange(FamilyPrefix(KeyFamily::kWake)).to;
-  reader.Scan(from, to, 1, [&first](std::string_view key, std::string_view) {
-    const std::optional<WakeParts> wake = DecodeWakeKey(key);
+  const std::string to = WakeRange(subqueue).to;
+  reader.Scan(from, to, 1, [&](std::string_view key, std::string_view) {
+    const std::optional<WakeParts> wake = DecodeWakeKey(subqueue, key);
     first = wake ? absl::FromUnixMicros(wake->wake_us) : absl::InfinitePast();
     return false;
   });
@@ -52,17 +56,40 @@ Destination& Scheduler::Core::FindOrAdd(const std::string& name) {
   return destinations_.try_emplace(name, name).first->second;
 }
 
-void Scheduler::Core::SetRoutes(Destination& destination) const {
-  destination.SetRoute(route_lookup_.Of(destination.name()));
+Route Scheduler::Core::RouteOf(const std::string& destination, const Originator* originator) const {
+  Route route = originator == nullptr ? route_lookup_.Of(destination)
+                                      : route_lookup_.Of(destination, *originator);
+  if (!subqueue_.is_default()) route_lookup_.AddStreamRules(subqueue_.stream, destination, &route);
+  return route;
+}
+
+void Scheduler::Core::SetRoutes(Destination& destination) {
+  Unpark(destination);
+  destination.SetRoute(RouteOf(destination.name()));
   for (auto& [name, lane] : destination.lanes()) {
-    if (!name.empty()) lane.route = route_lookup_.Of(destination.name(), lane.originator);
+    if (!name.empty()) lane.route = RouteOf(destination.name(), &lane.originator);
   }
 }
 
 void Scheduler::Core::OnLeader() {
   leading_ = true;
   by_originator_ = route_lookup_.DependsOnOriginator();
+  if (!subqueue_.is_default()) stream_limits_ = route_lookup_.StreamLimits(subqueue_.stream);
+  Reset();
+}
+
+void Scheduler::Core::Stop() {
+  leading_ = false;
+  WaitFor({});
+  Reset();
+}
+
+void Scheduler::Core::Reset() {
   ring_.clear();
+  parked_.clear();
+  active_ = 0;
+  has_backlog_ = false;
+  sweep_from_.clear();
   remembered_.clear();
   destinations_.clear();
   window_units_ = 0;
@@ -92,6 +119,9 @@ void Scheduler::Core::GiveBack(InFlight& attempt, const AttemptEnded& ended) {
   const Found about_host = ended.kind == Ended::kUnreachable ? Found::kUnreachable
                            : ended.kind == Ended::kTooMany   ? Found::kTooMany
                                                              : Found::kAnswered;
+  if (std::exchange(attempt.has_stream_message, false) && !used) {
+    permits_.GiveBackMessage(stream_key_);
+  }
   if (attempt.slot) {
     const LimitKey key = LimitKey::Destination(attempt.destination);
     const Found found = is_own             ? Found::kUnreachable
@@ -100,20 +130,20 @@ void Scheduler::Core::GiveBack(InFlight& attempt, const AttemptEnded& ended) {
     // With several routes, the failure of one says nothing about the destination.
     const bool is_route_failure = !attempt.route.empty() && found == Found::kUnreachable;
     if (tells && is_route_failure) {
-      permits_.route_backoffs().OnNoHost(attempt.route, attempt.rest, ended.text, attempt.began,
+      permits_.route_backoffs().OnNoHost(attempt.route, attempt.backoff, ended.text, attempt.began,
                                          permits_.now(), NextRandomBits(&rng_));
     } else if (tells) {
       if (!attempt.route.empty()) permits_.route_backoffs().OnAnswered(attempt.route);
       permits_.Tell(key, *attempt.slot, {found, ended.text}, NextRandomBits(&rng_));
     }
-    permits_.GiveBack(key, *std::exchange(attempt.slot, std::nullopt), used);
+    permits_.GiveBack(key, *std::exchange(attempt.slot, std::nullopt), used, subqueue_.bulk);
   }
   if (attempt.next_hop) {
     const auto [key, slot] = *std::exchange(attempt.next_hop, std::nullopt);
     if (tells && !is_own) {
       permits_.Tell(key, slot, {about_host, ended.text, attempt.has_others}, NextRandomBits(&rng_));
     }
-    permits_.GiveBack(key, slot, used);
+    permits_.GiveBack(key, slot, used, subqueue_.bulk);
   }
 }
 
@@ -131,52 +161,78 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
   // The destination may stay active for hours, and its next grants must carry permits for this next
   // hop.
   if (Destination* const destination = Find(found->second.destination)) {
-    destination->SetRoute(route_lookup_.Of(destination->name()));
+    Unpark(*destination);
+    destination->SetRoute(RouteOf(destination->name()));
     for (auto& [name, lane] : destination->lanes()) {
       const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
       const bool is_other = !next_hop || (held && next_hop->key == held->first);
-      if (!name.empty() && is_other)
-        lane.route = route_lookup_.Of(destination->name(), lane.originator);
+      if (!name.empty() && is_other) lane.route = RouteOf(destination->name(), &lane.originator);
     }
   }
-  const PermitWant want{place.key, place.limits, 1, /*needs_new_connection=*/true, place.line};
+  const PermitWant want{place.key,  place.limits,  1, /*needs_new_connection=*/true,
+                        place.line, subqueue_.bulk};
   const PermitsTaken taken = permits_.TakeAll(asker_, {&want, 1});
   if (!taken) return std::nullopt;
-  if (held) permits_.GiveBack(held->first, held->second);
+  if (held) permits_.GiveBack(held->first, held->second, /*used=*/true, subqueue_.bulk);
   held.emplace(place.key, taken.slots.front());
-  found->second.has_others = place.limits.rest.has_others;
+  found->second.has_others = place.limits.backoff.has_others;
   return taken.slots.front();
 }
 
-bool Scheduler::Core::TakeAPlace(bool from_served_only) {
-  int looked_at = 0;
-  for (Destination* other : ring_) {
-    if (++looked_at > kYieldersLookedAt) return false;
-    const bool can_go_on = !other->waits_for_permit && other->HasRoom();
-    const bool served = other->granted_in_turn >= options_.grants_per_turn_max;
-    if (!served && (from_served_only || can_go_on)) continue;
-    other->refilled = absl::InfinitePast();
-    Deactivate(*other);
-    ++places_taken_;
-    return true;
+void Scheduler::Core::Park(Destination& destination, bool at_front) {
+  destination.parked_at = destination.route().next_hop->key;
+  std::list<Destination*>& line = parked_[*destination.parked_at];
+  line.splice(at_front ? line.begin() : line.end(), ring_, destination.place);
+}
+
+void Scheduler::Core::Unpark(Destination& destination) {
+  if (!destination.parked_at) return;
+  const auto line = parked_.find(*destination.parked_at);
+  destination.parked_at.reset();
+  ring_.splice(ring_.end(), line->second, destination.place);
+  if (line->second.empty()) parked_.erase(line);
+}
+
+bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
+  // Destinations that wait for the same next hop have an equal right to their slots.
+  const bool from_served_only = asking != nullptr && IsBehindFullHop(*asking);
+  const auto find_in = [&](auto one, auto end) -> Destination* {
+    for (int i = 0; i < kYieldersLookedAt && one != end; ++i, ++one) {
+      const Destination& other = **one;
+      const bool can_go_on = !other.waits_for_permit && other.HasRoom();
+      const bool served = other.granted_in_turn >= options_.grants_per_turn_max;
+      if (served || (!from_served_only && !can_go_on)) return *one;
+    }
+    return nullptr;
+  };
+  const auto is_shorter = [](const auto& one, const auto& other) {
+    return one.second.size() < other.second.size();
+  };
+  const auto line = from_served_only ? parked_.find(asking->route().next_hop->key)
+                                     : std::max_element(parked_.begin(), parked_.end(), is_shorter);
+  Destination* found = find_in(ring_.begin(), ring_.end());
+  if (found == nullptr && line != parked_.end()) {
+    found = find_in(line->second.rbegin(), line->second.rend());
   }
-  return false;
+  if (found == nullptr) return false;
+  found->refilled = absl::InfinitePast();
+  Deactivate(*found);
+  ++slots_taken_;
+  return true;
 }
 
 bool Scheduler::Core::Activate(const std::string& name, bool may_take) {
-  if (ring_.size() >= options_.destinations_active_max) {
-    // Destinations that wait for the same next hop have an equal right to their slots.
-    const Destination* const known = Find(name);
-    const bool from_served_only = known != nullptr && IsBehindFullHop(*known);
-    if (by_originator_ && places_taken_ >= kPlacesTakenPerTick) return false;
-    if (!may_take || !TakeAPlace(from_served_only)) return false;
+  if (active_ >= options_.destinations_active_max) {
+    if (by_originator_ && slots_taken_ >= kSlotsTakenPerTick) return false;
+    if (!may_take || !FreeRingSlot(Find(name))) return false;
   }
   Destination& destination = FindOrAdd(name);
   StopRemembering(destination);
   SetRoutes(destination);
   destination.active = true;
+  ++active_;
   destination.closed_until = absl::InfinitePast();
-  destination.look_for_expired = absl::InfinitePast();
+  destination.next_expiry_check = absl::InfinitePast();
   destination.more = true;
   destination.granted_in_turn = 0;
   destination.place = ring_.insert(ring_.end(), &destination);
@@ -191,23 +247,20 @@ void Scheduler::Core::WaitFor(std::map<LimitKey, uint32_t> places) {
   waits_for_ = std::move(places);
 }
 
-void Scheduler::Core::SetPaused(bool paused) {
-  if (paused && !paused_) WaitFor({});
-  paused_ = paused;
-}
-
 void Scheduler::Core::Deactivate(Destination& destination) {
   destination.waits_for_permit = false;
   window_units_ -= destination.window_units();
   destination.active = false;
   destination.Clear();
+  Unpark(destination);
   ring_.erase(destination.place);
+  --active_;
   Settle(destination);
 }
 
 void Scheduler::Core::Settle(Destination& destination) {
   if (destination.active || destination.in_flight() > 0 || destination.remembered) return;
-  if (destination.look_for_expired == absl::InfinitePast() &&
+  if (destination.next_expiry_check == absl::InfinitePast() &&
       destination.closed_until == absl::InfinitePast()) {
     destinations_.erase(destinations_.find(destination.name()));
     return;
@@ -292,16 +345,10 @@ void Scheduler::Core::WakeAsked(const TablesReader& reader) {
   const auto asked = std::exchange(asked_, {});
   if (asked.size() > kAskedMax) return permits_.WakeUpAll();
   for (const auto& [key, destination] : asked) {
-    const Route route = route_lookup_.Of(destination, MailerOf(key, reader));
+    const Route route = route_lookup_.Of(destination, OriginatorOf(key, reader));
     permits_.route_backoffs().WakeUp(route.name);
     if (route.next_hop) permits_.WakeUp(route.next_hop->key);
   }
-}
-
-void Scheduler::Core::OnEvent(const Event& event, absl::Time now) {
-  if (const auto* due = std::get_if<UnitDue>(&event)) return OnDue(*due, now);
-  if (const auto* asked = std::get_if<AttemptsAsked>(&event)) return WakeDestination(*asked);
-  if (const auto* gone = std::get_if<UnitGone>(&event)) OnGone(*gone);
 }
 
 // Returns a unit that is still or again ready. With lanes, the scan may already have passed it.
@@ -316,9 +363,9 @@ void Scheduler::Core::PutBack(const std::string& name, const ReadyUnit& unit) {
   }
 }
 
-void Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
+bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   auto found = in_flight_.find(ended.key);
-  if (found == in_flight_.end() || found->second.attempt_id != ended.attempt_id) return;
+  if (found == in_flight_.end() || found->second.attempt_id != ended.attempt_id) return false;
   InFlight attempt = std::move(found->second);
   in_flight_.erase(found);
   GiveBack(attempt, ended);
@@ -326,18 +373,23 @@ void Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   if (ended.kind == AttemptEnded::Kind::kNotSent) sweep_all_ = absl::InfinitePast();
   if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
   Destination* const destination = Find(attempt.destination);
-  if (destination == nullptr) return;
+  if (destination == nullptr) return true;
   destination->OnEnd();
   if (!by_originator_ || !destination->active) {
     destination->refilled = absl::InfinitePast();
     // Units that the outcome made due again are in the tables.
     destination->more = destination->active;
   }
-  if (destination->active && Rests(*destination)) return Deactivate(*destination);
-  Settle(*destination);
+  if (destination->active && IsInBackoff(*destination)) {
+    Deactivate(*destination);
+  } else {
+    Settle(*destination);
+  }
+  return true;
 }
 
 void Scheduler::Core::OnPauses() {
+  if (!subqueue_.is_default()) stream_limits_ = route_lookup_.StreamLimits(subqueue_.stream);
   const bool had_lanes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
   for (auto& [name, destination] : destinations_) {
     destination.closed_until = absl::InfinitePast();
@@ -350,17 +402,12 @@ void Scheduler::Core::OnPauses() {
   sweep_all_ = absl::InfinitePast();
 }
 
-void Scheduler::Core::OnPolicy() {
-  // A destination that was unreachable by the old route may be reachable by the new one.
-  permits_.WakeUpAll();
-  OnPauses();
-}
-
 // --- the index of due destinations ---
 
-std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& reader, bool sweep) {
+std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& reader, bool sweep,
+                                         size_t room) {
   std::vector<Grant> grants;
-  if (!leading_ || paused_) return grants;
+  room_ = room;
   if (route_lookup_.DependsOnOriginator() != by_originator_) OnPauses();
   WakeAsked(reader);
   // Sweeps have skipped what was in backoff, whichever group's attempt found it reachable.
@@ -369,10 +416,10 @@ std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& rea
   }
   expiry_checks_ = 0;
   if (sweep) {
-    places_taken_ = 0;
-    looks_ = 0;
+    slots_taken_ = 0;
+    originator_reads_ = 0;
     Destination* const first = Find(std::exchange(resume_from_, ""));
-    if (first != nullptr && first->active) {
+    if (first != nullptr && first->active && !first->parked_at) {
       ring_.splice(ring_.end(), ring_, ring_.begin(), first->place);
     }
     SweepWakes(now, reader, &grants);
@@ -382,37 +429,56 @@ std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& rea
 }
 
 std::string Scheduler::Core::BeginSweep(absl::Time now) {
-  const KeyRange all = PrefixRange(FamilyPrefix(KeyFamily::kWake));
   // After the clock is set back, rows that the sweep has passed become due again.
-  const bool whole = now >= sweep_all_ || now < sweep_began_ || sweep_from_.empty();
-  if (whole) sweep_all_ = now + kSweepAllAtLeast;
+  const bool whole = now >= std::min(sweep_all_, sweep_routine_) || now < sweep_began_ ||
+                     sweep_from_.empty() || NeedsPassedOver();
+  if (whole) {
+    sweep_all_ = absl::InfiniteFuture();
+    sweep_routine_ = now + kSweepAllAtLeast;
+    has_backlog_ = false;
+    passed_hops_.clear();
+  }
+  passed_over_ = 0;
   sweep_began_ = now;
   sweep_first_.reset();
-  return whole ? all.from : sweep_from_;
+  return whole ? WakeRange(subqueue_).from : sweep_from_;
+}
+
+bool Scheduler::Core::NeedsPassedOver() const {
+  if (!has_backlog_) return false;
+  return 2 * active_ <= options_.destinations_active_max ||
+         std::any_of(passed_hops_.begin(), passed_hops_.end(),
+                     [this](const LimitKey& hop) { return !waits_for_.contains(hop); });
 }
 
 void Scheduler::Core::EndSweep() {
-  sweep_from_ = WakeKey(absl::ToUnixMicros(sweep_began_ - kRowsLate), "", 0);
-  if (sweep_first_) sweep_from_ = std::min(sweep_from_, *sweep_first_);
+  sweep_from_ = WakeKey(subqueue_, absl::ToUnixMicros(sweep_began_ - kRowsLate), "");
+  if (passed_over_ >= options_.wake_rows_per_tick) {
+    has_backlog_ = true;
+    const absl::Duration interval = kSweepIntervalPerRow * static_cast<int64_t>(passed_over_);
+    sweep_routine_ = std::max(sweep_routine_, sweep_began_ + std::min(interval, kSweepIntervalMax));
+  } else if (sweep_first_) {
+    sweep_from_ = std::min(sweep_from_, *sweep_first_);
+  }
 }
 
 void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
                                  std::vector<Grant>* grants) {
-  if (now < std::min(first_wake_, sweep_all_) && now >= sweep_began_) return;
+  if (now < std::min({first_wake_, sweep_all_, sweep_routine_}) && now >= sweep_began_) return;
   const std::string from = wake_cursor_.empty() ? BeginSweep(now) : wake_cursor_;
   // Include the wake rows of the current microsecond: the range ends at the next one.
-  const std::string to = WakeKey(absl::ToUnixMicros(now) + 1, "", 0);
+  const std::string to = WakeKey(subqueue_, absl::ToUnixMicros(now) + 1, "");
   std::vector<std::pair<std::string, std::string>> due;  // Key, destination.
   const ScanEnd end = reader.Scan(from, to, options_.wake_rows_per_tick,
-                                  [&due](std::string_view key, std::string_view) {
-                                    if (std::optional<WakeParts> wake = DecodeWakeKey(key)) {
+                                  [&](std::string_view key, std::string_view) {
+                                    if (auto wake = DecodeWakeKey(subqueue_, key)) {
                                       due.emplace_back(key, std::move(wake->destination));
                                     }
                                     return true;
                                   });
   wake_cursor_ = end.complete || due.empty() ? std::string() : due.back().first + '\0';
-  const bool none_is_due = end.complete && due.empty() && from == FamilyPrefix(KeyFamily::kWake);
-  first_wake_ = none_is_due ? FirstWakeFrom(to, reader) : absl::InfinitePast();
+  const bool none_is_due = end.complete && due.empty() && from == WakeRange(subqueue_).from;
+  first_wake_ = none_is_due ? FirstWakeFrom(subqueue_, to, reader) : absl::InfinitePast();
   for (const auto& [key, name] : due) {
     Destination* destination = Find(name);
     if (destination == nullptr || !destination->active) {
@@ -428,7 +494,7 @@ void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
         GrantExpired(*destination, now, reader, grants);
         SweepAfter(begin, now);
         // More mail may have expired: sweep again at once.
-        if (destination->look_for_expired <= now && HasRoomFor(*grants)) sweep_all_ = now;
+        if (destination->next_expiry_check <= now && HasRoomFor(*grants)) sweep_all_ = now;
         Settle(*destination);
         continue;
       }
@@ -440,6 +506,10 @@ void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
     if (Activate(name, true)) continue;
     // Many destinations behind one next hop must not hide later rows from the sweep.
     const bool passed_over = IsBehindFullHop(*destination);
+    if (passed_over) {
+      ++passed_over_;
+      passed_hops_.insert(destination->route().next_hop->key);
+    }
     Settle(*destination);
     if (passed_over) continue;
     wake_cursor_ = key;  // The next tick resumes with this destination.
@@ -448,15 +518,12 @@ void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
   if (wake_cursor_.empty()) EndSweep();
 }
 
-SchedulerCounts Scheduler::Core::counts() const {
-  SchedulerCounts counts;
-  counts.active_destinations = ring_.size();
-  counts.remembered_destinations = destinations_.size() - ring_.size();
-  counts.window_units = window_units_;
-  for (Destination* one : ring_) counts.lanes += one->lanes().size();
-  counts.in_flight = in_flight_.size();
-  counts.grants = grants_;
-  return counts;
+void Scheduler::Core::AddCounts(SchedulerCounts* counts) const {
+  counts->active_destinations += active_;
+  counts->remembered_destinations += destinations_.size() - active_;
+  counts->window_units += window_units_;
+  ForEachActive([counts](Destination& one) { counts->lanes += one.lanes().size(); });
+  counts->in_flight += in_flight_.size();
 }
 
 }  // namespace holdfast::queue

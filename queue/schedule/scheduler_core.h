@@ -1,6 +1,7 @@
 // queue/schedule/scheduler_core.h
-// The implementation of Scheduler: scheduler_core.cc tracks which destinations have work
-// (leadership, events, the index of due destinations), and scheduler_turns.cc gives each its turn.
+// The implementation of Scheduler for one subqueue: scheduler_core.cc tracks which destinations
+// have work (leadership, events, the index of due destinations), and scheduler_turns.cc gives each
+// its turn.
 // Threads: as Scheduler.
 #pragma once
 
@@ -10,6 +11,7 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,36 +26,53 @@
 #include "queue/state/events.h"
 #include "queue/state/keys.h"
 #include "queue/state/message_cache.h"
+#include "queue/state/subqueue_rows.h"
 #include "queue/state/tables.h"
 
 namespace holdfast::queue {
 
 class Scheduler::Core {
  public:
+  // `next_attempt_id` is shared by the cores of a group, and outlives them.
   Core(const SchedulerOptions& options, const RouteLookup& route_lookup, AttemptPermits& permits,
-       uint32_t asker)
+       uint32_t asker, Subqueue subqueue, uint64_t& next_attempt_id)
       : options_(options),
         route_lookup_(route_lookup),
         permits_(permits),
         asker_(asker),
-        next_attempt_id_(options.first_attempt_id),
+        subqueue_(std::move(subqueue)),
+        stream_key_(LimitKey::Stream(subqueue_.stream)),
+        next_attempt_id_(next_attempt_id),
         rng_(options.seed | 1) {}
 
   void OnLeader();
   void OnFollower();
-  void OnEvent(const Event& event, absl::Time now);
-  void OnAttemptEnded(const AttemptEnded& ended);
+  // Like OnFollower(), and frees the windows.
+  void Stop();
+  void OnDue(const UnitDue& event, absl::Time now);
+  void OnGone(const UnitGone& event);
+  void WakeDestination(const AttemptsAsked& asked);
+  // False: the attempt is not in flight here.
+  bool OnAttemptEnded(const AttemptEnded& ended);
   void OnConnectionFree(const AttemptEnded& ended);
   std::optional<uint32_t> TakeNextHop(const UnitKey& key, uint64_t attempt_id,
                                       const NextHopLimits& place);
-  std::vector<Grant> Tick(absl::Time now, const TablesReader& reader, bool sweep);
+  // Returns at most `room` grants.
+  std::vector<Grant> Tick(absl::Time now, const TablesReader& reader, bool sweep, size_t room);
   void OnPauses();
   void AskLimits(std::string_view name) {
     if (Destination* const destination = Find(name)) SetRoutes(*destination);
   }
-  void OnPolicy();
-  SchedulerCounts counts() const;
-  void SetPaused(bool paused);
+  // Sets the limits that this core waits for, so that others do not wait for turns that it cannot
+  // take.
+  void WaitFor(std::map<LimitKey, uint32_t> places);
+  void AddCounts(SchedulerCounts* counts) const;
+  // Whether a whole sweep has left it without work.
+  bool IsIdle() const {
+    return active_ == 0 && in_flight_.empty() && wake_cursor_.empty() && !sweep_from_.empty();
+  }
+  size_t in_flight() const { return in_flight_.size(); }
+  const Subqueue& subqueue() const { return subqueue_; }
   bool leading() const { return leading_; }
 
  private:
@@ -63,9 +82,10 @@ class Scheduler::Core {
     // Permits that are not yet released.
     std::optional<uint32_t> slot;
     std::optional<std::pair<LimitKey, uint32_t>> next_hop;
+    bool has_stream_message = false;  // It counts for the rate of its stream.
     bool has_others = false;  // The mail has hosts other than the next hop: see BackoffBounds.
     std::string route;        // See Route::name.
-    BackoffBounds rest;       // The route's backoff bounds.
+    BackoffBounds backoff;    // The route's backoff bounds.
     absl::Duration began;
     // The destination and position under which the unit is ready in the tables, according to the
     // events so far.
@@ -76,8 +96,11 @@ class Scheduler::Core {
   Destination* Find(std::string_view name);
   Destination& FindOrAdd(const std::string& name);
   // Updates the routes of the destination and its lanes from the policy and pauses.
-  void SetRoutes(Destination& destination) const;
-  void WakeDestination(const AttemptsAsked& asked);
+  void SetRoutes(Destination& destination);
+  // Without `originator`, the route common to all senders.
+  Route RouteOf(const std::string& destination, const Originator* originator = nullptr) const;
+  // Forgets all but the attempts in flight.
+  void Reset();
   // Ends the backoffs of the routes and next hops of the units in `asked_`.
   void WakeAsked(const TablesReader& reader);
 
@@ -87,7 +110,7 @@ class Scheduler::Core {
     return std::max(rested,
                     route.limits.paused == nullptr ? now : route.limits.paused->MayBegin(now));
   }
-  bool Rests(const Destination& destination) const {
+  bool IsInBackoff(const Destination& destination) const {
     return BackoffOf(destination.key(), destination.route(), permits_) > absl::ZeroDuration();
   }
   // All rows are rescanned when that backoff ends. Backoffs are not tracked individually: with
@@ -101,23 +124,33 @@ class Scheduler::Core {
     const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
     return next_hop && waits_for_.contains(next_hop->key);
   }
-  // Frees the ring slot of a destination that has had its turn or, unless `from_served_only`, of
-  // one that cannot proceed.
-  bool TakeAPlace(bool from_served_only);
+  // Frees the ring slot of a destination that has had its turn or, unless `asking` (which may be
+  // null) waits for a full next hop, of one that cannot proceed.
+  bool FreeRingSlot(const Destination* asking);
+  // Moves an active destination from the ring to the line of its next hop, or back.
+  void Park(Destination& destination, bool at_front);
+  void Unpark(Destination& destination);
+  template <typename Visit>
+  void ForEachActive(const Visit& visit) const {
+    for (Destination* const one : ring_) visit(*one);
+    for (const auto& [next_hop, line] : parked_) {
+      for (Destination* const one : line) visit(*one);
+    }
+  }
   void Deactivate(Destination& destination);
   // Remembers (within bounds) or forgets a destination that is inactive and has no attempts.
   void Settle(Destination& destination);
   void StopRemembering(Destination& destination);
 
-  void OnDue(const UnitDue& event, absl::Time now);
-  void OnGone(const UnitGone& event);
   void PutBack(const std::string& name, const ReadyUnit& unit);
   void SweepWakes(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
   std::string BeginSweep(absl::Time now);
   void EndSweep();
+  // Whether destinations that the last full sweep passed over could get a slot or a permit now.
+  bool NeedsPassedOver() const;
 
   // Lanes.
-  Originator MailerOf(const UnitKey& key, const TablesReader& reader) const;
+  Originator OriginatorOf(const UnitKey& key, const TablesReader& reader) const;
   Lane& LaneOf(Destination& destination, const UnitKey& key, const TablesReader& reader);
   bool IsClosed(const Destination& destination, Lane& lane, absl::Time now) const;
   // Moves unsorted units to their lanes. Units whose lane is full stay in the tables.
@@ -144,10 +177,17 @@ class Scheduler::Core {
   // Records a refused permit. False: the destination's other lanes may still proceed.
   bool WaitAt(Destination& destination, Lane& lane, const PermitsTaken& refused);
   void GrantInTurn(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
-  bool HasRoomFor(const std::vector<Grant>& grants) const {
-    return grants.size() < options_.grants_per_tick_max &&
-           in_flight_.size() < options_.attempts_max;
+  // Serves the line of each next hop until that has no permit left.
+  void GrantToParked(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
+  // Whether the destination's next hop has refused a permit in this round.
+  bool LacksNextHop(const Destination& destination) const {
+    const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
+    return next_hop && lacking_.contains(next_hop->key);
   }
+  bool MayGoOn(const std::vector<Grant>& grants) const {
+    return HasRoomFor(grants) && !stream_is_short_;
+  }
+  bool HasRoomFor(const std::vector<Grant>& grants) const { return grants.size() < room_; }
   // Whether the destination's window can take another unit.
   bool HasRoomFor(const Destination& destination) const {
     return destination.window_units() < options_.window_units_per_destination_max &&
@@ -158,9 +198,6 @@ class Scheduler::Core {
   Grant MakeGrant(Destination& destination, const ReadyUnit& unit, const Route& route,
                   const PermitsTaken& permits);
   PermitsTaken TakePermits(const Destination& destination, const Lane& lane);
-  // Sets the limits that this group waits for, so that other groups do not wait for turns that it
-  // cannot take.
-  void WaitFor(std::map<LimitKey, uint32_t> places);
   // Reports the attempt's result, once, and releases its permits.
   void GiveBack(InFlight& attempt, const AttemptEnded& ended);
   KeyRange DueRange(const std::string& name, absl::Time now, const TablesReader& reader) const;
@@ -169,19 +206,22 @@ class Scheduler::Core {
   const RouteLookup& route_lookup_;
   AttemptPermits& permits_;
   const uint32_t asker_;
+  const Subqueue subqueue_;
+  const LimitKey stream_key_;
   bool leading_ = false;
-  bool paused_ = false;
-  bool by_originator_ =
-      false;  // The last result of RouteLookup::DependsOnOriginator(): windows have lanes.
-  uint64_t next_attempt_id_;
+  // The last result of RouteLookup::DependsOnOriginator(): windows have lanes.
+  bool by_originator_ = false;
+  uint64_t& next_attempt_id_;
   uint64_t rng_;
-  uint64_t grants_ = 0;
-  uint64_t backoffs_ended_ = 0;  // The last value read from AttemptPermits.
-  uint64_t round_ = 0;           // Counts calls of GrantInTurn().
+  DestinationLimits stream_limits_;  // Only its rate counts.
+  uint64_t backoffs_ended_ = 0;      // The last value read from AttemptPermits.
+  uint64_t round_ = 0;               // Counts calls of GrantInTurn().
   // Counters for the current tick.
+  size_t room_ = 0;
+  bool stream_is_short_ = false;  // Its rate allows no further grant.
   int expiry_checks_ = 0;
-  int places_taken_ = 0;
-  size_t looks_ = 0;  // Messages read to find their sender and user.
+  int slots_taken_ = 0;
+  size_t originator_reads_ = 0;  // Messages read to find their sender and user.
   // The first destination that found the read budget exhausted. The next tick begins with it.
   std::string resume_from_;
   // Units for which attempts were requested, and their destinations; if too many, all destinations.
@@ -193,8 +233,11 @@ class Scheduler::Core {
   std::map<std::string, Destination, std::less<>> destinations_;
   std::list<Destination*> ring_;        // Active destinations, in the order of service.
   std::list<Destination*> remembered_;  // Oldest first.
+  // Active destinations that wait for a full next hop. A round visits only the first of each line.
+  std::map<LimitKey, std::list<Destination*>> parked_;
+  size_t active_ = 0;  // In the ring and parked.
   std::map<UnitKey, InFlight> in_flight_;
-  mutable MessageCache<const Originator> mailers_;  // A message's sender and user never change.
+  mutable MessageCache<const Originator> originators_;  // A message's sender and user never change.
   size_t window_units_ = 0;
 
   // The sweep of the index of due destinations. Skipping deleted rows takes time, and every message
@@ -203,7 +246,13 @@ class Scheduler::Core {
   std::string sweep_from_;   // Before it, the last sweep found only destinations in backoff.
   std::optional<std::string> sweep_first_;  // This sweep's first row that may be needed again.
   absl::Time sweep_began_ = absl::InfinitePast();
-  absl::Time sweep_all_ = absl::InfinitePast();  // When the next full sweep is due.
+  absl::Time sweep_all_ = absl::InfinitePast();      // When a full sweep was requested.
+  absl::Time sweep_routine_ = absl::InfinitePast();  // When one is due without a request.
+  // The rows that this sweep passed over, because the ring was full and so was their next hop.
+  size_t passed_over_ = 0;
+  std::set<LimitKey> passed_hops_;
+  // The last sweep passed over many rows. They are read again only when they are needed.
+  bool has_backlog_ = false;
   // No row of the index is due before this, so that an idle group reads nothing at most ticks.
   absl::Time first_wake_ = absl::InfinitePast();
 };

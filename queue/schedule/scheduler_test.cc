@@ -430,7 +430,7 @@ TEST(SchedulerTest, AClockThatIsSetBackHidesNothing) {
 
 TEST(SchedulerTest, WhatRestedIsFoundAtOnceWhenItsRestIsOver) {
   Bench bench({}, false, {.failures_to_rest = 1, .rest_first = absl::Seconds(100)});
-  bench.limits.rest.first = absl::Seconds(100);
+  bench.limits.backoff.first = absl::Seconds(100);
   bench.Queue(1, 1, "one.test");
   bench.Queue(2, 1, "two.test", 0);
   for (const Grant& grant : bench.Tick(0)) bench.Fail(grant, 1, 2);
@@ -553,7 +553,7 @@ TEST(NextHopTest, ADeadOneIsOneProbeForAllAndAllComeBackTogether) {
 void OneHasABackup(Bench& bench) {
   bench.next_hop_of = [&bench](std::string_view destination) {
     DestinationLimits limits = bench.limits;
-    limits.rest.has_others = destination == "backed.test";
+    limits.backoff.has_others = destination == "backed.test";
     return NextHopLimits{kHost, "mx.test", limits};
   };
 }
@@ -643,7 +643,7 @@ TEST(NextHopTest, ADestinationThatIsBusyAsItIsFoundHasItsPermitsFromThenOn) {
 
 TEST(BackoffTest, NoneIsLongerThanTheLongestWait) {
   Bench bench;
-  bench.limits.rest = {absl::Seconds(1), absl::Seconds(2)};
+  bench.limits.backoff = {absl::Seconds(1), absl::Seconds(2)};
   bench.Queue(1, 1, "one.test");
   double last_probe = 0;
   for (double at = 0; at < 200; at += 0.05) {

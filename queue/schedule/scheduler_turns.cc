@@ -31,9 +31,10 @@ ReadyUnit Behind(ReadyUnit unit) {
   return unit;
 }
 
-std::string ListKeyOf(const std::string& destination, const ReadyUnit& unit) {
-  return EncodeListKey(
-      {UnitList::kReady, kDefaultPool, destination, kDefaultClass, unit.due_us, unit.key});
+std::string ListKeyOf(const Subqueue& subqueue, const std::string& destination,
+                      const ReadyUnit& unit) {
+  return EncodeListKey({UnitList::kReady, kDefaultPool, destination, subqueue.unit_class(),
+                        unit.due_us, unit.key, subqueue});
 }
 
 }  // namespace
@@ -44,9 +45,8 @@ KeyRange Scheduler::Core::DueRange(const std::string& name, absl::Time now,
                                    const TablesReader& reader) const {
   // Start at the wake time: no ready unit is earlier, and the scan avoids the deleted rows before
   // it.
-  absl::StatusOr<rows::DestinationRow> row = ReadDestination(reader, name);
-  const int64_t from_us = row.ok() ? row->wake_us() : 0;
-  return ListRange(UnitList::kReady, name, from_us, absl::ToUnixMicros(now) + 1);
+  return ReadyRange(subqueue_, name, ReadWakeUs(reader, subqueue_, name),
+                    absl::ToUnixMicros(now) + 1);
 }
 
 // Why the unit fails without an attempt, if it does: its route is blocked, and it has expired.
@@ -55,7 +55,10 @@ std::optional<std::string> Scheduler::Core::WhyGivenUp(const Destination& destin
                                                        absl::Time now,
                                                        const TablesReader& reader) const {
   Route own;
-  if (by_originator_) own = route_lookup_.Of(destination.name(), MailerOf(unit, reader));
+  if (by_originator_) {
+    const Originator originator = OriginatorOf(unit, reader);
+    own = RouteOf(destination.name(), &originator);
+  }
   const Route& route = by_originator_ ? own : destination.route();
   if (by_originator_ && BeginOf(destination, route, now) <= now) return std::nullopt;
   const absl::Time expires =
@@ -68,7 +71,7 @@ std::optional<std::string> Scheduler::Core::WhyGivenUp(const Destination& destin
 
 void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
                                    const TablesReader& reader, std::vector<Grant>* grants) {
-  if (now < destination.look_for_expired || !HasRoomFor(*grants)) return;
+  if (now < destination.next_expiry_check || !HasRoomFor(*grants)) return;
   const int checks_max = by_originator_ ? kExpiryChecksByOriginatorPerTick : kExpiryChecksPerTick;
   if (++expiry_checks_ > checks_max) return;
   std::vector<std::pair<ReadyUnit, int64_t>> due;
@@ -88,7 +91,7 @@ void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
     std::optional<std::string> why = WhyGivenUp(destination, unit.key, expires_us, now, reader);
     if (why) expired.emplace_back(unit, *std::move(why));
   }
-  destination.look_for_expired = expired.empty() ? now + kExpiredLookAgain : now;
+  destination.next_expiry_check = expired.empty() ? now + kExpiredLookAgain : now;
   for (auto& [unit, why] : expired) {
     if (!HasRoomFor(*grants)) return;
     StopRemembering(destination);
@@ -102,8 +105,8 @@ void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
 // Shrinks the other windows to equal shares, when together they have used up the bound.
 void Scheduler::Core::MakeRoom(const Destination& asking) {
   if (window_units_ < options_.window_units_max || asking.window_units() > 0) return;
-  const size_t share = std::max<size_t>(options_.window_units_max / (ring_.size() + 1), 1);
-  for (Destination* other : ring_) window_units_ -= other->Trim(share);
+  const size_t share = std::max<size_t>(options_.window_units_max / (active_ + 1), 1);
+  ForEachActive([this, share](Destination& other) { window_units_ -= other.Trim(share); });
 }
 
 void Scheduler::Core::Refill(Destination& destination, const std::optional<ReadyUnit>& from,
@@ -115,7 +118,7 @@ void Scheduler::Core::Refill(Destination& destination, const std::optional<Ready
       std::min(options_.window_units_per_destination_max, destination.window_units() + room);
   const size_t rows_max = units_max + destination.in_flight();
   KeyRange range = DueRange(destination.name(), now, reader);
-  if (from) range.from = std::max(range.from, ListKeyOf(destination.name(), *from));
+  if (from) range.from = std::max(range.from, ListKeyOf(subqueue_, destination.name(), *from));
   std::optional<ReadyUnit> read_to;
   const ScanEnd end =
       reader.Scan(range.from, range.to, rows_max, [&](std::string_view key, std::string_view) {
@@ -142,28 +145,28 @@ void Scheduler::Core::Refill(Destination& destination, const std::optional<Ready
 
 // --- lanes ---
 
-Originator Scheduler::Core::MailerOf(const UnitKey& key, const TablesReader& reader) const {
-  if (const auto cached = mailers_.Find(key.queue_id)) return *cached;
+Originator Scheduler::Core::OriginatorOf(const UnitKey& key, const TablesReader& reader) const {
+  if (const auto cached = originators_.Find(key.queue_id)) return *cached;
   const absl::StatusOr<rows::MessageRow> message = ReadMessage(reader, key.queue_id);
   if (!message.ok()) return {};  // The reader records the error.
-  Originator originator{message->envelope().sender(), message->envelope().auth_user()};
+  Originator originator{message->envelope().sender(), message->envelope().auth_user(), subqueue_};
   if (message->unit_count() > 1) {
-    mailers_.Keep(key.queue_id, *message, std::make_shared<const Originator>(originator));
+    originators_.Keep(key.queue_id, *message, std::make_shared<const Originator>(originator));
   }
   return originator;
 }
 
 Lane& Scheduler::Core::LaneOf(Destination& destination, const UnitKey& key,
                               const TablesReader& reader) {
-  Originator originator = MailerOf(key, reader);
+  Originator originator = OriginatorOf(key, reader);
   const std::string name = route_lookup_.LaneOf(destination.name(), originator);
   std::map<std::string, Lane>& lanes = destination.lanes();
   if (const auto found = lanes.find(name); found != lanes.end()) return found->second;
-  const size_t idle_max = options_.idle_lanes_max / (ring_.size() + 1) + 1;
+  const size_t idle_max = options_.idle_lanes_max / (active_ + 1) + 1;
   if (lanes.size() > destination.window_units() + idle_max) destination.DropLanes();
   Lane& lane = lanes[name];
   lane.name = name;
-  lane.route = route_lookup_.Of(destination.name(), originator);
+  lane.route = RouteOf(destination.name(), &originator);
   lane.originator = std::move(originator);
   return lane;
 }
@@ -191,7 +194,7 @@ void Scheduler::Core::Sort(Destination& destination, absl::Time now, const Table
     if (IsClosed(destination, lane, now)) room = 0;
     const size_t dropped = destination.Trim(lane, room);
     window_units_ -= dropped;
-    looks_ += 1 + kChecksForPassed * dropped;
+    originator_reads_ += 1 + kChecksForPassed * dropped;
   }
 }
 
@@ -239,7 +242,7 @@ Lane* Scheduler::Core::FindWorkInLanes(Destination& destination, absl::Time now,
     if (lane != nullptr && (reads > 0 || destination.window_units() > half)) break;
     const std::optional<ReadyUnit> hungry = HungryFrom(destination, now);
     if (!hungry && !destination.more) break;
-    if (looks_ >= kChecksPerTick) {
+    if (originator_reads_ >= kChecksPerTick) {
       if (resume_from_.empty()) resume_from_ = destination.name();
       break;
     }
@@ -289,7 +292,7 @@ Grant Scheduler::Core::MakeGrant(Destination& destination, const ReadyUnit& unit
   attempt.attempt_id = grant.attempt_id;
   attempt.destination = destination.name();
   attempt.route = route.name;
-  attempt.rest = route.limits.rest;
+  attempt.backoff = route.limits.backoff;
   attempt.began = permits_.now();
   attempt.ready.emplace(destination.name(), unit);
   if (permits) attempt.slot = grant.slot = permits.slots[0];
@@ -297,23 +300,23 @@ Grant Scheduler::Core::MakeGrant(Destination& destination, const ReadyUnit& unit
     grant.next_hop = route.next_hop;
     grant.next_hop_slot = permits.slots[1];
     attempt.next_hop.emplace(grant.next_hop->key, grant.next_hop_slot);
-    attempt.has_others = grant.next_hop->limits.rest.has_others;
+    attempt.has_others = grant.next_hop->limits.backoff.has_others;
   }
-  ++grants_;
   return grant;
 }
 
 PermitsTaken Scheduler::Core::TakePermits(const Destination& destination, const Lane& lane) {
   const Route& route = destination.RouteOf(lane);
   PermitWant own{destination.key(), destination.limits(), destination.WantsMore()};
+  own.bulk = subqueue_.bulk;
   if (!route.next_hop) {
     own.line = lane.name.empty() ? 0 : std::hash<std::string>()(lane.name);
     return permits_.TakeAll(asker_, {&own, 1});
   }
   const NextHopLimits& hop = *route.next_hop;
   const std::array<PermitWant, 2> wants{
-      own,
-      PermitWant{hop.key, hop.limits, destination.WantsMore(lane.window.size()), false, hop.line}};
+      own, PermitWant{hop.key, hop.limits, destination.WantsMore(lane.window.size()), false,
+                      hop.line, subqueue_.bulk}};
   return permits_.TakeAll(asker_, wants);
 }
 
@@ -360,13 +363,22 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
   while (!is_behind && destination.HasRoom()) {
     Lane* const lane = FindWork(destination, now, reader);
     if (lane == nullptr) break;
+    const PermitWant of_stream{stream_key_, stream_limits_};
+    const bool has_rate = stream_limits_.rate_messages > 0;
+    if (has_rate && !permits_.MayTakeMessage(asker_, of_stream)) {
+      lacking_[stream_key_] = 1;
+      stream_is_short_ = true;
+      return Turn::kIdle;
+    }
     const PermitsTaken taken = TakePermits(destination, *lane);
     if (taken) {
+      if (has_rate) permits_.TakeMessage(asker_, of_stream);
       const ReadyUnit unit = destination.TakeFirst(*lane);
       --window_units_;
       lane->waits = false;
       destination.served = lane->name;
       grants->push_back(MakeGrant(destination, unit, destination.RouteOf(*lane), taken));
+      in_flight_.at(unit.key).has_stream_message = has_rate;
       destination.OnGrant();
       return Turn::kGranted;
     }
@@ -383,17 +395,46 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
   return Turn::kIdle;
 }
 
+void Scheduler::Core::GrantToParked(absl::Time now, const TablesReader& reader,
+                                    std::vector<Grant>* grants) {
+  // A different line comes first in each round, in case there is not room for all.
+  std::vector<std::pair<LimitKey, size_t>> lines;
+  lines.reserve(parked_.size());
+  for (const auto& [next_hop, line] : parked_) lines.emplace_back(next_hop, line.size());
+  for (size_t i = 0; i < lines.size(); ++i) {
+    const auto& [next_hop, length] = lines[(round_ + i) % lines.size()];
+    for (size_t left = length; left > 0 && MayGoOn(*grants); --left) {
+      Destination& destination = *parked_.at(next_hop).front();
+      Unpark(destination);
+      if (TakeTurn(destination, now, reader, grants) != Turn::kIdle) continue;
+      if (!LacksNextHop(destination)) continue;
+      Park(destination, /*at_front=*/true);
+      lacking_[next_hop] += static_cast<uint32_t>(left - 1);
+      break;
+    }
+  }
+}
+
 void Scheduler::Core::GrantInTurn(absl::Time now, const TablesReader& reader,
                                   std::vector<Grant>* grants) {
   // Ends when a whole round grants nothing.
   ++round_;
+  stream_is_short_ = false;
+  GrantToParked(now, reader, grants);
   size_t idle = 0;
-  while (!ring_.empty() && idle < ring_.size() && HasRoomFor(*grants)) {
+  while (idle < ring_.size() && MayGoOn(*grants)) {
     Destination& destination = *ring_.front();
     ring_.splice(ring_.end(), ring_, ring_.begin());
     const Turn turn = TakeTurn(destination, now, reader, grants);
     if (turn == Turn::kGranted) idle = 0;
-    if (turn == Turn::kIdle) ++idle;
+    if (turn != Turn::kIdle) continue;
+    if (stream_is_short_) {
+      ring_.splice(ring_.begin(), ring_, destination.place);  // It has not had its turn.
+    } else if (LacksNextHop(destination)) {
+      Park(destination, /*at_front=*/false);
+    } else {
+      ++idle;
+    }
   }
   WaitFor(std::exchange(lacking_, {}));
 }

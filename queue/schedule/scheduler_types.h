@@ -26,7 +26,7 @@ struct DestinationLimits {
   // Messages per `rate_period`, in the whole cluster; 0: no limit.
   uint32_t rate_messages = 0;
   absl::Duration rate_period = absl::Minutes(1);
-  BackoffBounds rest;
+  BackoffBounds backoff;
   // How long mail may wait, from its acceptance. Absent: as its rows say, which is what held then.
   std::optional<absl::Duration> expiry;
   // Of a destination's mail: when none of it may begin. nullptr: that was never so.
@@ -60,6 +60,11 @@ struct SchedulerOptions {
   size_t grants_per_tick_max = 200;
   // After so many grants an active destination yields its place if others wait for one.
   uint32_t grants_per_turn_max = 50;
+  // Named subqueues that are served at a time, of bulk mail and of other mail each. Each has a
+  // quarter of the bounds on destinations and windows above.
+  size_t subqueues_active_max = 16;
+  // After so long a subqueue yields to another, if there are more than that.
+  absl::Duration subqueue_turn = absl::Seconds(5);
   uint64_t first_attempt_id = 1;  // Unlike those of other groups on this node, for readable logs.
   // Never changes what is granted within the limits, only whom chance favours in jitter of rests.
   uint64_t seed = 1;
@@ -105,6 +110,7 @@ struct SchedulerCounts {
   size_t remembered_destinations = 0;
   size_t window_units = 0;
   size_t lanes = 0;
+  size_t subqueues = 0;  // Named ones that are being served.
   size_t in_flight = 0;
   uint64_t grants = 0;  // Since the start.
 };

@@ -1,5 +1,7 @@
 #include "queue/state/keys.h"
 
+#include "queue/state/subqueue_rows.h"
+
 namespace holdfast::queue {
 namespace {
 
@@ -19,6 +21,13 @@ void AppendTime(int64_t us, std::string& out) {
 void AppendName(std::string_view name, std::string& out) {
   out.append(name);
   out.push_back('\0');
+}
+
+void AppendSubqueue(const Subqueue& subqueue, std::string& out) {
+  AppendNumber(subqueue.unit_class(), 1, out);
+  if (subqueue.is_default()) return;
+  AppendName(subqueue.stream, out);
+  AppendName(subqueue.mailing, out);
 }
 
 // Reads fields in order; the first one that is missing makes the key unreadable.
@@ -49,6 +58,11 @@ class KeyParser {
     std::optional<QueueId> id = QueueId::Parse(Take(QueueId::kSize));
     if (!id) ok_ = false;
     return id.value_or(QueueId());
+  }
+  // What follows the class.
+  Subqueue SubqueueOfClass(uint64_t unit_class) {
+    if (unit_class == kDefaultClass) return {};
+    return {unit_class == kBulkClass, Name(), Name()};
   }
   std::string Bytes(size_t count) { return std::string(Take(count)); }
   bool AtEnd() const { return ok_ && rest_.empty(); }
@@ -86,6 +100,19 @@ std::string ListPrefix(UnitList list, uint16_t pool, std::string_view destinatio
   AppendNumber(static_cast<uint8_t>(list), 1, key);
   AppendNumber(pool, 2, key);
   AppendName(destination, key);
+  return key;
+}
+
+std::string SubqueuePrefix(char kind) {
+  std::string key = FamilyPrefix(KeyFamily::kSubqueue);
+  key.push_back(kind);
+  return key;
+}
+
+std::string WakePrefix(const Subqueue& subqueue) {
+  if (subqueue.is_default()) return FamilyPrefix(KeyFamily::kWake);
+  std::string key = SubqueuePrefix('w');
+  AppendSubqueue(subqueue, key);
   return key;
 }
 
@@ -180,7 +207,7 @@ std::string WakeKey(int64_t wake_us, std::string_view destination, uint16_t pool
 
 std::string EncodeListKey(const ListKey& list_key) {
   std::string key = ListPrefix(list_key.list, list_key.pool, list_key.destination);
-  AppendNumber(list_key.unit_class, 1, key);
+  AppendSubqueue(list_key.subqueue, key);
   AppendTime(list_key.due_us, key);
   key.append(list_key.unit.queue_id.text());
   AppendNumber(list_key.unit.unit, 4, key);
@@ -208,6 +235,75 @@ KeyRange ListRange(UnitList list) {
   return PrefixRange(std::move(prefix));
 }
 
+std::string SubqueueKey(const Subqueue& subqueue) {
+  std::string key = SubqueuePrefix('q');
+  AppendSubqueue(subqueue, key);
+  return key;
+}
+
+std::optional<Subqueue> DecodeSubqueueKey(std::string_view bytes) {
+  KeyParser parser(bytes, KeyFamily::kSubqueue);
+  if (parser.Number(1) != 'q') return std::nullopt;
+  Subqueue subqueue = parser.SubqueueOfClass(parser.Number(1));
+  if (!parser.AtEnd() || subqueue.is_default()) return std::nullopt;
+  return subqueue;
+}
+
+KeyRange SubqueuesOfKind(bool bulk) {
+  std::string prefix = SubqueuePrefix('q');
+  AppendNumber(bulk ? kBulkClass : kTransactionalClass, 1, prefix);
+  return PrefixRange(std::move(prefix));
+}
+
+std::string SubqueueDestinationKey(std::string_view destination, const Subqueue& subqueue) {
+  std::string key = SubqueuePrefix('d');
+  AppendName(destination, key);
+  AppendSubqueue(subqueue, key);
+  return key;
+}
+
+KeyRange SubqueuesAt(std::string_view destination) {
+  std::string prefix = SubqueuePrefix('d');
+  AppendName(destination, prefix);
+  return PrefixRange(std::move(prefix));
+}
+
+std::string StreamKey(std::string_view stream) {
+  std::string key = SubqueuePrefix('s');
+  AppendName(stream, key);
+  return key;
+}
+
+KeyRange WakeRange(const Subqueue& subqueue) { return PrefixRange(WakePrefix(subqueue)); }
+
+std::string WakeKey(const Subqueue& subqueue, int64_t wake_us, std::string_view destination) {
+  if (subqueue.is_default()) return WakeKey(wake_us, destination);
+  std::string key = WakePrefix(subqueue);
+  AppendTime(wake_us, key);
+  AppendName(destination, key);
+  return key;
+}
+
+std::optional<WakeParts> DecodeWakeKey(const Subqueue& subqueue, std::string_view bytes) {
+  if (subqueue.is_default()) return DecodeWakeKey(bytes);
+  KeyParser parser(bytes, KeyFamily::kSubqueue);
+  if (parser.Number(1) != 'w' || parser.SubqueueOfClass(parser.Number(1)) != subqueue) {
+    return std::nullopt;
+  }
+  WakeParts wake;
+  wake.wake_us = parser.Time();
+  wake.destination = parser.Name();
+  if (!parser.AtEnd()) return std::nullopt;
+  return wake;
+}
+
+KeyRange ReadyRange(const Subqueue& subqueue, std::string_view destination, int64_t from_us,
+                    int64_t to_us) {
+  std::string prefix = ListPrefix(UnitList::kReady, kDefaultPool, destination);
+  AppendSubqueue(subqueue, prefix);
+  return TimeRange(prefix, from_us, to_us);
+}
+
 std::string EncodeListValue(int64_t expires_us) {
   std::string value;
   AppendTime(expires_us, value);
@@ -221,6 +317,7 @@ std::optional<ListKey> DecodeListKey(std::string_view bytes) {
   key.pool = static_cast<uint16_t>(parser.Number(2));
   key.destination = parser.Name();
   key.unit_class = static_cast<uint8_t>(parser.Number(1));
+  key.subqueue = parser.SubqueueOfClass(key.unit_class);
   key.due_us = parser.Time();
   key.unit.queue_id = parser.Id();
   key.unit.unit = static_cast<uint32_t>(parser.Number(4));

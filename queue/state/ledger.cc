@@ -7,6 +7,7 @@
 #include "queue/state/age_histogram.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::queue {
 namespace {
@@ -19,6 +20,7 @@ ListKey PlaceOf(const UnitKey& key, const rows::UnitRow& unit) {
   place.unit_class = static_cast<uint8_t>(unit.unit_class());
   place.due_us = unit.due_us();
   place.unit = key;
+  place.subqueue = SubqueueOf(unit);
   return place;
 }
 
@@ -33,6 +35,10 @@ uint64_t CountOf(const rows::DestinationRow& row, UnitList list) {
       return row.held_units();
   }
   return 0;
+}
+
+bool HasDefaultReady(const rows::DestinationRow& row) {
+  return row.ready_units() > row.stream_ready_units();
 }
 
 void SetCount(UnitList list, uint64_t count, rows::DestinationRow* row) {
@@ -74,7 +80,7 @@ Ledger::Entry& Ledger::Destination(const std::string& destination) {
       HOLDFAST_CHECK(decoded.ok()) << "destination row: " << decoded;
       entry.existed = true;
     }
-    if (entry.row.ready_units() > 0) entry.wake_before = entry.row.wake_us();
+    if (HasDefaultReady(entry.row)) entry.wake_before = entry.row.wake_us();
     entry.earliest_us = entry.wake_before.value_or(std::numeric_limits<int64_t>::max());
   }
   return entry;
@@ -95,7 +101,13 @@ void Ledger::Leave(const UnitKey& key, const rows::UnitRow& unit) {
   SetCount(place.list, count - 1, &row);
   row.set_recipients(row.recipients() - unit.recipients_open());
   row.set_content_bytes(row.content_bytes() - unit.content_bytes());
-  if (place.list == UnitList::kReady && unit.due_us() <= entry.earliest_us) entry.rescan = true;
+  const bool is_ready = place.list == UnitList::kReady;
+  if (!place.subqueue.is_default()) {
+    subqueues_.Leave(place, unit.recipients_open());
+    if (is_ready) row.set_stream_ready_units(row.stream_ready_units() - 1);
+  } else if (is_ready && unit.due_us() <= entry.earliest_us) {
+    entry.rescan = true;
+  }
   rows::TotalsRow& all = totals();
   all.set_units(all.units() - 1);
   all.set_recipients(all.recipients() - unit.recipients_open());
@@ -111,7 +123,11 @@ void Ledger::Enter(const UnitKey& key, const rows::UnitRow& unit, int64_t now_us
   row.set_recipients(row.recipients() + unit.recipients_open());
   row.set_content_bytes(row.content_bytes() + unit.content_bytes());
   AddAge(unit.accepted_us(), unit.recipients_open(), now_us, &row);
-  if (place.list == UnitList::kReady) {
+  const bool is_ready = place.list == UnitList::kReady;
+  if (!place.subqueue.is_default()) {
+    subqueues_.Enter(place, unit.recipients_open());
+    if (is_ready) row.set_stream_ready_units(row.stream_ready_units() + 1);
+  } else if (is_ready) {
     entry.earliest_us = std::min(entry.earliest_us, unit.due_us());
   }
   rows::TotalsRow& all = totals();
@@ -125,10 +141,11 @@ void Ledger::TellScheduler(const UnitKey& key, const rows::UnitRow* before,
   const bool was_ready = before != nullptr && ListOf(*before) == UnitList::kReady;
   const bool is_ready = after != nullptr && ListOf(*after) == UnitList::kReady;
   if (was_ready && (!is_ready || before->destination() != after->destination())) {
-    events_.push_back(UnitGone{key, before->destination()});
+    events_.push_back(UnitGone{key, before->destination(), SubqueueOf(*before)});
   }
   if (is_ready) {
-    events_.push_back(UnitDue{key, after->destination(), absl::FromUnixMicros(after->due_us())});
+    events_.push_back(UnitDue{key, after->destination(), absl::FromUnixMicros(after->due_us()),
+                              SubqueueOf(*after)});
   }
 }
 
@@ -151,7 +168,7 @@ void Ledger::ChangeUnit(const UnitKey& key, const rows::UnitRow* before, const r
 void Ledger::FlushDestination(const std::string& destination, Entry& entry) {
   rows::DestinationRow& row = entry.row;
   std::optional<int64_t> wake;
-  if (row.ready_units() > 0) {
+  if (HasDefaultReady(row)) {
     wake = entry.earliest_us;
     if (entry.rescan) {
       // From the old wake time on, so that the scan does not pass over what was deleted before it.
@@ -185,6 +202,7 @@ void Ledger::FlushDestination(const std::string& destination, Entry& entry) {
 
 void Ledger::Flush() {
   for (auto& [destination, entry] : destinations_) FlushDestination(destination, entry);
+  subqueues_.Flush();
   if (totals_) tables_.Put(TotalsKey(), EncodeRow(*totals_));
 }
 

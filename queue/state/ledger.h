@@ -16,6 +16,7 @@
 #include "proto/queue_rows.pb.h"
 #include "queue/state/events.h"
 #include "queue/state/queue_types.h"
+#include "queue/state/subqueue_ledger.h"
 #include "queue/state/tables.h"
 
 namespace holdfast::queue {
@@ -24,7 +25,8 @@ UnitList ListOf(const rows::UnitRow& unit);
 
 class Ledger {
  public:
-  Ledger(Tables& tables, std::vector<Event>& events) : tables_(tables), events_(events) {}
+  Ledger(Tables& tables, std::vector<Event>& events)
+      : tables_(tables), events_(events), subqueues_(tables) {}
 
   // Changes an open unit from `before` (nullptr: it is new) to `after` (nullptr: it has ended),
   // with everything that follows from it. `now_us` is the command's time.
@@ -32,6 +34,7 @@ class Ledger {
                   int64_t now_us);
 
   rows::TotalsRow& totals();
+  SubqueueLedger& subqueues() { return subqueues_; }
 
   // Writes what changed. Call once, last.
   void Flush();
@@ -40,6 +43,7 @@ class Ledger {
   struct Entry {
     rows::DestinationRow row;
     bool existed = false;
+    // The rest is about the default subqueue.
     std::optional<int64_t> wake_before;  // The wake row in the tables.
     int64_t earliest_us = 0;             // No ready unit is due before this.
     bool rescan = false;                 // A unit that may have been the earliest has gone.
@@ -53,6 +57,7 @@ class Ledger {
 
   Tables& tables_;
   std::vector<Event>& events_;
+  SubqueueLedger subqueues_;
   std::map<std::string, Entry> destinations_;
   std::optional<rows::TotalsRow> totals_;
 };

@@ -18,6 +18,8 @@ class TestRouteLookup final : public RouteLookup {
   std::function<std::optional<NextHopLimits>(std::string_view destination)> next_hop_of;
   // Of the sender's mail; if set, only `limits` is common to all senders.
   std::function<Route(const std::string& sender)> route_of;
+  std::string limited_stream;
+  DestinationLimits stream_limits;
 
   bool DependsOnOriginator() const override { return route_of != nullptr; }
   Route Of(std::string_view destination) const override {
@@ -30,6 +32,13 @@ class TestRouteLookup final : public RouteLookup {
   }
   Route Of(std::string_view /*destination*/, const Originator& originator) const override {
     return route_of(originator.sender);
+  }
+  void AddStreamRules(std::string_view stream, std::string_view /*destination*/,
+                      Route* route) const override {
+    route->bars = {std::string(stream)};
+  }
+  DestinationLimits StreamLimits(std::string_view stream) const override {
+    return stream == limited_stream ? stream_limits : DestinationLimits();
   }
 };
 

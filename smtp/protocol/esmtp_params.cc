@@ -113,6 +113,19 @@ bool IsPrintableXtext(std::string_view value, size_t bytes_max) {
   return decoded && IsPrintableAscii(*decoded);
 }
 
+ParameterResult ReadHold(const Word& word, bool until, MailParameters& out) {
+  constexpr size_t kIntervalDigitsMax = 9;
+  const std::string_view name = until ? "HOLDUNTIL" : "HOLDFOR";
+  if (!word.value || out.hold_for_seconds || out.hold_until) return {ParameterError::kSyntax, name};
+  if (until) {
+    out.hold_until = std::string(*word.value);
+    return kFine;
+  }
+  const uint64_t seconds = ParseSize(*word.value).value_or(0);
+  out.hold_for_seconds = static_cast<uint32_t>(seconds);
+  return Check(seconds > 0 && word.value->size() <= kIntervalDigitsMax, name);
+}
+
 ParameterResult ReadMailWord(const Word& word, MailParameters& out) {
   if (EqualsIgnoreCase(word.keyword, "SIZE")) {
     if (!word.value || out.size_bytes) return {ParameterError::kSyntax, "SIZE"};
@@ -136,6 +149,8 @@ ParameterResult ReadMailWord(const Word& word, MailParameters& out) {
     out.auth = std::string(*word.value);
     return Check(*out.auth == "<>" || IsPrintableXtext(*out.auth, kOrcptBytesMax), "AUTH");
   }
+  if (EqualsIgnoreCase(word.keyword, "HOLDFOR")) return ReadHold(word, /*until=*/false, out);
+  if (EqualsIgnoreCase(word.keyword, "HOLDUNTIL")) return ReadHold(word, /*until=*/true, out);
   return {ParameterError::kUnknown, ""};
 }
 

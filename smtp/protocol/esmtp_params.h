@@ -1,7 +1,8 @@
 // smtp/protocol/esmtp_params.h
 // The parameters of MAIL and RCPT: SIZE (RFC 1870), BODY (RFC 6152), SMTPUTF8 (RFC 6531), RET,
-// ENVID, NOTIFY, ORCPT (RFC 3461, 6533), AUTH= (RFC 4954). Values that a relay passes on (ENVID,
-// ORCPT) are validated here and kept as received, letter by letter. Absent stays absent.
+// ENVID, NOTIFY, ORCPT (RFC 3461, 6533), AUTH= (RFC 4954), HOLDFOR, HOLDUNTIL (RFC 4865). Values
+// that a relay passes on (ENVID, ORCPT) are validated here and kept as received, letter by letter.
+// Absent stays absent.
 //
 // Threads: pure functions and values.
 // Limits:  ENVID 100 and ORCPT 500 characters (RFC 3461 4.2, 4.4); the command line bounds the
@@ -37,6 +38,9 @@ struct MailParameters {
   std::optional<DsnReturn> ret;
   std::optional<std::string> envid;  // xtext as received.
   std::optional<std::string> auth;   // xtext as received, or "<>".
+  // At most one of the two.
+  std::optional<uint32_t> hold_for_seconds;
+  std::optional<std::string> hold_until;  // As received, and not yet validated.
 
   bool operator==(const MailParameters&) const = default;
 };

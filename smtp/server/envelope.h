@@ -78,6 +78,12 @@ struct Envelope {
   std::vector<EnvelopeRecipient> recipients;
   // The SPF result for the reverse-path, as in Received-SPF: "pass". Empty: not evaluated.
   std::string sender_spf;
+
+  // What the sender asked for. A submission by HTTP sets these; see command::Envelope.
+  std::string stream;  // Overrides X-Holdfast-Stream.
+  std::vector<std::string> tags;
+  std::string metadata;
+  std::optional<absl::Time> release_at;  // No attempt is made before this time.
 };
 
 // What filters decided about a message whose content they may have changed.

@@ -21,6 +21,13 @@ namespace holdfast::smtp {
 struct MailCommand {
   Path reverse_path;
   MailParameters parameters;
+  std::optional<absl::Time> release_at = {};  // From HOLDFOR or HOLDUNTIL.
+};
+
+// See future_release.h.
+struct ReleaseOffer {
+  absl::Time now;
+  absl::Duration hold_max;
 };
 
 struct RcptCommand {
@@ -75,6 +82,10 @@ class AdmissionPolicy {
   virtual ClientStanding StandingOf(const ClientFacts& client) {
     (void)client;
     return {};
+  }
+  // Absent: FUTURERELEASE is not offered to this client.
+  virtual std::optional<ReleaseOffer> OfferFutureRelease(const ClientFacts& /*client*/) {
+    return std::nullopt;
   }
   virtual MailDecision OnMail(const ClientFacts& client, const MailCommand& command) = 0;
   virtual RcptDecision OnRcpt(const ClientFacts& client, const MailCommand& mail,

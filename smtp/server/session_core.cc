@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "smtp/protocol/esmtp_params.h"
+#include "smtp/server/future_release.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -225,6 +226,9 @@ Reply SessionCore::EhloReply() const {
   reply.AddLine("DSN");
   reply.AddLine("SMTPUTF8");
   reply.AddLine("CHUNKING");
+  if (const std::optional<ReleaseOffer> offer = policy_.OfferFutureRelease(client_)) {
+    reply.AddLine(FutureReleaseKeyword(*offer));
+  }
   if (checks_ != nullptr && checks_->OffersEtrn()) reply.AddLine("ETRN");
   if (client_.tls.active) {
     std::string logins;

@@ -28,7 +28,7 @@ import netns  # noqa: E402
 import world as world_module  # noqa: E402
 
 # smarthost-pair is followed by grow.py, and the guides for a backup MX by backup_mx.py.
-GUIDES = ("smarthost", "bulk-relay")
+GUIDES = ("smarthost", "bulk-relay", "streams")
 NODE_FILE = "/etc/holdfast/node.textproto"
 ETC, DATA = "/etc/holdfast", "/var/lib/holdfast"
 IPV4 = re.compile(r"\b\d{1,3}(?:\.\d{1,3}){3}\b")

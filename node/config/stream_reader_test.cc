@@ -1,0 +1,42 @@
+#include <gtest/gtest.h>
+
+#include "node/config/config_reader.h"
+#include "node/config/stream_settings.h"
+
+namespace holdfast::node {
+namespace {
+
+TEST(StreamReaderTest, AStreamHasItsValuesAndBulkIsBuiltIn) {
+  const auto policy = ReadPolicy(R"(
+      streams { name: "news" kind: BULK message_rate: "50000/1h" expiry: "1d"
+                queued_recipients_max: 7 return_domain: "Bounce.Example.com"
+                unsubscribe_url: "https://mail.example.com/" })");
+  ASSERT_TRUE(policy.ok()) << policy.ProblemText("policy");
+  const StreamSettings& news = *FindStream(policy.settings, "news");
+  EXPECT_TRUE(news.bulk);
+  EXPECT_EQ(news.message_rate.value_or(RateLimit()).count, 50000u);
+  EXPECT_EQ(news.expiry, absl::Hours(24));
+  EXPECT_EQ(news.queued_recipients_max, 7u);
+  EXPECT_EQ(news.return_domain, "bounce.example.com");
+  EXPECT_EQ(news.unsubscribe_url, "https://mail.example.com");
+  EXPECT_TRUE(FindStream(policy.settings, "bulk")->bulk);
+}
+
+TEST(StreamReaderTest, InvalidStreamsAreRefused) {
+  for (const char* text :
+       {R"(streams {})", R"(streams { name: "a b" })",
+        R"(streams { name: "s" } streams { name: "s" })",
+        R"(streams { name: "bulk" kind: TRANSACTIONAL })",
+        R"(streams { name: "s" message_rate: "many" })", R"(streams { name: "s" expiry: "0s" })",
+        R"(streams { name: "s" queued_recipients_max: 0 })", R"(streams { name: "s" users: "" })",
+        R"(streams { name: "s" default_for: "u" } streams { name: "t" default_for: "u" })",
+        R"(streams { name: "s" return_domain: "[192.0.2.1]" })",
+        R"(streams { name: "s" unsubscribe_url: "http://localhost.example.com" })",
+        R"(streams { name: "s" unsubscribe_url: "https://example.com/?a" })"}) {
+    EXPECT_FALSE(ReadPolicy(text).ok()) << text;
+  }
+  EXPECT_FALSE(ReadPolicy(R"(streams { name: "s" })", {.feature_level = 2}).ok());
+}
+
+}  // namespace
+}  // namespace holdfast::node
