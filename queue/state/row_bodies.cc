@@ -47,8 +47,8 @@ absl::Status AddBodies(KeyFamily family, std::string_view value, std::vector<Bod
 }
 
 // False: the visitor has enough.
-absl::StatusOr<bool> VisitFamily(KeyFamily family, const TablesReader& rows,
-                                 const std::function<bool(const BodyRef&)>& visit) {
+absl::StatusOr<bool> VisitFamilyBodies(KeyFamily family, const TablesReader& rows,
+                                       const std::function<bool(const BodyRef&)>& visit) {
   const KeyRange range = PrefixRange(FamilyPrefix(family));
   std::string from = range.from;
   while (true) {
@@ -77,7 +77,7 @@ absl::Status VisitRowBodies(const TablesReader& rows,
   // Shared content comes last, so that a body that a message hands to it meanwhile is not missed.
   for (const KeyFamily family : {KeyFamily::kMessage, KeyFamily::kChunk, KeyFamily::kMailing,
                                  KeyFamily::kMailingBatch, KeyFamily::kSharedContent}) {
-    HOLDFAST_ASSIGN_OR_RETURN(const bool more, VisitFamily(family, rows, visit));
+    HOLDFAST_ASSIGN_OR_RETURN(const bool more, VisitFamilyBodies(family, rows, visit));
     if (!more) break;
   }
   return absl::OkStatus();
