@@ -81,6 +81,8 @@ NoticeWriter::Original NoticeWriter::ReadOriginal(const queue::MessageView& mess
 std::vector<MadeNotice> NoticeWriter::Make(const queue::MessageView& message,
                                            const std::vector<NoticeFact>& facts,
                                            const PolicySnapshot& policy, absl::Time now) const {
+  // A mailing has one summary instead, and its bodies are a template.
+  if (message.row.envelope().has_variables()) return {};
   queue::NoticeQuestion question;
   question.sender = message.row.envelope().sender();
   question.is_notice = message.row.envelope().is_notice();

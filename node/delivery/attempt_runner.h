@@ -30,6 +30,7 @@
 #include "node/delivery/primary_probe.h"
 #include "node/delivery/route_probe.h"
 #include "node/outbound_auth/provider_auth_gate.h"
+#include "node/render/template_cache.h"
 #include "node/tls/client_certificates.h"
 #include "raft/storage/store.h"
 #include "smtp/client/client.h"
@@ -142,6 +143,7 @@ class AttemptRunner {
   IntentRecorder& intents_;
   const Clock& clock_;
   std::vector<std::unique_ptr<Lane>> lanes_;
+  TemplateCache templates_;
   Observer observer_;
   // For callbacks that also run when the io contexts are destroyed, which is after this object.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

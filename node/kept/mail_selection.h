@@ -36,6 +36,8 @@ struct MailSelection {
   int64_t since_us = std::numeric_limits<int64_t>::min();
   int64_t until_us = std::numeric_limits<int64_t>::max();
   std::string job;  // Copies that this job's own deliveries made are left out.
+  // Also waiting messages of mailings, whose bodies are a template. They cannot be redelivered.
+  bool with_mailings = false;
 };
 
 absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked,

@@ -43,7 +43,8 @@ class ContentService final : public admin::Looks::Service {
                  "the message is not shown, because the audit log cannot be written"));
     admin::QueueCatPart part;
     part.set_queue_id(request.queue_id());
-    part.set_message_bytes(found.view.row.envelope().content_bytes());
+    HOLDFAST_ASSIGN_OR_RETURN(const uint64_t size, parts_.mail.Size(found, call.deadline));
+    part.set_message_bytes(size);
     bool heard = writer.Write(part);
     const auto send = [&](std::string_view bytes) {
       for (part.Clear(); !bytes.empty() && heard; bytes.remove_prefix(part.content().size())) {

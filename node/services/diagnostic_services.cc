@@ -13,7 +13,8 @@ namespace holdfast::node {
 void AddDiagnosticServices(const DiagnosticParts& parts,
                            std::vector<std::unique_ptr<grpc::Service>>* services) {
   Groups& groups = parts.relay.groups();
-  const StoredMail mail({parts.host, parts.store, groups, parts.clock});
+  const StoredMail mail({parts.host, parts.store, groups, parts.clock,
+                         UnsubscribeUrlsOf(parts.relay.queues(), parts.policy)});
   const RouteExplainer explainer({parts.relay.queues(), parts.apply, parts.policy, parts.dkim,
                                   parts.records, parts.clock, parts.node});
   const FreshRows fresh({groups, parts.room, parts.clock, parts.node});

@@ -51,7 +51,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   explicit KeptService(const KeptServiceParts& parts)
       : parts_(parts),
         groups_(parts.relay.groups()),
-        mail_({parts.host, parts.store, groups_, parts.clock}) {
+        mail_({parts.host, parts.store, groups_, parts.clock,
+               UnsubscribeUrlsOf(parts.relay.queues(), parts.state.policy)}) {
     for (uint32_t group = 1; group <= parts.relay.queues().size(); ++group)
       ids_.emplace_back(group);
     AddMetrics(parts.state.registry);
@@ -426,6 +427,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
         ResolveSelection(request.selection(), *parts_.state.policy.Current()));
     HOLDFAST_RETURN_IF_ERROR(Audit(call, {call.Audited(), "queue export", request.reason(),
                                           SelectionText(request.selection()), parts_.clock.Now()}));
+    selection.with_mailings = true;
     std::set<std::string> sent;
     // Waiting mail comes first, so that a message that is delivered meanwhile is found as a copy.
     for (const auto kind : {MailSelection::Kind::kWaiting, MailSelection::Kind::kKept}) {
@@ -452,7 +454,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
             grpc::ServerWriter<admin::QueueExportPart>& writer) const {
     admin::QueueExportPart part;
     part.set_queue_id(mail.content.queue_id());
-    part.set_message_bytes(mail.content.envelope().content_bytes());
+    // If the size is unknown, Read() fails as well and says why.
+    part.set_message_bytes(mail_.Size(group, mail.content, call.deadline).value_or(0));
     SetTimestamp(absl::FromUnixMicros(mail.content.accepted_us()), part.mutable_accepted());
     part.set_waiting(waiting);
     bool heard = writer.Write(part);

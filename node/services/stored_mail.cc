@@ -6,7 +6,12 @@
 #include <string>
 #include <thread>
 
+#include "node/config/stream_settings.h"
+#include "node/dispatch/queue_groups.h"
 #include "node/groups/group_tables.h"
+#include "node/render/templated_mail.h"
+#include "node/suppression/send_check.h"
+#include "node/suppression/token_keys.h"
 #include "queue/state/kept_copies.h"
 #include "queue/state/rows.h"
 
@@ -22,7 +27,31 @@ bool IsUnreadable(const absl::Status& status) {
   return absl::IsDataLoss(status) || absl::IsNotFound(status);
 }
 
+// Messages of mailings are never kept, so such content is that of a queued message.
+FoundMessage QueuedMessageOf(GroupId group, const queue::rows::SharedContentRow& content) {
+  FoundMessage message{group, {}};
+  message.view.queue_id = queue::QueueId::Parse(content.queue_id()).value_or(queue::QueueId());
+  *message.view.row.mutable_envelope() = content.envelope();
+  *message.view.row.mutable_bodies() = content.bodies();
+  message.view.row.set_accepted_us(content.accepted_us());
+  return message;
+}
+
 }  // namespace
+
+UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy) {
+  return [&queues, &policy](const queue::MessageView& message) -> absl::StatusOr<std::string> {
+    const command::Envelope& envelope = message.row.envelope();
+    const std::shared_ptr<const PolicySnapshot> current = policy.Current();
+    const StreamSettings* const stream = FindStream(current->settings(), envelope.stream());
+    const SendCheck* const check = queues.send_check();
+    if (stream == nullptr || check == nullptr || check->keys() == nullptr) return "";
+    const MailOrigin origin{envelope.auth_user(), envelope.stream(), envelope.mailing(),
+                            envelope.bulk()};
+    const Token token = TokenFor(message.queue_id, origin, envelope.recipients(0).address());
+    return check->keys()->UnsubscribeUrl(stream->unsubscribe_url, token);
+  };
+}
 
 absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref, const IsNeeded& is_needed,
                                                 absl::Time deadline) const {
@@ -78,17 +107,59 @@ absl::Status StoredMail::Read(const FoundMessage& message, absl::Time deadline,
   const auto is_queued = [id = message.view.queue_id](const queue::TablesReader& rows) {
     return queue::ReadMessage(rows, id).ok();
   };
-  return ReadBodies(message.group, message.view.row.bodies(), is_queued, deadline, take);
+  const queue::rows::MessageRow& row = message.view.row;
+  const auto templated = TemplatedMailOf(message.view.queue_id.text(), row);
+  if (!templated) return ReadBodies(message.group, row.bodies(), is_queued, deadline, take);
+  std::string serialized;
+  HOLDFAST_RETURN_IF_ERROR(
+      ReadBodies(message.group, row.bodies(), is_queued, deadline, [&](std::string_view piece) {
+        serialized += piece;
+        return true;
+      }));
+  HOLDFAST_ASSIGN_OR_RETURN(const auto source, smtp::MessageTemplate::Parse(serialized));
+  std::string url;
+  if (source.uses_unsubscribe_url()) {
+    HOLDFAST_ASSIGN_OR_RETURN(url, parts_.unsubscribe_url(message.view));
+  }
+  const absl::StatusOr<smtp::RenderedMessage> rendered = RenderMail(source, *templated, url);
+  if (!rendered.ok()) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition, "the message cannot be rendered: {}",
+                      Message(rendered.status()));
+  }
+  for (const auto& piece : rendered->pieces) {
+    if (!take(*piece)) break;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> StoredMail::Size(const FoundMessage& message, absl::Time deadline) const {
+  const command::Envelope& envelope = message.view.row.envelope();
+  if (!envelope.has_variables()) return envelope.content_bytes();
+  uint64_t bytes = 0;
+  HOLDFAST_RETURN_IF_ERROR(Read(message, deadline, [&bytes](std::string_view piece) {
+    bytes += piece.size();
+    return true;
+  }));
+  return bytes;
 }
 
 absl::Status StoredMail::Read(GroupId group, const queue::rows::SharedContentRow& content,
                               absl::Time deadline,
                               const std::function<bool(std::string_view)>& take) const {
+  if (content.envelope().has_variables()) {
+    return Read(QueuedMessageOf(group, content), deadline, take);
+  }
   const auto is_needed = [id = queue::QueueId::Parse(content.queue_id()),
                           first = content.bodies(0)](const queue::TablesReader& rows) {
     return queue::ReadSharedContent(rows, first).ok() || (id && queue::ReadMessage(rows, *id).ok());
   };
   return ReadBodies(group, content.bodies(), is_needed, deadline, take);
+}
+
+absl::StatusOr<uint64_t> StoredMail::Size(GroupId group,
+                                          const queue::rows::SharedContentRow& content,
+                                          absl::Time deadline) const {
+  return Size(QueuedMessageOf(group, content), deadline);
 }
 
 absl::Status StoredMail::ReadHeader(const FoundMessage& message, absl::Time deadline,
