@@ -1,0 +1,74 @@
+// tests/bulk/providers.py runs the providers' clients against a node.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "node/api/form.h"
+#include "node/compat/mailgun_feedback.h"
+#include "node/compat/mailgun_request.h"
+
+namespace holdfast::node {
+namespace {
+
+absl::StatusOr<ProviderMail> ReadForm(std::string_view more) {
+  return ReadMailgunForm(*ParseUrlEncoded(format("from=n@shop.example&text=t&{}", more)), false);
+}
+
+TEST(MailgunTest, EvaluatesFilterExpressions) {
+  const std::pair<std::string_view, bool> cases[] = {
+      {"", true},         {"a", true},           {"c", false},           {"c OR a", true},
+      {"a AND c", false}, {"a AND b c", true},   {"NOT a", false},       {"(c OR \"a\")", true},
+      {"NOT c", true},    {"c OR NOT a", false}, {"c AND a OR a", true},
+  };
+  const auto has = [](std::string_view value) { return value == "a" || value == "b c"; };
+  for (const auto& [text, expected] : cases) {
+    EXPECT_EQ(MatchesMailgunFilter(text, has), expected) << text;
+  }
+}
+
+TEST(MailgunTest, ReadsTimes) {
+  for (const char* text : {"1318528920", "1318528920.0", "Thu, 13 Oct 2011 18:02:00 GMT",
+                           "Thu, 13 Oct 2011 20:02:00 +0200", "13 Oct 2011 18:02 -0000"}) {
+    EXPECT_EQ(ParseMailgunTime(text), absl::FromUnixSeconds(1318528920)) << text;
+  }
+  for (const char* text : {"", "nan", "1e300", "infinite-future", "13 Oct 2011 18:02:00"}) {
+    EXPECT_FALSE(ParseMailgunTime(text)) << text;
+  }
+}
+
+TEST(MailgunTest, StoresOnlyTheValuesThatTheMessageUses) {
+  const auto mailing = MailingOf(
+      ReadForm(R"(to[0]=Ann+Berg+<A@p.example>,a@p.example&subject=%25recipient.n%25)"
+               R"(&v:who=%25recipient_lname%25&recipient-variables={"a@p.example":{"n":7,"x":1}})")
+          .value());
+  ASSERT_EQ(mailing.value().recipients_size(), 1);
+  EXPECT_EQ(mailing->recipients(0).variables(),
+            R"({"%recipient.n%":"7","%recipient_lname%":"Berg"})");
+  EXPECT_EQ(mailing->recipients(0).metadata(), R"({"who":"Berg"})");
+}
+
+TEST(MailgunTest, TakesOptionsAndBccOutOfAFinishedMessage) {
+  const auto read = [](std::string mime) {
+    return ReadMailgunForm({{"to", "a@p.example"}, {"message", std::move(mime)}}, true);
+  };
+  const auto message = MessageOf(
+      read(
+          "X-Mailgun-Tag: t\r\nFrom: n@shop.example\r\nBcc:\r\n b@p.example\r\n"
+          "X-Mailgun-Variables: {\"a\":\r\n 1}\r\nX-Mailgun-Drop-Message: yes\r\n\r\nBcc: text\r\n")
+          .value());
+  EXPECT_EQ(message.value().content, "From: n@shop.example\r\n\r\nBcc: text\r\n");
+  EXPECT_EQ(message->tags, std::vector<std::string>{"t"});
+  EXPECT_EQ(message->metadata, R"({"a":"1"})");
+  EXPECT_TRUE(message->dry_run);
+  EXPECT_FALSE(read("X-Mailgun-Recipient-Variables: {}\n\n").ok());
+}
+
+TEST(MailgunTest, CopiesCountTowardsTheRecipientLimit) {
+  std::string to = "bcc=b@p.example&to=";
+  for (int i = 0; i < 501; ++i) to += format("a{}@p.example,", i);
+  EXPECT_TRUE(ReadForm(to).ok());
+  EXPECT_FALSE(ReadForm(to + "&recipient-variables={}").ok());
+}
+
+}  // namespace
+}  // namespace holdfast::node

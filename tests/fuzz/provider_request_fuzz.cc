@@ -1,0 +1,40 @@
+// Fuzzes the readers of Mailgun's forms and SendGrid's JSON, and the conversion of what they accept.
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "base/check.h"
+#include "node/api/form.h"
+#include "node/compat/mailgun_request.h"
+#include "node/compat/sendgrid_request.h"
+
+namespace holdfast::node {
+namespace {
+
+void Convert(ProviderMail mail) {
+  HOLDFAST_CHECK(mail.RecipientCount() > 0 && mail.RecipientCount() <= kProviderRecipientsMax);
+  HOLDFAST_CHECK(mail.is_mailing || mail.personalizations.size() == 1);
+  if (mail.is_mailing) return MailingOf(std::move(mail)).IgnoreError();
+  MessageOf(std::move(mail)).IgnoreError();
+}
+
+}  // namespace
+}  // namespace holdfast::node
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  namespace node = holdfast::node;
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  if (const auto form = node::ParseUrlEncoded(input); form.ok()) {
+    for (const bool mime : {false, true}) {
+      auto mail = node::ReadMailgunForm(*form, mime);
+      if (mail.ok()) node::Convert(*std::move(mail));
+    }
+  }
+  node::JsonValue document;
+  node::ProviderMail mail;
+  if (!node::ParseJson(input, &document) && !node::ReadSendGridMail(document, &mail)) {
+    node::Convert(std::move(mail));
+  }
+  return 0;
+}
