@@ -181,7 +181,9 @@ void IdempotencyKeys::Attach(const IdempotencyClaim& claim, std::string answer,
 }
 
 void IdempotencyKeys::Sweep() {
-  const absl::Time now = parts_.clock.Now();
+  // A key stays a little longer, for nodes whose clocks are behind and by which it has not expired.
+  const absl::Time cutoff = parts_.clock.Now() - std::min(absl::Minutes(1), parts_.keep_for / 4);
+  const int64_t cutoff_us = absl::ToUnixMicros(cutoff);
   // A replica that was behind may have received older keys since.
   if (parts_.clock.SinceBoot() >= next_full_sweep_) {
     next_full_sweep_ = parts_.clock.SinceBoot() + absl::Hours(1);
@@ -195,13 +197,12 @@ void IdempotencyKeys::Sweep() {
     int64_t& from_us = swept_until_us_[group];
     const std::optional<int64_t> first = queue::FirstIdempotencyExpiry(GroupReader(*rows), from_us);
     // A key that is still on its way to this replica may expire a little before `first`.
-    const int64_t now_us = absl::ToUnixMicros(now);
-    const absl::Time settled = absl::FromUnixMicros(std::min(first.value_or(now_us), now_us));
+    const absl::Time settled = absl::FromUnixMicros(std::min(first.value_or(cutoff_us), cutoff_us));
     from_us = std::max(from_us, absl::ToUnixMicros(settled - absl::Minutes(1)));
-    if (!first || *first >= now_us || !parts_.groups.LeaderOf(group).here) continue;
+    if (!first || *first >= cutoff_us || !parts_.groups.LeaderOf(group).here) continue;
     command::Command command;
     command.mutable_expire_idempotency_keys()->set_from_us(*first);
-    command.mutable_expire_idempotency_keys()->set_stamped_us(now_us);
+    command.mutable_expire_idempotency_keys()->set_stamped_us(cutoff_us);
     absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
     if (!bytes.ok()) continue;
     // If it fails, the next call finds the same keys.

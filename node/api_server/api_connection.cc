@@ -13,7 +13,7 @@ namespace {
 // From the end of a request to its response.
 constexpr absl::Duration kHandlerTimeout = absl::Seconds(30);
 // Many clients read the response only after they have sent their whole body.
-constexpr absl::Duration kRefusalLinger = absl::Seconds(5);
+constexpr absl::Duration kRefusalLinger = absl::Seconds(10);
 // A refused body up to this size is read and dropped, so that the connection can be used again.
 constexpr uint64_t kDroppedBodyBytesMax = 64 << 10;
 constexpr uint64_t kChunkedReservationBytes = 64 << 10;
@@ -56,9 +56,7 @@ ApiResponse WithProblemFormatted(ApiResponse response, const ApiRoute* route) {
 }  // namespace
 
 smtp::StreamOptions ApiStreamOptions() {
-  return {.read_bytes = 64 << 10,
-          .buffer_bytes_max = 2 * kHttpHeaderBytesMax,
-          .skip_bytes_max = 2 * kApiBodyBytesMax};
+  return {.read_bytes = 64 << 10, .buffer_bytes_max = 2 * kHttpHeaderBytesMax};
 }
 
 ApiConnection::ApiConnection(const Parts& parts, std::unique_ptr<smtp::Stream> stream,
@@ -203,8 +201,25 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
   if (parser.head().wants_body && response.status != 204) bytes += std::exchange(response.body, {});
   stream_->ExpireAfterSilence(parts_.settings.idle_timeout, parts_.settings.body_timeout);
   const absl::Status written = co_await stream_->Write(std::move(bytes));
-  if (written.ok() && !keep_alive) co_await stream_->CloseGracefully(kRefusalLinger);
-  co_return written.ok() && keep_alive;
+  if (!written.ok() || keep_alive) co_return written.ok();
+  if (parser.done()) {
+    co_await stream_->CloseGracefully(kRefusalLinger);
+  } else {
+    co_await DropInput();
+  }
+  co_return false;
+}
+
+// Not CloseGracefully(): OpenSSL fails on data that follows our close_notify, and the reset would
+// destroy the response before the client reads it.
+boost::asio::awaitable<void> ApiConnection::DropInput() {
+  stream_->ExpireAfter(kRefusalLinger);
+  absl::Status io;
+  for (uint64_t dropped = 0; io.ok() && dropped <= 2 * kApiBodyBytesMax;) {
+    dropped += stream_->Buffered().size();
+    stream_->Consume(stream_->Buffered().size());
+    io = co_await stream_->Fill();
+  }
 }
 
 }  // namespace holdfast::node

@@ -61,6 +61,8 @@ class ApiConnection {
   boost::asio::awaitable<bool> ReadHead(Exchange* exchange);
   boost::asio::awaitable<bool> ReadBody(Exchange* exchange);
   boost::asio::awaitable<bool> Respond(Exchange* exchange);
+  // Reads the rest of a refused request, until the client closes the connection.
+  boost::asio::awaitable<void> DropInput();
   // These set the response if they refuse the request.
   void Admit(Exchange& exchange);
   void Reserve(Exchange& exchange, uint64_t bytes);

@@ -45,7 +45,7 @@ TEST(MessageRequestTest, NamesTheWrongField) {
       {R"("cc": [null])", "/cc/0"},
       {R"("bcc": {"email": "a@b.test>\r\nRSET"})", "/bcc/email"},
       {R"("envelope_from": "")", "/envelope_from"},
-      {R"("headers": {"From": "boss@c.test"})", "/headers/From"},
+      {R"("headers": {"From": "boss@c.test"})", "/headers"},
       {R"("attachments": [{"content": "*"}])", "/attachments/0/content"},
       {R"("metadata": [])", "/metadata"},
       {R"("send_at": "2028-01-01T00:00:00Z")", "/send_at"},

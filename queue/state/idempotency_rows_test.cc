@@ -12,7 +12,7 @@
 namespace holdfast::queue {
 namespace {
 
-class IdempotencyRowsTest : public testing::Test {
+class IdempotencyRowsTest : public ::testing::Test {
  protected:
   static std::string KeyOf(int number) { return format("{:016}", number); }
 

@@ -218,8 +218,9 @@ def a_key_has_its_users_rights(world):
     (listed,) = world.node.cli_json("user", "key", "list", "small")["keys"]
     expect(listed["id"] in world.node.cli("user", "key", "list").stdout, "the key's id is not listed")
     world.node.cli("user", "key", "remove", "small", listed["id"])
-    statuses = [post(world, letter(to), key=key).status for _ in range(6)]
-    expect_equal(statuses, [401] * 5 + [429], "a removed key, used again and again")
+    expect_problem(post(world, letter(to), key=key), 401, "unauthorized")
+    statuses = [post(world, letter(to), key=f"hfk_{'a' * 12}_{guess}").status for guess in range(6)]
+    expect_equal(statuses, [401] * 5 + [429], "guesses")
     expect(key not in world.node.log_text() + world.node.cli("audit", "list").stdout, "a key is in a log")
 
 

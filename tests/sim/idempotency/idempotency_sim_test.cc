@@ -266,6 +266,7 @@ class KeySim {
             return std::make_unique<KeyNode>(node, account_, counts, trusts_lookup);
           },
           absl::FromUnixSeconds(1'800'000'000)));
+      nodes_.back()->pace().disk_max = absl::Milliseconds(60);  // So that faults hit proposals.
       network_.Join(*nodes_.back());
     }
   }
