@@ -18,7 +18,7 @@ constexpr absl::Duration kRequestInterval = absl::Seconds(1);
 // The replica is confirmed only while bulk mail is being sent.
 constexpr absl::Duration kBulkRemembered = absl::Minutes(1);
 // The first key is created within moments. Without one after this time, mail is deferred at once.
-constexpr absl::Duration kFirstKeyWait = absl::Seconds(10);
+constexpr absl::Duration kFirstKeyWait = absl::Seconds(6);
 
 }  // namespace
 

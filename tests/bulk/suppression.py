@@ -8,6 +8,7 @@ import io
 import os
 import pathlib
 import re
+import smtplib
 import subprocess
 import sys
 
@@ -17,6 +18,7 @@ import browser
 import cases
 import dkim_oracles
 import harness
+import sink
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 
@@ -178,6 +180,32 @@ def five_full_mailboxes_suppress(world):
     expect("suppressed until" in world.node.cli("suppression", "show", "a@full.test").stdout, "it expires")
 
 
+def routes_go_by_the_original_sender(world):
+    with sink.Sink() as special:
+        world.set_policy(f'{POLICY}routes {{ destination: "routed.test" sender: "{SENDER}" '
+                         f'next_hop: "[127.0.0.1]:{special.port}" }}')
+        send(world, ["a@routed.test"])
+        [record] = wait_until(special.records, SECONDS, "mail at the sender's next hop")
+    expect(record.sender.endswith("@bounce.shop.example"), record.sender)
+
+
+def mail_is_deferred_until_there_is_a_secrets_key(world):
+    secrets = world.folder / "late.key"
+    options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{world.sink.port}"},
+                                  node_extra=f'secrets_key_file: "{secrets}"',
+                                  policy_extra='streams { name: "own" kind: BULK return_domain: "bounce.own.example" }')
+    with harness.Node(options) as node:
+        node.start()
+        with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=SECONDS) as client:
+            client.sendmail(SENDER, ["keyless@people.test"], "X-Holdfast-Stream: own\r\n\r\nHello.\r\n")
+        wait_until(lambda: re.search("event=deferred .*secret key create", node.said()), SECONDS, node.log_tail)
+        expect("token_key_missing" in node.said() and not world.arrived("keyless@people.test"), node.log_tail())
+        node.cli("secret", "key", "create", "--file", str(secrets))
+        wait_until(lambda: node.cli("queue", "retry", "--all", check=False) and world.arrived("keyless@people.test"),
+                   SECONDS, node.log_tail, poll=1)
+    expect(world.arrived("keyless@people.test")[0].sender.endswith("@bounce.own.example"), "the return path")
+
+
 def the_guides_commands_work(world):
     shown = shell(world, guide.block(GUIDE, "suppression add anna"))
     expect("asked by phone" in shown and rows(world, "anna@example.com") == [], shown)
@@ -277,6 +305,7 @@ def main():
         for case in (each_recipient_gets_signed_fields_and_a_return_path,
                      an_unsubscribe_stops_queued_mail_of_its_stream,
                      the_button_works_in_a_browser, only_an_unknown_recipient_suppresses, five_full_mailboxes_suppress,
+                     routes_go_by_the_original_sender, mail_is_deferred_until_there_is_a_secrets_key,
                      the_guides_commands_work, bad_input_is_named, users_see_only_their_own_rows,
                      exports_are_equal_after_a_replacement_and_a_restore):
             counter.run(case.__name__.replace("_", " "), case, world)
