@@ -12,7 +12,8 @@ namespace {
 
 TEST(PoolReaderTest, ReadsPoolsAtLevelThreeOnly) {
   const std::string text = R"(
-    pools { name: "a" addresses { ip: "2001:DB8::1" ehlo_name: "M1.test" warm_up { first_day: 9 } } }
+    pools { name: "a"
+            addresses { ip: "2001:DB8::1" ehlo_name: "M1.test" warm_up { first_day: 9 } } }
     next_hops { host: ".test" address_message_rate: "5/1m" })";
   const auto read = ReadPolicy(text, {.feature_level = 3});
   ASSERT_TRUE(read.ok());

@@ -16,6 +16,8 @@ namespace {
 // The scheduler asks again after this at the latest, because addresses come and go.
 constexpr absl::Duration kSourceBarMax = absl::Seconds(10);
 constexpr absl::Duration kSourceBarMin = absl::Milliseconds(100);
+// A slot keeps its address for so long, to reuse the connection. Then another one has its turn.
+constexpr absl::Duration kSourceTurnMax = absl::Seconds(5);
 constexpr size_t kSlotsRememberedMax = 10'000;
 constexpr size_t kRestrictionReasonBytesMax = 300;
 
@@ -107,8 +109,9 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   }
   if (slots_.size() >= kSlotsRememberedMax) slots_.clear();
   SlotUse& slot = slots_[mail.slot.Name()];
-  const bool is_open =
-      mail.slot.warm && slot.messages > 0 && slot.messages < mail.slot.messages_max;
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const bool is_open = mail.slot.warm && slot.messages > 0 &&
+                       slot.messages < mail.slot.messages_max && now - slot.since < kSourceTurnMax;
   SourceSelector::Choice choice =
       parts_.pools.selector().Choose(*mail.policy->settings().pools, *request, source->history,
                                      is_open ? std::optional(slot.ip) : std::nullopt);
@@ -126,7 +129,8 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   *source = std::move(choice.source);
   if (!source->ip) return absl::OkStatus();
   if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
-  slot = {*source->ip, is_open && slot.ip == *source->ip ? slot.messages + 1 : 1};
+  if (!is_open || slot.ip != *source->ip) slot = {*source->ip, 0, now};
+  ++slot.messages;
   return absl::OkStatus();
 }
 

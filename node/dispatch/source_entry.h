@@ -51,6 +51,7 @@ class SourceEntry {
   struct SlotUse {
     smtp::IpAddress ip;
     uint32_t messages = 0;
+    absl::Duration since;  // Clock::SinceBoot().
   };
 
   // nullopt: no pool applies to this mail.

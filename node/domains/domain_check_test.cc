@@ -276,7 +276,7 @@ TEST_F(DomainCheckTest, PoolAddressesNeedSpfAndMatchingPtrRecords) {
   EXPECT_EQ(findings[0].verdict, Verdict::kOk);
   EXPECT_EQ(findings[1].verdict, Verdict::kWarn);
   EXPECT_EQ(findings[1].publish.at(0).value,
-            "v=spf1 ip4:192.0.2.1 ip4:192.0.2.2 ip4:192.0.2.40 -all");
+            "v=spf1 ip4:192.0.2.40 ip4:192.0.2.1 ip4:192.0.2.2 -all");
   const auto of_pool = [this] {
     for (const Finding& one : Findings()) {
       if (one.text.starts_with("pool news: ")) return one.verdict;

@@ -131,7 +131,7 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
     return {{}, kHolderWait, format("no node holds an address of pool {}", request.pool), true};
   }
   const absl::Time now = parts_.clock.Now();
-  std::vector<std::tuple<bool, bool, bool, bool, bool, size_t, size_t>> order;
+  std::vector<std::tuple<bool, bool, bool, bool, bool, uint64_t, size_t>> order;
   for (size_t i = 0; i < candidates.size(); ++i) {
     const PoolAddress& address = candidates[i].address;
     const SourceLimits limits{request, address.warm_up, pools.shaping};
@@ -140,7 +140,7 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
         address.warm_up && PairOf(address.ip, limits).allowance.Daily(limits, now);
     order.emplace_back(HasRefused(history, text), text != history.preferred(),
                        !(request.pool.empty() && is_here(candidates[i])), !warms_up,
-                       address.ip != connected, (i + turn_) % candidates.size(), i);
+                       address.ip != connected, last_chosen_[address.ip], i);
   }
   std::sort(order.begin(), order.end());
   choice.wait = absl::InfiniteDuration();
@@ -149,7 +149,7 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
     const SourceLimits limits{request, candidate.address.warm_up, pools.shaping};
     const SourceAllowance::Wait wait = Check(candidate, limits, claims->nodes);
     if (wait.time == absl::ZeroDuration()) {
-      if (candidate.address.ip != connected) ++turn_;
+      last_chosen_[candidate.address.ip] = ++choices_;
       return {Reserve(candidate, limits), absl::ZeroDuration(), "", false};
     }
     if (wait.time >= choice.wait) continue;

@@ -7,7 +7,7 @@
 //   2. for a stream without a pool, this node's own address;
 //   3. an address that is warming up, so that its allowance is used and grows;
 //   4. the address of the connection that is probably still open;
-//   5. the next in turn.
+//   5. the one that this node has not used for the longest time.
 // Addresses that the receiver has refused for this unit come last.
 //
 // Threads:  owned by the apply context.
@@ -103,7 +103,8 @@ class SourceSelector {
 
   const Parts parts_;
   std::map<std::pair<smtp::IpAddress, std::string>, Pair> pairs_;
-  size_t turn_ = 0;
+  uint64_t choices_ = 0;
+  std::map<smtp::IpAddress, uint64_t> last_chosen_;  // The value of `choices_` then.
   absl::Time next_sweep_ = absl::InfinitePast();
 };
 

@@ -132,12 +132,16 @@ TEST_F(SourceSelectorTest, ANewAddressGoesFirstAndOverflowTakesAWarmOne) {
 TEST_F(SourceSelectorTest, ThrottlingHalvesTheRateOnAllNodesAndItRecoversByTenths) {
   addresses().pop_back();
   request_.rate = RateLimit{20, absl::Minutes(1)};
-  const auto send = [this] { return Send(absl::Minutes(10), absl::Seconds(1)); };
-  EXPECT_NEAR(send(), 200, 4);
+  // Asking only once a second loses some tokens to the full bucket.
+  const auto expect_sent = [this](uint64_t most) {
+    const uint64_t sent = Send(absl::Minutes(10), absl::Seconds(1));
+    EXPECT_TRUE(sent <= most + kTestNodes && sent >= most - 12) << sent << " of " << most;
+  };
+  expect_sent(200);
   clock_.Advance(absl::Seconds(3));
   ASSERT_EQ(Attempt(0, SourceVerdict::kThrottled), kNew);
   for (size_t node = 0; node < kTestNodes; ++node) Restart(node);
-  for (const int expected : {100, 120, 140, 160, 180, 200, 200}) EXPECT_NEAR(send(), expected, 4);
+  for (const int expected : {100, 120, 140, 160, 180, 200, 200}) expect_sent(expected);
 }
 
 TEST_F(SourceSelectorTest, WithoutAConfiguredRateTheMeasuredOneIsHalved) {

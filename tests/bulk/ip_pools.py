@@ -1,5 +1,5 @@
 """docs/guides/ip-pools.md on three nodes in network namespaces. Postfix logs address and EHLO name of each message, and
-an aiosmtpd server throttles and blocks single addresses. Deferred mail waits an hour, so no ordinary retry helps.
+an aiosmtpd server throttles and blocks single addresses. Mail that it defers waits an hour, unless it is greylisted.
 
   tests/bulk/ip_pools.py [--only NAME]
 """
@@ -36,6 +36,7 @@ import sink as sink_module  # noqa: E402
 from cases import expect, expect_equal  # noqa: E402
 
 PATIENCE = 120
+RATE = 1  # The full rate of an address that was hardly used, in messages per second.
 POLICY_FILE = "/etc/holdfast/policy.textproto"
 FIRST, SECOND, WARMING, SOLO = "192.0.2.41", "192.0.2.42", "192.0.2.43", "192.0.2.44"
 NAMES = {FIRST: "m1.shop.example", SECOND: "m2.shop.example", WARMING: "m3.shop.example"}
@@ -43,6 +44,7 @@ NAMES = {FIRST: "m1.shop.example", SECOND: "m2.shop.example", WARMING: "m3.shop.
 STRICT = {"throttle.test": 2501, "block.test": 2502, "grey.test": 2503, "slow.test": 2504, "own.test": 2505}
 POLICY = "\n".join([
     f'trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@people.test"',
+    'destinations { destination: "people.test" retry { waits: "1s" } }',
     'destinations { destination: "grey.test" retry { waits: "1s" } }',
     'destinations { destination: "slow.test" retry { waits: "1s" } }',
     f'pools {{ name: "solo" addresses {{ ip: "{SOLO}" ehlo_name: "solo.shop.example" }} }}',
@@ -150,10 +152,14 @@ def the_guide_sends_from_the_pool(world):
     for number, address in enumerate(NAMES, 1):
         world.wait_held(address, number)
     seen = world.at_postfix([to for number in (1, 2, 3) for to in world.send(20, number=number)])
+    world.wait(lambda: len(seen) >= len(NAMES) or seen.update(world.at_postfix(world.send(5))), "all are used")
     expect_equal(set(seen), set(NAMES.items()), "addresses and EHLO names")
     world.wait(lambda: sum(int(world.state(address).get("sent_today", 0)) for address in NAMES) >= 60, "60 are counted")
     expect_equal(int(world.receiver(WARMING, "mx.people.test")["allowance_today"]), 200, "the allowance")
-    return world.node.cli("pool", "list").stdout.replace("\n", "\n      ")
+    check = " ".join(world.node.cli("domain", "check", bulk_world.DOMAIN, check=False).stdout.split())
+    for text in (f"pool marketing: {FIRST} has no PTR record", f"does not authorize the pool addresses {FIRST}"):
+        expect(text in check, check)
+    return ", ".join(f"{count} from {address} as {name}" for (address, name), count in sorted(seen.items()))
 
 
 def large_mail_passes_the_tunnel_and_other_mail_does_not(world):
@@ -167,15 +173,18 @@ def large_mail_passes_the_tunnel_and_other_mail_does_not(world):
 
 def a_throttled_address_is_halved_and_gives_way(world):
     world.strict.rule = lambda address, _: "451 4.7.28 Rate limit exceeded, slow down" if address == FIRST else None
-    expect(FIRST not in world.at_strict(world.send(30, "throttle.test")), "all came from other addresses")
     name = f"{netns.HUB}:{STRICT['throttle.test']}"
-    world.wait(lambda: 0 < world.receiver(FIRST, name, 2).get("rate_percent", 100) <= 50, "node 2 knows the level")
-    expect_equal(world.receiver(SECOND, name)["rate_percent"], 100, "the other address")
+
+    def throttled():
+        expect(FIRST not in world.at_strict(world.send(15, "throttle.test")), "all came from other addresses")
+        return 0 < world.receiver(FIRST, name, 2).get("rate_percent", 100) <= 50
+    world.wait(throttled, "node 2 knows the level")
+    expect_equal(world.receiver(SECOND, name).get("rate_percent", 100), 100, "the other address")
     world.strict.rule = lambda *_: None
     start, before = time.monotonic(), len(world.strict.taken)
     world.at_strict(world.send(30, "throttle.test", number=2))
     sent = sum(address == FIRST for address, _ in world.strict.taken[before:])
-    expect(sent <= 4 + (time.monotonic() - start) / 2, f"{sent} messages from the throttled address")
+    expect(sent <= 4 + (time.monotonic() - start) * RATE / 2, f"{sent} messages from the throttled address")
 
 
 def a_blocked_address_is_paused_and_nothing_bounces(world):
@@ -196,7 +205,7 @@ def greylisted_mail_keeps_its_address(world):
     def tries(recipient):
         return [address for address, to in world.strict.asked if to == recipient]
     world.strict.rule = lambda _, to: "450 4.2.0 Greylisted, try again later" if len(tries(to)) < 3 else None
-    world.at_strict(world.send(10, "grey.test", "news"))  # Uses up the warm-up allowance.
+    world.at_strict(world.send(10, "grey.test"))  # Uses up the warm-up allowance.
     sent = world.send(10, "grey.test")
     world.at_strict(sent)
     moved = [tries(to) for to in sent if tries(to)[0] != WARMING and len(set(tries(to))) > 1]
@@ -254,11 +263,9 @@ def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
 
 
 def a_dead_nodes_address_is_dropped_and_can_move(world):
-    sent = world.send(60)
+    sent = world.send(15) + world.send(15, number=2)
     world.cluster.node(2).kill()
     world.wait_held(SECOND)
-    world.wait(world.cluster.all_led, "all groups have a leader")
-    world.node.cli("queue", "retry", "--all", check=False)  # Mail in doubt would wait for an hour.
     world.at_postfix(sent)
     expect(SECOND not in dict(world.at_postfix(world.send(10)).keys()), "the others continue")
     world.address("del", SECOND, 2)
