@@ -76,7 +76,7 @@ class Evaluator {
   explicit Evaluator(std::vector<Value> scopes) : scopes_(std::move(scopes)) {}
 
   // Appends the result to `out`, or only measures it if that is null.
-  // Errors: kInvalidArgument, "line 3: ...". For a missing variable, `out` is nevertheless complete,
+  // Errors: kInvalidArgument, "line 3: ...". After a missing variable, `out` is still complete,
   // with nothing in the variable's place.
   absl::Status Run(const Program& program, bool html, size_t bytes_max, std::string* out);
 

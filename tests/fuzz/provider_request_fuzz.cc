@@ -1,4 +1,4 @@
-// Fuzzes the readers of Mailgun's forms and SendGrid's JSON, and the conversion of what they accept.
+// Fuzzes the readers of Mailgun's forms and SendGrid's JSON, and the conversion of their results.
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
