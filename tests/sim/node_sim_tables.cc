@@ -18,6 +18,16 @@ void NodeSim::DrawTables() {
   tables_ = std::make_unique<MailTables>(Shared(), rng.Next(), nodes_,
                                          options_.tables == Tables::kLoseRows);
   tables_->Begin();
+  const bool skips_outage = options_.tables == Tables::kHostWithoutOutage;
+  const bool hosts = options_.tables == Tables::kHost || skips_outage ||
+                     (options_.tables == Tables::kBySeed && options_.seed % 40 == 23);
+  if (!hosts) return;
+  cluster_->verifies = true;
+  hosted_ =
+      std::make_unique<MailHosted>(MailHosted::Parts{Shared(), nodes_, *remotes_, *mail_checker_,
+                                                     [this] { return DrawPolicy(); }},
+                                   rng.Next(), skips_outage);
+  hosted_->Begin();
 }
 
 }  // namespace holdfast::raft_test
