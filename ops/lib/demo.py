@@ -1,7 +1,8 @@
 """`ops/dev demo`: three nodes, real mail by swaks, kill -9 of one in the middle, and an account at the end.
 
 The senders use all three nodes in turn; who talks to the dead one goes to the next, as clients do. The dead
-node's share of the queue is delivered by the other two before it is started again.
+node's share of the queue is delivered by the other two before it is started again. A mailing
+from a CSV file starts just before the kill, and must reach all its recipients.
 
 Each message has a recipient of its own. Some recipients are refused by the receiving server (their senders
 must get a bounce) and some are deferred at first (they must be delivered later). The senders' domain leads
@@ -20,6 +21,7 @@ import time
 import account
 import cases
 import cluster as cluster_module
+import demo_mailing
 import harness
 import sink as sink_module
 
@@ -158,7 +160,7 @@ def settled(cluster, senders, sink):
         account.settled(senders.acknowledged, copies, notices)
 
 
-def run(options, cluster, sink):
+def run(options, cluster, sink, mailing):
     senders = Senders(cluster.nodes, make_jobs(options.messages), options.parallel)
     show = Show(cluster, sink, senders)
     ports = ", ".join(f"127.0.0.1:{node.smtp_port}" for node in cluster.nodes)
@@ -171,11 +173,14 @@ def run(options, cluster, sink):
             show.table()
             if victim is None and senders.accepted() >= options.messages // 2:
                 show_status(cluster.nodes[0])
+                mailing.start(cluster.nodes[1])
+                show.say(f"node 2 accepted a mailing for {len(mailing.addresses)} recipients; "
+                         f"{len(mailing.received())} have it so far")
                 victim = kill_one(cluster, show)
             for node in cluster.nodes:
                 if node is not victim and node.process.poll() is not None:
                     raise cases.CaseFailed(f"holdfastd ended with {node.process.returncode}:\n{node.log_tail()}")
-            if settled(cluster, senders, sink):
+            if settled(cluster, senders, sink) and mailing.is_complete():
                 break
             time.sleep(0.1)
         else:
@@ -216,20 +221,26 @@ def main():
     parser = argparse.ArgumentParser(prog="ops/dev demo", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--messages", type=int, default=240)
+    parser.add_argument("--recipients", type=int, default=1000, help="of the mailing")
     parser.add_argument("--parallel", type=int, default=6, help="swaks at the same time")
     parser.add_argument("--deadline", type=float, default=180, metavar="SECONDS")
     options = parser.parse_args()
     try:
-        with sink_module.Sink() as sink:
-            node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"})
+        with sink_module.Sink() as sink, sink_module.Sink() as readers:
+            routes = {"*": f"[127.0.0.1]:{sink.port}", demo_mailing.DOMAIN: f"[127.0.0.1]:{readers.port}"}
+            node_options = harness.NodeOptions(routes=routes, policy_extra=demo_mailing.POLICY)
+            mailing = demo_mailing.DemoMailing(readers, options.recipients)
             with cluster_module.Cluster(3, node_options) as cluster:
                 cluster.start()
                 cluster.wait_spread()
-                senders, killed = run(options, cluster, sink)
+                senders, killed = run(options, cluster, sink, mailing)
+                mailed = killed and mailing.report(cluster.nodes[0])
+                if not mailed:
+                    print("FAULT the mailing is incomplete")
                 stopped = [node.terminate() for node in cluster.nodes]
                 if any(stopped):
                     print(f"FAULT SIGTERM ended with {stopped}")
-                return judge(senders, killed, sink, options.messages) or int(any(stopped))
+                return judge(senders, killed, sink, options.messages) or int(any(stopped) or not mailed)
     except (cases.CaseFailed, FileNotFoundError, subprocess.TimeoutExpired) as error:
         print(f"demo: {error}", file=sys.stderr)
         return 1

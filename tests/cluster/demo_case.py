@@ -11,7 +11,8 @@ import cases  # noqa: E402
 
 
 def demo():
-    run = subprocess.run([sys.executable, str(LIBRARY / "demo.py"), "--messages", "80", "--deadline", "90"],
+    run = subprocess.run([sys.executable, str(LIBRARY / "demo.py"), "--messages", "80", "--recipients", "300",
+                          "--deadline", "90"],
                          capture_output=True, text=True, timeout=200, check=False)
     cases.expect_equal(run.returncode, 0, f"exit code; it said:\n{run.stdout[-3000:]}{run.stderr[-2000:]}")
     last = run.stdout.rstrip().splitlines()[-1]
