@@ -81,7 +81,8 @@ absl::Status Node::Impl::Bind() {
   };
   listener_ = std::make_unique<smtp::Listener>(io_.executors(), services, certificates_.tls(),
                                                std::move(options));
-  return Annotate(listener_->Bind(), "listeners");
+  HOLDFAST_RETURN_IF_ERROR(Annotate(listener_->Bind(), "listeners"));
+  return BindApiServer();
 }
 
 absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
@@ -244,6 +245,7 @@ void Node::Impl::LimitSenders() {
                                kQueueGroupsDefault, Random::FromKernel().Next()});
   relay_->submit().SetRates(*rates_);
   state_.admission.SetRates(rates_.get());
+  state_.admission.SetClock(&clock_);
   session_log_.SetRates(rates_.get());
   verifier_ = std::make_unique<Verifier>(
       Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
@@ -310,6 +312,7 @@ absl::Status Node::Impl::StartGroups() {
       *apply_context_, relay_->queues(), clock_, settings_.node_id, settings_.timing.drain_deadline,
       [this](bool paused) { listener_->SetPaused(paused); },
       [this] { return listener_->sessions(); }});
+  HOLDFAST_RETURN_IF_ERROR(MakeBulkServices());
   HOLDFAST_RETURN_IF_ERROR(relay_->Load());
   io_.Start();
   HOLDFAST_RETURN_IF_ERROR(host_->Start());
@@ -344,6 +347,7 @@ void Node::Impl::OnTick() {
   rates_->Tick();
   verifier_->Tick();
   quota_gossip_->Tick();
+  TickBulkServices();
   state_.health.SetSessionsFull(listener_->sessions() >= sessions_max_);
   const absl::Duration now = clock_.SinceBoot();
   if (now - last_disk_probe_ < kDiskProbeInterval) return;
@@ -465,12 +469,14 @@ void Node::Impl::Stop() {
   if (admin_ != nullptr) admin_->SetServing(false);
   if (verbs_ != nullptr) verbs_->SetStopping();
   if (ticker_ != nullptr) HandOverGroups();
+  StopApiServer();
   if (listening_) {
     auto ended = std::make_shared<std::promise<void>>();
     listener_->Stop(settings_.timing.drain_deadline, [ended] { ended->set_value(); });
     state_.health.SetStopping();
     ended->get_future().wait();
   }
+  StopBulkServices();
   if (ticker_ != nullptr) {
     FlushConfirms();
     DrainAttempts();

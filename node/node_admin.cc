@@ -165,7 +165,7 @@ absl::Status Node::Impl::StartAdminServices() {
       OverviewMaker::Parts{*backend_, relay_->groups(), relay_->queues(), *apply_context_,
                            state_.policy, state_.records, *figures_, clock_, settings_.hostname,
                            verbs_->beats(), state_.outages},
-      *figures_, history_.get()});
+      *figures_, history_.get(), [this](admin::OverviewResponse* view) { AddMailingsTo(view); }});
   AddMetrics();
   backend_answers_.store(true);
   services_.push_back(MakeSecretService({*records_, state_.policy, clock_}));
@@ -189,6 +189,7 @@ absl::Status Node::Impl::StartAdminServices() {
       MakeKeptService({*relay_, state_, *host_, *store_,
                        FreshRows({relay_->groups(), room_, clock_, settings_.node_id}), clock_}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
+  HOLDFAST_RETURN_IF_ERROR(StartApi());
   std::vector<grpc::Service*> services;
   for (const auto& service : services_) services.push_back(service.get());
   early_->LeaveSocket();

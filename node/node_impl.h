@@ -1,5 +1,6 @@
 // node/node_impl.h
-// The members of Node: node.cc starts and stops it, and node_admin.cc serves admin requests.
+// The members of Node: node.cc starts and stops it, node_admin.cc serves admin requests, and
+// node_bulk.cc has the services for bulk senders.
 // Members are declared in order of construction where one must outlive another.
 #pragma once
 
@@ -56,6 +57,12 @@
 
 namespace holdfast::node {
 
+class ApiServer;
+class ApiService;
+class FeedbackServices;
+class Mailings;
+class SuppressionFrontend;
+
 class Node::Impl {
  public:
   Impl(const NodeSettings& settings, const Clock& clock, LevelRange levels);
@@ -98,6 +105,22 @@ class Node::Impl {
                          HttpSources sources, std::unique_ptr<HttpServer>* server);
   void AddMetrics();
   absl::Status StartAdminServices();
+  // In node_bulk.cc. MakeBulkServices() runs before the groups start, StartApi() before the admin
+  // service, and StopBulkServices() while the groups still work.
+  absl::Status MakeBulkServices();
+  absl::Status StartApi();
+  // In node_api.cc. StopApiServer() lets requests in progress finish.
+  absl::Status BindApiServer();
+  void MakeApiService();
+  void StartApiServer();
+  void StopApiServer();
+  // In node_mailing.cc.
+  void MakeMailings();
+  void ServeMailings();
+  void StopMailings();
+  void AddMailingsTo(admin::OverviewResponse* overview) const;
+  void TickBulkServices();
+  void StopBulkServices();
   std::string StatusJson();
   void OnTick();
   void InspectSecrets();
@@ -154,6 +177,12 @@ class Node::Impl {
   std::unique_ptr<MailFilters> filters_;
   std::unique_ptr<InboundServices> inbound_;
   std::unique_ptr<ClusterVerbs> verbs_;
+  // Shared pointers, so that the types may be incomplete here.
+  std::shared_ptr<ApiService> api_;
+  std::shared_ptr<SuppressionFrontend> suppression_;
+  std::shared_ptr<Mailings> mailings_;
+  std::shared_ptr<FeedbackServices> feedback_;
+  std::shared_ptr<ApiServer> api_server_;  // Null if the node file has no `api`.
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<OverviewCache> overview_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;

@@ -56,6 +56,19 @@ struct AdminSettings {
   absl::Duration http_timeout = absl::Seconds(10);
 };
 
+struct ApiSettings {
+  SocketAddress address;
+  std::optional<TlsFileSettings> tls;  // Empty: plain HTTP, on loopback.
+  std::vector<Network> proxy_from;
+  uint32_t connections_max = 1000;
+  uint32_t connections_per_client_max = 200;
+  uint32_t threads = 32;
+  uint64_t memory_bytes_max = 128 << 20;
+  absl::Duration idle_timeout = absl::Seconds(30);
+  absl::Duration body_timeout = absl::Minutes(5);
+  absl::Duration idempotency_window = absl::Hours(24);
+};
+
 struct ResolverSettings {
   std::vector<SocketAddress> forwarders;  // Empty: those of /etc/resolv.conf.
   absl::Duration timeout = absl::Seconds(20);
@@ -172,6 +185,7 @@ struct NodeSettings {
   std::string secrets_key_file = "/etc/holdfast/secrets.key";
   std::optional<SocketAddress> ready_address;  // Empty: off.
   HistorySettings history;
+  std::optional<ApiSettings> api;  // Empty: off.
 
   // Any SMTP listener can be reached from another machine, be it by way of a load balancer here.
   bool BeyondLoopback() const;

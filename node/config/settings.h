@@ -76,6 +76,7 @@ struct LimitSettings {
   uint64_t message_bytes_max = 50 << 20;
   uint32_t recipients_max = 1000;
   uint64_t notice_content_bytes_max = 64 << 10;
+  absl::Duration future_release_max;  // Zero: FUTURERELEASE is not offered.
 };
 
 // What holds for one next hop, over the whole cluster.
@@ -84,6 +85,7 @@ struct NextHopSettings {
   uint32_t connections_max = 20;
   uint32_t messages_per_connection_max = 100;
   std::optional<RateLimit> message_rate;
+  std::optional<RateLimit> address_message_rate;
   // Somebody set a limit. Else a destination's own rule may go beyond it.
   bool is_given = false;
 };
@@ -101,6 +103,8 @@ struct ReplaySettings {
 struct BlocklistSettings;
 struct DomainProfiles;
 struct MilterSettings;
+struct Streams;
+struct PoolSettings;
 
 struct PolicySettings {
   std::string mail_name;           // Empty: the accepting node's hostname.
@@ -133,6 +137,8 @@ struct PolicySettings {
   std::shared_ptr<const BlocklistSettings> blocklists;  // Null: there are none.
   std::string recipient_delimiter;  // A set of characters; empty: addresses have no extensions.
   std::shared_ptr<const DomainProfiles> domain_profiles;  // ReadPolicy() never leaves it null.
+  std::shared_ptr<const PoolSettings> pools;              // ReadPolicy() never leaves it null.
+  std::shared_ptr<const Streams> streams;                 // ReadPolicy() never leaves it null.
   std::optional<PageLoginSettings> page_login;
   // By destination: until then what it demands of a connection is not obeyed.
   std::map<std::string, absl::Time> tls_exceptions;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/expansion/mailing_duties.h"
 #include "node/groups/group_service.h"
 #include "node/hosted/hosted_tables.h"
 #include "node/relay/node_options.h"
@@ -96,7 +97,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
       hosted_watch_(CacheHostedDomains(tables_, state.policy)),
       replays_(MakeReplays(settings, state, edges, options, groups_)),
       submit_({groups_, state.leaders, state.policy, edges.clock, state.metrics, state.health,
-               replays_.get(), settings.timing.commit_timeout, options.mutation},
+               replays_.get(), settings.timing.commit_timeout, options.mutation, &state.level},
               settings.node_id, settings.sessions.memory_bytes_max, edges.rng.Next()),
       control_(std::make_unique<ControlMachine>(
           edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
@@ -111,6 +112,10 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
           QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
       copies_(std::make_unique<CopySweeper>(CopySweeper::Parts{
           groups_, edges.apply, state.health, state.level, edges.clock, options.queue_groups})),
+      mailings_(std::make_unique<MailingDuties>(MailingDuties::Parts{
+          groups_, edges.host, edges.store, edges.apply, state.health, state.level, state.policy,
+          edges.clock, [this] { return submit_.NextQueueId(); }, settings.hostname,
+          options.queue_groups})),
       cluster_(std::make_unique<ClusterDuties>(
           ClusterDuties::Parts{edges.host, groups_, edges.peers, state.leaders, state.health,
                                edges.load, state.metrics, state.policy, state.level, queues_,
@@ -170,11 +175,13 @@ void Relay::Tick() {
   cluster_->Tick();
   queues_.Tick();
   copies_->Tick();
+  mailings_->Tick();
 }
 
 peer_call::Beat Relay::MakeBeat() const {
   peer_call::Beat beat = cluster_->MakeBeat();
   replays_->AddToBeat(beat);
+  queues_.AddToBeat(&beat);
   return beat;
 }
 
@@ -189,6 +196,7 @@ void Relay::End() { groups_.End(); }
 void Relay::Close() {
   groups_.End();
   cluster_.reset();
+  mailings_.reset();
   copies_.reset();
   queues_.Close();
   groups_.Forget();

@@ -49,6 +49,8 @@
 
 namespace holdfast::node {
 
+class MailingDuties;
+
 struct RelayEdges {
   raft::GroupHost& host;
   const raft::Store& store;
@@ -126,6 +128,7 @@ class Relay {
   std::unique_ptr<ControlMachine> control_;
   QueueGroups queues_;
   std::unique_ptr<CopySweeper> copies_;
+  std::unique_ptr<MailingDuties> mailings_;
   std::unique_ptr<ClusterDuties> cluster_;
 };
 

@@ -15,6 +15,7 @@
 #include "node/config/config_values.h"
 #include "node/config/primary.h"
 #include "node/config/written_names.h"
+#include "node/control/hosted_domains.h"
 #include "node/control/pauses.h"
 #include "node/limits/destination_limits.h"
 #include "proto/pauses.grpc.pb.h"

@@ -11,6 +11,7 @@
 #include "node/common/version.h"
 #include "node/config/config_values.h"
 #include "ops/cli/kept.h"
+#include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 
@@ -125,11 +126,14 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddNode(app, session);
   AddQueue(app, session);
   AddKept(app, session);
+  AddMailing(app, session);
   AddTrace(app, session);
   AddEvents(app, session);
+  AddWebhook(app, session);
   AddDebug(app, session);
   AddExplain(app, session);
   AddDestination(app, session);
+  AddPool(app, session);
   AddPolicy(app, session);
   AddAudit(app, session);
   AddUser(app, session);
@@ -140,6 +144,7 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddDomain(app, session);
   AddHosted(app, session);
   AddRecipients(app, session);
+  AddSuppression(app, session);
   AddBackup(app, session);
   AddCert(app, session);
   AddVersion(app, session);

@@ -254,11 +254,14 @@ void AddAudit(CLI::App& app, Session& session);
 void AddDestination(CLI::App& app, Session& session);
 void AddPolicy(CLI::App& app, Session& session);
 void AddCert(CLI::App& app, Session& session);
+void AddProviders(CLI::App& policy, Session& session);
+void AddPool(CLI::App& app, Session& session);
 void AddRoute(CLI::App& app, Session& session);
 void AddSecret(CLI::App& app, Session& session);
 void AddUser(CLI::App& app, Session& session);
 void AddAuth(CLI::App& app, Session& session);
 void AddBackup(CLI::App& app, Session& session);
+void AddSuppression(CLI::App& app, Session& session);
 
 // `holdfast node restart`, and waits until all nodes are together. `config` is its node file. False
 // when it failed.
@@ -275,6 +278,7 @@ void HoldMailOf(const std::string& user, const std::string& reason, Session& ses
 void AddDkim(CLI::App& app, Session& session);
 void AddTrace(CLI::App& app, Session& session);
 void AddEvents(CLI::App& app, Session& session);
+void AddWebhook(CLI::App& app, Session& session);
 void AddDebug(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
 void AddHosted(CLI::App& app, Session& session);

@@ -19,11 +19,14 @@ import bench_hosted
 import bench_idle
 import bench_latency
 import bench_links
+import bench_mailing
+import bench_priority
 import bench_profile
 import bench_queue
 import bench_raft
 import bench_relay
 import bench_store
+import bench_suppression
 import bench_wear
 import cases
 import harness
@@ -45,7 +48,8 @@ OPTIONS = {
     "mbit": "each node's uplink, in Mbit/s",
     "round-trip": "milliseconds between two nodes; 1 adds no delay",
     "domains": "hosted domains",
-    "addresses": "recipients of all hosted domains together",
+    "addresses": "recipients of all hosted domains together, or rows of the suppression table",
+    "recipients": "of the mailing",
     "relayed": "messages before the second measurement",
 }
 
@@ -68,6 +72,8 @@ MEASUREMENTS = {
                            {"nodes": 3, **MAIL, "messages": 20_000}),
     "latency": Measurement(bench_latency, "wait for a 250 at a quarter of the highest rate",
                            {"nodes": 3, **MAIL, "seconds": 20, "runs": 3}),
+    "priority": Measurement(bench_priority, "latency of transactional mail beside a mailing for the same receiver",
+                            {"nodes": 3, "queued": 1_000_000, "messages": 300}),
     "wear": Measurement(bench_wear, "CPU time a message after 50,000 relayed, against the first 5,000",
                         {"nodes": 3, **MAIL, "messages": 5000, "relayed": 50_000, "runs": 1}),
     "queue": Measurement(bench_queue, "memory, other mail's CPU time and the restart with a long queue",
@@ -75,6 +81,10 @@ MEASUREMENTS = {
     "hosted": Measurement(bench_hosted, "load time, memory and CPU time a message with large recipient tables",
                           {"nodes": 3, **MAIL, "messages": 20_000, "domains": 10_000, "addresses": 2_000_000,
                            "runs": 3}),
+    "suppression": Measurement(bench_suppression, "import and export time, memory and disk of the suppression table",
+                               {"nodes": 3, "addresses": 10_000_000}),
+    "mailing": Measurement(bench_mailing, "time to accept a mailing and to deliver its first message; disk and memory",
+                           {"nodes": 3, "recipients": 1_000_000, "bytes": 51_200}),
     "survive": Measurement(survive, "how long accepting stops when a node is killed, and when its mail goes on",
                            {"rate": 300, "bytes": 1024, "sessions": 50, "seconds": 10, "runs": 5}),
     "links": Measurement(bench_links, "time and traffic of a large message over narrow links between the nodes",

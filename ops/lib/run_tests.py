@@ -110,6 +110,8 @@ def run_bazel(config, targets, *flags, out=None):
         progress = sys.stderr.isatty() and out is None
         arguments = ["test", f"--config={config}", "--keep_going", f"--build_event_json_file={events.name}",
                      "--show_progress" if progress else "--noshow_progress"]
+        if "HOLDFAST_ORACLE" in os.environ:
+            arguments += ["--test_env=HOLDFAST_ORACLE"]
         if os.environ.get("CI"):
             # The commit, for whoever replays a seed, would make the cache useless elsewhere.
             arguments += ["--nocache_test_results", "--test_env=HOLDFAST_COMMIT"]
@@ -241,11 +243,12 @@ def run_sanitized(table, out):
 
 def main():
     parser = argparse.ArgumentParser(prog="ops/dev test", description=__doc__)
-    parser.add_argument("--oracle", metavar="DIR", help="folder of etcd-io/raft's data-driven scripts")
+    parser.add_argument("--oracle", metavar="DIR", help="folder of other projects' test data: see CONTRIBUTING.md")
     options = parser.parse_args()
     table = Table()
     table.run("format, layers, names", None, run_lint)
     if options.oracle:
+        os.environ["HOLDFAST_ORACLE"] = os.path.abspath(options.oracle)
         table.run("etcd-io/raft's scripts", None, lambda: run_oracle(options.oracle))
     beside = []
     with tempfile.TemporaryFile("w+") as out, concurrent.futures.ThreadPoolExecutor(1) as pool:

@@ -253,6 +253,28 @@ groups:
             The primary {{ $labels.primary }} refuses known recipients after an outage. Paused domains: {{ $value }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-returns-without-its-mailboxes
 
+      - alert: HoldfastPoolWithoutAddress
+        expr: min by (job) (holdfast_pools_without_address) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            IP pools without a usable address: {{ $value }}. Their mail waits, or uses the fallback pool.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/ip-pools.md#when-a-node-fails
+
+      - alert: HoldfastPoolAddressUnusable
+        expr: >-
+          min by (job) (holdfast_pool_addresses_unusable) > 0
+          unless on (job) min by (job) (holdfast_pools_without_address) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Pool addresses that no running node holds, or that several hold: {{ $value }}. The others send the mail.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/ip-pools.md#when-a-node-fails
+
       - alert: HoldfastDkimRecordMissing
         expr: max by (job, domain) (holdfast_dkim_records_missing) > 0
         for: 10m
@@ -282,6 +304,35 @@ groups:
           summary: >-
             The DNS blocklist {{ $labels.list }} of {{ $labels.job }} is disabled: the clients that it lists are accepted.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/blocklists.md#a-blocklist-is-disabled
+
+      - alert: HoldfastMilterDown
+        expr: holdfast_milters_down > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot reach a milter: it defers mail, or accepts it unfiltered.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/spam-filtering.md
+
+      - alert: HoldfastWebhookFailing
+        expr: max by (job, webhook) (holdfast_webhook_failing_seconds) > 900
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The webhook {{ $labels.webhook }} of {{ $labels.job }} has been failing for over 15 minutes:
+            see `holdfast webhook list`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/webhooks.md#a-webhook-is-failing
+
+      - alert: HoldfastWebhookGone
+        expr: max by (job, webhook) (holdfast_webhook_gone) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The webhook {{ $labels.webhook }} of {{ $labels.job }} is paused, because its receiver answered 410.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/webhooks.md#a-webhook-is-failing
 
       - alert: HoldfastSecretEnds
         expr: min by (job, secret) (holdfast_secret_days_left) < 30

@@ -232,6 +232,14 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "a primary has returned empty": (primary_down(20).put("holdfast_primary_paused_domains", 7, None, **PRIMARY), [
         Alert("HoldfastPrimaryPaused", CRITICAL,
               "The primary [mail.example] refuses known recipients after an outage. Paused domains: 7.", PRIMARY)]),
+    "a pool has lost its only address": (
+        World().put("holdfast_pools_without_address", 1).put("holdfast_pool_addresses_unusable", 1), [
+            Alert("HoldfastPoolWithoutAddress", CRITICAL,
+                  "IP pools without a usable address: 1. Their mail waits, or uses the fallback pool.")]),
+    "a pool has lost one of its addresses": (
+        World().put("holdfast_pools_without_address", 0).put("holdfast_pool_addresses_unusable", 1), [
+            Alert("HoldfastPoolAddressUnusable", WARNING,
+                  "Pool addresses that no running node holds, or that several hold: 1. The others send the mail.")]),
     "a DKIM record is gone": (World().put("holdfast_dkim_records_missing", 1, domain="shop.example"), [
         Alert("HoldfastDkimRecordMissing", WARNING,
               "The DKIM record of shop.example is missing from DNS: large receivers may reject its mail.",
@@ -245,6 +253,18 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
             Alert("HoldfastBlocklistDisabled", WARNING,
                   "The DNS blocklist zen of holdfast is disabled: the clients that it lists are accepted.",
                   {"list": "zen"})]),
+    "one node cannot reach a milter": (World().put("holdfast_milters_down", 1, 2), [
+        Alert("HoldfastMilterDown", WARNING,
+              "mx2:7080 cannot reach a milter: it defers mail, or accepts it unfiltered.", node(2))]),
+    "one of two webhooks is failing": (
+        World().put("holdfast_webhook_failing_seconds", 1000, 2, webhook="crm")
+        .put("holdfast_webhook_failing_seconds", 60, 3, webhook="shop"), [
+            Alert("HoldfastWebhookFailing", WARNING,
+                  "The webhook crm of holdfast has been failing for over 15 minutes: see `holdfast webhook list`.",
+                  {"webhook": "crm"})]),
+    "a webhook's receiver is gone": (World().put("holdfast_webhook_gone", 1, webhook="crm"), [
+        Alert("HoldfastWebhookGone", WARNING,
+              "The webhook crm of holdfast is paused, because its receiver answered 410.", {"webhook": "crm"})]),
     "one of two secrets ends": (secrets(m365=29.2, ses=200), [
         Alert("HoldfastSecretEnds", WARNING,
               "The secret m365 of holdfast expires in 29 days: set a new value with `holdfast secret set`.",

@@ -5,7 +5,9 @@
 #include "base/utf8.h"
 #include "queue/state/apply_step.h"
 #include "queue/state/keys.h"
+#include "queue/state/pending_suppressions.h"
 #include "queue/state/rows.h"
+#include "queue/state/source_rows.h"
 
 namespace holdfast::queue {
 namespace {
@@ -86,6 +88,23 @@ void SetHost(const command::RecipientOutcome& said, const AttemptRecorded& attem
   reply->dkim = attempt.dkim;
 }
 
+AttemptRecorded UncountedEventOf(const command::AttemptOutcome& outcome, const UnitKey& key,
+                                 const rows::UnitRow& unit) {
+  AttemptRecorded recorded;
+  recorded.key = key;
+  recorded.attempt = KeyOf(outcome);
+  recorded.destination = unit.destination();
+  recorded.remote = BoundedText(outcome.remote(), kReplyTextBytesMax);
+  recorded.tls = BoundedText(outcome.tls(), kReplyTextBytesMax);
+  recorded.local = BoundedText(outcome.local(), kReplyTextBytesMax);
+  recorded.dkim = BoundedText(outcome.dkim(), kReplyTextBytesMax);
+  recorded.started = absl::FromUnixMicros(outcome.started_us());
+  recorded.ended = absl::FromUnixMicros(outcome.ended_us());
+  recorded.attempts = unit.attempts();
+  recorded.in_doubt = outcome.in_doubt();
+  return recorded;
+}
+
 }  // namespace
 
 absl::Status ApplyStep::Intents(const command::Intents& intents) {
@@ -115,6 +134,7 @@ absl::Status ApplyStep::OpenIntent(const command::Intent& intent) {
     return absl::FailedPreconditionError("another attempt's intent is open");
   }
   if (unit->held()) return absl::FailedPreconditionError("the message is held");
+  HOLDFAST_RETURN_IF_ERROR(mailings_.CheckIntent(*unit, intent.stamped_us()));
   if (FindClosed(KeyOf(intent), *unit) != nullptr) {
     return absl::AlreadyExistsError("the attempt has ended");
   }
@@ -124,6 +144,7 @@ absl::Status ApplyStep::OpenIntent(const command::Intent& intent) {
   row->set_node_id(intent.node_id());
   row->set_boot_id(intent.boot_id());
   row->set_stamped_us(intent.stamped_us());
+  if (intent.has_source()) CountSourceIntent(intent.source(), tables_);
   ledger_.ChangeUnit(key, &*unit, &after, intent.stamped_us());
   return absl::OkStatus();
 }
@@ -252,18 +273,7 @@ void ApplyStep::CloseAttempt(const command::AttemptOutcome& outcome, OutcomeKind
 
 bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, OutcomeKind kind,
                                  const MessageRow& message, const UnitKey& key, UnitRow* unit) {
-  AttemptRecorded recorded;
-  recorded.key = key;
-  recorded.attempt = KeyOf(outcome);
-  recorded.destination = unit->destination();
-  recorded.remote = BoundedText(outcome.remote(), kReplyTextBytesMax);
-  recorded.tls = BoundedText(outcome.tls(), kReplyTextBytesMax);
-  recorded.local = BoundedText(outcome.local(), kReplyTextBytesMax);
-  recorded.dkim = BoundedText(outcome.dkim(), kReplyTextBytesMax);
-  recorded.started = absl::FromUnixMicros(outcome.started_us());
-  recorded.ended = absl::FromUnixMicros(outcome.ended_us());
-  recorded.attempts = unit->attempts();
-  recorded.in_doubt = outcome.in_doubt();
+  AttemptRecorded recorded = UncountedEventOf(outcome, key, *unit);
   // Its event stands before those of its recipients, which it counts.
   std::vector<Event>& events = result_.events;
   const size_t place = events.size();
@@ -284,6 +294,7 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
     RecipientFinal final = FinalOf(key.queue_id, message, *unit, *row, outcome.ended_us());
     SetHost(said, recorded, &final.reply);
     final.dsn_withheld = said.dsn_withheld();
+    mailings_.OnRecipient(message, said.recipient(), final, &said, outcome.in_doubt());
     if (row->end() == rows::RecipientRow::OPEN) {
       ++recorded.deferred;
       events.push_back(RecipientDeferred{final.message, final.address, final.destination,
@@ -292,9 +303,11 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
       continue;
     }
     unit->set_recipients_open(unit->recipients_open() - 1);
+    if (said.has_suppression()) AddPendingSuppression(said.suppression(), tables_);
     ++(row->end() == rows::RecipientRow::DELIVERED ? recorded.delivered : recorded.failed);
-    if (row->end() == rows::RecipientRow::SUPPRESSED) {
-      ++recorded.suppressed;
+    if (row->end() == rows::RecipientRow::SUPPRESSED) ++recorded.suppressed;
+    // One mailing's suppressed recipients would displace all other audit rows.
+    if (row->end() == rows::RecipientRow::SUPPRESSED && !message.envelope().bulk()) {
       rows::AuditRow audit = AuditOf("suppressed", key.queue_id, message);
       audit.set_reason(BoundedText(said.text(), kAuditTextBytesMax));
       audit.set_stamped_us(outcome.ended_us());
@@ -324,6 +337,10 @@ absl::Status ApplyStep::RecordOutcome(const command::AttemptOutcome& outcome) {
   CloseAttempt(outcome, kind, &after);
   if (!SettleRecipients(outcome, kind, message->row, key, &after)) {
     return absl::AlreadyExistsError("the attempt's outcome is recorded already");
+  }
+  if (outcome.has_source() && kind == OutcomeKind::kNormal) {
+    CountSourceOutcome(outcome.source(), unit->has_intent(), tables_);
+    *after.mutable_sources() = outcome.source().history();
   }
   KeepOwnAttempts(outcome, kind, *unit, &after);
   KeepCopies(outcome, *unit, after, message->row);

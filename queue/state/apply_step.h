@@ -16,6 +16,7 @@
 #include "proto/queue_rows.pb.h"
 #include "queue/state/kept_ledger.h"
 #include "queue/state/ledger.h"
+#include "queue/state/mailing_ledger.h"
 #include "queue/state/message_cache.h"
 #include "queue/state/queue_state.h"
 #include "queue/state/rows.h"
@@ -42,6 +43,7 @@ class ApplyStep {
   ApplyResult Run(std::vector<Event> earlier);
 
  private:
+  friend class MailingStep;
   using MessageRow = rows::MessageRow;
   using UnitRow = rows::UnitRow;
   struct OpenUnit {
@@ -112,6 +114,13 @@ class ApplyStep {
   // there are more than `kept_max`.
   void ForgetOldFingerprints(int64_t now_us, uint64_t kept_max, uint64_t steps);
 
+  // apply_feedback.cc
+  absl::Status RecordFeedback(const command::Feedback& feedback);
+  absl::Status SetWebhookCursor(const command::WebhookCursor& cursor);
+
+  // apply_mailings.cc
+  absl::Status Mailing(const command::Mailing& mailing);
+
   // apply_kept.cc
   absl::Status KeptCopies(const command::KeptCopies& kept);
   absl::Status DropCopies(const command::DropCopies& drop);
@@ -128,7 +137,7 @@ class ApplyStep {
   void ShareContent(const QueueId& id, MessageRow& message);
 
   // queue_state.cc: rows and records
-  void Dispatch();
+  absl::Status Dispatch();
   // Of the group, before this command: what it may do and write.
   uint32_t StateVersion() const;
   std::optional<MessageRow> LoadMessage(const QueueId& id) const;
@@ -161,6 +170,7 @@ class ApplyStep {
   ApplyResult result_;
   Ledger ledger_;
   KeptLedger kept_;
+  MailingLedger mailings_{tables_, result_.ended_bodies};
   std::vector<bool> adopted_;  // As bodies_.
 };
 

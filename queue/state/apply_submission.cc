@@ -4,6 +4,7 @@
 #include "queue/state/apply_step.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::queue {
 namespace {
@@ -49,6 +50,10 @@ absl::Status ApplyStep::CheckEnvelope(const command::Envelope& envelope) const {
   if (envelope.sender().size() > kAddressBytesMax || HasControls(envelope.sender())) {
     return absl::InvalidArgumentError("the sender is not an address");
   }
+  if (!envelope.stream().empty() &&
+      (!IsDestination(envelope.stream()) || HasControls(envelope.mailing()))) {
+    return absl::InvalidArgumentError("the stream or mailing is not a name");
+  }
   for (const command::Recipient& recipient : envelope.recipients()) {
     if (recipient.address().empty() || recipient.address().size() > kAddressBytesMax ||
         HasControls(recipient.address())) {
@@ -77,6 +82,7 @@ absl::Status ApplyStep::CheckEnqueue(const command::Enqueue& enqueue) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueueId id, ParseId(enqueue.queue_id()));
   HOLDFAST_RETURN_IF_ERROR(CheckUnknown(id));
   HOLDFAST_RETURN_IF_ERROR(CheckEnvelope(enqueue.envelope()));
+  HOLDFAST_RETURN_IF_ERROR(mailings_.CheckSubmitted(enqueue.envelope()));
   if (enqueue.envelope().has_redelivery()) {
     return absl::InvalidArgumentError("a redelivery has no content of its own");
   }
@@ -161,7 +167,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
   uint64_t content_bytes = 0;
   for (const BodyRef& body : content) {
     *message.add_bodies() = ToRow(body);
-    content_bytes += body.bytes;
+    if (!HasTemplate(message)) content_bytes += body.bytes;
   }
   rows::TotalsRow& totals = ledger_.totals();
   totals.set_messages(totals.messages() + 1);
@@ -176,6 +182,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
       FactsOf(id, message), static_cast<uint32_t>(message.envelope().recipients_size()),
       message.envelope().auth_user()});
   AddUnits(id, message, enqueue.due_us());
+  mailings_.OnAccepted(id, message);
 }
 
 void ApplyStep::AddUnits(const QueueId& id, MessageRow& message, int64_t due_us) {
@@ -190,10 +197,11 @@ void ApplyStep::AddUnits(const QueueId& id, MessageRow& message, int64_t due_us)
       UnitRow& unit = units.emplace_back();
       unit.set_destination(destination);
       unit.set_due_us(due_us);
+      if (StateVersion() >= 3) SetSubqueue(SubqueueOf(envelope), &unit);
       unit.set_held(message.held());
       unit.set_accepted_us(message.accepted_us());
       unit.set_expires_us(message.expires_us());
-      if (StateVersion() >= 3 && !message.shares_content()) {
+      if (StateVersion() >= 3 && !message.shares_content() && !HasTemplate(message)) {
         unit.set_content_bytes(envelope.content_bytes());
       }
     }

@@ -1,6 +1,8 @@
 #include "queue/state/events.h"
 
 #include "base/text.h"
+#include "proto/command.pb.h"
+#include "queue/state/feedback.h"
 
 namespace holdfast::queue {
 namespace {
@@ -67,6 +69,9 @@ struct TextOf {
   }
   std::string operator()(const NoticeQueued& e) const {
     return format("notice {} about {}", e.notice.text(), e.about.text());
+  }
+  std::string operator()(const FeedbackRecorded& e) const {
+    return format("feedback {} {}", FeedbackEventType(*e.feedback), e.feedback->queue_id());
   }
   std::string operator()(const MessageEnded& e) const {
     return format("ended {}", e.queue_id.text());

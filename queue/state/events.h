@@ -8,14 +8,31 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "base/status.h"
 #include "queue/state/queue_types.h"
+#include "queue/state/subqueue.h"
+
+namespace holdfast::command {
+class Feedback;
+}
 
 namespace holdfast::queue {
+
+// What events repeat of the envelope of a message with a stream, mailing, tags or metadata.
+struct MessageLabels {
+  std::string stream;
+  std::string mailing;
+  std::string campaign;
+  std::vector<std::string> tags;
+  std::string metadata;
+  std::string from_address;
+  std::string only_recipient;  // Empty if it has several.
+};
 
 // The facts about a message that log lines include.
 struct MessageFacts {
@@ -26,6 +43,8 @@ struct MessageFacts {
   uint64_t bytes = 0;
   absl::Time accepted;
   bool is_notice = false;
+  std::string user = {};
+  std::shared_ptr<const MessageLabels> labels = {};  // May be null.
 };
 
 struct MessageAccepted {
@@ -39,12 +58,14 @@ struct UnitDue {
   UnitKey key;
   std::string destination;
   absl::Time due;
+  Subqueue subqueue = {};
 };
 
 // A unit left its destination's ready list: ended, held, rerouted, or an intent was opened.
 struct UnitGone {
   UnitKey key;
   std::string destination;
+  Subqueue subqueue = {};
 };
 
 // An operator requested attempts at this destination (retry, release or reroute). That ends its
@@ -145,6 +166,11 @@ struct NoticeQueued {
   QueueId about;
 };
 
+// A late bounce, a complaint or an unsubscribe request was recorded for the first time.
+struct FeedbackRecorded {
+  std::shared_ptr<const command::Feedback> feedback;
+};
+
 // Every recipient has ended, and the rows are gone.
 struct MessageEnded {
   QueueId queue_id;
@@ -153,7 +179,7 @@ struct MessageEnded {
 using Event =
     std::variant<MessageAccepted, UnitDue, UnitGone, AttemptsAsked, IntentOpened, IntentRefused,
                  AttemptRecorded, OutcomeRefused, RecipientFinal, RecipientDeferred, MessageHeld,
-                 MessageReleased, NoticeQueued, MessageEnded>;
+                 MessageReleased, NoticeQueued, FeedbackRecorded, MessageEnded>;
 
 // One line, for scripts and debug logs.
 std::string EventText(const Event& event);

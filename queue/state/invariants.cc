@@ -7,10 +7,15 @@
 
 #include "base/text.h"
 #include "proto/queue_rows.pb.h"
+#include "queue/state/idempotency_rows.h"
 #include "queue/state/kept_invariants.h"
 #include "queue/state/keys.h"
 #include "queue/state/ledger.h"
+#include "queue/state/mailing_invariants.h"
+#include "queue/state/mailing_ledger.h"
 #include "queue/state/rows.h"
+#include "queue/state/subqueue_invariants.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::queue {
 namespace {
@@ -34,7 +39,10 @@ class Checker {
     CheckRemembered();
     CheckUnconfirmed();
     CheckTotals();
+    for (const std::string& finding : CheckSubqueueInvariants(reader_)) Say("{}", finding);
     for (const std::string& finding : CheckKeptInvariants(reader_)) Say("{}", finding);
+    for (const std::string& finding : CheckIdempotencyInvariants(reader_)) Say("{}", finding);
+    for (const std::string& finding : CheckMailingInvariants(reader_)) Say("{}", finding);
     return std::move(findings_);
   }
 
@@ -83,10 +91,29 @@ class Checker {
       case KeyFamily::kTotals:
         if (!DecodeRow(value, &totals_).ok()) Say("totals: unreadable");
         return;
+      case KeyFamily::kFeedback:
+        return;  // These rows refer to no others.
+      case KeyFamily::kSource:
+        if (rows::SourceRow row; !DecodeRow(value, &row).ok()) Say("source address: unreadable");
+        return;
+      case KeyFamily::kIdempotencyKey:
+      case KeyFamily::kIdempotencyExpiry:
+        return;  // See CheckIdempotencyInvariants().
+      case KeyFamily::kSubqueue:
+        return;  // See CheckSubqueueInvariants().
       case KeyFamily::kStateVersion:
         return TakeVersion(value);
+      case KeyFamily::kPendingSuppression:
+        return;  // Independent of all other rows.
       case KeyFamily::kSharedContent:
         return TakeSharedContent(value);
+      case KeyFamily::kMailing:
+      case KeyFamily::kMailingStats:
+      case KeyFamily::kMailingState:
+      case KeyFamily::kMailingBatch:
+      case KeyFamily::kMailingMember:
+      case KeyFamily::kMailingIndex:
+        return;  // See CheckMailingInvariants().
       case KeyFamily::kCopy:
       case KeyFamily::kCopyAge:
       case KeyFamily::kKeptDestination:
@@ -152,7 +179,8 @@ class Checker {
       } else {
         const auto& [at, expires] = place->second;
         if (at.list != ListOf(row) || at.destination != row.destination() ||
-            at.due_us != row.due_us() || expires != row.expires_us()) {
+            at.due_us != row.due_us() || expires != row.expires_us() ||
+            at.subqueue != SubqueueOf(row)) {
           Say("unit {}: its list row says otherwise", name);
         }
       }
@@ -177,8 +205,11 @@ class Checker {
     rows::DestinationRow& row = counted_[unit.destination()];
     switch (ListOf(unit)) {
       case UnitList::kReady:
-        row.set_wake_us(row.ready_units() == 0 ? unit.due_us()
-                                               : std::min(row.wake_us(), unit.due_us()));
+        if (!unit.stream().empty()) {
+          row.set_stream_ready_units(row.stream_ready_units() + 1);
+        } else if (row.ready_units() == row.stream_ready_units() || unit.due_us() < row.wake_us()) {
+          row.set_wake_us(unit.due_us());
+        }
         row.set_ready_units(row.ready_units() + 1);
         break;
       case UnitList::kIntent:
@@ -221,6 +252,7 @@ class Checker {
       if (remembered_.contains(id)) Say("message {}: remembered as ended", id.text());
       if (chunk_ids_.contains(id)) Say("message {}: has chunks", id.text());
       for (const rows::BodyRefRow& body : row.bodies()) {
+        if (HasTemplate(row)) break;
         if (!row.shares_content()) OwnBody(FromRow(body), id);
         content_bytes_ += body.bytes();
       }
@@ -233,13 +265,15 @@ class Checker {
       if (row.ready_units() != counted.ready_units() ||
           row.intent_units() != counted.intent_units() ||
           row.held_units() != counted.held_units() ||
+          row.stream_ready_units() != counted.stream_ready_units() ||
           row.content_bytes() != counted.content_bytes() ||
           row.recipients() != counted.recipients()) {
         Say("destination {}: counters differ from a recount", destination);
       }
       auto wake = wakes_.find(destination);
       const bool wakes = wake != wakes_.end();
-      if (wakes != (counted.ready_units() > 0)) Say("destination {}: wake row", destination);
+      const bool has_default = counted.ready_units() > counted.stream_ready_units();
+      if (wakes != has_default) Say("destination {}: wake row", destination);
       if (wakes && (wake->second != counted.wake_us() || row.wake_us() != wake->second)) {
         Say("destination {}: wakes at the wrong time", destination);
       }

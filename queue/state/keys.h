@@ -36,6 +36,7 @@
 #include <string_view>
 
 #include "queue/state/queue_types.h"
+#include "queue/state/subqueue.h"
 
 namespace holdfast::queue {
 
@@ -60,11 +61,24 @@ enum class KeyFamily : char {
   kKeptDestination = 'Z',
   kKeptTotals = 'Y',
   kRedeliveryJob = 'J',
+  kSubqueue = 's',        // See subqueue_rows.h.
+  kIdempotencyKey = 'i',  // See idempotency_rows.h.
+  kIdempotencyExpiry = 'j',
+  kPendingSuppression = 'p',  // See pending_suppressions.h.
+  // See mailing_keys.h.
+  kMailing = 'E',
+  kMailingStats = 'F',
+  kMailingState = 'G',
+  kMailingBatch = 'L',
+  kMailingMember = 'O',
+  kMailingIndex = 'P',
+  kSource = 'w',    // See source_rows.h.
+  kFeedback = 'r',  // See feedback.h.
 };
 
 inline constexpr char kKeyFormat = 1;
 inline constexpr size_t kFingerprintBytes = 32;
-// The only pool and class until policy can name others.
+// The only pool, and the class of mail outside streams (subqueue.h).
 inline constexpr uint16_t kDefaultPool = 0;
 inline constexpr uint8_t kDefaultClass = 0;
 
@@ -104,11 +118,12 @@ struct ListKey {
   uint8_t unit_class = kDefaultClass;
   int64_t due_us = 0;
   UnitKey unit;
+  Subqueue subqueue = {};  // It determines the class in the key.
 
   bool operator==(const ListKey&) const = default;
 };
 std::string EncodeListKey(const ListKey& key);
-// Of one destination's list: rows due in [from_us, to_us).
+// Of one destination's list: rows outside streams that are due in [from_us, to_us).
 KeyRange ListRange(UnitList list, std::string_view destination, int64_t from_us, int64_t to_us,
                    uint16_t pool = kDefaultPool);
 // The whole of one destination's list; of a list at all destinations.

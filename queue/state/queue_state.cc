@@ -4,8 +4,11 @@
 #include "base/utf8.h"
 #include "proto/command.pb.h"
 #include "queue/state/apply_step.h"
+#include "queue/state/feedback.h"
+#include "queue/state/idempotency_rows.h"
 #include "queue/state/keys.h"
 #include "queue/state/message_cache.h"
+#include "queue/state/pending_suppressions.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::queue {
@@ -52,65 +55,62 @@ ApplyResult ApplyStep::Run(std::vector<Event> earlier) {
   const size_t expected = result_.events.size() + EventsExpected(command_);
   if (expected > result_.events.capacity())
     result_.events.reserve(expected + result_.events.size());
-  Dispatch();
+  result_.verdict = CheckIdempotencyKey(command_, tables_);
+  if (result_.verdict.ok()) result_.verdict = Dispatch();
+  if (result_.verdict.ok()) StoreIdempotencyKey(command_, tables_);
   ledger_.Flush();
   kept_.Flush();
+  mailings_.Flush();
   for (size_t i = 0; i < bodies_.size(); ++i) {
     if (!adopted_[i]) result_.ended_bodies.push_back(bodies_[i]);
   }
   return std::move(result_);
 }
 
-void ApplyStep::Dispatch() {
+absl::Status ApplyStep::Dispatch() {
   switch (command_.kind_case()) {
     case Kind::kEnqueue:
-      result_.verdict = Enqueue(command_.enqueue());
-      break;
+      return Enqueue(command_.enqueue());
     case Kind::kChunk:
-      result_.verdict = Chunk(command_.chunk());
-      break;
+      return Chunk(command_.chunk());
     case Kind::kAbandon:
-      result_.verdict = Abandon(command_.abandon());
-      break;
+      return Abandon(command_.abandon());
     case Kind::kIntents:
-      result_.verdict = Intents(command_.intents());
-      break;
+      return Intents(command_.intents());
     case Kind::kOutcomes:
-      result_.verdict = Outcomes(command_.outcomes());
-      break;
+      return Outcomes(command_.outcomes());
     case Kind::kWarn:
-      result_.verdict = Warn(command_.warn());
-      break;
+      return Warn(command_.warn());
     case Kind::kHold:
-      result_.verdict = ForEach(command_.hold().queue_ids(), &ApplyStep::HoldOne);
-      break;
+      return ForEach(command_.hold().queue_ids(), &ApplyStep::HoldOne);
     case Kind::kRelease:
-      result_.verdict = ForEach(command_.release().queue_ids(), &ApplyStep::ReleaseOne);
-      break;
+      return ForEach(command_.release().queue_ids(), &ApplyStep::ReleaseOne);
     case Kind::kRemove:
-      result_.verdict = ForEach(command_.remove().queue_ids(), &ApplyStep::RemoveOne);
-      break;
+      return ForEach(command_.remove().queue_ids(), &ApplyStep::RemoveOne);
     case Kind::kRetry:
-      result_.verdict = ForEach(command_.retry().queue_ids(), &ApplyStep::RetryOne);
-      break;
+      return ForEach(command_.retry().queue_ids(), &ApplyStep::RetryOne);
     case Kind::kReroute:
-      result_.verdict = ForEach(command_.reroute().queue_ids(), &ApplyStep::RerouteOne);
-      break;
+      return ForEach(command_.reroute().queue_ids(), &ApplyStep::RerouteOne);
     case Kind::kBounce:
-      result_.verdict = Bounce(command_.bounce());
-      break;
+      return Bounce(command_.bounce());
     case Kind::kConfirm:
-      result_.verdict = Confirm(command_.confirm());
-      break;
+      return Confirm(command_.confirm());
     case Kind::kRaiseStateVersion:
-      result_.verdict = RaiseVersion(command_.raise_state_version());
-      break;
+      return RaiseVersion(command_.raise_state_version());
+    case Kind::kFeedback:
+      return RecordFeedback(command_.feedback());
+    case Kind::kWebhookCursor:
+      return SetWebhookCursor(command_.webhook_cursor());
+    case Kind::kAcknowledgeSuppressions:
+      return AcknowledgeSuppressions(command_.acknowledge_suppressions(), tables_);
+    case Kind::kExpireIdempotencyKeys:
+      return ExpireIdempotencyKeys(command_.expire_idempotency_keys(), tables_);
+    case Kind::kMailing:
+      return Mailing(command_.mailing());
     case Kind::kKeptCopies:
-      result_.verdict = KeptCopies(command_.kept_copies());
-      break;
+      return KeptCopies(command_.kept_copies());
     default:
-      result_.verdict = absl::InvalidArgumentError("not a command of a queue group");
-      break;
+      return absl::InvalidArgumentError("not a command of a queue group");
   }
 }
 
@@ -206,6 +206,7 @@ void ApplyStep::EndMessage(const QueueId& id, const MessageRow& message, int64_t
   }
   uint64_t content_bytes = 0;
   for (const rows::BodyRefRow& body : message.bodies()) {
+    if (HasTemplate(message)) break;
     if (!message.shares_content()) result_.ended_bodies.push_back(FromRow(body));
     content_bytes += body.bytes();
   }
@@ -214,6 +215,7 @@ void ApplyStep::EndMessage(const QueueId& id, const MessageRow& message, int64_t
   totals.set_messages(totals.messages() - 1);
   totals.set_content_bytes(totals.content_bytes() - content_bytes);
   if (message.held()) totals.set_held_messages(totals.held_messages() - 1);
+  mailings_.OnMessageEnded(id, message);
   Remember(id, rows::RememberedRow::ENDED, now_us);
   result_.events.push_back(MessageEnded{id});
 }
@@ -279,7 +281,9 @@ MessageFacts ApplyStep::FactsOf(const QueueId& id, const MessageRow& message) co
           envelope.client(),
           envelope.content_bytes(),
           absl::FromUnixMicros(message.accepted_us()),
-          envelope.is_notice()};
+          envelope.is_notice(),
+          envelope.auth_user(),
+          LabelsOf(envelope)};
 }
 
 RecipientFinal ApplyStep::FinalOf(const QueueId& id, const MessageRow& message, const UnitRow& unit,

@@ -8,9 +8,11 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "node/config/stream_settings.h"
 #include "node/peers/peer_book.h"
 #include "node/peers/peer_calls.h"
 #include "node/peers/peers.h"
+#include "node/pools/address_holders.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "smtp/stream/timer.h"
@@ -139,6 +141,7 @@ class MailNode::SimPeers final : public node::Peers {
   void Call(NodeId to, peer_call::Request request, absl::Duration timeout,
             node::PeerAnswer done) override {
     if (!ended_) {
+      if (request.has_tunnel()) done = watch_tunnel(request.tunnel(), std::move(done));
       node::CallPeer(node_.wire(), to, std::move(request), timeout, std::move(done));
     }
   }
@@ -166,6 +169,8 @@ class MailNode::SimPeers final : public node::Peers {
       Call(peer, question, absl::Seconds(3), [](const absl::StatusOr<peer_call::Answer>&) {});
     }
   }
+
+  std::function<node::PeerAnswer(const peer_call::Tunnel&, node::PeerAnswer)> watch_tunnel;
 
  private:
   static node::PeerBook::Addresses FilePeers(NodeId self, const std::vector<NodeId>& peers) {
@@ -244,12 +249,27 @@ MailNode::MailNode(HostNode& node, const MailCluster& cluster, const std::vector
     watched_[group] =
         std::make_unique<Watched>(node, *this, cluster.checker, group, relay_->Machine(group));
   }
+  if (cluster.verifies) MakeVerifier();
   const absl::Status loaded = relay_->Load();
   HOLDFAST_CHECK(loaded.ok() || absl::IsUnimplemented(loaded)) << loaded;
   may_begin_ = loaded.ok();
 }
 
 MailNode::~MailNode() { relay_->Close(); }
+
+void MailNode::MakeVerifier() {
+  rates_ = std::make_unique<node::SenderRateLimiter>(
+      node::SenderRateLimiter::Parts{relay_->groups(), *peers_, state_.policy, state_.records,
+                                     clock_, cluster_.queue_groups, boot_id_});
+  verifier_ = std::make_unique<node::Verifier>(
+      node::Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
+                            relay_->queues().runner(), relay_->queues().shares(), *rates_,
+                            node_.apply_context(), clock_, state_.registry});
+  gate_.Serve(peer_call::Request::kSendAsks,
+              [this](NodeId, const peer_call::Request& request, const auto& reply) {
+                rates_->Answer(request.send_asks(), reply);
+              });
+}
 
 node::RelayEdges MailNode::Edges(Random luck) {
   const RemoteClient client{node_.id(), boot_id_,
@@ -260,6 +280,9 @@ node::RelayEdges MailNode::Edges(Random luck) {
   attempts.lanes.push_back({io_.get_executor(), cluster_.remotes.MakeResolver(node_.id())});
   attempts.connector = connector_.get();
   attempts.tls_opportunistic = cluster_.tls;
+  attempts.local_addresses = [id = static_cast<uint8_t>(node_.id().value())](const auto&) {
+    return node::LocalAddresses{{smtp::IpAddress::V4({192, 0, 2, id})}, {}};
+  };
   own_hosts_ = std::make_unique<node::OwnHostRegistry>(node::NodeSettings{}, clock_,
                                                        [] { return std::vector<std::string>(); });
   // It is never ticked: what it measures are threads and disks of a real machine.
@@ -310,6 +333,13 @@ std::vector<node::SpokenLevels> MailNode::WhatMembersSpeak() const {
 raft::StateMachine& MailNode::Machine(GroupId group) { return *watched_.at(group); }
 
 void MailNode::Begin() {
+  peers_->watch_tunnel = [this](const peer_call::Tunnel& step, node::PeerAnswer done) {
+    if (step.step() == peer_call::Tunnel::CONNECT) cluster_.on_tunnel();
+    return [this, done = std::move(done)](absl::StatusOr<peer_call::Answer> answer) {
+      done(std::move(answer));
+      WakeIo();
+    };
+  };
   relay_->Serve(gate_);
   peers_->Open(gate_, [this] { return relay_->MakeBeat(); });
   gate_.Open(node_.host());
@@ -366,6 +396,10 @@ void MailNode::SetFreeBytes(uint64_t bytes) {
 void MailNode::Tick() {
   CheckBounds();
   relay_->Tick();
+  if (verifier_ != nullptr) {
+    rates_->Tick();
+    verifier_->Tick();
+  }
   WakeIo();
 }
 
@@ -377,6 +411,7 @@ void MailNode::End() {
 
 void MailNode::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
   gate_.OnCall(peer, std::move(request), std::move(reply));
+  if (cluster_.pools) WakeIo();
 }
 
 void MailNode::WakeIo() {
@@ -408,6 +443,11 @@ void MailNode::Submit(std::shared_ptr<const smtp::Envelope> envelope,
                       std::vector<std::shared_ptr<const std::string>> pieces,
                       smtp::FinalFacts facts,
                       std::function<void(absl::StatusOr<std::string>)> done) {
+  if (node::FindStream(state_.policy.Current()->settings(), kPooledStream) != nullptr) {
+    auto pooled = std::make_shared<smtp::Envelope>(*envelope);
+    pooled->stream = kPooledStream;
+    envelope = std::move(pooled);
+  }
   auto submission = relay_->submit().Begin(std::move(envelope));
   if (!submission.ok()) return done(submission.status());
   auto finish = [done = std::move(done)](std::exception_ptr error, absl::StatusOr<std::string> id) {

@@ -27,6 +27,7 @@
 #include "node/peers/peer_gate.h"
 #include "node/relay/relay.h"
 #include "node/relay/relay_state.h"
+#include "node/verify/verifier.h"
 #include "proto/command.pb.h"
 #include "smtp/stream/connector.h"
 #include "smtp/stream/tls_context.h"
@@ -35,6 +36,8 @@
 #include "tests/sim/mail_remotes.h"
 
 namespace holdfast::raft_test {
+
+inline constexpr char kPooledStream[] = "pooled";
 
 // What is equal for all nodes and lives.
 struct MailCluster {
@@ -46,8 +49,12 @@ struct MailCluster {
   node::TimingSettings timing;
   node::AttemptSettings attempts;
   node::TableStore::Options tables;
+  bool verifies = false;  // Nodes have a Verifier.
   uint64_t submission_memory_bytes = uint64_t{4} << 20;
   std::string policy_text;
+  // Node N holds 192.0.2.N, and mail is put into kPooledStream once the policy has it.
+  bool pools = false;
+  std::function<void()> on_tunnel = [] {};
   std::string notes_directory;
   // Not null: conversations go by their node's own clock, which may drift, and the rest by this.
   const Clock* timers = nullptr;
@@ -89,6 +96,8 @@ class MailNode final : public NodeInside {
   void HangsUp(const std::string& queue_id) { relay_->submit().Unconfirmed(queue_id); }
   bool leads(GroupId group) const { return state_.leaders.Leads(group); }
   const node::FeatureLevel& level() const { return state_.level; }
+  node::RelayState& state() { return state_; }
+  node::HostedRecipients& recipients() { return relay_->recipients(); }
   node::TableStore& tables() { return relay_->tables(); }
   std::vector<NodeId> AllMembers() const;
   std::vector<node::SpokenLevels> WhatMembersSpeak() const;
@@ -127,6 +136,7 @@ class MailNode final : public NodeInside {
   class SimPeers;
 
   void CheckBounds();
+  void MakeVerifier();
   void OnForeignLevel();
   node::RelayEdges Edges(Random luck);
   void WakeIo();
@@ -149,7 +159,9 @@ class MailNode final : public NodeInside {
   std::unique_ptr<node::OwnHostRegistry> own_hosts_;
   std::unique_ptr<node::LoadWatch> load_;
   std::unique_ptr<smtp::Connector> connector_;
-  std::unique_ptr<node::Relay> relay_;  // Ends after the io context: see its header.
+  std::unique_ptr<node::Relay> relay_;              // Ends after the io context: see its header.
+  std::unique_ptr<node::SenderRateLimiter> rates_;  // Null without `verifier_`.
+  std::unique_ptr<node::Verifier> verifier_;
   boost::asio::io_context io_{1};
   std::map<GroupId, std::unique_ptr<Watched>> watched_;
 };

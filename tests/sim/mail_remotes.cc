@@ -6,6 +6,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "node/config/settings.h"
 #include "smtp/stream/timer.h"
@@ -53,6 +54,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   NodeId node() const { return client_.node; }
   size_t destination() const { return destination_; }
   bool is_probe() const { return is_probe_; }
+  bool is_pooled = false;
   bool over() const { return (gone_ && !stalls_) || peer_.send_ended(); }
 
  private:
@@ -61,7 +63,8 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   // At the node's end.
   void OnWrite(std::string_view bytes) {
     peer_.TakeWritten();
-    if (bytes == ".\r\n") {
+    // The dot of a tunnel is another node's, and may be late. The account of repeats checks it.
+    if (bytes == ".\r\n" && !is_pooled) {
       remotes_.checker_.OnDot(client_.node, client_.boot_id, sender_, told_recipients_);
     }
     arrives_ = std::max(arrives_, remotes_.loop_.now() + remotes_.UpTo(temper().delay_max));
@@ -111,6 +114,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
 
   void OnLine(const std::string& line) {
     if (remotes_.Chance(temper().hang_up)) return HangUp();
+    if (remotes_.StateOf(destination_) == ServerState::kDown) return HangUp();
     if (StartsWith(line, "EHLO")) return Say("250-remote\r\n250-PIPELINING\r\n250 8BITMIME");
     if (StartsWith(line, "MAIL")) {
       sender_ = PathOf(line);
@@ -134,7 +138,9 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   }
 
   void OnRecipient(const std::string& address) {
-    if (IsBad(address)) return Say("550 5.1.1 no such user");
+    const bool empty = remotes_.StateOf(destination_) == ServerState::kEmpty;
+    remotes_.empty_refusals_ += empty;
+    if (empty || IsBad(address)) return Say("550 5.1.1 no such user");
     if (remotes_.Chance(temper().defer_recipient)) return Say("450 4.2.1 later");
     accepted_.push_back(address);
     Say("250 2.1.5 ok");
@@ -207,7 +213,8 @@ class MailRemotes::SimConnector final : public smtp::Connector {
     const bool dropped = remotes_.IsBlocked(client_.node, OutboundBlock::kDrop);
     const bool blocked = dropped || remotes_.IsBlocked(client_.node, OutboundBlock::kRefuse);
     const bool mute = remotes_.Chance(temper.mute_connection) || dropped;
-    const bool refused = remotes_.Chance(temper.refuse_connection) || blocked;
+    const bool refused = remotes_.Chance(temper.refuse_connection) || blocked ||
+                         remotes_.StateOf(destination) == ServerState::kDown;
     smtp::Timer timer(executor);
     const absl::Duration takes = mute ? std::min(options.timeout, remotes_.connect_timeout_)
                                       : remotes_.UpTo(2 * temper.delay_max);
@@ -219,6 +226,9 @@ class MailRemotes::SimConnector final : public smtp::Connector {
     if (refused) co_return absl::UnavailableError("connection refused");
     const bool is_probe = options.timeout < node::AttemptSettings().connect_timeout;
     auto talk = std::make_shared<Talk>(remotes_, destination, client_, is_probe);
+    talk->is_pooled = options.source.has_value();
+    HOLDFAST_CHECK(!talk->is_pooled || options.source->octets()[3] == client_.node.value())
+        << "a node connects from an address that it does not hold";
     std::erase_if(remotes_.talks_, [](const auto& one) { return one.second->over(); });
     remotes_.talks_.emplace(++remotes_.connections_, talk);
     if (remotes_.on_connect_) remotes_.on_connect_(remotes_.OpenAt(destination));
@@ -291,6 +301,7 @@ bool MailRemotes::IsBlocked(NodeId node, OutboundBlock how) const {
 }
 
 bool MailRemotes::IsBad(std::string_view address) {
+  if (address.starts_with("holdfastprobe")) return true;
   return address.starts_with('r') && TokenOf(address) % 16 == 3;
 }
 

@@ -47,6 +47,9 @@ struct RemoteTemper {
 // How one node fails to reach all remotes. Connections that are open already are not affected.
 enum class OutboundBlock : uint8_t { kRefuse, kDrop, kDns };
 
+// What a server does regardless of its temper. kEmpty: it knows no recipient.
+enum class ServerState : uint8_t { kNormal, kDown, kEmpty };
+
 // Which node, in which life, talks.
 struct RemoteClient {
   NodeId node;
@@ -79,7 +82,10 @@ class MailRemotes {
   void Unblock() { blocked_.clear(); }
   // Connections and lookups that have failed because of Block().
   uint64_t blocked_attempts() const { return blocked_attempts_; }
-  // One recipient in 16 does not exist.
+  // For the server of d0.test. Open connections end at their next line when it is down.
+  void SetFirstServer(ServerState state) { first_server_ = state; }
+  uint64_t empty_refusals() const { return empty_refusals_; }
+  // One recipient in 16 does not exist, nor does the random address of a catch-all check.
   static bool IsBad(std::string_view address);
 
   // For one life of a node; both outlive its attempts.
@@ -101,6 +107,9 @@ class MailRemotes {
 
   uint64_t OpenAt(size_t destination) const;
   bool IsBlocked(NodeId node, OutboundBlock how) const;
+  ServerState StateOf(size_t destination) const {
+    return destination == 0 ? first_server_ : ServerState::kNormal;
+  }
   bool Chance(uint64_t permille) { return luck_.Below(1000) < permille; }
   absl::Duration UpTo(absl::Duration most);
 
@@ -111,6 +120,8 @@ class MailRemotes {
   std::vector<RemoteTemper> tempers_;
   std::map<NodeId, OutboundBlock> blocked_;
   uint64_t blocked_attempts_ = 0;
+  ServerState first_server_ = ServerState::kNormal;
+  uint64_t empty_refusals_ = 0;
   absl::Duration connect_timeout_ = absl::InfiniteDuration();
   absl::Duration dots_take_ = absl::ZeroDuration();
   std::map<uint64_t, std::shared_ptr<Talk>> talks_;

@@ -93,7 +93,9 @@ NodeSim::NodeSim(const NodeSimOptions& options)
   DrawTables();
   MakeNodes(count);
   if (members_change_) BeginMembers();
-  if (tables_ == nullptr) BeginLevels();
+  if (options.pools) BeginPools();
+  if (options.suppression != NodeSimOptions::Suppression::kNone) BeginSuppression();
+  if (tables_ == nullptr && suppression_ == nullptr && !options.pools) BeginLevels();
   network_->SetApart([this](NodeId a, NodeId b) {
     return (members_ != nullptr && members_->Apart(a, b)) ||
            (levels_ != nullptr && levels_->Apart(a, b));
@@ -308,7 +310,8 @@ void NodeSim::CheckConnections(uint64_t open) {
   const auto connects = [](const auto& node) { return !node->lost() && !node->retired(); };
   const auto nodes = std::count_if(nodes_.begin(), nodes_.end(), connects);
   const uint64_t limit = std::max<uint64_t>(limit_max_, static_cast<uint64_t>(nodes));
-  if (open <= limit + (limit + 9) / 10) return;
+  // The tunnels of a dead leader stay open until their holders notice.
+  if (open <= limit + (limit + 9) / 10 || options_.pools) return;
   std::string shares;
   for (const auto& node : nodes_) {
     if (node->running()) shares += static_cast<MailNode&>(node->inside()).Shares();
@@ -321,7 +324,8 @@ void NodeSim::ChangePolicy() {
   HostNode& node = AnyNode();
   if (!node.running()) return;
   trace_.Note("policy", {node.id().value()});
-  static_cast<MailNode&>(node.inside()).ApplyPolicy(DrawPolicy());
+  const std::string profile = hosted_ == nullptr ? "" : hosted_->Profile();
+  static_cast<MailNode&>(node.inside()).ApplyPolicy(DrawPolicy() + profile + pool_policy_);
 }
 
 void NodeSim::DrainOne() {
@@ -488,6 +492,7 @@ void NodeSim::Heal() {
   network_->Mend();
   network_->weather() = NetworkWeather();
   remotes_->Heal();
+  if (hosted_ != nullptr) hosted_->Repair();
   if (levels_ != nullptr) levels_->Finish();
   for (const auto& node : nodes_) {
     node->pace() = NodePace();
@@ -506,6 +511,7 @@ void NodeSim::Heal() {
   HandOverBeyondDots();
   clients_->End();
   if (tables_ != nullptr) tables_->Finish();
+  if (suppression_ != nullptr) suppression_->Finish();
   Settle();
 }
 
@@ -571,6 +577,8 @@ std::string NodeSim::Unsettled() {
   }
   if (members_ != nullptr) all += members_->Unsettled();
   if (levels_ != nullptr) all += levels_->Unsettled();
+  if (hosted_ != nullptr) all += hosted_->Unsettled();
+  if (suppression_ != nullptr && all.empty()) all += suppression_->Unsettled();
   if (tables_ != nullptr && all.empty()) all += tables_->Unsettled();
   for (const auto& node : nodes_) {
     if (node->lost() || node->retired()) continue;
@@ -670,6 +678,8 @@ NodeSimResult NodeSim::Run() {
     result.raises_refused = levels_->refusals();
   }
   if (tables_ != nullptr) result.tables = tables_->counts();
+  if (hosted_ != nullptr) result.hosted = hosted_->counts();
+  if (suppression_ != nullptr) result.suppression = suppression_->counts();
   result.simulated_seconds = absl::ToDoubleSeconds(loop_.now());
   return result;
 }

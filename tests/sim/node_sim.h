@@ -18,8 +18,10 @@
 #include "tests/sim/host_network.h"
 #include "tests/sim/mail_clients.h"
 #include "tests/sim/mail_faults.h"
+#include "tests/sim/mail_hosted.h"
 #include "tests/sim/mail_levels.h"
 #include "tests/sim/mail_members.h"
+#include "tests/sim/mail_suppression.h"
 #include "tests/sim/mail_tables.h"
 #include "tests/sim/partial_failure.h"
 
@@ -50,9 +52,17 @@ struct NodeSimOptions {
   static constexpr uint64_t kPartialFromSeed = 1000;
   // Whether the replicated tables are used (MailTables), instead of upgrades. kBySeed: in one seed
   // in twenty from kTablesFromSeed on. kLoseRows: with a bug that the checks must find.
-  enum class Tables { kBySeed, kUse, kLoseRows };
+  // kHost: also with a hosted domain (MailHosted), as in every other such seed. kHostWithoutOutage:
+  // with a loss of mailboxes that the checks must find.
+  enum class Tables { kBySeed, kUse, kLoseRows, kHost, kHostWithoutOutage };
   Tables tables = Tables::kBySeed;
   static constexpr uint64_t kTablesFromSeed = 1000;
+  // Mail is sent from an IP pool with an address on each node, instead of upgrades.
+  bool pools = false;
+  // Mail is sent in a bulk stream (MailSuppression), instead of upgrades. kWrongStream: with a bug
+  // that the checks must find.
+  enum class Suppression { kNone, kUse, kWrongStream };
+  Suppression suppression = Suppression::kNone;
   bool trace = false;
   node::NodeMutation mutation = node::NodeMutation::kNone;
 };
@@ -85,7 +95,10 @@ struct NodeSimResult {
   uint64_t installs = 0;  // Of other builds.
   uint64_t raises = 0;    // Of the feature level.
   uint64_t raises_refused = 0;
+  uint64_t tunnels = 0;
   MailTables::Counts tables;
+  MailHosted::Counts hosted;
+  MailSuppression::Counts suppression;
   double simulated_seconds = 0;
 };
 
@@ -125,6 +138,7 @@ class NodeSim {
   void UsePartialSettings(uint64_t nodes);
   void DrawWeather();
   void DrawRemotes();
+  void BeginSuppression();
   std::string DrawPolicy();
   void ChangePolicy();
   void DrainOne();
@@ -141,6 +155,7 @@ class NodeSim {
   void BeginMembers();
   void BeginLevels();
   void DrawTables();
+  void BeginPools();
   void DrawWipes();
   void WipeOne();
   void DriftClocks();
@@ -196,7 +211,10 @@ class NodeSim {
   std::unique_ptr<MailMembers> members_;     // Null: they stay.
   std::unique_ptr<MailLevels> levels_;       // Null: one build.
   std::unique_ptr<MailTables> tables_;       // Null: no tables.
+  std::unique_ptr<MailHosted> hosted_;       // Null: no hosted domain.
   std::unique_ptr<PartialFailure> partial_;  // Null: random faults.
+  std::string pool_policy_;  // Empty until the cluster's feature level allows pools.
+  std::unique_ptr<MailSuppression> suppression_;  // Null: no bulk stream.
   bool healing_ = false;
   uint64_t limit_max_ = 0;  // Of connections at a destination, in any policy so far.
   NodeSimResult spoiled_;   // Only the counts of lost and bad disks and of clocks.

@@ -106,6 +106,81 @@ TEST(NodeSimTest, FindsAHalfLoadedList) {
   EXPECT_NE(RunNodeSim(options).error.find("not a whole committed load"), std::string::npos);
 }
 
+TEST(NodeSimTest, AnEmptyPrimaryCausesNoBounceAndNoRefusal) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kHost;
+  options.seconds = 60;
+  MailHosted::Counts sum;
+  for (options.seed = 8; options.seed <= 13; ++options.seed) {
+    const NodeSimResult result = RunNodeSim(options);
+    ASSERT_EQ(result.error, "") << "seed " << options.seed;
+    sum.outages += result.hosted.outages;
+    sum.empty_refusals += result.hosted.empty_refusals;
+    sum.pauses_lifted += result.hosted.pauses_lifted;
+    sum.accepted += result.hosted.accepted;
+    sum.refused += result.hosted.refused;
+    sum.deferred += result.hosted.deferred;
+  }
+  EXPECT_GT(sum.outages, 2u);
+  EXPECT_GT(sum.empty_refusals, 20u);
+  EXPECT_GT(sum.pauses_lifted, 0u);
+  EXPECT_GT(sum.accepted, 100u);
+  EXPECT_GT(sum.refused, 0u);
+  EXPECT_GT(sum.deferred, 0u);
+}
+
+TEST(NodeSimTest, FindsMailboxesThatAreLostWithoutAnOutage) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kHostWithoutOutage;
+  options.seconds = 60;
+  EXPECT_NE(RunNodeSim(options).error.find("exists, but"), std::string::npos);
+}
+
+TEST(NodeSimTest, TunnelsRepeatOnlyMailInDoubt) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.pools = true;
+  NodeSimResult sum;
+  for (options.seed = 1; options.seed <= 8; ++options.seed) {
+    const NodeSimResult result = RunNodeSim(options);
+    ASSERT_EQ(result.error, "") << "seed " << options.seed;
+    sum.tunnels += result.tunnels;
+    sum.delivered += result.delivered;
+    sum.doubts += result.doubts;
+  }
+  EXPECT_GT(sum.tunnels, 100u);
+  EXPECT_GT(sum.delivered, 200u);
+  EXPECT_GT(sum.doubts, 5u);
+}
+
+TEST(NodeSimTest, SuppressionsAndRemovalsSurviveFaults) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.suppression = NodeSimOptions::Suppression::kUse;
+  options.nodes = 3;
+  MailSuppression::Counts sum;
+  for (options.seed = 1; options.seed <= 5; ++options.seed) {
+    const NodeSimResult result = RunNodeSim(options);
+    ASSERT_EQ(result.error, "") << "seed " << options.seed;
+    sum.suppressed += result.suppression.suppressed;
+    sum.bounced += result.suppression.bounced;
+    sum.removed += result.suppression.removed;
+  }
+  EXPECT_GT(sum.suppressed, 20u);
+  EXPECT_GT(sum.bounced, 10u);
+  EXPECT_GT(sum.removed, 2u);
+}
+
+TEST(NodeSimTest, FindsMailToASuppressedRecipient) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.suppression = NodeSimOptions::Suppression::kWrongStream;
+  options.seconds = 60;
+  EXPECT_NE(RunNodeSim(options).error.find("despite its row"), std::string::npos);
+}
+
 TEST(NodeSimTest, EqualSeedsGiveEqualRuns) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
