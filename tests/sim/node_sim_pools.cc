@@ -4,6 +4,22 @@
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
+namespace {
+
+constexpr uint32_t kPoolsLevel = 3;
+
+void RaiseToPoolsLevel(MailNode& node) {
+  uint64_t list_version = 0;
+  (void)node.members(&list_version);
+  command::Command command;
+  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
+  raise.set_expected_level(node.level().agreed());
+  raise.set_level(kPoolsLevel);
+  raise.set_expected_list_version(1 + list_version);
+  node.Decide(std::move(command), [](const absl::Status&) {});
+}
+
+}  // namespace
 
 void NodeSim::BeginPools() {
   cluster_->pools = true;
@@ -12,7 +28,11 @@ void NodeSim::BeginPools() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginPools();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (!node.level().Speaks(3)) return BeginPools();
+    if (!node.level().Speaks(kPoolsLevel)) {
+      RaiseToPoolsLevel(node);
+      host.AfterCall();
+      return BeginPools();
+    }
     if (node::FindStream(node.state().policy.Current()->settings(), kPooledStream)) return;
     pool_policy_ = format(
         "streams {{ name: \"{}\" kind: TRANSACTIONAL pool: \"all\" }}\npools {{ name: \"all\"",
