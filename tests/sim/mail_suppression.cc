@@ -40,7 +40,8 @@ void MailSuppression::Act() {
 }
 
 void MailSuppression::SuppressAhead(MailNode& node) {
-  const uint64_t token = parts_.clients.sent() + rng_.Between(1, 80);
+  // Some rows race with their message, and others are in force long before it at any rate of mail.
+  const uint64_t token = parts_.clients.sent() + rng_.Between(1, rng_.OneIn(2) ? 80 : 600);
   if (MailRemotes::IsBad(RecipientOf(token, 1, 0))) return;
   node::SuppressionPlan plan(node.tables().reader(), node.clock().Now());
   for (size_t destination = 0; destination < parts_.cluster.remotes.destinations(); ++destination) {

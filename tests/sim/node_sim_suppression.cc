@@ -4,6 +4,20 @@
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
+namespace {
+
+void RaiseToStreamsLevel(MailNode& node) {
+  uint64_t list_version = 0;
+  (void)node.members(&list_version);
+  command::Command command;
+  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
+  raise.set_expected_level(node.level().agreed());
+  raise.set_level(node::kTablesLevel);
+  raise.set_expected_list_version(1 + list_version);
+  node.Decide(std::move(command), [](const absl::Status&) {});
+}
+
+}  // namespace
 
 void NodeSim::BeginSuppression() {
   if (suppression_ == nullptr) {
@@ -15,7 +29,11 @@ void NodeSim::BeginSuppression() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginSuppression();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (!node.level().Speaks(3)) return BeginSuppression();
+    if (!node.level().Speaks(node::kTablesLevel)) {
+      RaiseToStreamsLevel(node);
+      host.AfterCall();
+      return BeginSuppression();
+    }
     if (node::FindStream(node.state().policy.Current()->settings(), kPooledStream)) return;
     pool_policy_ = format("streams {{ name: \"{}\" kind: BULK }}\n", kPooledStream);
     node.ApplyPolicy(DrawPolicy() + pool_policy_);
