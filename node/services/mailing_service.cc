@@ -89,7 +89,8 @@ class MailingService final : public admin::Mailings::Service {
     const AuditNote note{call.Audited(), format("mailing {}", verb), reason,
                          format("{} from {}", mailing.id(), mailing.from()), clock_.Now()};
     // The change is committed, and the mailing's state names the actor too.
-    (void)WriteAudit(groups_, clock_, note, std::min(call.deadline, note.begun + kWaitMax));
+    (void)WriteAudit(groups_, clock_, note,
+                     note.begun + std::min(kWaitMax, (call.deadline - note.begun) / 2));
   }
 
   Mailings& mailings_;

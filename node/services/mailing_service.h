@@ -1,6 +1,6 @@
 // node/services/mailing_service.h
-// The admin service for mailings (proto/mailing.proto). Its callers are operators, and their changes
-// go to the audit log.
+// The admin service for mailings (proto/mailing.proto). Its callers are operators, and their
+// changes go to the audit log.
 // Threads: called on gRPC's threads, which wait here. Lifetime: the arguments outlive it.
 #pragma once
 

@@ -94,6 +94,8 @@ class MailingColumns {
         if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
       }
     }
+    // The order of the columns must not make it another mailing.
+    std::sort(variables_.begin(), variables_.end());
   }
 
   admin::MailingRecipient Recipient(std::string_view address,

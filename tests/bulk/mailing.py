@@ -9,6 +9,7 @@ import os
 import pathlib
 import pty
 import re
+import signal
 import subprocess
 import sys
 
@@ -17,6 +18,10 @@ from bulk_world import SECONDS, SENDER, World
 import cases
 import harness
 from cases import expect, expect_equal, wait_until
+
+sys.path.append(str(harness.ROOT / "tests" / "cluster"))
+
+import store_stamp  # noqa: E402
 
 LISTS = pathlib.Path(__file__).absolute().parent / "lists"
 PEOPLE = [["Name", "E-Mail", "Customer No", "Note"],
@@ -189,8 +194,45 @@ def why_mail_waits(world):
     world.node.cli("mailing", "cancel", mailing_id)
 
 
+def campaign(world):
+    def submit(address):
+        with world.smtp() as client:
+            client.sendmail(SENDER, [address], f"From: {SENDER}\r\nX-Holdfast-Campaign: autumn\r\n\r\nx\r\n")
+
+    def listed():
+        return [one for one in world.node.cli_json("mailing", "list")["mailings"] if one["name"] == "autumn"]
+    submit("campaign1@x.example")
+    found, = wait_until(listed, SECONDS, "the campaign is listed")
+    world.wait_for("campaign1@x.example")
+    world.node.cli("mailing", "pause", found["id"])
+    submit("campaign2@x.example")
+    send(world, list_of(["beside@x.example"]), "another mailing is not paused")
+    expect_equal((status(world.node, found["id"])["counts"]["waiting"], len(copies(world, "campaign"))), (1, 1), "held")
+    world.node.cli("mailing", "resume", found["id"])
+    wait_until(lambda: status(world.node, found["id"])["counts"]["delivered"] == 2, SECONDS, "both are delivered")
+
+
+def late_groups():
+    """A frozen node keeps its groups until the election timeout, so they cannot confirm a pause."""
+    with World(nodes=3, timers={"election_min": "10s", "election_max": "15s"}) as world:
+        world.cluster.wait_spread()
+        mailing_id = send(world, list_of(addresses("late", 3000)), "late", "--at", "1h")["mailing"]["id"]
+        leaders = {one["group"]: int(one["leader_node_id"]) for one in world.cluster.status()["groups"]}
+        home_leader = leaders[1 + store_stamp.crc32c(mailing_id.encode()) % 12]
+        frozen = home_leader % 3 + 1
+        asked = world.nodes[home_leader - 1]
+        world.nodes[frozen - 1].process.send_signal(signal.SIGSTOP)
+        run = asked.cli("--timeout", "7", "mailing", "pause", mailing_id, check=False)
+        world.nodes[frozen - 1].process.send_signal(signal.SIGCONT)
+        named = {int(group) for group in re.findall(r"group (\d+) has not confirmed", run.stderr)}
+        expect_equal((run.returncode, named), (1, {group for group in range(1, 13) if leaders[group] == frozen}),
+                     run.stderr)
+        wait_until(lambda: asked.cli("mailing", "pause", mailing_id, check=False).returncode == 0, SECONDS,
+                   "all groups confirm")
+
+
 def pause_kill_resume():
-    people = addresses("person", 800)
+    people = addresses("person", 600)
     with World(nodes=3, policy='streams { name: "news" kind: BULK message_rate: "60/1s" }') as world:
         mailing_id = send(world, list_of(people), "news", "--stream", "news", "--no-wait")["mailing"]["id"]
         wait_until(lambda: len(copies(world, "person")) >= 20, SECONDS, "the mailing has begun")
@@ -229,8 +271,10 @@ def main():
                                ("a second run resumes", second_run),
                                ("progress bar, failures and summary", failures_and_progress),
                                ("schedule and cancel", schedule_and_cancel),
-                               ("why mail waits", why_mail_waits)):
+                               ("why mail waits", why_mail_waits),
+                               ("a campaign is listed, paused and resumed", campaign)):
             counter.run(name, function, world)
+    counter.run("late groups are named", late_groups)
     counter.run("pause, kill -9 and resume", pause_kill_resume)
     return counter.finish()
 

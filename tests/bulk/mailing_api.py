@@ -161,7 +161,7 @@ def verbs(api):
 
 def times(api):
     api.world.sink.refuse("busy.example", "451 4.3.2 busy")
-    start, deadline = after(seconds=2), after(seconds=10)
+    start, deadline = after(seconds=1), after(seconds=6)
     mailing = api.ended(api.create(recipients=["a@busy.example"], start_at=start, not_after=deadline)["mailing"]["id"])
     expect(mailing["counts"]["expired"] == 1 and mailing["ended"][:19] >= deadline[:19], mailing)
 

@@ -62,7 +62,9 @@ bool LooksLikeMailingAddress(const std::string& cell) {
 std::optional<char> DeclaredSeparator(std::string_view line) {
   if (line.starts_with('"')) line.remove_prefix(1);
   if (line.size() < 5 || !StartsWithIgnoringCase(line, "sep=")) return std::nullopt;
-  return line[4] == '"' ? std::nullopt : std::optional(line[4]);
+  // A byte beyond ASCII is only a part of a character.
+  if (line[4] == '"' || (line[4] & 0x80) != 0) return std::nullopt;
+  return line[4];
 }
 
 // What the lines before the first address say.
