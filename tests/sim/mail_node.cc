@@ -446,6 +446,7 @@ void MailNode::Submit(std::shared_ptr<const smtp::Envelope> envelope,
   if (node::FindStream(state_.policy.Current()->settings(), kPooledStream) != nullptr) {
     auto pooled = std::make_shared<smtp::Envelope>(*envelope);
     pooled->stream = kPooledStream;
+    pooled->trusted = true;
     envelope = std::move(pooled);
   }
   auto submission = relay_->submit().Begin(std::move(envelope));
