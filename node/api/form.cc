@@ -91,7 +91,7 @@ absl::StatusOr<ApiField> ParseFormPart(std::string_view part) {
   ApiFields disposition;
   for (header = header.substr(0, end); !header.empty();) {
     size_t line_end = header.find("\r\n");
-    while (line_end != kNotFound && header.find_first_of(" \t", line_end + 2) == line_end + 2) {
+    while (line_end != kNotFound && header.substr(line_end + 2, 1).find_first_of(" \t") == 0) {
       line_end = header.find("\r\n", line_end + 2);  // A folded field.
     }
     const std::string_view line = header.substr(0, line_end);
