@@ -63,6 +63,24 @@ TEST(MailgunTest, TakesOptionsAndBccOutOfAFinishedMessage) {
   EXPECT_FALSE(read("X-Mailgun-Recipient-Variables: {}\n\n").ok());
 }
 
+TEST(MailgunTest, TagsAndVariablesAreBounded) {
+  std::string tags;
+  for (int i = 0; i < 16; ++i) tags += "&o:tag=t";
+  const std::pair<std::string, bool> cases[] = {
+      {format("{}&v:a={}", tags, std::string(8000, 'x')), true},
+      {format("{}&o:tag=t", tags), false},
+      {format("&o:tag={}", std::string(256, 'x')), false},
+      {"&o:tag=a%0D%0Ab", false},
+      {format("&v:a={}", std::string(9000, 'x')), false},
+      {format("&v:{}=1", std::string(9000, 'x')), false},
+  };
+  for (const auto& [more, valid] : cases) {
+    const ProviderMail mail = ReadForm(format("to=a@p.example{}", more)).value();
+    EXPECT_EQ(MessageOf(mail).ok(), valid) << more.substr(0, 40);
+    EXPECT_EQ(MailingOf(mail).ok(), valid) << more.substr(0, 40);
+  }
+}
+
 TEST(MailgunTest, CopiesCountTowardsTheRecipientLimit) {
   std::string to = "bcc=b@p.example&to=";
   for (int i = 0; i < 501; ++i) to += format("a{}@p.example,", i);

@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "node/api/json_writer.h"
 #include "node/api/router.h"
+#include "node/mailing/mailing_input.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/message_template.h"
 #include "smtp/compose/mustache.h"
@@ -80,7 +81,22 @@ absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personali
   for (auto& member : metadata) {
     HOLDFAST_RETURN_IF_ERROR(substituter.Apply("metadata", &member.second));
   }
-  return JsonObjectOf(metadata);
+  std::string json = JsonObjectOf(metadata);
+  if (json.size() <= kMailingMetadataBytesMax) return json;
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "metadata: the JSON text is larger than {} KiB; remove unused values",
+                    kMailingMetadataBytesMax >> 10);
+}
+
+// Every event repeats the tags, so a single message has the limits of a mailing.
+absl::Status CheckMessageTags(const std::vector<std::string>& tags) {
+  if (tags.size() > static_cast<size_t>(kMailingTagsMax)) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "tags: a message has at most {}",
+                      kMailingTagsMax);
+  }
+  admin::CreateMailingRequest labels;
+  for (const std::string& tag : tags) labels.add_tags(tag);
+  return CheckMailingLabels(labels);
 }
 
 void ApplyOwnHeaders(const Personalization& version, smtp::Draft& draft) {
@@ -237,6 +253,7 @@ size_t ProviderMail::RecipientCount() const {
 }
 
 absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail) {
+  HOLDFAST_RETURN_IF_ERROR(CheckMessageTags(mail.tags));
   const Personalization& version = mail.personalizations.front();
   Substituter substituter;
   HOLDFAST_RETURN_IF_ERROR(substituter.Use(version.substitutions));
@@ -264,6 +281,8 @@ absl::StatusOr<admin::CreateMailingRequest> MailingOf(ProviderMail mail) {
   request.set_stream(mail.stream);
   for (const std::string& tag : mail.tags) request.add_tags(tag);
   request.set_metadata(JsonObjectOf(mail.metadata));
+  // Before the metadata is copied for each recipient.
+  HOLDFAST_RETURN_IF_ERROR(CheckMailingLabels(request));
   if (mail.send_at) request.mutable_start_at()->set_seconds(absl::ToUnixSeconds(*mail.send_at));
   request.set_dry_run(mail.test_mode);
   // These clients send a long list as many requests, and read the results from events.
