@@ -345,6 +345,21 @@ TEST_F(ExpansionTest, CancelEndsAllButAttemptsWithAnIntent) {
   EXPECT_EQ(Messages(/*summaries=*/true).size(), 1u);
 }
 
+TEST_F(ExpansionTest, AnOperatorsPauseReplacesTheOwners) {
+  AddBatch(0, 1);
+  Start(1, absl::Hours(1));
+  const auto actor_after_pause_by = [this](const std::string& actor) {
+    ChangeMailing pause;
+    pause.set_actor(actor);
+    EXPECT_EQ(Change(ChangeMailing::PAUSE, pause), Code::kOk);
+    return std::string(Status().state.actor());
+  };
+  EXPECT_EQ(actor_after_pause_by("user:shop"), "user:shop");
+  EXPECT_EQ(actor_after_pause_by("local:anna"), "local:anna");
+  EXPECT_EQ(actor_after_pause_by("user:shop"), "local:anna");
+  EXPECT_EQ(Status().state.pauses_size(), 1);
+}
+
 TEST_F(ExpansionTest, TheDeadlineExpiresAPausedMailingWithARowForEachRecipient) {
   for (uint32_t batch = 0; batch < 3; ++batch) AddBatch(batch, 5);
   Start(3, {}, absl::Hours(1));

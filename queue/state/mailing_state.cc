@@ -11,6 +11,11 @@ namespace {
 using command::ChangeMailing;
 using command::MailingState;
 
+// node/mailing names a mailing's owner "user:NAME".
+bool IsOperatorActor(std::string_view actor) {
+  return !actor.empty() && actor != kQueueActor && !actor.starts_with("user:");
+}
+
 // These return false if the state is as requested already.
 absl::StatusOr<bool> StartMailing(const ChangeMailing& change, int64_t now_us,
                                   MailingState& state) {
@@ -38,7 +43,10 @@ absl::StatusOr<bool> StartMailing(const ChangeMailing& change, int64_t now_us,
 
 absl::StatusOr<bool> PauseMailing(const ChangeMailing& change, int64_t now_us,
                                   MailingState& state) {
-  if (state.phase() == MailingState::PAUSED) return false;
+  if (state.phase() == MailingState::PAUSED) {
+    // The owner can end its own pause and an automatic one, so an operator's must replace them.
+    return IsOperatorActor(change.actor()) && !IsOperatorActor(state.actor());
+  }
   if (state.phase() == MailingState::DRAFT) {
     return absl::FailedPreconditionError("a draft cannot be paused");
   }
