@@ -80,7 +80,7 @@ absl::Status CheckMailingLabel(std::string_view field, std::string_view text) {
 absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageTemplate& compiled,
                                                             const admin::MailingRecipient& given,
                                                             std::string_view unsubscribe_url,
-                                                            std::string* key) {
+                                                            uint64_t bytes_max, std::string* key) {
   smtp::PathRules rules;
   rules.allow_utf8 = true;
   const std::optional<smtp::Path> path = smtp::ParseMailbox(given.address(), rules).path;
@@ -106,7 +106,14 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
   for (const admin::MailingHeader& header : given.headers()) {
     smtp::AddRecipientField(variables, header.name(), header.value());
   }
-  HOLDFAST_RETURN_IF_ERROR(compiled.Check({stored.address(), variables, unsubscribe_url}));
+  HOLDFAST_ASSIGN_OR_RETURN(const uint64_t bytes,
+                            compiled.Check({stored.address(), variables, unsubscribe_url}));
+  if (bytes > bytes_max) {
+    return MakeStatus(
+        absl::StatusCode::kInvalidArgument,
+        "with its variables the message would have about {} bytes, but the limit is {}", bytes,
+        bytes_max);
+  }
   HOLDFAST_RETURN_IF_ERROR(CheckMailingMetadata(given.metadata()));
   stored.set_metadata(given.metadata());
   return stored;
@@ -197,8 +204,13 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
   StoredRecipients valid;
   std::unordered_set<std::string> seen;
   for (int i = 0; i < recipients.size(); ++i) {
+    if (rules.is_late()) {
+      return MakeStatus(absl::StatusCode::kUnavailable,
+                        "only {} of {} recipients could be checked in time; send fewer at once", i,
+                        recipients.size());
+    }
     std::string key;
-    auto stored = StoredRecipientOf(compiled, recipients[i], url, &key);
+    auto stored = StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key);
     if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {
       valid.push_back(*std::move(stored));
     } else if (stored.ok()) {

@@ -8,6 +8,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +47,9 @@ struct RecipientRules {
   std::string unsubscribe_url;  // The stream's; may be empty.
   bool skip_invalid = false;
   bool keep_duplicates = false;
+  uint64_t message_bytes_max = std::numeric_limits<uint64_t>::max();
+  // Asked before each recipient. If it returns true, the check ends with kUnavailable.
+  std::function<bool()> is_late = [] { return false; };
 };
 // Returns the valid recipients, and puts the counts and problems into `response`. If the error is
 // about recipients, the response is marked as refused.

@@ -45,6 +45,29 @@ TEST(MailingInputTest, InvalidRowsRefuseTheRequestUnlessTheyAreSkipped) {
   EXPECT_FALSE(stored->at(0).smtputf8());
 }
 
+TEST(MailingInputTest, VariablesCountAgainstTheSizeLimit) {
+  RequestRecipients given;
+  AddGivenRecipient(given, "small@x.test");
+  AddGivenRecipient(
+      given, "large@x.test",
+      format(R"({{"first":"A","items":[{{"price":"{}"}}]}})", std::string(5000, '9')));
+  admin::MailingResponse response;
+  EXPECT_FALSE(
+      CheckMailingRecipients(GreetingTemplate(), given, {"", false, false, 4000}, &response).ok());
+  ASSERT_EQ(response.problems_size(), 1);
+  EXPECT_EQ(response.problems(0).address(), "large@x.test");
+}
+
+TEST(MailingInputTest, TheCheckEndsAtTheDeadline) {
+  RequestRecipients given;
+  AddGivenRecipient(given, "a@x.test");
+  RecipientRules rules;
+  rules.is_late = [] { return true; };
+  admin::MailingResponse response;
+  EXPECT_TRUE(absl::IsUnavailable(
+      CheckMailingRecipients(GreetingTemplate(), given, rules, &response).status()));
+}
+
 TEST(MailingInputTest, NumbersKeepTheirText) {
   RequestRecipients given;
   AddGivenRecipient(given, "a@x.test", R"({"first":"A","items":[{"price":1.50},{"price":"007"}]})");

@@ -31,6 +31,7 @@ struct MailingOwner {
   std::optional<SenderIdentity> identity;  // The user's.
   StreamSettings stream;
   smtp::Path sender;
+  uint64_t message_bytes_max = 0;
 };
 
 bool IsDraft(const queue::MailingStatus& status) {
@@ -69,6 +70,10 @@ class MailingWrite {
   absl::Status CheckOwner(const std::string& user, const std::string& stream,
                           const std::string& from, uint64_t message_bytes);
   absl::Status CheckOwner(const command::Envelope& envelope);
+  RecipientRules RulesFor(bool skip_invalid, bool keep_duplicates) const {
+    return {owner_.stream.unsubscribe_url, skip_invalid, keep_duplicates, owner_.message_bytes_max,
+            [this] { return parts_.clock.Now() > caller_.deadline; }};
+  }
   // Counts the recipients against the owner's limit.
   absl::Status Admit(size_t recipients, size_t bytes) const;
 
@@ -139,6 +144,7 @@ absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string
     const uint64_t own_max = owner_.identity->limits.message_bytes_max;
     if (own_max != 0) bytes_max = std::min(bytes_max, own_max);
   }
+  owner_.message_bytes_max = bytes_max;
   if (message_bytes > bytes_max) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "each message would have about {} bytes, but the limit is {}; make the "
@@ -257,8 +263,7 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
       CheckOwner(user, request.stream(), compiled.from_address(), compiled.estimated_bytes()));
   StoredRecipients recipients;
   if (!request.draft()) {
-    const RecipientRules rules{owner_.stream.unsubscribe_url, request.skip_invalid(),
-                               request.keep_duplicates()};
+    const RecipientRules rules = RulesFor(request.skip_invalid(), request.keep_duplicates());
     HOLDFAST_ASSIGN_OR_RETURN(
         recipients, CheckMailingRecipients(compiled, request.recipients(), rules, &response_));
   } else if (!request.recipients().empty()) {
@@ -269,6 +274,12 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
     found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
     found.push_back(
         warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
+    if (user.empty() && !owner_.stream.users.empty()) {
+      found.push_back(
+          format("the mailing has no user, so it also goes to those who unsubscribed from the mail "
+                 "of {0}; use --user {0}",
+                 *owner_.stream.users.begin()));
+    }
     std::erase(found, "");
     response_.mutable_warnings()->Assign(found.begin(), found.end());
   }
@@ -363,7 +374,7 @@ absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request
   HOLDFAST_ASSIGN_OR_RETURN(template_, store_.ReadTemplate(home, row));
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
                             smtp::MessageTemplate::Parse(template_));
-  const RecipientRules rules{owner_.stream.unsubscribe_url, request.skip_invalid()};
+  const RecipientRules rules = RulesFor(request.skip_invalid(), /*keep_duplicates=*/false);
   HOLDFAST_ASSIGN_OR_RETURN(
       const StoredRecipients recipients,
       CheckMailingRecipients(compiled, request.recipients(), rules, &response_));

@@ -55,7 +55,7 @@ std::string Outcome(const Draft& draft, const std::string& variables,
   if (!compiled.ok()) return std::string(Message(compiled.status()));
   const absl::StatusOr<MessageTemplate> parsed = MessageTemplate::Parse(compiled->Serialize());
   const TemplateRecipient recipient{"anna@people.example", variables, "https://u.example/?a&b"};
-  const absl::Status checked = parsed.value().Check(recipient);
+  const absl::Status checked = parsed.value().Check(recipient).status();
   if (!checked.ok()) return std::string(Message(checked));
   return parsed->Render(recipient, {absl::UnixEpoch(), "<1@shop.example>", "S"}).value().Joined();
 }

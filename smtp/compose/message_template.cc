@@ -36,10 +36,14 @@ struct MessageTemplate::Compiled {
   // Derived from the members above.
   bool uses_unsubscribe_url = false;
   uint64_t estimated_bytes = 0;
+  uint64_t attachment_bytes = 0;
   uint64_t instructions = 0;
 };
 
 namespace {
+
+// Quoted-printable adds about a twelfth.
+uint64_t EncodedTextBytes(uint64_t bytes) { return bytes + bytes / 12; }
 
 using CompiledTemplate = MessageTemplate::Compiled;
 
@@ -62,8 +66,7 @@ void Summarize(CompiledTemplate& compiled) {
   const auto add = [&compiled](const Program& program) {
     compiled.instructions += program.size();
     for (const Instruction& one : program) {
-      // Quoted-printable adds about a twelfth.
-      compiled.estimated_bytes += one.text.size() + one.text.size() / 12;
+      compiled.estimated_bytes += EncodedTextBytes(one.text.size());
       compiled.uses_unsubscribe_url |=
           one.op != Instruction::kLiteral && one.text == kUnsubscribeVariable;
     }
@@ -76,9 +79,10 @@ void Summarize(CompiledTemplate& compiled) {
     for (const Program& program : field.programs) add(program);
   }
   for (const EncodedPart& part : compiled.attachments) {
-    compiled.estimated_bytes += part.header.size();
-    for (const auto& piece : part.pieces) compiled.estimated_bytes += piece->size();
+    compiled.attachment_bytes += part.header.size();
+    for (const auto& piece : part.pieces) compiled.attachment_bytes += piece->size();
   }
+  compiled.estimated_bytes += compiled.attachment_bytes;
 }
 
 // --- compiling ---
@@ -248,7 +252,7 @@ class MessageRenderer {
   MessageRenderer(const CompiledTemplate& compiled, const TemplateRecipient& recipient)
       : compiled_(compiled), recipient_(recipient), evaluator_(ReadScopes()) {}
 
-  absl::Status Check() {
+  absl::StatusOr<uint64_t> Check() {
     if (recipient_.variables.size() > kVariablesBytesMax) {
       return absl::InvalidArgumentError(
           format("the variables are larger than {} KiB", kVariablesBytesMax / 1024));
@@ -256,7 +260,10 @@ class MessageRenderer {
     std::string header;
     HOLDFAST_RETURN_IF_ERROR(AppendFields(header));
     HOLDFAST_RETURN_IF_ERROR(Run("text", compiled_.text, kExpandedTextBytesMax, nullptr));
-    return Run("html", compiled_.html, kExpandedTextBytesMax, nullptr);
+    const uint64_t text_bytes = evaluator_.bytes();
+    HOLDFAST_RETURN_IF_ERROR(Run("html", compiled_.html, kExpandedTextBytesMax, nullptr));
+    return header.size() + EncodedTextBytes(text_bytes + evaluator_.bytes()) +
+           compiled_.attachment_bytes;
   }
 
   absl::StatusOr<RenderedMessage> Render(const MessageStamp& stamp, size_t text_bytes_max) {
@@ -498,7 +505,7 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Parse(std::string_view serializ
   return MessageTemplate(std::make_shared<const Compiled>(std::move(compiled)));
 }
 
-absl::Status MessageTemplate::Check(const TemplateRecipient& recipient) const {
+absl::StatusOr<uint64_t> MessageTemplate::Check(const TemplateRecipient& recipient) const {
   return MessageRenderer(*compiled_, recipient).Check();
 }
 

@@ -71,10 +71,10 @@ class MessageTemplate {
   // Equal drafts and options give equal bytes.
   std::string Serialize() const;
 
-  // Whether Render() succeeds for this recipient. The time depends on the tags and the values, not
-  // on the length of the template's text or attachments.
+  // The approximate size of the message, if Render() succeeds for this recipient. The time depends
+  // on the tags and the values, not on the length of the template's text or attachments.
   // Errors: kInvalidArgument, "html: line 12: the variable "name" is missing; ...".
-  absl::Status Check(const TemplateRecipient& recipient) const;
+  absl::StatusOr<uint64_t> Check(const TemplateRecipient& recipient) const;
   // Errors: those of Check().
   absl::StatusOr<RenderedMessage> Render(const TemplateRecipient& recipient,
                                          const MessageStamp& stamp) const;

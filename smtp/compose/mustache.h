@@ -79,6 +79,8 @@ class Evaluator {
   // Errors: kInvalidArgument, "line 3: ...". After a missing variable, `out` is still complete,
   // with nothing in the variable's place.
   absl::Status Run(const Program& program, bool html, size_t bytes_max, std::string* out);
+  // The size of the last result.
+  size_t bytes() const { return bytes_; }
 
  private:
   enum class Escape { kNone, kHtml, kUrl };
