@@ -159,10 +159,11 @@ class MailingSender {
       if (!Upload() || !Start()) return;
       Say(format("mailing {}: {}", result_.mailing().id(), RowsText()));
     } else {
-      Say(
-          format("mailing {}: this list and content were submitted at {}; to send them once more, "
-                 "use --again",
-                 result_.mailing().id(), TimeText(result_.mailing().created())));
+      const bool is_scheduled = result_.mailing().state() == "scheduled";
+      Say(format("mailing {}: this list and content were submitted at {}; {} use --again",
+                 result_.mailing().id(), TimeText(result_.mailing().created()),
+                 is_scheduled ? "to change its start, cancel it first and then"
+                              : "to send them once more,"));
     }
     Follow();
   }

@@ -27,7 +27,7 @@ rows::ReceiverCounts& ReceiverOf(const std::string& domain, rows::MailingStatsRo
 
 std::string ReplyExample(const Reply& reply) {
   std::string line = reply.code == 0 ? "" : format("{} ", reply.code);
-  if (!reply.enhanced.empty()) line.append(reply.enhanced).push_back(' ');
+  if (!reply.text.starts_with(reply.enhanced)) line.append(reply.enhanced).push_back(' ');
   return BoundedText(line.append(reply.text), kExampleBytesMax);
 }
 

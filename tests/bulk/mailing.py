@@ -30,6 +30,7 @@ PEOPLE = [["Name", "E-Mail", "Customer No", "Note"],
           ["Zoë O’Neil", "zoe@one.example", "1.50", "10 €; <b>&</b>"]]
 OUTCOMES = ("waiting", "delivered", "bounced", "expired", "suppressed", "cancelled")
 POLICY = """streams { name: "news" kind: BULK unsubscribe_url: "https://mail.shop.example" }
+streams { name: "owned" kind: BULK users: "shop" }
 streams { name: "warming" kind: BULK pool: "new" expiry: "2d" }
 pools { name: "new" addresses { ip: "127.0.0.40" ehlo_name: "m1.shop.example"
                                 warm_up { first_day: 10 growth_percent: 10 } } }
@@ -122,7 +123,8 @@ def dry_run_and_warnings(world):
                  "rows")
     for stream, words, is_expected in (("bulk", "List-Unsubscribe", True), ("news", "List-Unsubscribe", False),
                                        ("news", "of the sending domain shop.example fails", True),
-                                       ("news", "warming up", False), ("warming", "days for the 200 recip", True)):
+                                       ("news", "warming up", False), ("warming", "days for the 200 recip", True),
+                                       ("owned", "use --user shop", True), ("news", "use --user", False)):
         warnings = send(world, rows, "dry", "--dry-run", "--skip-invalid", "--stream", stream)["warnings"]
         expect_equal(any(words in one for one in warnings), is_expected, f"{words!r} in {warnings}")
     send(world, "email,city\ndry@x.example,Bern\n", "{{city}}", "--test-to", "sample@x.example")
