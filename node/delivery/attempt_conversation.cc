@@ -54,6 +54,20 @@ smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* 
   return transaction;
 }
 
+// A temporary failure of the host also applies to the recipients whose own transactions were yet to
+// follow. Otherwise each of them would connect again to a host that has just refused more mail.
+void ExtendHostFailure(const HostFailover& failover, std::vector<size_t>* positions,
+                       smtp::TransactionResult* result) {
+  if (positions->size() != 1 || result->recipients.size() != 1) return;
+  const smtp::RecipientOutcome& first = result->recipients.front();
+  const bool is_about_host = first.about == smtp::About::kHost || first.about == smtp::About::kPace;
+  // Other replies to RCPT may concern only that recipient.
+  const bool is_general = first.phase != smtp::Phase::kRcpt || first.answer.code == 421;
+  if (first.outcome != smtp::OutcomeClass::kTemporary || !is_about_host || !is_general) return;
+  *positions = failover.Due();
+  result->recipients = std::vector<smtp::RecipientOutcome>(positions->size(), first);
+}
+
 }  // namespace
 
 AttemptConversation::AttemptConversation(AttemptRunner& runner, AttemptPlace place,
@@ -437,6 +451,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   NoteHost(result.remote);
   if (!leaving.signed_by().empty()) report_.dkim = leaving.signed_by();
   report_.dsn_passed_on |= result.dsn_passed_on;
+  ExtendHostFailure(host_failover_, &positions, &result);
   host_failover_.OnTransaction(remote, positions, result);
   // Other mail need not go without what this session lacks, unless the host is like that.
   const smtp::Endpoint& host = connection_->remote().endpoint;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/config/config_reader.h"
+#include "node/suppression/recipient_tokens.h"
 #include "smtp/client/scripted_remote.h"
 #include "smtp/stream/tcp_stream.h"
 
@@ -175,6 +176,7 @@ class AttemptRunnerTest : public testing::Test {
     for (const std::string& mailbox : recipients) {
       AttemptRecipient& one = task->recipients.emplace_back();
       one.recipient.mailbox = mailbox;
+      one.tokens = tokens_;
     }
     task->slot.place = "one.test";
     task->slot.behind = behind_;
@@ -208,6 +210,7 @@ class AttemptRunnerTest : public testing::Test {
   OwnHostRegistry own_hosts_;
   absl::Status entered_ = absl::OkStatus();
   bool behind_ = false;
+  std::shared_ptr<RecipientTokens> tokens_;
   std::unique_ptr<smtp::ScriptedRemote> remote_;
   std::unique_ptr<AttemptRunner> runner_;
   std::optional<AttemptReport> report_;
@@ -268,6 +271,16 @@ TEST_F(AttemptRunnerTest, NobodyFollowsAtOnceWhereAHostHasTooMuchOfUs) {
   ASSERT_TRUE(report_.has_value());
   EXPECT_TRUE(report_->not_sent);
   EXPECT_FALSE(report_->begun);
+}
+
+TEST_F(AttemptRunnerTest, AHostFailureDefersAllRecipientsWithTransactionsOfTheirOwn) {
+  tokens_ = std::make_shared<RecipientTokens>();
+  tokens_->own_transaction = true;
+  Serve({kHello + Script{"C: MAIL FROM:<a@a.example>", "S: 421 4.7.28 too many connections"}});
+  const AttemptReport report = Attempt({"b@one.test", "c@one.test"});
+  ASSERT_EQ(report.outcomes.size(), 2u);
+  EXPECT_EQ(report.outcomes[1].outcome, OutcomeClass::kTemporary);
+  EXPECT_EQ(report.outcomes[1].answer.code, 421);
 }
 
 TEST_F(AttemptRunnerTest, OneBehindAnotherDoesNotWaitForLong) {
