@@ -122,7 +122,11 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
       parts_.permits.Bar(format("pool {}{}", mail.stream, place), until, choice.why);
     };
     bar(choice.whole_pool ? "" : format(" {}", request->receiver));
-    if (!choice.whole_pool && mail.slot.next_hop.empty()) bar(format(" {}", mail.destination));
+    // The scheduler may know no next hop yet, or an outdated one, and would grant again at once.
+    const queue::LimitKey granted = queue::LimitKey::FromText(mail.slot.place);
+    if (!choice.whole_pool && granted.name() != request->receiver) {
+      bar(format(" {}", granted.name()));
+    }
     return absl::ResourceExhaustedError(choice.why);
   }
   choice.source.history = std::move(source->history);
