@@ -160,12 +160,13 @@ void SetAttempt(const queue::UnitKey& unit, const queue::AttemptKey& attempt,
   outcome->set_boot_id(attempt.boot_id);
 }
 
-// Its acceptance, later by the pauses that held up its notice.
+// Its acceptance or requested release, later by the pauses that held up its notice.
 absl::Time DelayedSince(const queue::MessageView& message,
                         const std::shared_ptr<const queue::PausedTimes>& paused,
                         const queue::RetryRule& rule) {
-  const absl::Time accepted = absl::FromUnixMicros(message.row.accepted_us());
-  return queue::After(paused, accepted, rule.delay_notice_after) - rule.delay_notice_after;
+  const absl::Time from = absl::FromUnixMicros(
+      std::max(message.row.accepted_us(), message.row.envelope().release_us()));
+  return queue::After(paused, from, rule.delay_notice_after) - rule.delay_notice_after;
 }
 
 }  // namespace

@@ -105,6 +105,10 @@ TEST_F(OutcomeWriterTest, OtherUnitsAreNeededOnlyForADelayNoticeThatIsDueAndWant
   EXPECT_TRUE(needed(5, smtp::OutcomeClass::kTemporary));
   EXPECT_FALSE(needed(3, smtp::OutcomeClass::kTemporary));
   EXPECT_FALSE(needed(5, smtp::OutcomeClass::kDelivered));
+  message.row.mutable_envelope()->set_release_us(absl::ToUnixMicros(AtHour(2)));
+  EXPECT_FALSE(needed(5, smtp::OutcomeClass::kTemporary));
+  EXPECT_TRUE(needed(7, smtp::OutcomeClass::kTemporary));
+  message.row.mutable_envelope()->clear_release_us();
   message.row.set_warned_us(1);
   EXPECT_FALSE(needed(5, smtp::OutcomeClass::kTemporary));
 }
