@@ -1,5 +1,5 @@
-// Fuzzes the tokens of return paths and unsubscribe links. A valid token has only one spelling apart
-// from its case, and a token for any address reads back as it was made.
+// Fuzzes the tokens of return paths and unsubscribe links. A valid token has only one spelling
+// apart from its case, and a token for any address reads back as it was made.
 #include <cstddef>
 #include <cstdint>
 #include <string>
