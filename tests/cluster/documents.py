@@ -18,7 +18,7 @@ from cases import expect, expect_equal  # noqa: E402
 DOCUMENTS = sorted([*harness.ROOT.glob("*.md"), *harness.ROOT.glob("docs/**/*.md")])
 BLOCK = re.compile(r"^\s*```\n(.*?)^\s*```", re.M | re.S)
 POLICY = re.compile(r"^(routes|relay_domains|mail_name|retry|postmaster_address)\b|"
-                    r"^(limits|destinations|next_hops|clients|suppressions) \{", re.M)
+                    r"^(limits|destinations|next_hops|clients|suppressions|streams|pools) \{", re.M)
 COMMAND = re.compile(r"^\s*(holdfast .*)$", re.M)
 
 
@@ -61,6 +61,9 @@ def command_exists(node, line):
         verbs.append(word)
     options = [word for word in words if word.startswith("--")]
     text = node.cli(*verbs, "--help").stdout
+    third = words[2:3] if len(verbs) == 2 else []
+    if third and f"\n  {third[0]} " in text.partition("Subcommands:")[2]:
+        text = node.cli(*verbs, *third, "--help").stdout
     for option in options:
         expect(option in text, f"holdfast {' '.join(verbs)} has no {option}:\n{text}")
 
