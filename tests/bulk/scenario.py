@@ -20,9 +20,15 @@ import bulk_world
 
 import cases
 import dkim_oracles
+import harness
 import reports_world
 from cases import expect, expect_equal
 
+sys.path.append(str(harness.ROOT / "tests" / "guides"))
+
+import guide  # noqa: E402
+
+GUIDES = ("mailings", "webhooks")
 UNKNOWN_EVERY = 100  # Below the 5 % at which a mailing pauses itself.
 RESETS = 20
 SECOND_LIST_MAX = 2000
@@ -53,6 +59,7 @@ class Scenario:
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", flush=True)
 
     def holdfast(self, *arguments, shown=LINES_SHOWN):
+        expect_equal(guide.undocumented(arguments, harness.ROOT / "docs/guides", GUIDES), [], "not in the guides")
         output = self.world.node.cli(*arguments, timeout=self.seconds).stdout
         command = shlex.join(arguments).replace(f"{self.world.folder}/", "")
         self.say(f"$ holdfast {command}" + "".join(f"\n    {line}" for line in output.splitlines()[:shown]))

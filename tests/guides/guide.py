@@ -84,6 +84,13 @@ def block(path: pathlib.Path, words: str) -> str:
     return found[0]
 
 
+def undocumented(arguments: tuple[str, ...], folder: pathlib.Path, pages: tuple[str, ...]) -> list[str]:
+    """The subcommand and the options of a `holdfast` command line that none of these pages mentions."""
+    text = "".join((folder / f"{page}.md").read_text() for page in pages)
+    verb = " ".join(word for word in arguments[:2] if not word.startswith("-"))
+    return [part for part in (verb, *(word for word in arguments if word.startswith("--"))) if part not in text]
+
+
 def read(path: pathlib.Path) -> Guide:
     text = path.read_text()
     guide = Guide(path.stem, {}, [], {}, read_promises(text))

@@ -30,6 +30,11 @@ import hosted_world
 import milter_rspamd
 from cases import expect, expect_equal
 
+sys.path.append(str(harness.ROOT / "tests" / "guides"))
+
+import guide  # noqa: E402
+
+GUIDES = ("backup-mx-hosting", "primary-outages", "redelivery")
 CONTACT = "noc@outside.test"
 CLIENTS = 12
 SPAM_EVERY = 100
@@ -60,6 +65,7 @@ class Scenario:
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", flush=True)
 
     def holdfast(self, *arguments):
+        expect_equal(guide.undocumented(arguments, harness.ROOT / "docs/guides", GUIDES), [], "not in the guides")
         output = self.world.node.cli(*arguments, timeout=self.seconds).stdout
         lines = output.splitlines()
         shown = lines if len(lines) <= LINES_SHOWN else [*lines[:LINES_SHOWN - 2], "...", lines[-1]]
