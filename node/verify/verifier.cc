@@ -152,10 +152,16 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
   probes_.Increment();
   // `policy` keeps `domain` alive.
   auto finish = [this, policy, &domain, facts = std::move(facts), plan = std::move(plan),
+                 was_current = parts_.tables.CheckCurrent().ok(),
                  done = std::move(done)](const RcptProbeResult& result) {
     VerificationFacts now_known = facts;
     now_known.distrusted |= parts_.outages.IsDistrusted(domain);
-    Learn(plan, result, &now_known);
+    // A node that is behind may not know of an outage. It must not remember a refusal, which it
+    // would repeat after it has caught up.
+    VerificationFacts learning = now_known;
+    learning.distrusted |= !was_current || !parts_.tables.CheckCurrent().ok();
+    Learn(plan, result, &learning);
+    now_known.check = learning.check;
     done(now_known, result);
   };
   parts_.apply.Post([this, primary = domain.primary, task, finish] {

@@ -1,10 +1,12 @@
 #include "tests/sim/mail_hosted.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/text.h"
 #include "node/control/pauses.h"
 #include "node/hosted/hosted_tables.h"
+#include "proto/record.pb.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::raft_test {
@@ -55,9 +57,8 @@ void MailHosted::Act(MailNode& node) {
   if (!node.level().Speaks(node::kTablesLevel)) return;
   has_level_ = true;
   if (!HostsSimDomain(node)) return Host(node);
-  if (healed_) return LiftPauses(node);
   AdvancePrimary(node);
-  AskRecipient(node);
+  if (!healed_) AskRecipient(node);
   if (phase_ == Phase::kRepaired && rng_.OneIn(10)) LiftPauses(node);
 }
 
@@ -98,6 +99,8 @@ void MailHosted::AdvancePrimary(MailNode& node) {
     case Phase::kKnownDown:
       return Enter(Phase::kEmpty, 5, 20);
     case Phase::kEmpty:
+      // In some runs it is repaired before the guard has decided.
+      if (!node.state().outages.StateOf(kSimPrimary)->paused() && !rng_.OneIn(400)) return;
       return Enter(Phase::kRepaired, 0, 0);
     case Phase::kRepaired:
       return;
@@ -123,16 +126,23 @@ void MailHosted::AskRecipient(MailNode& node) {
 
 void MailHosted::LiftPauses(MailNode& node) {
   const std::shared_ptr<const node::Pauses> pauses = node.state().policy.Current()->pauses();
-  if (pauses == nullptr || pauses->all().empty()) return;
+  if (pauses == nullptr) return;
+  const absl::Time now = node.clock().Now();
+  const auto pause = std::find_if(pauses->all().begin(), pauses->all().end(),
+                                  [now](const node::Pause& one) { return one.Holds(now); });
+  if (pause == pauses->all().end()) return;
+  record::Value ended;
+  ended.set_open(node::NewPause(&*pause, now, absl::ZeroDuration(), "repaired"));
   command::Command command;
   command::SetRecords& set = *command.mutable_set_records();
   set.set_actor("operator");
   set.set_verb("destination resume");
-  set.set_stamped_us(absl::ToUnixMicros(node.clock().Now()));
+  set.set_stamped_us(absl::ToUnixMicros(now));
   command::RecordChange& change = *set.add_changes();
   change.set_kind(std::string(node::kPauseKind));
-  change.set_name(pauses->all().front().mail.RecordName());
-  change.set_expected_version(pauses->all().front().version);
+  change.set_name(pause->mail.RecordName());
+  change.set_expected_version(pause->version);
+  change.set_value(ended.SerializeAsString());
   node.Decide(std::move(command),
               [this](const absl::Status& status) { counts_.pauses_lifted += status.ok(); });
 }
@@ -144,13 +154,14 @@ void MailHosted::CheckEvent(const queue::Event& event) const {
   parts_.shared.checker.Fail(format("{} exists, but bounces as unknown", ended->address));
 }
 
-void MailHosted::Repair() {
+void MailHosted::Heal() {
   healed_ = true;
-  Enter(Phase::kRepaired, 0, 0);
+  // An outage that the cluster has recorded takes its course.
+  if (phase_ != Phase::kKnownDown && phase_ != Phase::kEmpty) Enter(Phase::kRepaired, 0, 0);
 }
 
 std::string MailHosted::Unsettled() const {
-  std::string all;
+  std::string all = phase_ == Phase::kRepaired ? "" : "\n  the primary is not repaired";
   for (const auto& host : parts_.nodes) {
     MailNode* const node = WorkingNode(*host);
     if (node == nullptr) continue;

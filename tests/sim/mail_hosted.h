@@ -44,9 +44,9 @@ class MailHosted {
   MailHosted(Parts parts, uint64_t seed, bool skips_outage)
       : parts_(std::move(parts)), rng_(seed), skips_outage_(skips_outage) {}
 
-  // Acts until the run ends. Repair() is called when the other faults heal.
+  // Acts until the run ends. Heal() is called when the other faults heal.
   void Begin();
-  void Repair();
+  void Heal();
   // The lines that every new policy needs from now on; empty below the feature level.
   std::string Profile() const;
   // What is not so yet.

@@ -492,7 +492,7 @@ void NodeSim::Heal() {
   network_->Mend();
   network_->weather() = NetworkWeather();
   remotes_->Heal();
-  if (hosted_ != nullptr) hosted_->Repair();
+  if (hosted_ != nullptr) hosted_->Heal();
   if (levels_ != nullptr) levels_->Finish();
   for (const auto& node : nodes_) {
     node->pace() = NodePace();
