@@ -63,7 +63,7 @@ TEST(KeysTest, OrderIsDestinationThenDueTime) {
 
 TEST(KeysTest, EveryKeyReadsBack) {
   const UnitKey unit{testing::TestId(77), 12};
-  const ListKey place{UnitList::kHeld, 3, "x.test", 1, -1234567, unit};
+  const ListKey place{UnitList::kHeld, 3, "x.test", 1, -1234567, unit, {true, "news", "M1"}};
   EXPECT_EQ(DecodeListKey(EncodeListKey(place)), place);
   EXPECT_EQ(DecodeUnitKey(OpenUnitKey(unit)), unit);
   EXPECT_EQ(DecodeUnitKey(EndedUnitKey(unit)), unit);
