@@ -85,6 +85,9 @@ def steps(minutes: int, rounds: int) -> list[Step]:
                            "--messages", "100000"]),
         Step("two million recipients", ["/usr/bin/python3", "tests/interop/hosted_domains.py",
                                         "--addresses", "2000000"]),
+        Step("mailing", ["/usr/bin/python3", "tests/bulk/scenario.py", "--recipients", "200000"]),
+        Step("idempotency keys", ["/usr/bin/python3", "tests/bulk/idempotency.py", "--requests", "10000",
+                                  "--kills", "10", "--only", "repeats"]),
         Step("kept copies, full disk", ["/usr/bin/python3", "tests/cluster/kept_space.py"]),
         Step("each file on its own", ["ops/dev", "soak", "per-file"]),
         # Shared by some fifteen targets.
