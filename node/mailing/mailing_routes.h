@@ -1,6 +1,7 @@
 // node/mailing/mailing_routes.h
 // The routes under /v1/mailings; openapi.json describes them.
 // Lifetime: `mailings` and `keys` outlive the API server.
+// Threads: the handlers block, and run on the HTTP API's worker threads.
 #pragma once
 
 namespace holdfast::node {
