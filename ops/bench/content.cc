@@ -34,6 +34,25 @@ std::string Tail(const std::string& block, size_t bytes) {
   return tail + "\r\n";
 }
 
+// The id's line is the first: the sink compares content from it on.
+std::string OwnFields(const std::string& id, const std::string& sender,
+                      const std::string& recipient, absl::Time now) {
+  return format(
+      "{}: {}\r\nMessage-ID: <{}@load.test>\r\nDate: {}\r\nFrom: <{}>\r\nTo: <{}>\r\n"
+      "Subject: load {}\r\n",
+      kIdField, id, id, smtp::Rfc5322Date(now), sender, recipient, id);
+}
+
+Content Measured(Content content) {
+  uint32_t crc = 0;
+  for (const auto& piece : content.pieces) {
+    crc = Crc32c(*piece, crc);
+    content.bytes += piece->size();
+  }
+  content.digest = DigestText(crc);
+  return content;
+}
+
 }  // namespace
 
 std::string DigestText(uint32_t crc) { return format("{:08x}", crc); }
@@ -43,12 +62,7 @@ ContentMaker::ContentMaker(Random random)
 
 Content ContentMaker::Make(const std::string& id, const std::string& sender,
                            const std::string& recipient, uint64_t bytes, absl::Time now) const {
-  const std::string date = smtp::Rfc5322Date(now);
-  // The id's line is the first: the sink compares content from it on.
-  std::string header = format(
-      "{}: {}\r\nMessage-ID: <{}@load.test>\r\nDate: {}\r\nFrom: <{}>\r\nTo: <{}>\r\n"
-      "Subject: load {}\r\n\r\n",
-      kIdField, id, id, date, sender, recipient, id);
+  std::string header = OwnFields(id, sender, recipient, now) + "\r\n";
   uint64_t left = bytes > header.size() + 2 ? bytes - header.size() : 2;
   Content content;
   content.pieces.push_back(std::make_shared<const std::string>(std::move(header)));
@@ -65,13 +79,16 @@ Content ContentMaker::Make(const std::string& id, const std::string& sender,
   if (left > 0) {
     content.pieces.push_back(std::make_shared<const std::string>(Tail(*block_, left)));
   }
-  uint32_t crc = 0;
-  for (const auto& piece : content.pieces) {
-    crc = Crc32c(*piece, crc);
-    content.bytes += piece->size();
-  }
-  content.digest = DigestText(crc);
-  return content;
+  return Measured(std::move(content));
+}
+
+Content ContentMaker::Around(const std::string& id, const std::string& sender,
+                             const std::string& recipient, std::shared_ptr<const std::string> rest,
+                             absl::Time now) {
+  Content content;
+  content.pieces = {std::make_shared<const std::string>(OwnFields(id, sender, recipient, now)),
+                    std::move(rest)};
+  return Measured(std::move(content));
 }
 
 }  // namespace holdfast::bench

@@ -37,6 +37,10 @@ class ContentMaker {
   // At least the header (about 300 bytes) and one line, whatever `bytes` says; else exactly that.
   Content Make(const std::string& id, const std::string& sender, const std::string& recipient,
                uint64_t bytes, absl::Time now) const;
+  // The same header fields, followed by `rest`: further fields, an empty line and the body.
+  static Content Around(const std::string& id, const std::string& sender,
+                        const std::string& recipient, std::shared_ptr<const std::string> rest,
+                        absl::Time now);
 
  private:
   std::shared_ptr<const std::string> block_;  // Whole lines.

@@ -171,8 +171,14 @@ asio::awaitable<std::optional<uint64_t>> Load::NextMessage(Lane& lane) {
   co_return number;
 }
 
-uint64_t Load::SizeOf() {
-  return random_.Between(options_.size.min_bytes, options_.size.max_bytes);
+Content Load::ContentOf(const Try& attempt) {
+  const std::string& recipient = attempt.recipients.front();
+  if (const auto& given = options_.contents; !given.empty()) {
+    return ContentMaker::Around(attempt.id, options_.sender, recipient,
+                                given[attempt.number % given.size()], attempt.at);
+  }
+  const uint64_t bytes = random_.Between(options_.size.min_bytes, options_.size.max_bytes);
+  return content_.Make(attempt.id, options_.sender, recipient, bytes, attempt.at);
 }
 
 void Load::NextTarget(Lane& lane) const { lane.target = (lane.target + 1) % targets_.size(); }
@@ -263,8 +269,7 @@ asio::awaitable<bool> Load::Connect(Lane& lane) {
 }
 
 asio::awaitable<void> Load::Offer(Lane& lane, Try& attempt) {
-  const Content content =
-      content_.Make(attempt.id, options_.sender, attempt.recipients.front(), SizeOf(), attempt.at);
+  const Content content = ContentOf(attempt);
   attempt.bytes = content.bytes;
   attempt.digest = content.digest;
   smtp::Transaction transaction;

@@ -91,7 +91,7 @@ class Load {
   void Note(const Try& attempt, const std::string& recipient, OfferEnd end,
             const std::string& target, std::string answer);
   smtp::ConnectionOptions ConnectOptions() const;
-  uint64_t SizeOf();
+  Content ContentOf(const Try& attempt);
   void NextTarget(Lane& lane) const;
 
   const asio::any_io_executor executor_;

@@ -2,12 +2,16 @@
 
 #include <CLI/CLI.hpp>
 #include <charconv>
+#include <fstream>
 #include <functional>
+#include <iterator>
 #include <map>
+#include <sstream>
 #include <utility>
 
 #include "base/text.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/data_framing.h"
 
 namespace holdfast::bench {
 namespace {
@@ -100,6 +104,44 @@ void AddMessages(CLI::App& app, LoadOptions& options) {
       ->capture_default_str();
 }
 
+// With CRLF at the end of every line.
+std::string ReadLines(const char* option, const std::string& path) {
+  std::ostringstream bytes;
+  bytes << std::ifstream(path, std::ios::binary).rdbuf();
+  if (!bytes) throw CLI::ValidationError(option, format("{} is empty or cannot be read", path));
+  std::string_view text = bytes.view();
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  smtp::ContentScanner scanner(smtp::BareLineEnds::kNormalise);
+  std::string lines;
+  scanner.Feed(text, &lines);
+  scanner.Finish(&lines);
+  if (!scanner.facts().ends_with_crlf) lines += "\r\n";
+  return lines;
+}
+
+void AddInputFiles(CLI::App& app, LoadOptions& options) {
+  app.add_option_function<std::vector<std::string>>(
+      "--content",
+      [&options](const std::vector<std::string>& paths) {
+        for (const std::string& path : paths) {
+          options.contents.push_back(
+              std::make_shared<const std::string>(ReadLines("--content", path)));
+        }
+      },
+      "files with MIME header fields, an empty line and a body, sent in turn; overrides --size");
+  app.add_option_function<std::string>(
+         "--domain-file",
+         [&options](const std::string& path) {
+           std::istringstream words(ReadLines("--domain-file", path));
+           options.domains.assign(std::istream_iterator<std::string>(words), {});
+           if (options.domains.empty()) {
+             throw CLI::ValidationError("--domain-file", format("{} names no domain", path));
+           }
+         },
+         "like --domain, with one domain on each line")
+      ->excludes("--domain");
+}
+
 CLI::App* AddLoad(CLI::App& app, LoadOptions& options) {
   CLI::App* const load = app.add_subcommand("load", "sends messages and records what was promised");
   load->add_option_function<std::vector<std::string>>(
@@ -119,6 +161,7 @@ CLI::App* AddLoad(CLI::App& app, LoadOptions& options) {
       ->check(CLI::Range(1, 10000))
       ->capture_default_str();
   AddMessages(*load, options);
+  AddInputFiles(*load, options);
   load->add_option("--messages-per-connection", options.messages_per_connection,
                    "then a new connection, to the next target")
       ->check(CLI::Range(1, 1000000))
@@ -166,6 +209,12 @@ CLI::App* AddSink(CLI::App& app, SinkOptions& options) {
           "--delay", [&options](uint64_t ms) { options.delay = absl::Milliseconds(ms); },
           "milliseconds before the answer to the dot")
       ->check(CLI::Range(0, 3600000));
+  sink->add_option_function<uint64_t>(
+          "--latency", [&options](uint64_t ms) { options.latency = absl::Milliseconds(ms); },
+          "milliseconds before every answer, like a network's round trip")
+      ->check(CLI::Range(0, 10000));
+  sink->add_option("--certificate", options.certificate_file,
+                   "PEM file with a certificate and its key: STARTTLS is offered");
   sink->add_option("--silent-percent", options.silent_percent,
                    "of transactions get no answer to the dot, and a close; never mail from <>")
       ->check(percent);

@@ -1,7 +1,7 @@
 // ops/bench/options.h
 // The command line of holdfast-bench: what `load`, `sink` and `account` were told.
 //
-// Threads: values; parsing is pure but for the texts that it prints.
+// Threads: values; parsing prints texts, and reads the files of --content and --domain-file.
 // Errors:  wrong usage is a text that says what was expected, and exit code 2.
 #pragma once
 
@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -48,6 +49,8 @@ struct LoadOptions {
   std::optional<absl::Duration> duration;
   double rate = 0;  // Messages a second; 0: as fast as the answers come.
   SizeRange size;
+  // Sent in turn after our own header fields, instead of generated text. Lines end with CRLF.
+  std::vector<std::shared_ptr<const std::string>> contents;
   size_t recipients = 1;  // Of each message.
   size_t messages_per_connection = 100;
   bool plain = false;  // One command at a time, whatever PIPELINING says.
@@ -76,7 +79,9 @@ struct SinkOptions {
   double defer_percent = 0;
   // Deferred recipients are taken once the sink has run for so long.
   absl::Duration defer_for = absl::InfiniteDuration();
-  absl::Duration delay;  // Before the answer to the dot.
+  absl::Duration delay;          // Before the answer to the dot.
+  absl::Duration latency;        // Before every answer, and before the TLS handshake.
+  std::string certificate_file;  // With its key. Empty: STARTTLS is not offered.
   double silent_percent = 0;
   Stall stall = Stall::kNone;
   std::optional<uint64_t> expected;  // Ends by itself once so many recipients were accepted.

@@ -115,10 +115,11 @@ std::string SinkText(const SinkCounts& counts) {
 std::string SinkJson(const SinkCounts& counts) {
   return format(
       R"({{"messages":{},"copies":{},"notices":{},"rejected":{},"deferred":{},"silent":{},)"
-      R"("bytes":{},"connections":{}}})"
+      R"("bytes":{},"connections":{},"handshakes":{},"resumed":{},"encrypted":{},"signed":{}}})"
       "\n",
       counts.messages, counts.copies, counts.notices, counts.rejected, counts.deferred,
-      counts.silent, counts.bytes, counts.connections);
+      counts.silent, counts.bytes, counts.connections, counts.handshakes, counts.resumed,
+      counts.encrypted, counts.with_signature);
 }
 
 std::string AccountText(const Account& account) {

@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "base/text.h"
 #include "ops/bench/content.h"
+#include "ops/bench/delayed_transport.h"
 #include "ops/bench/notice.h"
 #include "smtp/stream/no_throw.h"
 #include "smtp/stream/tcp_stream.h"
@@ -27,10 +28,10 @@ constexpr size_t kNoticeBytesMax = 2 * 1024 * 1024;
 constexpr uint64_t kMessageBytesMax = uint64_t{1} << 31;
 constexpr absl::Duration kAcceptPause = absl::Milliseconds(100);
 
-smtp::SessionOptions OptionsOfSessions() {
+smtp::SessionOptions OptionsOfSessions(bool starttls) {
   smtp::SessionOptions options;
   options.hostname = "sink.test";
-  options.starttls_offered = false;
+  options.starttls_offered = starttls;
   options.limits.message_bytes_max = kMessageBytesMax;
   options.limits.recipients_max = 10000;
   options.limits.session_timeout = absl::Hours(24 * 365);
@@ -56,6 +57,7 @@ class Sink::Arriving final : public smtp::Submission {
     std::string_view bytes = *chunk;
     if (!begun_) {
       begun_ = true;
+      signed_ = bytes.substr(0, bytes.find("\r\n\r\n")).find("\nDKIM-Signature:") != bytes.npos;
       bytes.remove_prefix(std::min(trace_header_bytes_, bytes.size()));
       // Above our first field are the trace fields of hops, which differ.
       if (std::optional<FoundId> found = FindId(bytes)) {
@@ -77,6 +79,8 @@ class Sink::Arriving final : public smtp::Submission {
     if (id_.empty()) id_ = facts.message_id;
     absl::Status answer = co_await sink_.Answer(*envelope_, facts.bytes, Records());
     if (!answer.ok()) co_return answer;
+    sink_.counts_.with_signature += signed_ ? 1 : 0;
+    sink_.counts_.encrypted += envelope_->client.tls.active ? 1 : 0;
     co_return queue_id_;
   }
 
@@ -105,6 +109,7 @@ class Sink::Arriving final : public smtp::Submission {
   const std::string queue_id_;
   size_t trace_header_bytes_ = 0;
   bool begun_ = false;
+  bool signed_ = false;
   bool compared_ = false;
   std::string id_;
   uint32_t crc_ = 0;
@@ -128,6 +133,9 @@ Sink::Sink(asio::any_io_executor executor, const SinkOptions& options, const Clo
 Sink::~Sink() = default;
 
 absl::StatusOr<smtp::Endpoint> Sink::Start(const smtp::Endpoint& listen) {
+  if (const std::string& file = options_.certificate_file; !file.empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(tls_, smtp::TlsContext::LoadServer({file, file}));
+  }
   const tcp::endpoint address = smtp::ToAsio(listen);
   error_code error;
   acceptor_.open(address.protocol(), error);
@@ -175,20 +183,27 @@ void Sink::OnConnection(tcp::socket socket) {
   client.port = endpoint.port;
   client.roles.trusted = true;
   const smtp::SessionServices services{this, this, this, &clock_};
+  auto transport = MakeDelayedTransport(smtp::MakeTcpTransport(std::move(socket)), options_.latency,
+                                        [this](const smtp::TlsFacts& tls) {
+                                          ++counts_.handshakes;
+                                          counts_.resumed += tls.resumed ? 1 : 0;
+                                        });
+  client.listener = transport->local();
+  const Ends ends = EndsOf(client);
   auto session = std::make_shared<smtp::Session>(
-      smtp::MakeTcpStream(std::move(socket), smtp::SessionStreamOptions()), services,
-      OptionsOfSessions(), std::move(client), nullptr);
-  sessions_[endpoint] = {counts_.connections, session};
-  asio::co_spawn(executor_, Serve(endpoint, std::move(session)), [](std::exception_ptr failed) {
+      std::make_unique<smtp::Stream>(std::move(transport), smtp::SessionStreamOptions()), services,
+      OptionsOfSessions(tls_ != nullptr), std::move(client), tls_);
+  sessions_[ends] = {counts_.connections, session};
+  asio::co_spawn(executor_, Serve(ends, std::move(session)), [](std::exception_ptr failed) {
     if (failed != nullptr) std::rethrow_exception(failed);
   });
 }
 
-asio::awaitable<void> Sink::Serve(smtp::Endpoint client, std::shared_ptr<smtp::Session> session) {
+asio::awaitable<void> Sink::Serve(Ends ends, std::shared_ptr<smtp::Session> session) {
   const absl::Status ended = co_await session->Run();
   (void)ended;  // However it ended, what was accepted is recorded.
   // The client may have come again from the same port before we noticed its end.
-  const auto found = sessions_.find(client);
+  const auto found = sessions_.find(ends);
   if (found != sessions_.end() && found->second.session == session) sessions_.erase(found);
   room_.cancel();
   if (stopping_ && sessions_.empty()) deadline_.cancel();
@@ -214,7 +229,7 @@ void Sink::AbortAll() {
 
 absl::StatusOr<std::unique_ptr<smtp::Submission>> Sink::Begin(
     std::shared_ptr<const smtp::Envelope> envelope) {
-  const auto found = sessions_.find({envelope->client.address, envelope->client.port});
+  const auto found = sessions_.find(EndsOf(envelope->client));
   const uint64_t connection = found == sessions_.end() ? 0 : found->second.number;
   return std::make_unique<Arriving>(*this, std::move(envelope), connection, ++transactions_);
 }
@@ -266,7 +281,7 @@ asio::awaitable<absl::Status> Sink::Answer(const smtp::Envelope& envelope, uint6
     // A notice that stalls is as if it had not come: it will come again.
     if (!null_sender) Write(records);
     if (stalls) co_await Wait(absl::InfiniteDuration());
-    const auto found = sessions_.find({envelope.client.address, envelope.client.port});
+    const auto found = sessions_.find(EndsOf(envelope.client));
     if (found != sessions_.end()) found->second.session->Abort();
     co_return absl::CancelledError("left without an answer");
   }

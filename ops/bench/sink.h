@@ -22,6 +22,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -48,6 +49,10 @@ struct SinkCounts {
   uint64_t silent = 0;  // Transactions.
   uint64_t bytes = 0;   // Of accepted content.
   uint64_t connections = 0;
+  uint64_t handshakes = 0;  // Of TLS, including the resumed ones.
+  uint64_t resumed = 0;
+  uint64_t encrypted = 0;       // Accepted messages that came inside TLS.
+  uint64_t with_signature = 0;  // Those with a DKIM-Signature field, which is not verified.
 
   uint64_t arrived() const { return copies + notices; }
 };
@@ -79,6 +84,10 @@ class Sink final : public smtp::MessageSink,
 
  private:
   class Arriving;
+  using Ends = std::pair<smtp::Endpoint, smtp::Endpoint>;  // The client's, and ours.
+  static Ends EndsOf(const smtp::ClientFacts& client) {
+    return {{client.address, client.port}, client.listener};
+  }
   struct Entry {
     uint64_t number = 0;
     std::shared_ptr<smtp::Session> session;
@@ -86,7 +95,7 @@ class Sink final : public smtp::MessageSink,
 
   asio::awaitable<void> Accept();
   void OnConnection(boost::asio::ip::tcp::socket socket);
-  asio::awaitable<void> Serve(smtp::Endpoint client, std::shared_ptr<smtp::Session> session);
+  asio::awaitable<void> Serve(Ends ends, std::shared_ptr<smtp::Session> session);
   // The answer to the dot of what has arrived.
   asio::awaitable<absl::Status> Answer(const smtp::Envelope& envelope, uint64_t bytes,
                                        std::vector<Record> records);
@@ -103,14 +112,15 @@ class Sink final : public smtp::MessageSink,
   const SinkRules rules_;
   const absl::Duration begun_;
 
+  std::shared_ptr<const smtp::TlsContext> tls_;  // May be null.
   boost::asio::ip::tcp::acceptor acceptor_;
   std::set<boost::asio::steady_timer*> waits_;  // Of Wait(), for Stop() to end.
   boost::asio::steady_timer deadline_;
   boost::asio::steady_timer room_;  // Cancelled when a session ends: another one may be accepted.
   bool stopping_ = false;
-  std::map<smtp::Endpoint, Entry> sessions_;  // By the client's address and port.
-  uint64_t transactions_ = 0;                 // Begun.
-  uint64_t dots_ = 0;                         // That came to their dot.
+  std::map<Ends, Entry> sessions_;
+  uint64_t transactions_ = 0;  // Begun.
+  uint64_t dots_ = 0;          // That came to their dot.
   SinkCounts counts_;
   absl::Status record_failure_;
 };

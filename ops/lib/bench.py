@@ -15,6 +15,7 @@ import time
 from types import ModuleType
 from typing import Any
 
+import bench_campaign
 import bench_hosted
 import bench_idle
 import bench_latency
@@ -47,7 +48,7 @@ OPTIONS = {
     "queued": "messages",
     "mbit": "each node's uplink, in Mbit/s",
     "round-trip": "milliseconds between two nodes; 1 adds no delay",
-    "domains": "hosted domains",
+    "domains": "hosted domains, or recipient domains",
     "addresses": "recipients of all hosted domains together, or rows of the suppression table",
     "recipients": "of the mailing",
     "relayed": "messages before the second measurement",
@@ -65,6 +66,12 @@ class Measurement:
 
 MAIL = {"messages": 10_000, "bytes": 1024, "sessions": 50, "connections-out": 50}
 MEASUREMENTS = {
+    "campaign": Measurement(bench_campaign, "signed, encrypted, full-size mail to many domains, beside Postfix",
+                            {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
+                            switches=(("profile", "one run without Postfix, with CPU time by part"),
+                                      ("peer-tls", "also three nodes with TLS between them"),
+                                      ("uncompressed", "also nodes that do not compress bodies"),
+                                      ("no-postfix", "leave Postfix out"))),
     "relay": Measurement(bench_relay, "one node and three nodes beside Postfix: rates, ratios and CPU time",
                          {"nodes": 3, **MAIL, "bytes": (1024, 10240), "runs": 3},
                          switches=(("features", "what history and DKIM signatures cost, without Postfix"),)),

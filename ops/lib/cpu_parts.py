@@ -24,7 +24,15 @@ PARTS = tuple((part, re.compile(pattern)) for part, pattern in (
                 r"|^boost::asio::detail::(epoll_|reactive_|socket_|scheduler)"),
     ("malloc", r"malloc|^(__libc_|_int_|c)?free|^(calloc|realloc|operator (new|delete)|je_|unlink_chunk|systrim)"),
     ("log lines", r"spdlog|^holdfast::(node::)?Log"),
-    ("TLS, hashes", r"\[lib(ssl|crypto)"),
+    ("DKIM signature", r"^holdfast::smtp::DkimKey::"),
+    ("DKIM hashes", r"^holdfast::smtp::(Dkim|Relaxed|SelectFields)"),
+    ("TLS handshakes", r"^(SSL_(connect|accept|do_handshake|new|free)|X509_|OSSL_DECODER|ASN1_|EVP_PKEY_(derive|gen))"
+                       r"|^holdfast::smtp::TlsSession"),
+    ("TLS records", r"^SSL_(read|write)"),
+    ("compression", r"\[liblz4"),
+    ("content scans", r"^holdfast::smtp::(ContentScanner|Data(De|En)coder)"),
+    ("rendering", r"^holdfast::smtp::(MessageTemplate|MessageRenderer|WriteMessage|PartWriter|AppendQuoted|Evaluator)"),
+    ("DNS", r"\[libunbound|^holdfast::smtp::\w*(Resolver|Unbound)"),
     ("gRPC", r"\[lib(grpc|gpr|upb|address_sorting)|^grpc|^holdfast::(peer::Peer::|raft::(Grpc|ServedCalls|Watchdog))"),
     ("protobuf", r"^google::protobuf|\[libprotobuf"
                  r"|^holdfast::(admin|command|config|peer|peer_call|queue::rows|snapshot)::"),
@@ -36,9 +44,9 @@ PARTS = tuple((part, re.compile(pattern)) for part, pattern in (
     ("Raft", r"^holdfast::raft::(?!Watched|Engine::|WriteFile|MoveFile)"),
     ("state machine, scheduler", r"^holdfast::queue::"),
     ("replay guard", r"^holdfast::node::(\w*Replay|RecentSubmissions|Fingerprint|ConfirmBatch|SeenMessage)"),
-    ("SMTP", r"^holdfast::smtp::"),
+    ("SMTP", r"^holdfast::smtp::(?!N_|Classify)"),
     ("attempts", r"^holdfast::node::(\w*Attempt|GroupDuties|Recorder|OutcomeWriter|\w*Slot|Intent|LeaderLease)"),
-    ("node, rest", r"^holdfast::(?!raft::)"),
+    ("node, rest", r"^holdfast::(?!raft::|smtp::)"),
 ))
 
 

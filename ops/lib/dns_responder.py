@@ -5,6 +5,7 @@
 A name that it was not told about does not exist.
 """
 
+import contextlib
 import dataclasses
 import ipaddress
 import socket
@@ -14,6 +15,7 @@ import threading
 NOERROR, SERVFAIL, NXDOMAIN = 0, 2, 3
 A, NS, CNAME, SOA, PTR, MX, TXT, AAAA, TLSA = 1, 2, 5, 6, 12, 15, 16, 28, 52
 TTL_SECONDS = 60
+SO_RCVBUFFORCE = 33
 
 
 @dataclasses.dataclass(frozen=True)
@@ -88,9 +90,12 @@ class Responder:
 
     def __init__(self, answers, address="127.0.0.1", port=0, ttl=TTL_SECONDS):
         self._answers = answers
-        self._ttl = ttl
+        self.ttl = ttl
         self._asked = []
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        # Hundreds of questions may arrive at once. Only root may exceed the system's limit.
+        with contextlib.suppress(PermissionError):
+            self._socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 4 << 20)
         self._socket.bind((address, port))
         self._thread = threading.Thread(target=self._run)
 
@@ -117,7 +122,7 @@ class Responder:
             packet, peer = self._socket.recvfrom(4096)
             if not packet:
                 return
-            name, reply = reply_to(packet, self._answers, self._ttl)
+            name, reply = reply_to(packet, self._answers, self.ttl)
             self._asked.append(name)
             if reply:
                 self._socket.sendto(reply, peer)

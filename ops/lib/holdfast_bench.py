@@ -80,15 +80,16 @@ class LoadInBackground:
 class Sink:
     """A sink on a port of the kernel's choice: sink.port, sink.record, sink.directory (for others' files too)."""
 
-    def __init__(self, *arguments, directory=None):
+    def __init__(self, *arguments, directory=None, enter=()):
+        """`enter`: what its command line begins with, as in netns.Host."""
         self._own_directory = directory is None
         self.directory = pathlib.Path(directory or tempfile.mkdtemp(prefix="holdfast-sink-", dir="/tmp"))
         self.record = self.directory / "sink.txt"
         self._read_bytes = self._read_lines = 0
         port_file = self.directory / "sink.port"
         self._process = subprocess.Popen(
-            [program(), "sink", "--record", str(self.record), "--port-file", str(port_file), "--quiet", "--output",
-             "json", *arguments], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            [*enter, program(), "sink", "--record", str(self.record), "--port-file", str(port_file), "--quiet",
+             "--output", "json", *arguments], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         try:
             cases.wait_until(lambda: port_file.exists() or self._process.poll() is not None, START_SECONDS,
                              "the sink listens", poll=0.01)

@@ -20,6 +20,7 @@ import harness
 import postfix
 
 SENDER_DOMAIN = "back.test"  # Of holdfast-bench's messages.
+DNS_TTL_SECONDS = 3600
 
 
 class Relay(Protocol):
@@ -81,10 +82,11 @@ def without_history(count: int, options: harness.NodeOptions) -> Holdfast:
 class Signing(Holdfast):
     """It signs each message with a key of 2048 bits, as its sender's domain has it in DNS."""
 
-    def __init__(self, count: int, options: harness.NodeOptions) -> None:
+    def __init__(self, count: int, options: harness.NodeOptions,
+                 zone: dict[str, dns_responder.Answer] | None = None) -> None:
         self._directory = tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")
         self._secrets = pathlib.Path(self._directory.name) / "secrets.key"
-        self._zone: dict[str, dns_responder.Answer] = {}
+        self._zone = dict(zone or {})
         self._dns = dns_responder.Responder(self._zone, ttl=1)
         extra = (f"{options.node_extra}secrets_key_file: {harness.text_string(str(self._secrets))}\n"
                  f'resolver {{ forwarders: "127.0.0.1:{self._dns.port}" }}\n')
@@ -100,6 +102,7 @@ class Signing(Holdfast):
         self._zone[record["name"]] = dns_responder.Answer(records=((dns_responder.TXT, record["value"]),))
         cases.wait_until(lambda: node.dkim_check(SENDER_DOMAIN)[0]["state"] == "signing", 60,
                          "the key signs", poll=0.3)
+        self._dns.ttl = DNS_TTL_SECONDS
         return self
 
     def __exit__(self, *reason: Any) -> None:
@@ -113,8 +116,8 @@ class Postfix:
 
     title = "Postfix"
 
-    def __init__(self, sink_port: int) -> None:
-        self._postfix = postfix.Postfix(sink_port)
+    def __init__(self, sink_port: int, extra: str = "", services: str = "") -> None:
+        self._postfix = postfix.Postfix(sink_port, extra, services)
         self.ports = [self._postfix.port]
 
     def __enter__(self) -> "Postfix":

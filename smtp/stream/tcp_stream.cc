@@ -214,8 +214,12 @@ Endpoint FromAsio(const tcp::endpoint& endpoint) {
   return {IpAddress::V6(octets), endpoint.port()};
 }
 
+std::unique_ptr<Transport> MakeTcpTransport(tcp::socket socket) {
+  return std::make_unique<TcpTransport>(std::move(socket));
+}
+
 std::unique_ptr<Stream> MakeTcpStream(tcp::socket socket, const StreamOptions& options) {
-  return std::make_unique<Stream>(std::make_unique<TcpTransport>(std::move(socket)), options);
+  return std::make_unique<Stream>(MakeTcpTransport(std::move(socket)), options);
 }
 
 asio::awaitable<absl::StatusOr<std::unique_ptr<Stream>>> ConnectTcp(asio::any_io_executor executor,

@@ -19,6 +19,7 @@
 namespace holdfast::smtp {
 
 // `socket` is connected.
+std::unique_ptr<Transport> MakeTcpTransport(asio::ip::tcp::socket socket);
 std::unique_ptr<Stream> MakeTcpStream(asio::ip::tcp::socket socket,
                                       const StreamOptions& options = {});
 

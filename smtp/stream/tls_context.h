@@ -34,6 +34,7 @@ struct TlsFacts {
   // HostDemand wants. Always false on the server side, which asks for no certificate.
   bool verified = false;
   std::string verify_error;  // OpenSSL's reason when the peer has a certificate and !verified.
+  bool resumed = false;      // The handshake resumed an earlier session.
 };
 
 struct TlsServerOptions {

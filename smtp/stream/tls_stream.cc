@@ -138,6 +138,7 @@ absl::Status TlsLayer::Prepare(const std::string& server_name) {
 void TlsLayer::LearnFacts(bool is_server) {
   SSL* ssl = impl_->ssl();
   facts_.active = true;
+  facts_.resumed = SSL_session_reused(ssl) == 1;
   facts_.version = SSL_get_version(ssl);
   const char* cipher = SSL_get_cipher_name(ssl);
   facts_.cipher = cipher != nullptr ? cipher : "";
