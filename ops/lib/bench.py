@@ -15,6 +15,7 @@ import time
 from types import ModuleType
 from typing import Any
 
+import bench_body_hash
 import bench_campaign
 import bench_hosted
 import bench_idle
@@ -75,6 +76,8 @@ MEASUREMENTS = {
     "relay": Measurement(bench_relay, "one node and three nodes beside Postfix: rates, ratios and CPU time",
                          {"nodes": 3, **MAIL, "bytes": (1024, 10240), "runs": 3},
                          switches=(("features", "what history and DKIM signatures cost, without Postfix"),)),
+    "body-hash": Measurement(bench_body_hash, "the DKIM body hash beside plain SHA-256", {"bytes": 2_000_000},
+                             ("//tests/bench:body_hash",)),
     "profile": Measurement(bench_profile, "CPU time a message by part, system calls, entries, syncs and frames",
                            {"nodes": 3, **MAIL, "messages": 20_000}),
     "latency": Measurement(bench_latency, "wait for a 250 at a quarter of the highest rate",

@@ -55,13 +55,13 @@ class Nodes(relays.Signing):
 
     def __init__(self, count: int, zone: dict[str, dns_responder.Answer], *, peer_tls: bool = False,
                  compress: bool = True) -> None:
-        policy = (f'next_hops {{ host: "*.test" connections_max: {CONNECTIONS} '
-                  f"messages_per_connection_max: {MESSAGES_PER_CONNECTION} }}\n")
-        super().__init__(count, harness.NodeOptions(connections_per_destination_max=CONNECTIONS, policy_extra=policy,
-                                                    expiry="5h"), zone)
+        super().__init__(count, harness.NodeOptions(connections_per_destination_max=CONNECTIONS, expiry="5h"), zone)
+        limits = f"connections_per_next_hop_max: {CONNECTIONS} messages_per_connection_max: {MESSAGES_PER_CONNECTION}"
         self._api_port = harness.free_port()
         self._key = ""
         for number, node in enumerate(self.nodes, 1):
+            policy = node.directory / "policy.textproto"
+            policy.write_text(policy.read_text().replace("limits {", f"limits {{ {limits}"))
             text = node.config.read_text()
             if number == 1:
                 text += f'api {{ address: "127.0.0.1:{self._api_port}" }}\n'

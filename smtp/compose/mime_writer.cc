@@ -9,6 +9,7 @@
 #include "base/characters.h"
 #include "base/utf8.h"
 #include "smtp/compose/header_writer.h"
+#include "smtp/compose/quoted_text.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
@@ -90,46 +91,6 @@ std::string FilenameParameter(std::string_view name) {
     }
   }
   return out;
-}
-
-// One line without its end. This is the hot loop of a mailing, so it copies runs of characters,
-// which smtp/mime's incremental encoder cannot.
-void AppendQuotedLine(std::string_view line, std::string& out) {
-  // A blank at the end of a line is encoded.
-  const size_t plain_end = !line.empty() && IsBlank(line.back()) ? line.size() - 1 : line.size();
-  size_t room = kPartColumnsMax - 1;  // The last column is for the soft break.
-  for (size_t at = 0; at < line.size();) {
-    const size_t limit = std::min(plain_end, at + room);
-    const char* const text = line.data();
-    size_t end = at;
-    while (end < limit && text[end] >= ' ' && text[end] <= '~' && text[end] != '=') ++end;
-    if (end > at) {
-      out.append(text + at, end - at);
-      room -= end - at;
-      at = end;
-    } else if (room >= 3) {
-      out.append(HexEscape('=', text[at++]).data(), 3);
-      room -= 3;
-    } else {
-      out += "=\r\n";
-      room = kPartColumnsMax - 1;
-    }
-  }
-}
-
-// CRLF, LF and CR each end a line.
-void AppendQuotedText(std::string_view text, std::string& out) {
-  out.reserve(out.size() + text.size() + text.size() / 4);
-  size_t lf = text.find('\n');
-  size_t cr = text.find('\r');
-  for (size_t at = 0; at < text.size();) {
-    if (lf < at) lf = text.find('\n', at);
-    if (cr < at) cr = text.find('\r', at);
-    const size_t end = std::min({lf, cr, text.size()});
-    AppendQuotedLine(text.substr(at, end - at), out);
-    if (end < text.size()) out += "\r\n";
-    at = end + (end == cr && lf == cr + 1 ? 2 : 1);
-  }
 }
 
 class PartWriter {

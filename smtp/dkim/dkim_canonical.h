@@ -33,7 +33,11 @@ class RelaxedBody {
 
  private:
   void Put(std::string_view text);
-  void PutLineEnds();
+  void Flush();
+  // Writes the line ends and the blank that were held back.
+  void BeginWord();
+  // For short input, and for the edges of what the vectorized code takes.
+  void FeedBytewise(std::string_view bytes);
 
   const Sink sink_;
   std::string out_;         // Buffered for the sink.

@@ -79,5 +79,29 @@ TEST(DkimCanonicalTest, ManyEmptyLinesTakeNoMemory) {
   EXPECT_LT(longest, 64u << 10);
 }
 
+// Pieces of one byte take the scalar path.
+TEST(DkimCanonicalTest, TheVectorizedPathEqualsTheScalarOne) {
+  const std::string_view tokens[] = {" ", "\t", "\r\n", "w", "\xE4", "\r", "\n"};
+  for (uint64_t seed = 0; seed < 600; ++seed) {
+    Random random(seed);
+    std::string body;
+    while (body.size() < (seed % 50 == 0 ? 20'000 : 700)) {
+      const bool may_be_bare = seed % 4 == 1 && random.OneIn(50);
+      const std::string_view token = tokens[random.Below(may_be_bare ? 7 : 5)];
+      for (size_t i = random.OneIn(40) ? random.Below(150) : 1; i > 0; --i) body += token;
+    }
+    const auto in_pieces = [&body](size_t bytes) {
+      std::string out;
+      RelaxedBody relaxed([&out](std::string_view text) { out.append(text); });
+      for (size_t at = 0; at < body.size(); at += bytes) relaxed.Feed(body.substr(at, bytes));
+      relaxed.Finish();
+      return out;
+    };
+    const std::string scalar = in_pieces(1);
+    ASSERT_EQ(Relaxed(body), scalar) << seed;
+    ASSERT_EQ(in_pieces(random.Between(100, 400)), scalar) << seed;
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::smtp

@@ -17,9 +17,15 @@ bool DkimContent::Take(std::string_view bytes) {
 }
 
 bool DkimContent::Feed(std::string_view piece) {
-  normal_.clear();
-  lines_.Feed(piece, &normal_);
-  return Take(normal_);
+  while (!piece.empty()) {
+    // Little of the body is read with the header, and the copy stays in the processor's cache.
+    const std::string_view slice = piece.substr(0, header_.ended() ? 16 << 10 : 1 << 10);
+    piece.remove_prefix(slice.size());
+    normal_.clear();
+    lines_.Feed(slice, &normal_);
+    if (!Take(normal_)) return false;
+  }
+  return true;
 }
 
 absl::Status DkimContent::Finish() {

@@ -13,7 +13,7 @@
 //
 // Threads: belongs to one conversation.
 // Errors:  kInvalidArgument: the message cannot be signed.
-// Limits:  holds the header section and the current chunk in memory.
+// Limits:  holds the header section and at most 32 KiB of the body in memory.
 #pragma once
 
 #include <absl/time/time.h>

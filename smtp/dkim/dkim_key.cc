@@ -44,11 +44,17 @@ std::string WithoutBlanks(std::string_view text) {
   return out;
 }
 
+// With EVP_sha256() OpenSSL would search its providers at each use.
+const EVP_MD* Sha256Method() {
+  static const EVP_MD* const kMethod = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  return kMethod;
+}
+
 std::string Sha256(std::string_view text) {
   std::string hash(EVP_MAX_MD_SIZE, '\0');
   unsigned int size = 0;
   HOLDFAST_CHECK(EVP_Digest(text.data(), text.size(), reinterpret_cast<unsigned char*>(hash.data()),
-                            &size, EVP_sha256(), nullptr) == 1)
+                            &size, Sha256Method(), nullptr) == 1)
       << "SHA-256";
   hash.resize(size);
   return hash;
@@ -181,7 +187,7 @@ bool DkimKey::is_ed25519() const { return EVP_PKEY_get_base_id(key_->pkey) == EV
 absl::StatusOr<std::string> DkimKey::Sign(std::string_view text) const {
   const DigestContext context(EVP_MD_CTX_new());
   // RFC 8463 3: Ed25519 signs the SHA-256 hash as if that were the text.
-  const EVP_MD* const digest = is_ed25519() ? nullptr : EVP_sha256();
+  const EVP_MD* const digest = is_ed25519() ? nullptr : Sha256Method();
   const std::string hash = is_ed25519() ? Sha256(text) : "";
   if (is_ed25519()) text = hash;
   const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
@@ -231,7 +237,7 @@ struct DkimBodyHash::Digest {
 
 DkimBodyHash::DkimBodyHash() : digest_(std::make_unique<Digest>()) {
   HOLDFAST_CHECK(digest_->context != nullptr &&
-                 EVP_DigestInit_ex(digest_->context.get(), EVP_sha256(), nullptr) == 1)
+                 EVP_DigestInit_ex(digest_->context.get(), Sha256Method(), nullptr) == 1)
       << "SHA-256";
 }
 

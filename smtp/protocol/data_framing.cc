@@ -1,7 +1,9 @@
 #include "smtp/protocol/data_framing.h"
 
 #include <algorithm>
-#include <cstring>
+#include <bit>
+
+#include "smtp/protocol/byte_classes.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -9,36 +11,57 @@ namespace {
 // memchr in string_view's clothes: libstdc++ calls it from find(), after checks of its own.
 size_t Find(std::string_view text, char c, size_t from = 0) { return text.find(c, from); }
 
-bool HasEightBit(std::string_view text) {
-  size_t i = 0;
-  uint64_t seen = 0;
-  for (; i + sizeof(uint64_t) <= text.size(); i += sizeof(uint64_t)) {
-    uint64_t word;
-    std::memcpy(&word, text.data() + i, sizeof(word));
-    seen |= word;
+void NoteNulAndEightBit(std::string_view text, ContentFacts& facts) {
+  for (size_t at = 0; at < text.size(); at += kBlockBytes) {
+    const ByteClasses block = ClassifyBlock(text.substr(at));
+    facts.nul |= block.nul != 0;
+    facts.eight_bit |= block.eight_bit != 0;
   }
-  for (; i < text.size(); ++i) seen |= static_cast<unsigned char>(text[i]);
-  return (seen & 0x8080808080808080u) != 0;
+}
+
+// The position of the first dot that follows an LF at or after `from`.
+size_t FindDotAfterLf(std::string_view text, size_t from) {
+  uint64_t after_lf = 0;
+  for (size_t at = from; at < text.size(); at += kBlockBytes) {
+    const ByteClasses block = ClassifyBlock(text.substr(at));
+    const uint64_t dots = block.dot & (block.lf << 1 | after_lf);
+    if (dots != 0) return at + std::countr_zero(dots);
+    after_lf = block.lf >> 63;
+  }
+  return std::string_view::npos;
 }
 
 // Lines at the front that need nothing done to them, as nearly all do: each has its CRLF, no other
 // CR, and no dot in front. The lengths are without line ends.
 struct PlainLines {
   explicit PlainLines(std::string_view text) {
-    while (bytes < text.size() && text[bytes] != '.') {
-      const size_t end = Find(text, '\n', bytes);
-      if (end == std::string_view::npos || end == bytes) return;
-      const std::string_view line = text.substr(bytes, end - bytes);
-      if (Find(line, '\r') != line.size() - 1) return;
-      if (bytes == 0) first_bytes = line.size() - 1;
-      longest_bytes = std::max(longest_bytes, line.size() - 1);
-      bytes = end + 1;
+    uint64_t after_cr = 0;
+    uint64_t after_lf = 1;
+    for (size_t at = 0; at < text.size(); at += kBlockBytes) {
+      const ByteClasses block = ClassifyBlock(text.substr(at));
+      nul |= block.nul != 0;
+      eight_bit |= block.eight_bit != 0;
+      const uint64_t odd =
+          (block.lf ^ (block.cr << 1 | after_cr)) | (block.dot & (block.lf << 1 | after_lf));
+      const uint64_t before_odd = (odd - 1) & ~odd;
+      for (uint64_t ends = block.lf & before_odd; ends != 0; ends &= ends - 1) {
+        const size_t end = at + std::countr_zero(ends);
+        if (bytes == 0) first_bytes = end - 1;
+        longest_bytes = std::max(longest_bytes, end - 1 - bytes);
+        bytes = end + 1;
+      }
+      if (odd != 0) return;
+      after_cr = block.cr >> 63;
+      after_lf = block.lf >> 63;
     }
   }
 
   size_t bytes = 0;
   size_t first_bytes = 0;
   size_t longest_bytes = 0;
+  // In these lines, or in the text shortly after them.
+  bool nul = false;
+  bool eight_bit = false;
 };
 
 }  // namespace
@@ -47,9 +70,8 @@ struct PlainLines {
 
 void ContentScanner::Feed(std::string_view bytes, std::string* out) {
   if (bytes.empty()) return;
-  if (!facts_.nul && Find(bytes, '\0') != std::string_view::npos) facts_.nul = true;
-  if (!facts_.eight_bit && HasEightBit(bytes)) facts_.eight_bit = true;
   if (bare_ == BareLineEnds::kKeep) {
+    NoteNulAndEightBit(bytes, facts_);
     Inspect(bytes);
     Deliver(bytes, out);
   } else {
@@ -96,6 +118,8 @@ void ContentScanner::Normalise(std::string_view bytes, std::string* out) {
       continue;
     }
     if (const PlainLines plain(after_bare_cr_ ? "" : bytes); plain.bytes > 0) {
+      facts_.nul |= plain.nul;
+      facts_.eight_bit |= plain.eight_bit;
       CountText(plain.first_bytes);
       facts_.longest_line_bytes =
           std::max<uint64_t>(facts_.longest_line_bytes, plain.longest_bytes);
@@ -108,6 +132,7 @@ void ContentScanner::Normalise(std::string_view bytes, std::string* out) {
     std::string_view text = bytes.substr(0, end);
     const bool after_cr = !text.empty() && text.back() == '\r';
     if (after_cr) text.remove_suffix(1);
+    NoteNulAndEightBit(text, facts_);
     NormaliseText(text, out);
     if (end == std::string_view::npos) {
       carriage_return_ = after_cr;
@@ -211,8 +236,7 @@ size_t DataDecoder::Feed(std::string_view bytes, std::string* out) {
   return used;
 }
 
-// Passes on text up to the next dot behind CRLF, or all of it. Looking for dots rather than for
-// line ends skips through encoded attachments, which have none, at the speed of memchr.
+// Passes on text up to the next dot behind CRLF, or all of it.
 size_t DataDecoder::FeedText(std::string_view bytes, std::string* out) {
   const bool after_cr = state_ == State::kTextCr;
   const auto line_ends_before = [&](size_t i) {
@@ -220,8 +244,8 @@ size_t DataDecoder::FeedText(std::string_view bytes, std::string* out) {
     if (lines_ == FramedBy::kAnyLf) return true;
     return i == 1 ? after_cr : bytes[i - 2] == '\r';
   };
-  for (size_t dot = Find(bytes, '.'); dot != std::string_view::npos;
-       dot = Find(bytes, '.', dot + 1)) {
+  for (size_t dot = FindDotAfterLf(bytes, 0); dot != std::string_view::npos;
+       dot = FindDotAfterLf(bytes, dot)) {
     if (!line_ends_before(dot)) continue;
     scanner_.Feed(bytes.substr(0, dot), out);
     state_ = State::kLineStart;
