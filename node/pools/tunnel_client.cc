@@ -215,7 +215,7 @@ class TunnelTransport final : public smtp::Transport {
   boost::asio::awaitable<absl::Status> HandshakeClient(
       std::shared_ptr<const smtp::TlsContext> context, std::string server_name) override {
     tls_ = std::make_unique<smtp::TlsLayer>(*link_, std::move(context));
-    return tls_->HandshakeClient(std::move(server_name));
+    return tls_->HandshakeClient(std::move(server_name), local().address, peer());
   }
   boost::asio::awaitable<absl::Status> ShutdownSend() override {
     link_->Close();

@@ -85,7 +85,8 @@ class TcpTransport final : public Transport {
                                                 std::string server_name) override {
     HOLDFAST_CHECK(!tls_ && !context->is_server());
     tls_ = std::make_unique<TlsLayer>(socket_, std::move(context));
-    absl::Status done = co_await tls_->HandshakeClient(std::move(server_name));
+    absl::Status done =
+        co_await tls_->HandshakeClient(std::move(server_name), local_.address, peer_);
     co_return done;
   }
 

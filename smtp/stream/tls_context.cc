@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/status.h"
+#include "smtp/stream/tls_session_cache.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -111,6 +112,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::LoadClient(
   }
   std::shared_ptr<TlsContext> context(new TlsContext(native, /*is_server=*/false));
   context->verifies_ = options.verify;
+  context->sessions_ = std::make_shared<TlsSessionCache>();
   const bool roots_loaded = options.roots_file.empty()
                                 ? SSL_CTX_set_default_verify_paths(native) == 1
                                 : SSL_CTX_load_verify_file(native, options.roots_file.c_str()) == 1;
@@ -138,6 +140,7 @@ std::shared_ptr<const TlsContext> TlsContext::Demanding(const TlsContext& client
   SSL_CTX_up_ref(client.context_);
   std::shared_ptr<TlsContext> context(new TlsContext(client.context_, /*is_server=*/false));
   context->verifies_ = client.verifies_;
+  context->sessions_ = client.sessions_;
   context->demand_ = std::move(demand);
   return context;
 }

@@ -4,7 +4,7 @@
 // cipher. It never changes; a reload makes a new one, and sessions keep the one they began with
 // (they hold a reference).
 // ReloadableTls holds the current server context and swaps it when files changed.
-// Threads: TlsContext is immutable; ReloadableTls is thread-safe.
+// Threads: both are thread-safe.
 // Errors:  kInvalidArgument, with the file name and OpenSSL's reason, for a certificate or key that
 //          is missing, unreadable, or not a pair.
 #pragma once
@@ -23,6 +23,8 @@
 struct ssl_ctx_st;  // OpenSSL's SSL_CTX; its headers stay out of ours.
 
 namespace holdfast::smtp {
+
+class TlsSessionCache;
 
 // What is known about the TLS of a stream, for Received fields, logs and policies.
 struct TlsFacts {
@@ -72,6 +74,8 @@ class TlsContext {
   bool verifies() const { return verifies_; }
   // May be null.
   const HostDemand* demand() const { return demand_.get(); }
+  // Of a client. Contexts from Demanding() share it.
+  TlsSessionCache& sessions() const { return *sessions_; }
   // When a server's certificate ends.
   absl::Time ends() const { return ends_; }
   // For the stream. SSL_new() takes a reference of its own.
@@ -84,6 +88,7 @@ class TlsContext {
   const bool is_server_;
   bool verifies_ = false;
   std::shared_ptr<const HostDemand> demand_;
+  std::shared_ptr<TlsSessionCache> sessions_;
   absl::Time ends_ = absl::InfiniteFuture();
 };
 

@@ -1,5 +1,6 @@
 #include "smtp/stream/tls_stream.h"
 
+#include <absl/time/clock.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
@@ -19,6 +20,7 @@
 #include "smtp/protocol/ip_address.h"
 #include "smtp/stream/no_throw.h"
 #include "smtp/stream/tls_demand.h"
+#include "smtp/stream/tls_session_cache.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -67,8 +69,16 @@ struct TlsLayer::Impl {
   absl::Status PrepareDemand() {
     return demand.Prepare(ssl(), *context->demand(), context->verifies());
   }
+  // Called after each read: TLS 1.3 delivers the session with the server's first data, or later.
+  void StoreSession() {
+    if (session_key && context->sessions().Store(*session_key, ssl(), session_expiry)) {
+      session_key.reset();
+    }
+  }
 
   std::shared_ptr<const TlsContext> context;
+  std::optional<std::string> session_key;  // From a client's handshake until the session is stored.
+  absl::Time session_expiry;
   TlsDemand demand;
   // Either the first, which owns its SSL, or the other two.
   std::optional<asio::ssl::stream<asio::ip::tcp::socket&>> stream;
@@ -173,9 +183,26 @@ asio::awaitable<absl::Status> TlsLayer::ConnectOverSocket() {
   co_return absl::OkStatus();
 }
 
-asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name) {
+asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name, IpAddress source,
+                                                        Endpoint peer) {
   absl::Status prepared = Prepare(server_name);
   if (!prepared.ok()) co_return prepared;
+  SSL* const ssl = impl_->ssl();
+  TlsSessionCache& sessions = impl_->context->sessions();
+  std::string key = TlsSessionCache::KeyOf(server_name, source, peer, impl_->context->demand());
+  // The system's clock, by which OpenSSL checks certificates.
+  const std::optional<absl::Time> offered = sessions.Offer(key, ssl, absl::Now());
+  absl::Status done = co_await ConnectAndVerify();
+  // Also after a failure: some servers break off a handshake that offers a session.
+  if (offered && !(done.ok() && facts_.resumed)) sessions.Remove(key);
+  if (!done.ok()) co_return done;
+  impl_->session_key = std::move(key);
+  impl_->session_expiry =
+      offered && facts_.resumed ? *offered : TlsSessionCache::ExpiryOf(ssl, absl::Now());
+  co_return done;
+}
+
+asio::awaitable<absl::Status> TlsLayer::ConnectAndVerify() {
   absl::Status done;
   if (impl_->stream) {
     done = co_await ConnectOverSocket();
@@ -202,14 +229,18 @@ asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name)
 
 asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadSome(char* to, size_t size) {
   if (impl_->stream) return ReadFromSocket(to, size);
-  return impl_->OverChannel(
-      "read", [ssl = impl_->ssl(), to, size] { return SSL_read(ssl, to, static_cast<int>(size)); });
+  return impl_->OverChannel("read", [impl = impl_.get(), to, size] {
+    const int count = SSL_read(impl->ssl(), to, static_cast<int>(size));
+    if (count > 0) impl->StoreSession();
+    return count;
+  });
 }
 
 asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadFromSocket(char* to, size_t size) {
   auto [error, count] = co_await impl_->stream->async_read_some(asio::buffer(to, size), NoThrow());
-  if (count > 0) co_return count;
-  co_return TlsError("read", error);
+  if (count == 0) co_return TlsError("read", error);
+  impl_->StoreSession();
+  co_return count;
 }
 
 asio::awaitable<absl::Status> TlsLayer::WriteAll(std::string_view bytes) {

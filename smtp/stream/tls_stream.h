@@ -16,6 +16,7 @@
 #include <string>
 #include <string_view>
 
+#include "smtp/protocol/ip_address.h"
 #include "smtp/stream/asio.h"
 #include "smtp/stream/tls_context.h"
 
@@ -38,7 +39,9 @@ class TlsLayer {
   ~TlsLayer();
 
   asio::awaitable<absl::Status> HandshakeServer();
-  asio::awaitable<absl::Status> HandshakeClient(std::string server_name);
+  // Resumes a session between the same addresses if it can (tls_session_cache.h).
+  asio::awaitable<absl::Status> HandshakeClient(std::string server_name, IpAddress source,
+                                                Endpoint peer);
   asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size);
   asio::awaitable<absl::Status> WriteAll(std::string_view bytes);
   // Sends close_notify and waits for the peer's. Never OK: nothing can be read afterwards.
@@ -52,6 +55,7 @@ class TlsLayer {
 
   absl::Status Prepare(const std::string& server_name);
   void LearnFacts(bool is_server);
+  asio::awaitable<absl::Status> ConnectAndVerify();
   asio::awaitable<absl::Status> ConnectOverSocket();
   asio::awaitable<absl::StatusOr<size_t>> ReadFromSocket(char* to, size_t size);
   asio::awaitable<absl::Status> WriteToSocket(std::string_view bytes);
