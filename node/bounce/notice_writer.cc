@@ -7,6 +7,7 @@
 #include "node/bounce/backscatter.h"
 #include "node/bounce/reply_topic.h"
 #include "node/bounce/returned_content.h"
+#include "node/groups/body_compression.h"
 #include "queue/dsn/report.h"
 #include "smtp/mime/field_text.h"
 #include "smtp/protocol/address.h"
@@ -62,7 +63,8 @@ NoticeWriter::Original NoticeWriter::ReadOriginal(const queue::MessageView& mess
       std::min<uint64_t>(policy.settings().limits.notice_content_bytes_max,
                          queue::kReturnedContentBytesMax));
   for (const queue::rows::BodyRefRow& ref : message.row.bodies()) {
-    const absl::StatusOr<raft::Body> body = read_body_(ref);
+    absl::StatusOr<raft::Body> body = read_body_(ref);
+    if (body.ok()) body = DecompressBody(*std::move(body), ref.uncompressed_bytes());
     if (!body.ok()) {
       Log(LogLevel::kError, "notice_without_original",
           {{"queue_id", message.queue_id.text()}, {"reason", Message(body.status())}});

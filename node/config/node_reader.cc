@@ -448,6 +448,7 @@ class NodeReader {
     scope.ReadNumber("background_threads", &storage.background_threads, 1, 64);
     scope.ReadNumber("open_files_max", &storage.open_files_max, 32, 1000000);
     scope.ReadNumber("young_mail_bytes", &storage.young_mail_bytes, 0, kBytesMax);
+    scope.ReadFlag("compress_bodies", &storage.compress_bodies);
   }
 
   void ReadSessions() {

@@ -85,6 +85,7 @@ struct StorageSettings {
   uint32_t background_threads = 2;
   uint32_t open_files_max = 512;
   uint64_t young_mail_bytes = 32 << 20;
+  bool compress_bodies = true;
 };
 
 struct HistorySettings {

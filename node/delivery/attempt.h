@@ -18,6 +18,7 @@
 #include "node/control/policy.h"
 #include "node/delivery/attempt_slot.h"
 #include "node/delivery/early_intent.h"
+#include "node/groups/body_compression.h"
 #include "queue/schedule/route_lookup.h"
 #include "raft/storage/body_key.h"
 #include "smtp/client/transaction.h"
@@ -60,7 +61,7 @@ struct AttemptTask {
   // Everything but the recipients.
   smtp::Transaction transaction;
   std::vector<AttemptRecipient> recipients;
-  std::vector<raft::BodyRef> bodies;
+  std::vector<StoredPiece> bodies;
   std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
   std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
   std::shared_ptr<Source> source;                  // Null likewise.
@@ -111,6 +112,8 @@ struct AttemptReport {
   bool waits_for_next_hop = false;
   // Why it was not sent: this body is damaged or missing here. Others may have it.
   std::optional<raft::BodyRef> unreadable;
+  // Its checksum is right but it does not decompress, so every replica has the same fault.
+  bool unrepairable = false;
 };
 
 inline constexpr std::string_view kAttemptsStopped = "attempts are being stopped";

@@ -383,9 +383,9 @@ boost::asio::awaitable<bool> AttemptConversation::Render(const std::vector<size_
                                                          RenderedContent& rendered,
                                                          smtp::Transaction* transaction) {
   absl::Status status =
-      co_await rendered.Load(runner_.templates_, task_->bodies.front().key, stored);
+      co_await rendered.Load(runner_.templates_, task_->bodies.front().ref.key, stored);
   if (!status.ok()) {
-    TakeOwnFailure(status, stored.unreadable());
+    TakeOwnFailure(status, stored);
     co_return false;
   }
   const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
@@ -417,7 +417,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   absl::StatusOr<smtp::Transaction> fitted =
       co_await content.Fit(connection_->capabilities(), std::move(transaction));
   if (!fitted.ok()) {
-    TakeOwnFailure(fitted.status(), stored.unreadable());
+    TakeOwnFailure(fitted.status(), stored);
     co_return;
   }
   if (!content.converted().empty()) {
@@ -432,7 +432,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
   }
   if (!signing.ok()) {
-    TakeOwnFailure(signing, stored.unreadable());
+    TakeOwnFailure(signing, stored);
     co_return;
   }
   if (aborted_) co_return;
@@ -443,7 +443,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   fitted->content_bytes += prefixed.field_bytes() + leaving.field_bytes();
   smtp::TransactionResult result = co_await connection_->Send(*std::move(fitted), leaving, *this);
   if (!result.own_failure.ok() && !result.dot_sent) {
-    TakeOwnFailure(result.own_failure, stored.unreadable());
+    TakeOwnFailure(result.own_failure, stored);
   }
   report_.wait = std::max(report_.wait, ApplyReplyRules(task_->policy->settings().reply_rules,
                                                         route_.kind != NextHopKind::kMx, &result));
@@ -470,12 +470,12 @@ void AttemptConversation::AwaitKey(const std::vector<size_t>& positions, const s
   host_failover_.OnTransaction("", positions, result);
 }
 
-void AttemptConversation::TakeOwnFailure(const absl::Status& failure,
-                                         const std::optional<raft::BodyRef>& unreadable) {
+void AttemptConversation::TakeOwnFailure(const absl::Status& failure, const StoredContent& stored) {
   report_.not_sent = true;
   report_.not_sent_reason = std::string(Message(failure));
-  report_.unreadable = unreadable;
-  if (!unreadable) return;
+  report_.unreadable = stored.unreadable();
+  report_.unrepairable = stored.unrepairable();
+  if (!report_.unreadable) return;
   Log(LogLevel::kError, "body_unreadable",
       {{"queue_id", task_->queue_id}, {"reason", report_.not_sent_reason}});
 }

@@ -76,7 +76,7 @@ class AttemptConversation final : public smtp::Fence {
   // It may not go on to the next hop now. That costs the mail nothing.
   void WaitForNextHop(const absl::Status& why);
   // Our content could not be had: nothing of it was sent to its end.
-  void TakeOwnFailure(const absl::Status& failure, const std::optional<raft::BodyRef>& unreadable);
+  void TakeOwnFailure(const absl::Status& failure, const StoredContent& stored);
   // The mail waits until its key can be read; nothing was said to the host.
   void AwaitKey(const std::vector<size_t>& positions, const std::string& why);
   void NoteHost(const smtp::RemoteFacts& remote);

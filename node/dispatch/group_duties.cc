@@ -405,7 +405,8 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   if (task->recipients.empty()) return nullptr;
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {
     task->bodies.push_back(
-        {{group_, body.index(), body.term(), body.ordinal()}, body.bytes(), body.crc32c()});
+        {{{group_, body.index(), body.term(), body.ordinal()}, body.bytes(), body.crc32c()},
+         body.uncompressed_bytes()});
   }
   return task;
 }
@@ -489,9 +490,8 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   if (report.waits_for_next_hop || (!report.begun && !task->recipients.empty())) {
     EndUntried(*task, *view, intended, end);
   } else if (report.unreadable && !DecidedAnything(report)) {
-    EndUntried(*task, *view, intended, [this, task, key = found.key, body = *report.unreadable] {
-      AwaitContent(*task, key, body);
-    });
+    EndUntried(*task, *view, intended,
+               [this, task, key = found.key, report] { AwaitContent(*task, key, report); });
   } else {
     parts_.self_stop.Hear(view->row.envelope().auth_user(), report);
     const std::optional<AttemptReport> judged = Judge(*task, report, *view);
@@ -548,13 +548,14 @@ void GroupDuties::EndUntried(const AttemptTask& task, const queue::MessageView& 
 }
 
 void GroupDuties::AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
-                               const raft::BodyRef& missing) {
+                               const AttemptReport& report) {
   if (!IsOurs(task)) {
     return EndGrant(key, task.attempt_id, queue::AttemptEnded::Kind::kNotSent, "");
   }
   (void)under_way_.Remove(task.attempt_id);
   parts_.notes.Interrupt(key);
-  unreadable_.Add(key, task.attempt_id, missing);
+  unreadable_.Add(key, task.attempt_id, *report.unreadable,
+                  report.unrepairable ? report.not_sent_reason : "");
   LetNextSuspectIn(task.attempt_id);
 }
 

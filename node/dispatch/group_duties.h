@@ -191,7 +191,7 @@ class GroupDuties {
   void EndUntried(const AttemptTask& task, const queue::MessageView& view, bool intended,
                   std::function<void()> end);
   void AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
-                    const raft::BodyRef& missing);
+                    const AttemptReport& report);
   // Returns the report to record instead, if refusals are to be temporary or mail must not expire.
   std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report,
                                      const queue::MessageView& view);

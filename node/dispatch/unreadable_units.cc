@@ -19,11 +19,12 @@ UnreadableUnits::UnreadableUnits(Parts parts)
 
 UnreadableUnits::~UnreadableUnits() { *self_ = nullptr; }
 
-void UnreadableUnits::Add(const queue::UnitKey& unit, uint64_t attempt_id,
-                          const raft::BodyRef& ref) {
+void UnreadableUnits::Add(const queue::UnitKey& unit, uint64_t attempt_id, const raft::BodyRef& ref,
+                          std::string lost) {
   One one;
   one.unit = unit;
   one.ref = ref;
+  one.lost = std::move(lost);
   one.since = parts_.clock.SinceBoot();
   const auto [place, fresh] = units_.emplace(attempt_id, std::move(one));
   if (fresh) Act(attempt_id, place->second);

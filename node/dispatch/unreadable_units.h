@@ -52,7 +52,9 @@ class UnreadableUnits {
   ~UnreadableUnits();
 
   // The attempt is over, and nothing was sent because `ref` could not be read.
-  void Add(const queue::UnitKey& unit, uint64_t attempt_id, const raft::BodyRef& ref);
+  // `lost`: why no member can have a better copy. If it is not empty, the message is held at once.
+  void Add(const queue::UnitKey& unit, uint64_t attempt_id, const raft::BodyRef& ref,
+           std::string lost = "");
   // Asks again, and looks whether holds have been applied.
   void Tick();
   // Leadership ended: all grants end.

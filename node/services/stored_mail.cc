@@ -8,6 +8,7 @@
 
 #include "node/config/stream_settings.h"
 #include "node/dispatch/queue_groups.h"
+#include "node/groups/body_compression.h"
 #include "node/groups/group_tables.h"
 #include "node/render/templated_mail.h"
 #include "node/suppression/send_check.h"
@@ -96,7 +97,8 @@ absl::Status StoredMail::ReadBodies(
   for (const queue::rows::BodyRefRow& row : bodies) {
     const raft::BodyRef ref{
         {group, row.index(), row.term(), row.ordinal()}, row.bytes(), row.crc32c()};
-    HOLDFAST_ASSIGN_OR_RETURN(const raft::Body body, ReadBody(ref, is_needed, deadline));
+    HOLDFAST_ASSIGN_OR_RETURN(raft::Body body, ReadBody(ref, is_needed, deadline));
+    HOLDFAST_ASSIGN_OR_RETURN(body, DecompressBody(std::move(body), row.uncompressed_bytes()));
     if (!take(*body)) break;
   }
   return absl::OkStatus();

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "node/api/idempotency.h"
 #include "node/common/await_callback.h"
+#include "node/groups/body_compression.h"
 #include "node/groups/group_tables.h"
 #include "node/replay/fingerprint.h"
 #include "node/streams/stream_intake.h"
@@ -100,6 +101,8 @@ class GroupSubmission final : public smtp::Submission {
   boost::asio::awaitable<absl::Status> ProposeEnqueue(const smtp::FinalFacts& facts,
                                                       absl::Duration start);
   command::Command EnqueueCommand(const smtp::FinalFacts& facts) const;
+  // The body to propose for the next piece of content.
+  raft::Body Compress(raft::Body piece);
   // Content in order, each piece once.
   void AddToFingerprint(std::string_view piece);
   // Of the whole; empty when the message could be another one that looks the same.
@@ -134,7 +137,8 @@ class GroupSubmission final : public smtp::Submission {
   size_t own_bytes_ = 0;       // At the front of what comes next, and not the client's.
   uint64_t header_bytes_ = 0;  // 0: not within the first piece.
   uint32_t chunks_ = 0;
-  std::shared_ptr<PendingChunks> pending_;  // Null until a chunk is proposed.
+  std::vector<uint32_t> uncompressed_bytes_;  // As in command::Enqueue.
+  std::shared_ptr<PendingChunks> pending_;    // Null until a chunk is proposed.
   bool decided_ = false;  // An Enqueue was proposed, whatever came of it, and was not refused.
 };
 
@@ -222,6 +226,7 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Write(
   std::shared_ptr<const std::string> before = std::exchange(held_, std::move(chunk));
   if (before == nullptr) co_return absl::OkStatus();
   AddToFingerprint(*before);
+  before = Compress(std::move(before));
   absl::Status status = co_await ProposeChunk(std::move(before));
   co_return NotOurs(std::move(status));
 }
@@ -281,7 +286,7 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   enqueue.set_queue_id(queue_id_);
   const smtp::Envelope& envelope = facts.filtered ? *facts.filtered->envelope : *envelope_;
   EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
-  if (path_.IsAtLevelTwo(group_)) {
+  if (path_.IsAtLevel(group_, 2)) {
     EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
   }
   enqueue.set_accepted_us(absl::ToUnixMicros(now));
@@ -300,6 +305,10 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   }
   enqueue.set_chunk_count(chunks_);
   enqueue.set_body_count(held_ == nullptr ? 0 : 1);
+  if (std::ranges::any_of(uncompressed_bytes_, [](uint32_t bytes) { return bytes != 0; })) {
+    enqueue.mutable_uncompressed_bytes()->Add(uncompressed_bytes_.begin(),
+                                              uncompressed_bytes_.end());
+  }
   if (!sha256_.empty()) {
     command::Fingerprint& fingerprint = *enqueue.mutable_fingerprint();
     fingerprint.set_sha256(sha256_);
@@ -308,6 +317,13 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
     fingerprint.set_kept_max(replays.messages_max);
   }
   return command;
+}
+
+raft::Body GroupSubmission::Compress(raft::Body piece) {
+  const bool wanted = path_.parts_.compress_bodies && path_.IsAtLevel(group_, 3);
+  raft::Body compressed = wanted ? CompressBody(*piece) : nullptr;
+  uncompressed_bytes_.push_back(compressed == nullptr ? 0 : static_cast<uint32_t>(piece->size()));
+  return compressed == nullptr ? piece : compressed;
 }
 
 void GroupSubmission::AddToFingerprint(std::string_view piece) {
@@ -403,6 +419,7 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   LeaderTable& leaders = path_.parts_.leaders;
   const bool may_move = pending_ == nullptr && claim_ == nullptr;
   if (may_move && !leaders.HasLeader(group_)) group_ = leaders.Next().value_or(group_);
+  if (held_ != nullptr) held_ = Compress(std::move(held_));
   decided_ = true;
   ReplayGuard* const replays = sha256_.empty() ? nullptr : path_.parts_.replays;
   if (replays != nullptr) replays->Proposing({group_, queue_id_}, sha256_);
@@ -444,18 +461,18 @@ void SubmitPath::Unconfirmed(const std::string& queue_id) {
   if (parts_.replays != nullptr) parts_.replays->Unconfirmed(queue_id);
 }
 
-bool SubmitPath::IsAtLevelTwo(GroupId group) {
+bool SubmitPath::IsAtLevel(GroupId group, uint32_t level) {
   {
     MutexLock lock(mutex_);
-    if (at_level_two_.contains(group)) return true;
+    if (levels_[group] >= level) return true;
   }
   const std::unique_ptr<raft::StateReader> rows = parts_.groups.Rows(group);
   if (rows == nullptr) return false;
   // Rows that can't be read end the process elsewhere.
-  if (queue::ReadStateVersion(GroupReader(*rows)).value_or(1) < 2) return false;
+  const uint32_t version = queue::ReadStateVersion(GroupReader(*rows)).value_or(1);
   MutexLock lock(mutex_);
-  at_level_two_.insert(group);
-  return true;
+  levels_[group] = version;
+  return version >= level;
 }
 
 std::string SubmitPath::NextQueueId() {

@@ -25,9 +25,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "base/byte_budget.h"
@@ -68,6 +68,8 @@ class SubmitPath final : public smtp::MessageSink {
     NodeMutation mutation = NodeMutation::kNone;
     // Null: no mail is put into streams.
     const FeatureLevel* level = nullptr;
+    // In groups at state version 3 or later.
+    bool compress_bodies = false;
   };
 
   // `seed`: of what tells the queue ids of two lives apart.
@@ -97,8 +99,8 @@ class SubmitPath final : public smtp::MessageSink {
   absl::StatusOr<std::unique_ptr<GroupSubmission>> BeginIn(
       std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope);
 
-  // The group's commands may have what feature level 2 brought. Asks its rows until they say so.
-  bool IsAtLevelTwo(GroupId group);
+  // The group's commands may have what that feature level brought. Asks its rows until they say so.
+  bool IsAtLevel(GroupId group, uint32_t level);
 
   const Parts parts_;
   const NodeId node_;
@@ -107,7 +109,7 @@ class SubmitPath final : public smtp::MessageSink {
   const std::shared_ptr<ReplicationWindow> window_;  // Shared with callbacks of proposals.
   Mutex mutex_;
   queue::QueueIdGenerator ids_ ABSL_GUARDED_BY(mutex_);
-  std::set<GroupId> at_level_two_ ABSL_GUARDED_BY(mutex_);
+  std::map<GroupId, uint32_t> levels_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

@@ -1,4 +1,5 @@
 // How submissions become messages: Enqueue, Chunk, Abandon, and the notices inside other commands.
+#include <algorithm>
 #include <map>
 
 #include "queue/state/apply_step.h"
@@ -92,6 +93,10 @@ absl::Status ApplyStep::CheckEnqueue(const command::Enqueue& enqueue) const {
     return absl::InvalidArgumentError("no content");
   }
   if (enqueue.chunk_count() > kChunksMax) return absl::InvalidArgumentError("too many chunks");
+  const auto sizes = static_cast<uint32_t>(enqueue.uncompressed_bytes_size());
+  if (sizes != 0 && sizes != enqueue.chunk_count() + enqueue.body_count()) {
+    return absl::InvalidArgumentError("the uncompressed sizes do not match the bodies");
+  }
   if (enqueue.has_fingerprint() && enqueue.fingerprint().sha256().size() != kFingerprintBytes) {
     return absl::InvalidArgumentError("not a fingerprint");
   }
@@ -157,6 +162,10 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
     adopted_[at] = true;
     content.push_back(bodies_[at]);
   }
+  const size_t sizes = std::min<size_t>(content.size(), enqueue.uncompressed_bytes_size());
+  for (size_t i = 0; i < sizes; ++i) {
+    content[i].uncompressed_bytes = enqueue.uncompressed_bytes(static_cast<int>(i));
+  }
   MessageRow message;
   const LentEnvelope lent(enqueue.envelope(), message);
   message.set_accepted_us(enqueue.accepted_us());
@@ -167,7 +176,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
   uint64_t content_bytes = 0;
   for (const BodyRef& body : content) {
     *message.add_bodies() = ToRow(body);
-    if (!HasTemplate(message)) content_bytes += body.bytes;
+    if (!HasTemplate(message)) content_bytes += body.content_bytes();
   }
   rows::TotalsRow& totals = ledger_.totals();
   totals.set_messages(totals.messages() + 1);

@@ -254,7 +254,7 @@ class Checker {
       for (const rows::BodyRefRow& body : row.bodies()) {
         if (HasTemplate(row)) break;
         if (!row.shares_content()) OwnBody(FromRow(body), id);
-        content_bytes_ += body.bytes();
+        content_bytes_ += FromRow(body).content_bytes();
       }
     }
   }

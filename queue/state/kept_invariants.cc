@@ -76,7 +76,8 @@ class KeptChecker {
                                        row.references(), references_[key]));
           }
           references_.erase(key);
-          for (const rows::BodyRefRow& body : row.bodies()) content_bytes_ += body.bytes();
+          for (const rows::BodyRefRow& body : row.bodies())
+            content_bytes_ += FromRow(body).content_bytes();
         });
     if (!references_.empty()) findings_.push_back("a reference to shared content that is gone");
   }

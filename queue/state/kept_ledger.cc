@@ -10,7 +10,7 @@ namespace {
 
 uint64_t BytesOf(const rows::SharedContentRow& content) {
   uint64_t bytes = 0;
-  for (const rows::BodyRefRow& body : content.bodies()) bytes += body.bytes();
+  for (const rows::BodyRefRow& body : content.bodies()) bytes += FromRow(body).content_bytes();
   return bytes;
 }
 

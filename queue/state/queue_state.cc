@@ -208,7 +208,7 @@ void ApplyStep::EndMessage(const QueueId& id, const MessageRow& message, int64_t
   for (const rows::BodyRefRow& body : message.bodies()) {
     if (HasTemplate(message)) break;
     if (!message.shares_content()) result_.ended_bodies.push_back(FromRow(body));
-    content_bytes += body.bytes();
+    content_bytes += FromRow(body).content_bytes();
   }
   if (message.shares_content()) kept_.Release(message.bodies(0));
   rows::TotalsRow& totals = ledger_.totals();

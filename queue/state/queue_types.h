@@ -73,7 +73,9 @@ struct BodyRef {
   uint32_t ordinal = 0;
   uint32_t bytes = 0;
   uint32_t crc32c = 0;
+  uint32_t uncompressed_bytes = 0;  // 0: the body is not compressed.
 
+  uint32_t content_bytes() const { return uncompressed_bytes == 0 ? bytes : uncompressed_bytes; }
   auto operator<=>(const BodyRef&) const = default;
 };
 

@@ -106,7 +106,8 @@ absl::StatusOr<rows::RedeliveryJobRow> ReadRedeliveryJob(const TablesReader& rea
 }
 
 BodyRef FromRow(const rows::BodyRefRow& row) {
-  return {row.index(), row.term(), row.ordinal(), row.bytes(), row.crc32c()};
+  return {row.index(), row.term(),   row.ordinal(),
+          row.bytes(), row.crc32c(), row.uncompressed_bytes()};
 }
 
 rows::BodyRefRow ToRow(const BodyRef& body) {
@@ -116,6 +117,7 @@ rows::BodyRefRow ToRow(const BodyRef& body) {
   row.set_ordinal(body.ordinal);
   row.set_bytes(body.bytes);
   row.set_crc32c(body.crc32c);
+  row.set_uncompressed_bytes(body.uncompressed_bytes);
   return row;
 }
 
