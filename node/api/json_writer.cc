@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/api/json.h"
+#include "node/common/json_string.h"
 
 namespace holdfast::node {
 
@@ -40,16 +41,8 @@ JsonWriter& JsonWriter::Key(std::string_view name) {
 
 JsonWriter& JsonWriter::Text(std::string_view text) {
   if (!IsUtf8(text)) return Text(MendUtf8(text));
-  Raw("\"");
-  for (const char c : text) {
-    if (c == '"' || c == '\\') text_.push_back('\\');
-    if (static_cast<unsigned char>(c) < ' ') {
-      text_.append(c == '\n' ? std::string("\\n") : format("\\u{:04x}", static_cast<int>(c)));
-    } else {
-      text_.push_back(c);
-    }
-  }
-  text_.push_back('"');
+  Raw("");  // The comma, if one is needed.
+  AppendJsonString(text, &text_);
   return *this;
 }
 

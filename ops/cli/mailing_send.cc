@@ -16,6 +16,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/common/json_string.h"
 #include "node/config/sender_key.h"
 #include "ops/cli/formats/csv_rows.h"
 #include "ops/cli/formats/mailing_list.h"
@@ -47,19 +48,6 @@ struct MailingSendArguments {
   bool again = false;
   bool no_wait = false;
 };
-
-void AppendMailingJsonText(std::string_view text, std::string* json) {
-  *json += '"';
-  for (const char c : text) {
-    if (c >= 0 && c < ' ') {
-      *json += format("\\u{:04x}", static_cast<int>(c));
-      continue;
-    }
-    if (c == '"' || c == '\\') *json += '\\';
-    *json += c;
-  }
-  *json += '"';
-}
 
 // "first_name" for "First Name".
 std::string MailingVariableName(std::string_view column) {
@@ -107,9 +95,9 @@ class MailingColumns {
     std::string& json = *recipient.mutable_variables();
     for (const auto& [name, column] : variables_) {
       json += json.empty() ? '{' : ',';
-      AppendMailingJsonText(name, &json);
+      node::AppendJsonString(name, &json);
       json += ':';
-      AppendMailingJsonText(cells[column], &json);
+      node::AppendJsonString(cells[column], &json);
     }
     json += '}';
     return recipient;
