@@ -21,6 +21,15 @@ namespace {
 
 constexpr absl::Duration kKeySweepInterval = absl::Seconds(1);
 
+// The submit path chooses the stream, and does not know where the request names it.
+ApiProblem WithStreamPointer(ApiProblem problem, const ApiRequest& request) {
+  if (problem.errors.empty() || !problem.errors.front().detail.starts_with("the stream ")) {
+    return problem;
+  }
+  return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",
+                      std::move(problem.errors.front().detail));
+}
+
 ApiResponse MethodNotAllowed(const std::vector<const ApiRoute*>& routes) {
   std::set<std::string> methods;
   for (const ApiRoute* route : routes) methods.insert(route->method);
@@ -116,7 +125,9 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
   std::optional<ApiProblem> problem = keys_.ReadClaim(request, &message.idempotency);
   if (!problem) problem = ReadMessageRequest(request, &message);
   if (problem) return *std::move(problem);
+  const bool names_stream = !message.stream.empty();
   const SubmitResult result = Submit(request.client, std::move(message));
+  if (result.problem && names_stream) return WithStreamPointer(*result.problem, request);
   if (result.problem) return *result.problem;
   JsonWriter json;
   json.BeginObject().Key("id").Text(result.queue_id).Key("message_id").Text(result.message_id);

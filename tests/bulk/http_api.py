@@ -186,7 +186,9 @@ def bad_requests_are_named_and_queue_nothing(world):
     expect_problem(post(world, b"[" * 100_000, headers=JSON), 400, "invalid_request")
     expect_problem(post(world, letter(to), headers={"Idempotency-Key": "k" * 256}), 400, "invalid_request",
                    "Idempotency-Key")
-    expect_problem(post(world, letter(to, stream="none")), 400, "invalid_request")
+    expect_problem(post(world, letter(to, stream="none")), 400, "invalid_request", "/stream")
+    expect_problem(post(world, f"From: {SENDER}\r\n\r\nx\r\n".encode(), f"{PATH}?from={SENDER}&to={to}&stream=none",
+                        headers=MIME), 400, "invalid_request", "stream")
     expect_problem(post(world, letter(to, stream="theirs")), 403, "forbidden")
     expect_problem(post(world, letter(to, bcc=[f"{n}@people.test" for n in range(1000)])), 422, "too_many_recipients")
     expect_problem(post(world, b"a=b", headers={"Content-Type": "text/plain"}), 415, "unsupported_media_type")
