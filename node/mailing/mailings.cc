@@ -24,6 +24,7 @@ using queue::QueueId;
 
 constexpr std::string_view kUserActorPrefix = "user:";
 constexpr absl::Duration kSendLimitWaitMax = absl::Seconds(10);
+constexpr size_t kDraftsPerUserMax = 100;
 
 // Who sends a mailing, and in which stream.
 struct MailingOwner {
@@ -46,6 +47,30 @@ absl::Status OtherBatchContent(uint32_t number) {
 absl::Status ReusedMailingKey() {
   return absl::AlreadyExistsError(
       "the idempotency key was used for another request; use a new key for each mailing");
+}
+
+// Reads only the index of active mailings, so the cost does not grow with the finished ones.
+absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view user) {
+  constexpr size_t kPageRows = 200;
+  const MailingRows rows(parts);
+  size_t drafts = 0;
+  for (uint32_t number = 1; number <= parts.queue_groups; ++number) {
+    const queue::TablesReader& group = rows.Of(GroupId(number));
+    std::string cursor;
+    do {
+      for (const QueueId& id :
+           queue::ListDueMailings(group, parts.clock.Now(), kPageRows, &cursor)) {
+        if (queue::HomeGroup(id, parts.queue_groups) != GroupId(number)) continue;
+        // A mailing may be removed between the reads.
+        const auto state = queue::ReadMailingState(group, id);
+        if (!state.ok() || state->phase() != command::MailingState::DRAFT) continue;
+        const auto row = queue::ReadMailing(group, id);
+        if (row.ok() && row->definition().envelope().auth_user() == user) ++drafts;
+      }
+    } while (!cursor.empty());
+    HOLDFAST_RETURN_IF_ERROR(group.status());
+  }
+  return drafts;
 }
 
 // One call that changes a mailing.
@@ -76,6 +101,7 @@ class MailingWrite {
   }
   // Counts the recipients against the owner's limit.
   absl::Status Admit(size_t recipients, size_t bytes) const;
+  absl::Status AdmitDraft() const;
 
   // Sets `definition_` from an earlier request with this id. Returns whether there was one.
   absl::StatusOr<bool> AdoptEarlier(const std::string& digest);
@@ -190,6 +216,17 @@ absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   return absl::UnavailableError("the rate limit cannot be checked now; try again");
 }
 
+absl::Status MailingWrite::AdmitDraft() const {
+  if (owner_.user.empty() || response_.repeated()) return absl::OkStatus();
+  // A group that is late only makes the count inexact.
+  (void)store_.TryCatchUp(caller_.deadline);
+  HOLDFAST_ASSIGN_OR_RETURN(const size_t drafts, CountDrafts(parts_, owner_.user));
+  if (drafts < kDraftsPerUserMax) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kOutOfRange,
+                    "the user {} has {} drafts, and the limit is {}; start or cancel one",
+                    owner_.user, drafts, kDraftsPerUserMax);
+}
+
 absl::StatusOr<bool> MailingWrite::AdoptEarlier(const std::string& digest) {
   HOLDFAST_RETURN_IF_ERROR(store_.CatchUp({store_.GroupOf(id_)}, caller_.deadline));
   const absl::StatusOr<queue::MailingStatus> earlier = store_.Find(caller_, id_);
@@ -284,6 +321,7 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
     response_.mutable_warnings()->Assign(found.begin(), found.end());
   }
   if (request.dry_run()) return absl::OkStatus();
+  if (request.draft()) HOLDFAST_RETURN_IF_ERROR(AdmitDraft());
   template_ = compiled.Serialize();
   if (!response_.repeated()) Define(request, compiled, start);
   definition_.set_digest(digest);

@@ -148,6 +148,18 @@ def users_are_separate(api):
     expect_equal(api.call(200, "GET", f"?limit=1&after={page['next']}")["mailings"][0]["id"], mine, "the second page")
 
 
+def drafts_are_limited(api):
+    key = api.world.add_user("drafter")
+    drafts = [api.create(201, key, {"Idempotency-Key": f"d{number}"}, draft=True) for number in range(100)]
+    expect("100 drafts" in api.create(429, key, draft=True)["detail"], "why")
+    expect(api.create(201, key, {"Idempotency-Key": "d0"}, draft=True)["repeated"], "a repeat at the limit")
+    api.create(202, key, recipients=["direct@x.example"])
+    api.create(201, draft=True)
+    api.call(200, "POST", f"/{drafts[0]['mailing']['id']}/cancel", key=key)
+    api.create(201, key, draft=True)
+    api.create(429, key, draft=True)
+
+
 def verbs(api):
     mailing_id = api.create(recipients=["later@x.example"], start_at=after(hours=1))["mailing"]["id"]
     for verb, state in (("pause", "paused"), ("pause", "paused"), ("resume", "scheduled")):
@@ -173,7 +185,7 @@ def main():
         for name, function in (("one request", one_request), ("a draft in batches", draft),
                                ("concurrent repeats make one mailing", idempotency), ("bad input", bad_input),
                                ("users are separate", users_are_separate), ("pause, resume and cancel", verbs),
-                               ("mail expires at not_after", times)):
+                               ("mail expires at not_after", times), ("drafts are limited", drafts_are_limited)):
             counter.run(name, function, api)
     return counter.finish()
 
