@@ -5,6 +5,7 @@ import http.server
 import json
 import pathlib
 import smtplib
+import ssl
 import subprocess
 import threading
 
@@ -85,7 +86,8 @@ class Post:
 class Receiver:
     """with Receiver() as receiver: posts to receiver.url are recorded, and answered with receiver.status."""
 
-    def __init__(self):
+    def __init__(self, tls=None):
+        """`tls`: the files of a certificate and its key, for HTTPS."""
         self.status = 204
         self.posts = []
         receiver = self
@@ -110,7 +112,12 @@ class Receiver:
 
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self._server.handle_error = lambda *_: None
-        self.url = f"http://127.0.0.1:{self._server.server_port}"
+        if tls:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*tls)
+            self._server.socket = context.wrap_socket(self._server.socket, server_side=True,
+                                                      do_handshake_on_connect=False)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self._server.server_port}"
 
     def __enter__(self):
         threading.Thread(target=self._server.serve_forever, daemon=True).start()

@@ -6,11 +6,13 @@ import re
 import shlex
 import shutil
 import sys
+import tempfile
 
 import bulk_world
 import reports_world as reports
 
 import cases
+import common
 import django
 import django.conf
 import jsonschema
@@ -201,6 +203,20 @@ def lost_history():
                          lambda: f"a missing event among {crm.events()}")
 
 
+def https():
+    with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
+        trusted, untrusted = common.self_signed(first), common.self_signed(second)
+        with (bulk_world.World(environment={"SSL_CERT_FILE": str(trusted[0])}) as world,
+              reports.Receiver(trusted) as crm, reports.Receiver(untrusted) as other):
+            secret = world.node.cli_json("webhook", "add", "crm", crm.url)["secret"]
+            world.node.cli("webhook", "add", "other", other.url)
+            send(world, "secure", 1)
+            cases.wait_until(lambda: "delivered" in {event["type"] for event in crm.events()}, SECONDS, "the event")
+            wait_state(world, "other", "failing", "certificate")
+    expect_equal(reports.verify(secret, crm.posts), {"ok"}, "signatures")
+    expect_equal(other.posts, [], "posts to the untrusted receiver")
+
+
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
     with bulk_world.World(nodes=3) as world:
@@ -210,6 +226,7 @@ def main():
         counter.run("Anymail accepts the mailgun format", mailgun_format, world)
         counter.run("no event is lost in outages of both sides", outages, world)
     counter.run("what the history has lost arrives as missing", lost_history)
+    counter.run("an HTTPS receiver needs a trusted certificate", https)
     return counter.finish()
 
 
