@@ -8,6 +8,7 @@
 #include "node/bounce/bounce_class.h"
 #include "node/suppression/recipient_failure.h"
 #include "node/suppression/token_keys.h"
+#include "smtp/protocol/address.h"
 #include "smtp/reports/failure.h"
 
 namespace holdfast::node {
@@ -38,11 +39,24 @@ const smtp::ReportedRecipient& ReportedFor(const Token& token, const smtp::Repor
   return failed == report.recipients.end() ? report.recipients.front() : *failed;
 }
 
+// The DSN is about an address to which the recipient's mail was passed on (RFC 3464 2.3.1 and
+// 2.3.2). So the recipient exists, and other targets of its alias may have got the message.
+bool IsAboutAliasTarget(const Token& token, const smtp::ReportedRecipient& recipient) {
+  std::string original = recipient.original_recipient;
+  std::string target = recipient.final_recipient;
+  if (original.empty() || target.empty() || token.IsFor(target)) return false;
+  // Postfix quotes an unusual local part in only one of the two fields.
+  std::erase(original, '"');
+  std::erase(target, '"');
+  return !smtp::EqualsIgnoreCase(original, target);
+}
+
 std::string_view ClassOfFailure(const smtp::ReportedFailure& failure) {
+  if (failure.unknown_recipient) return "unknown_user";
   const std::string_view name =
       BounceClass(static_cast<uint32_t>(failure.code), failure.enhanced.ToString(), failure.text);
   // These two classes count against the recipient, so they must be certain.
-  if (name == "unknown_user" && !failure.unknown_recipient) {
+  if (name == "unknown_user") {
     return failure.cause == smtp::ReplyCause::kPolicy ? "policy" : "other";
   }
   const RecipientFailure about = RecipientFailureOf({failure.code, failure.enhanced, failure.text});
@@ -70,6 +84,11 @@ void ReadDsn(const Token& token, const smtp::Report& report, Feedback& feedback)
   feedback.set_kind(Feedback::BOUNCE);
   feedback.set_bounce_class(std::string(ClassOfFailure(failure)));
   feedback.set_suppress(failure.unknown_recipient);
+  const bool counts_against_recipient = feedback.suppress() || feedback.bounce_class() == "full";
+  if (counts_against_recipient && IsAboutAliasTarget(token, recipient)) {
+    feedback.set_bounce_class("other");
+    feedback.set_suppress(false);
+  }
 }
 
 std::string DescriptionOf(const ReceivedReport& received) {

@@ -46,6 +46,27 @@ TEST(ReportFeedbackTest, AnAddressInTheReportIsNotTrusted) {
   EXPECT_EQ(feedback.user(), "shop");
 }
 
+TEST(ReportFeedbackTest, AFailedTargetDoesNotCountAgainstItsAlias) {
+  for (const char* const reply : {"550 5.1.1 User unknown", "552 5.2.2 Mailbox full"}) {
+    smtp::ReportedRecipient target = Failed("joe@big.example", reply);
+    target.original_recipient = "jane@big.example";
+    const command::Feedback feedback = FeedbackOf(DsnFor({target}));
+    EXPECT_EQ(feedback.kind(), command::Feedback::BOUNCE);
+    EXPECT_EQ(feedback.address(), "jane@big.example");
+    EXPECT_EQ(feedback.bounce_class(), "other");
+    EXPECT_FALSE(feedback.suppress());
+  }
+}
+
+TEST(ReportFeedbackTest, TheRecipientItselfIsNoAliasTarget) {
+  for (const auto& [original, last] : {std::pair("jane@big.example", "\"Jane\"@big.example"),
+                                       std::pair("list@shop.example", "jane@big.example")}) {
+    smtp::ReportedRecipient recipient = Failed(last, "550 5.1.1 User unknown");
+    recipient.original_recipient = original;
+    EXPECT_TRUE(FeedbackOf(DsnFor({recipient})).suppress()) << last;
+  }
+}
+
 TEST(ReportFeedbackTest, ADoubtfulFailureHasNoClassThatCountsAgainstTheRecipient) {
   for (const char* const reply : {"552 no", "550 5.2.1 This account is disabled"}) {
     EXPECT_EQ(FeedbackOf(DsnFor({Failed("jane@big.example", reply)})).bounce_class(), "other");
