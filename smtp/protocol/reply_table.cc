@@ -326,6 +326,9 @@ constexpr ReplyMeaning kRows[] = {
      nullptr, ReplyStage::kBeforeContent},
     {kUnencrypted, "", "7.29", "", &kNoEncryption},
 
+    // Sendmail reports a null MX of the recipient with the code that RFC 7505 has for the sender.
+    {kNoSuchRecipient, "550", "7.27", "host does not accept mail"},
+
     // Sender authentication and reverse DNS (RFC 7372).
     {kPolicy, "", "7.27", "null mx"},
     {kSpf, "", "7.23|7.24|7.26|7.27", "", &kDomainAuth},

@@ -18,6 +18,15 @@ constexpr std::array kRepliesToMail = std::to_array<std::string_view>(
 constexpr std::array kRepliesToContent =
     std::to_array<std::string_view>({"in reply to end of data", "after end of data:", ">>> data"});
 
+// With pipelining, Sendmail's transcript has the replies to RCPT after ">>> DATA". These replies to
+// DATA show that no content was sent.
+constexpr std::array kDataRefusals =
+    std::to_array<std::string_view>({"no valid recipients", "<<< 503"});
+
+// Stricter than kDisabledWords, because an explanation may list possible causes.
+constexpr std::array kDisabledStatements =
+    std::to_array<std::string_view>({"account is disabled", "mailbox is disabled"});
+
 constexpr std::array kDisabledWords =
     std::to_array<std::string_view>({"disabled", "inactive", "suspended"});
 
@@ -39,11 +48,19 @@ bool Mentions(std::string_view lines, std::span<const std::string_view> phrases)
                      [&text](std::string_view words) { return ContainsPattern(text, words); });
 }
 
+// "550 : User unknown" is "550 <address>: User unknown" without a current recipient, so it is not a
+// reply to RCPT. The reporting server may quote it after its own words.
+bool LacksRecipient(std::string_view diagnostic) {
+  return diagnostic.find("550 : ") != std::string_view::npos;
+}
+
 // A disabled mailbox may be enabled again. Some mobile carriers answer "unknown user" after the
 // content when an existing user blocks the sender, but not with a status about the address (X.1).
 bool MailboxMayExist(const Report& report, const ReportedFailure& failure) {
   if (failure.enhanced.subject == 1) return false;
-  return Mentions(failure.text, kDisabledWords) || Mentions(report.explanation, kRepliesToContent);
+  const std::string& explanation = report.explanation;
+  return Mentions(failure.text, kDisabledWords) || Mentions(explanation, kDisabledStatements) ||
+         (Mentions(explanation, kRepliesToContent) && !Mentions(explanation, kDataRefusals));
 }
 
 // Removes "550 " or "550-" from the front, and returns the code; 0 if there is none.
@@ -111,6 +128,11 @@ ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& r
                        : recipient.status_comment;
   }
   failure.cause = LookUpReply({failure.code, failure.enhanced, failure.text}).cause;
+  // The reporting server's own lookup. In an SMTP reply, the same words may be about the sender.
+  if (failure.cause == ReplyCause::kUnknown && failure.code == 0 &&
+      ToLowerAscii(failure.text).starts_with("no such domain")) {
+    failure.cause = ReplyCause::kNoSuchRecipient;
+  }
   if (failure.cause == ReplyCause::kNoSuchRecipient &&
       Mentions(report.explanation, kRepliesToMail)) {
     failure.cause = ReplyCause::kPolicy;
@@ -119,6 +141,7 @@ ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& r
   const bool permanent = failure.kind == ReportedFailure::Kind::kFailed && reply_class == 5 &&
                          recipient.status.class_digit != 4;
   failure.unknown_recipient = permanent && failure.cause == ReplyCause::kNoSuchRecipient &&
+                              !LacksRecipient(recipient.diagnostic) &&
                               !MailboxMayExist(report, failure);
   return failure;
 }

@@ -77,6 +77,13 @@ std::string_view HeaderSectionOf(std::string_view message) {
 // Collects the first part of each kind that a report has.
 class ReportParts final : public MimeVisitor {
  public:
+  // `unwrap`: the first attached message is read as if it were the outermost.
+  ReportParts(std::string_view content, bool unwrap) : unwrap_(unwrap) {
+    MimeReader reader(*this);
+    reader.Feed(content);
+    reader.Finish();
+  }
+
   std::string explanation;
   std::string status;
   std::string feedback;
@@ -85,6 +92,10 @@ class ReportParts final : public MimeVisitor {
  private:
   void OnHeader(bool of_message, size_t levels) override {
     const bool outermost = std::exchange(first_header_, false);
+    if (of_message && !outermost && std::exchange(unwrap_, false)) {
+      explanation.clear();
+      return;
+    }
     if (attached_at_ && !of_message && levels <= *attached_at_) attached_at_.reset();
     in_original_header_ = of_message && !outermost && !attached_at_ && original.empty();
     if (of_message && !outermost && !attached_at_) attached_at_ = levels;
@@ -129,6 +140,7 @@ class ReportParts final : public MimeVisitor {
     to.append(text.substr(0, kReportPartBytesMax - to.size()));
   }
 
+  bool unwrap_;
   bool first_header_ = true;
   bool in_original_header_ = false;
   std::optional<size_t> attached_at_;  // Inside an attached message: the multiparts around it.
@@ -187,6 +199,41 @@ std::string FirstValue(std::string_view header, std::string_view name) {
   return values.empty() ? std::string() : std::move(values.front());
 }
 
+bool IsMultipartReport(std::string_view header) {
+  return ParseContentType(FirstValue(header, "Content-Type")).is("multipart", "report");
+}
+
+bool IsFromMailerDaemon(std::string_view header) {
+  return ToLowerAscii(FirstValue(header, "From")).find("mailer-daemon@") != std::string::npos;
+}
+
+// If a report's declared boundary is not in its body, returns it with its first delimiter's.
+std::optional<std::string> WithActualBoundary(std::string_view content) {
+  const std::string_view header = HeaderSectionOf(content);
+  const size_t start = content.find("\n--", header.size());
+  if (!IsMultipartReport(header) || start == std::string_view::npos) return std::nullopt;
+  const std::string_view body = content.substr(start + 1);
+  const std::string declared = ParseContentType(FirstValue(header, "Content-Type")).boundary;
+  if (body.find(format("--{}", declared)) != std::string_view::npos) return std::nullopt;
+  return format("Content-Type: multipart/report; boundary=\"{}\"\r\n\r\n{}",
+                Trimmed(body.substr(0, body.find('\n')).substr(2)), body);
+}
+
+ReportParts FindReportParts(std::string_view content) {
+  ReportParts parts(content, /*unwrap=*/false);
+  if (!parts.status.empty() || !parts.feedback.empty()) return parts;
+  if (const std::optional<std::string> repaired = WithActualBoundary(content)) {
+    return {*repaired, /*unwrap=*/false};
+  }
+  // Some gateways attach an inner server's DSN to their own message. It is not returned mail of
+  // ours: a DSN that we relay has the null sender, and so gets no return path.
+  if (IsFromMailerDaemon(HeaderSectionOf(content)) && IsFromMailerDaemon(parts.original) &&
+      IsMultipartReport(parts.original)) {
+    return {content, /*unwrap=*/true};
+  }
+  return parts;
+}
+
 }  // namespace
 
 std::vector<std::string> FieldValues(std::string_view header, std::string_view name) {
@@ -198,10 +245,7 @@ std::vector<std::string> FieldValues(std::string_view header, std::string_view n
 }
 
 Report ParseReport(std::string_view content) {
-  ReportParts parts;
-  MimeReader reader(parts);
-  reader.Feed(content);
-  reader.Finish();
+  ReportParts parts = FindReportParts(content);
   Report report;
   report.explanation = std::move(parts.explanation);
   report.original_header = HeaderSectionOf(parts.original);

@@ -1,7 +1,8 @@
 // smtp/reports/report.h
 // ParseReport reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (ARF,
 // RFC 5965). It finds the machine-readable part by its media type, in any multipart. A report
-// inside an attached message is ignored, because it is about another message.
+// inside an attached message is ignored, because it is about another message, unless both are from
+// MAILER-DAEMON and the outer message has no report of its own.
 //
 // Threads: pure functions.
 // Errors:  none. Real reports often violate the grammar, so what cannot be read is left empty, and

@@ -75,6 +75,30 @@ TEST(ReportTest, AnAttachedOrQuotedReportIsNotOne) {
   }
 }
 
+TEST(ReportTest, ADsnThatAGatewayHasWrappedIsRead) {
+  const auto wrapped = [](std::string_view outer, std::string_view inner) {
+    return ParseReport(
+        format("From: {}@big.example\nContent-Type: multipart/mixed; boundary=o\n\n--o\n\nOuter\n"
+               "--o\nContent-Type: message/rfc822\n\nFrom: {}@mx.big.example\n{}\n--o--\n",
+               outer, inner, DsnWith("Inner", "Action: failed\nStatus: 5.1.1")));
+  };
+  const Report report = wrapped("MAILER-DAEMON", "MAILER-DAEMON");
+  EXPECT_EQ(report.kind, ReportKind::kDeliveryStatus);
+  EXPECT_EQ(report.explanation, "Inner");
+  EXPECT_EQ(FieldValues(report.original_header, "message-id").size(), 1);
+  EXPECT_EQ(wrapped("jane", "MAILER-DAEMON").kind, ReportKind::kUnknown);
+  EXPECT_EQ(wrapped("MAILER-DAEMON", "jane").kind, ReportKind::kUnknown);
+}
+
+TEST(ReportTest, AReportThatDeclaresAnotherBoundaryIsRead) {
+  std::string dsn = DsnWith("", "Action: failed\nStatus: 5.1.1");
+  dsn.insert(dsn.find('\n'), "other");
+  EXPECT_EQ(ParseReport(dsn).kind, ReportKind::kDeliveryStatus);
+  for (size_t size = 0; size < dsn.find("Action"); ++size) {
+    EXPECT_EQ(ParseReport(dsn.substr(0, size)).kind, ReportKind::kUnknown) << size;
+  }
+}
+
 TEST(ReportTest, RecipientsAndFieldsAreBounded) {
   std::string fields = format("Diagnostic-Code: smtp; \x01\xff{}\n", std::string(5000, 'x'));
   for (int i = 0; i < 500; ++i) fields += "Action: failed\n";
@@ -94,6 +118,16 @@ TEST(ReportTest, OnlyAClearPermanentFailureNamesAnUnknownRecipient) {
       {true, "failed", "5.0.0", "smtp; 550 No such user", ""},
       {true, "failed", "5.0.0", "", "  jane@big.example\n    no such user here"},
       {true, "failed", "5.4.4", "X-Postfix; name=big.example type=A: Host not found", ""},
+      {true, "failed", "5.0.0", "unknown; No such domain.", ""},
+      {true, "failed", "5.7.27", "smtp; 550 Host does not accept mail", ""},
+      {true, "failed", "5.5.0", "smtp; 550 Invalid recipient",
+       ">>> DATA\n<<< 550 Invalid recipient\n<<< 554 Error: no valid recipients"},
+      {true, "failed", "5.0.0", "smtp; 550 <jane@big.example>: User unknown", ""},
+      {false, "failed", "5.0.0", "smtp; 550 : User unknown", ""},
+      {false, "failed", "5.1.351", "smtp; 550 5.1.351 Remote server -> 550 : User unknown", ""},
+      {false, "failed", "5.0.0", "smtp; 550 Unknown user", ">>> DATA\n<<< 550 Unknown user"},
+      {false, "failed", "5.0.0", "smtp; 550 User unknown", "The account is disabled."},
+      {false, "failed", "5.0.0", "smtp; 550 No such domain", ""},
       {false, "delayed", "4.1.1", "smtp; 450 4.1.1 User unknown", ""},
       {false, "delayed", "5.1.1", "smtp; 550 5.1.1 User unknown", ""},
       {false, "failed", "4.1.1", "smtp; 450 4.1.1 User unknown", ""},

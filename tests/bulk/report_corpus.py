@@ -75,7 +75,7 @@ def bounces(world):
     # Sisimai calls a bounce "filtered", and soft, if it cannot see that the reply was to RCPT. That includes replies
     # such as "5.1.1 Mailbox does not exist", so this reason does not say whether the address exists.
     decided = [path for path in standard if all(reason != "filtered" for reason, _ in answers[path])]
-    return (f"{len(paths)} samples; {agreement(standard, 0.9)} with a status part agree, {agreement(decided, 0.94)} "
+    return (f"{len(paths)} samples; {agreement(standard, 0.94)} with a status part agree, {agreement(decided, 0.97)} "
             f"without `filtered`; none of {len(blaming)} that blame the sender suppresses")
 
 
