@@ -79,9 +79,8 @@ class StrictServer:
 
     async def handle_DATA(self, _server, session, envelope):
         self.taken.extend((session.peer[0], recipient) for recipient in envelope.rcpt_tos)
-        while not self.may_answer.is_set():
-            await asyncio.sleep(0.02)
-        return "250 2.0.0 taken"
+        released = await asyncio.to_thread(self.may_answer.wait, PATIENCE)
+        return "250 2.0.0 taken" if released else "451 4.3.0 the test did not release the reply"
 
 
 class World:
