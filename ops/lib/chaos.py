@@ -1,6 +1,6 @@
 """`ops/dev chaos`: real nodes under load and faults that a seed draws; then everything heals, and an account is made.
 
-  ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]...
+  ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]... [--mailing]
 
 At no time is more than a minority harmed. Afterwards nothing that was acknowledged may be missing, each duplicate must
 be one that the nodes' logs list as in doubt, nothing may have expired, the queue must be empty, all replicas equal, and
@@ -10,6 +10,7 @@ A seed fixes faults, victims and durations; what they meet depends on the machin
 """
 
 import argparse
+import contextlib
 import itertools
 import os
 import pathlib
@@ -24,12 +25,14 @@ import account
 import bench_links
 import cases
 import chaos_faults
+import chaos_mailing
 import chaos_world
-import cluster as cluster_module
+import dns_responder
 import doubts as doubts_module
 import harness
 import holdfast_bench
 import netns
+import sink as sink_module
 
 RECOVER_SECONDS = 90
 FAIL_OVER_SECONDS = 6.0
@@ -74,10 +77,11 @@ class CheckMail:
 
 
 class Chaos:
-    def __init__(self, options, cluster, sink, directory):
+    def __init__(self, options, cluster, sink, directory, mailing):
         self.options = options
         self.cluster = cluster
         self.sink = sink
+        self.mailing = mailing  # None without --mailing.
         self.directory = directory
         self.timeline = Timeline()
         self.counter = cases.Cases()
@@ -103,6 +107,8 @@ class Chaos:
         if left_out:
             self.timeline.say(f"left out, for this machine can't do it: {', '.join(left_out)}")
         self.timeline.say(f"{self.options.nodes} nodes are ready: {', '.join(self.targets())}")
+        if self.mailing and not self.counter.run("the mailing starts", self.mailing.start, self.cluster.nodes[0]):
+            return
         self.loads.start()
         end = time.monotonic() + self.options.minutes * 60
         healthy = True
@@ -167,10 +173,14 @@ class Chaos:
         self.timeline.say("the loads stop")
         self.counter.run("the loads end", self.loads.stop)
         self.counter.run("all nodes are well", self.all_well)
+        if self.mailing:
+            self.counter.run("the mailing finishes", self.mailing.finish, self.cluster.nodes[0], SETTLE_SECONDS)
         self.counter.run("the queue is empty on every node", self.queue_empties)
         self.counter.run("nothing is lost, changed, bounced twice, or bounced and delivered", self.check_account)
         self.counter.run("nothing has expired", self.check_expiry)
         self.counter.run("each duplicate is of an attempt in doubt", self.check_duplicates)
+        if self.mailing:
+            self.counter.run("the mailing's counters", self.check_mailing)
         self.counter.run("replicas are equal", self.check_replicas)
         self.timeline.say("faults: " + ", ".join(f"{kind} {count}" for kind, count in sorted(self.done.items())))
 
@@ -206,10 +216,16 @@ class Chaos:
                    if " event=expired " in line]
         cases.expect(not expired, f"{len(expired)} recipients expired, for example {expired[:1]}")
 
-    def check_duplicates(self):
+    def read_doubts(self):
         logs = self.cluster.nodes + self.cluster.former
-        doubts = doubts_module.Doubts([node.log_text() for node in logs],
-                                      [node.faults.true_time if node.faults else float for node in logs])
+        return doubts_module.Doubts([node.log_text() for node in logs],
+                                    [node.faults.true_time if node.faults else float for node in logs])
+
+    def check_mailing(self):
+        return self.mailing.check(self.cluster.nodes, self.read_doubts())
+
+    def check_duplicates(self):
+        doubts = self.read_doubts()
         unexplained = doubts.unexplained(self.account.repeated, 0.0)
         cases.expect(not unexplained, f"{len(unexplained)} of {self.account.duplicates} that no log explains, for "
                                       f"example {unexplained[:3]}")
@@ -221,17 +237,30 @@ class Chaos:
 
 def play(options, directory):
     """The exit code."""
-    with holdfast_bench.Sink(*sink_arguments(), directory=directory) as sink, chaos_world.make_links() as links:
-        target = f"[{links.hub}]:{sink.port}"
+    with contextlib.ExitStack() as stack:
+        sink = stack.enter_context(holdfast_bench.Sink(*sink_arguments(), directory=directory))
+        links = stack.enter_context(chaos_world.make_links())
+        routes = {"*": f"[{links.hub}]:{sink.port}"}
+        policy = ('postmaster_address: "postmaster@back.test" trusted_networks: "127.0.0.0/8" '
+                  'trusted_networks: "10.231.0.0/24"\n')
+        mailing, resolver = None, ""
+        if options.mailing:
+            sink_options = sink_module.SinkOptions(address=links.hub, keep_content=False)
+            readers = stack.enter_context(sink_module.Sink(sink_options))
+            mailing = chaos_mailing.ChaosMailing(readers, options.minutes * 60)
+            routes[chaos_mailing.DOMAIN] = f"[{links.hub}]:{readers.port}"
+            policy += chaos_mailing.POLICY
+            # A node looks up the sending domain of a new mailing.
+            dns = stack.enter_context(dns_responder.Responder({}, address=links.hub))
+            resolver = f'resolver {{ forwarders: "{links.hub}:{dns.port}" }}\n'
         node_options = harness.NodeOptions(
-            routes={"*": target}, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
-            policy_extra='postmaster_address: "postmaster@back.test" trusted_networks: "127.0.0.0/8" '
-                         'trusted_networks: "10.231.0.0/24"')
+            routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
+            policy_extra=policy, node_extra=resolver)
         with chaos_world.Cluster(options.nodes, node_options, links, directory) as cluster:
             cluster.receiver_port = sink.port
             cluster.start()
             cluster.wait_spread()
-            chaos = Chaos(options, cluster, sink, directory)
+            chaos = Chaos(options, cluster, sink, directory, mailing)
             chaos.run()
             if chaos.counter.failed:
                 keep(cluster, directory)
@@ -261,6 +290,8 @@ def parse():
     parser.add_argument("--rate", type=float, default=60.0, help="messages a second of holdfast-bench")
     parser.add_argument("--only", action="append", default=[], metavar="KIND",
                         help="these faults alone: " + ", ".join(chaos_faults.KINDS))
+    parser.add_argument("--mailing", action="store_true",
+                        help="also send a mailing, and compare its counters with the receiver's record")
     parser.add_argument("--proxies", action="store_true", help="no network namespaces, even if there could be some")
     options = parser.parse_args()
     for kind in options.only:
@@ -271,8 +302,9 @@ def parse():
 
 def replay_command(options):
     only = "".join(f" --only '{kind}'" for kind in options.only)
+    flags = "".join(f" --{name}" for name in ("mailing", "proxies") if getattr(options, name))
     return (f"ops/dev chaos --minutes {options.minutes:g} --seed {options.seed} --nodes {options.nodes} --rate "
-            f"{options.rate:g}{only}{' --proxies' if options.proxies else ''}")
+            f"{options.rate:g}{only}{flags}")
 
 
 def main():

@@ -1,5 +1,6 @@
-"""Tests of what chaos draws, and of how it sets stamps of a clock that jumped right."""
+"""Tests of what chaos draws, of how it sets stamps of a clock that jumped right, and of its check of a mailing."""
 
+import collections
 import pathlib
 import random
 import sys
@@ -7,6 +8,7 @@ import tempfile
 
 import cases
 import chaos_faults
+import chaos_mailing
 import chaos_world
 from cases import expect, expect_equal
 
@@ -76,12 +78,27 @@ def a_jumped_stamp_is_set_right():
                      (-2_500_000_000).to_bytes(8, sys.byteorder, signed=True), "what the shim reads")
 
 
+def a_wrong_mailing_is_reported():
+    def found(copies="a b b", doubted="b", **changes):
+        evidence = chaos_mailing.Evidence(["a", "b", "reject", "suppressed"], collections.Counter(copies.split()),
+                                          collections.Counter(doubted.split()))
+        counts = collections.Counter(accepted=4, delivered=2, bounced=1, suppressed=1, in_doubt=1)
+        counts.update(changes)
+        return "; ".join(evidence.discrepancies(counts))
+    expect_equal(found(), "", "a correct mailing")
+    for text, words in ((found(delivered=1), "do not add up"), (found(delivered=-1, expired=1), "expired is 1"),
+                        (found(copies="b"), "not received: 1"), (found(copies="a b suppressed"), "wrongly received"),
+                        (found(doubted="a"), "without an attempt in doubt"), (found(in_doubt=-1), "in_doubt is 0")):
+        expect(words in text, f"`{words}` in `{text}`")
+
+
 def main():
     counter = cases.Cases()
     counter.run("a seed draws the same again", a_seed_draws_the_same_again)
     counter.run("at most a minority is harmed", at_most_a_minority_is_harmed)
     counter.run("what a machine can't do is left out", what_a_machine_cannot_do_is_left_out)
     counter.run("a jumped stamp is set right", a_jumped_stamp_is_set_right)
+    counter.run("a wrong mailing is reported", a_wrong_mailing_is_reported)
     return counter.finish()
 
 

@@ -68,6 +68,11 @@ class Doubts:
         return [(key, times) for key, times in sorted(repeated.items())
                 if not self._explains(self._doubts_of(*key), [at + epoch for at in times])]
 
+    def by_recipient(self):
+        """For each address, the attempts in doubt of the messages to it."""
+        return collections.Counter(recipient for queue_id, times in self._events.items()
+                                   for recipient in self._recipients[queue_id] for _ in times)
+
     def _doubts_of(self, identity, recipient):
         """When the recipient's doubts were settled, of one message; of several with one id, those to the recipient."""
         alike = self._alike.get(identity, {identity})

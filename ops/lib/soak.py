@@ -69,7 +69,7 @@ def steps(minutes: int, rounds: int) -> list[Step]:
     return [
         Step("kill -9 under load", ["ops/dev", "crash", str(rounds)]),
         Step("fail-over", ["ops/dev", "soak", "failover", "--minutes", str(minutes)]),
-        Step("chaos", ["ops/dev", "chaos", "--minutes", str(minutes)]),
+        Step("chaos", ["ops/dev", "chaos", "--minutes", str(minutes), "--mailing"]),
         *(Step(f"upgrade of {name}", ["ops/dev", "soak", "roll", "--release", name]) for name in released.RELEASES),
         *floors,
         Step("overload", ["/usr/bin/python3", "tests/cluster/overload.py"]),
