@@ -60,6 +60,21 @@ std::string Sha256(std::string_view text) {
   return hash;
 }
 
+struct FreeKeyContext {
+  void operator()(EVP_PKEY_CTX* context) const { EVP_PKEY_CTX_free(context); }
+};
+using KeyContext = std::unique_ptr<EVP_PKEY_CTX, FreeKeyContext>;
+
+KeyContext NewRsaSigner(EVP_PKEY* key) {
+  if (EVP_PKEY_get_base_id(key) != EVP_PKEY_RSA) return nullptr;
+  KeyContext context(EVP_PKEY_CTX_new_from_pkey(nullptr, key, nullptr));
+  const bool ready = context != nullptr && EVP_PKEY_sign_init(context.get()) == 1 &&
+                     EVP_PKEY_CTX_set_rsa_padding(context.get(), RSA_PKCS1_PADDING) == 1 &&
+                     EVP_PKEY_CTX_set_signature_md(context.get(), Sha256Method()) == 1;
+  ERR_clear_error();
+  return ready ? std::move(context) : nullptr;
+}
+
 // Keeps OpenSSL from prompting for the passphrase of an encrypted key.
 int NoPassphrase(char*, int, int, void*) { return -1; }
 
@@ -93,6 +108,8 @@ struct DkimKey::Key {
   Key& operator=(const Key&) = delete;
 
   EVP_PKEY* const pkey;
+  // Each signature uses a copy, which is much cheaper than a new one. Null for other kinds of key.
+  const KeyContext rsa_signer = NewRsaSigner(pkey);
 };
 
 absl::StatusOr<DkimKey> DkimKey::Check(std::shared_ptr<const Key> key) {
@@ -185,19 +202,23 @@ uint32_t DkimKey::bits() const {
 bool DkimKey::is_ed25519() const { return EVP_PKEY_get_base_id(key_->pkey) == EVP_PKEY_ED25519; }
 
 absl::StatusOr<std::string> DkimKey::Sign(std::string_view text) const {
-  const DigestContext context(EVP_MD_CTX_new());
-  // RFC 8463 3: Ed25519 signs the SHA-256 hash as if that were the text.
-  const EVP_MD* const digest = is_ed25519() ? nullptr : Sha256Method();
-  const std::string hash = is_ed25519() ? Sha256(text) : "";
-  if (is_ed25519()) text = hash;
-  const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
+  const std::string hash = Sha256(text);
+  const auto* const in = reinterpret_cast<const unsigned char*>(hash.data());
   std::string signature(static_cast<size_t>(EVP_PKEY_get_size(key_->pkey)), '\0');
+  auto* const out = reinterpret_cast<unsigned char*>(signature.data());
   size_t size = signature.size();
-  const bool signed_now =
-      context != nullptr &&
-      EVP_DigestSignInit(context.get(), nullptr, digest, nullptr, key_->pkey) == 1 &&
-      EVP_DigestSign(context.get(), reinterpret_cast<unsigned char*>(signature.data()), &size,
-                     bytes, text.size()) == 1;
+  bool signed_now = false;
+  if (is_ed25519()) {
+    // RFC 8463 3: Ed25519 signs the SHA-256 hash as if that were the text.
+    const DigestContext context(EVP_MD_CTX_new());
+    signed_now = context != nullptr &&
+                 EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, key_->pkey) == 1 &&
+                 EVP_DigestSign(context.get(), out, &size, in, hash.size()) == 1;
+  } else if (key_->rsa_signer != nullptr) {
+    const KeyContext context(EVP_PKEY_CTX_dup(key_->rsa_signer.get()));
+    signed_now =
+        context != nullptr && EVP_PKEY_sign(context.get(), out, &size, in, hash.size()) == 1;
+  }
   ERR_clear_error();
   if (!signed_now) return absl::InternalError("OpenSSL could not sign with this key");
   signature.resize(size);
