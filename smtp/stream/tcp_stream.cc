@@ -31,10 +31,50 @@ constexpr size_t kAtOnceBytesMax = 16 * 1024;
 
 absl::Status PeerGone(std::string_view what, const boost::system::error_code& error) {
   if (error == asio::error::eof) {
-    return MakeStatus(absl::StatusCode::kAborted, "{}: the peer closed the connection", what);
+    return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, ByteChannel::kClosedByPeer);
   }
   return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, error.message());
 }
+
+class SocketChannel final : public ByteChannel {
+ public:
+  explicit SocketChannel(tcp::socket& socket) : socket_(socket) {}
+
+  asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) override {
+    // Deferred, it needs no coroutine of its own.
+    auto read = socket_.async_read_some(asio::buffer(to, size), asio::as_tuple(asio::deferred));
+    auto [error, count] = co_await std::move(read);
+    if (count > 0) co_return count;
+    co_return PeerGone("read", error);
+  }
+
+  asio::awaitable<absl::Status> WriteAll(std::string_view bytes) override {
+    absl::Status sent = SendAtOnce(bytes);
+    if (!sent.ok() || bytes.empty()) co_return sent;
+    auto [error, count] =
+        co_await asio::async_write(socket_, asio::buffer(bytes.data(), bytes.size()), NoThrow());
+    (void)count;  // All of it, or an error.
+    if (error) co_return PeerGone("write", error);
+    co_return absl::OkStatus();
+  }
+
+  // Commands, replies and short messages nearly always fit into the kernel's buffer, and then need
+  // no turn of the io context. Leaves in `bytes` what was not taken.
+  absl::Status SendAtOnce(std::string_view& bytes) const {
+    if (bytes.size() > kAtOnceBytesMax) return absl::OkStatus();
+    const ssize_t sent =
+        send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent >= 0) {
+      bytes.remove_prefix(static_cast<size_t>(sent));
+    } else if (errno != EAGAIN && errno != EINTR) {
+      return PeerGone("write", {errno, boost::system::system_category()});
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  tcp::socket& socket_;
+};
 
 class TcpTransport final : public Transport {
  public:
@@ -52,31 +92,21 @@ class TcpTransport final : public Transport {
   asio::any_io_executor executor() override { return socket_.get_executor(); }
 
   asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) override {
-    return tls_ ? tls_->ReadSome(to, size) : ReadPlain(to, size);
+    return tls_ ? tls_->ReadSome(to, size) : channel_.ReadSome(to, size);
   }
 
   asio::awaitable<absl::Status> WriteAll(std::string_view bytes) override {
-    if (tls_) {
-      absl::Status written = co_await tls_->WriteAll(bytes);
-      co_return written;
-    }
-    absl::Status sent = SendAtOnce(bytes);
-    if (!sent.ok() || bytes.empty()) co_return sent;
-    auto [error, count] =
-        co_await asio::async_write(socket_, asio::buffer(bytes.data(), bytes.size()), NoThrow());
-    (void)count;  // All of it, or an error.
-    if (error) co_return PeerGone("write", error);
-    co_return absl::OkStatus();
+    return tls_ ? tls_->WriteAll(bytes) : channel_.WriteAll(bytes);
   }
 
   absl::Status WriteAtOnce(std::string_view& bytes) override {
-    return tls_ ? absl::OkStatus() : SendAtOnce(bytes);
+    return tls_ ? absl::OkStatus() : channel_.SendAtOnce(bytes);
   }
 
   asio::awaitable<absl::Status> HandshakeServer(
       std::shared_ptr<const TlsContext> context) override {
     HOLDFAST_CHECK(!tls_ && context->is_server());
-    tls_ = std::make_unique<TlsLayer>(socket_, std::move(context));
+    tls_ = std::make_unique<TlsLayer>(channel_, std::move(context));
     absl::Status done = co_await tls_->HandshakeServer();
     co_return done;
   }
@@ -84,7 +114,7 @@ class TcpTransport final : public Transport {
   asio::awaitable<absl::Status> HandshakeClient(std::shared_ptr<const TlsContext> context,
                                                 std::string server_name) override {
     HOLDFAST_CHECK(!tls_ && !context->is_server());
-    tls_ = std::make_unique<TlsLayer>(socket_, std::move(context));
+    tls_ = std::make_unique<TlsLayer>(channel_, std::move(context));
     absl::Status done =
         co_await tls_->HandshakeClient(std::move(server_name), local_.address, peer_);
     co_return done;
@@ -128,25 +158,6 @@ class TcpTransport final : public Transport {
   }
 
  private:
-  asio::awaitable<absl::StatusOr<size_t>> ReadPlain(char* to, size_t size) {
-    // Deferred, it needs no coroutine of its own.
-    auto read = socket_.async_read_some(asio::buffer(to, size), asio::as_tuple(asio::deferred));
-    auto [error, count] = co_await std::move(read);
-    if (count > 0) co_return count;
-    co_return PeerGone("read", error);
-  }
-  // Commands, replies and short messages nearly always fit into the kernel's buffer, and then need
-  // no turn of the io context. Leaves in `bytes` what was not taken.
-  absl::Status SendAtOnce(std::string_view& bytes) const {
-    if (bytes.size() > kAtOnceBytesMax) return absl::OkStatus();
-    const ssize_t sent = send(handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-    if (sent >= 0) {
-      bytes.remove_prefix(static_cast<size_t>(sent));
-    } else if (errno != EAGAIN && errno != EINTR) {
-      return PeerGone("write", {errno, boost::system::system_category()});
-    }
-    return absl::OkStatus();
-  }
   // tcp(7): SIOCOUTQ counts what is not acknowledged, SIOCOUTQNSD what was not sent even once.
   absl::StatusOr<size_t> QueueBytes(unsigned long request) const {
     // After a reset both stay as they were, for ever.
@@ -161,6 +172,7 @@ class TcpTransport final : public Transport {
   int handle() const { return const_cast<tcp::socket&>(socket_).native_handle(); }
 
   tcp::socket socket_;
+  SocketChannel channel_{socket_};
   std::unique_ptr<TlsLayer> tls_;
   const TlsFacts plain_;
   Endpoint local_;

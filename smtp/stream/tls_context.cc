@@ -63,6 +63,13 @@ bool UseCertificate(SSL_CTX* context, const std::string& pem) {
   return taken && SSL_CTX_check_private_key(context) == 1;
 }
 
+// SSL_CTX_set_default_verify_paths() would add the same directory as a "store", which is listed
+// anew in each handshake whose issuer is unknown.
+bool UseSystemRoots(SSL_CTX* context) {
+  return SSL_CTX_set_default_verify_file(context) == 1 &&
+         SSL_CTX_set_default_verify_dir(context) == 1;
+}
+
 SSL_CTX* NewContext(const SSL_METHOD* method) {
   ERR_clear_error();
   SSL_CTX* context = SSL_CTX_new(method);
@@ -114,7 +121,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::LoadClient(
   context->verifies_ = options.verify;
   context->sessions_ = std::make_shared<TlsSessionCache>();
   const bool roots_loaded = options.roots_file.empty()
-                                ? SSL_CTX_set_default_verify_paths(native) == 1
+                                ? UseSystemRoots(native)
                                 : SSL_CTX_load_verify_file(native, options.roots_file.c_str()) == 1;
   if (!roots_loaded) {
     return FileError("TLS roots", options.roots_file.empty() ? "(system)" : options.roots_file);

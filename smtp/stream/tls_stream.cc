@@ -6,34 +6,36 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-#include <boost/asio/as_tuple.hpp>
-#include <boost/asio/buffer.hpp>
-#include <boost/asio/ssl/error.hpp>
-#include <boost/asio/ssl/stream.hpp>
-#include <boost/asio/use_awaitable.hpp>
-#include <boost/asio/write.hpp>
+#include <algorithm>
 #include <functional>
 #include <utility>
 
 #include "base/check.h"
 #include "base/status.h"
 #include "smtp/protocol/ip_address.h"
-#include "smtp/stream/no_throw.h"
+#include "smtp/stream/tls_buffers.h"
 #include "smtp/stream/tls_demand.h"
 #include "smtp/stream/tls_session_cache.h"
 
 namespace holdfast::smtp {
 namespace {
 
-absl::Status TlsError(std::string_view what, const boost::system::error_code& error) {
-  if (error == asio::ssl::error::stream_truncated) {
+// Why an OpenSSL call has failed. Empties its error queue.
+absl::Status TlsError(std::string_view what, int error) {
+  const char* reason = ERR_reason_error_string(ERR_get_error());
+  ERR_clear_error();
+  if (reason == nullptr) {
+    reason = error == SSL_ERROR_ZERO_RETURN ? "the peer closed the connection" : "TLS has failed";
+  }
+  return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, reason);
+}
+
+absl::Status ChannelError(std::string_view what, const absl::Status& status) {
+  if (Message(status).ends_with(ByteChannel::kClosedByPeer)) {
     return MakeStatus(absl::StatusCode::kAborted, "{}: connection closed without TLS close_notify",
                       what);
   }
-  if (error == asio::error::eof) {
-    return MakeStatus(absl::StatusCode::kAborted, "{}: the peer closed the connection", what);
-  }
-  return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, error.message());
+  return Message(status).starts_with(what) ? status : Annotate(status, what);
 }
 
 asio::awaitable<absl::Status> WithoutCount(asio::awaitable<absl::StatusOr<size_t>> operation) {
@@ -51,21 +53,13 @@ SSL* NewSsl(const TlsContext& context) {
 }  // namespace
 
 struct TlsLayer::Impl {
-  Impl(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> used)
-      : context(std::move(used)), stream(std::in_place, socket, NewSsl(*context)) {}
   Impl(ByteChannel& below, std::shared_ptr<const TlsContext> used)
-      : context(std::move(used)), channel(&below), channel_ssl(NewSsl(*context), &SSL_free) {
-    BIO* const in = BIO_new(BIO_s_mem());
-    BIO* const out = BIO_new(BIO_s_mem());
-    HOLDFAST_CHECK(in != nullptr && out != nullptr) << "out of memory for a TLS connection";
-    SSL_set_bio(ssl(), in, out);
-    SSL_clear_mode(ssl(), SSL_MODE_ENABLE_PARTIAL_WRITE);
-    SSL_set_connect_state(ssl());
-  }
+      : context(std::move(used)), channel(below) {}
 
-  SSL* ssl() { return stream ? stream->native_handle() : channel_ssl.get(); }
+  SSL* ssl() const { return owned_ssl.get(); }
   // Repeats an OpenSSL call, with the channel's I/O that it needs, until it succeeds.
-  asio::awaitable<absl::StatusOr<size_t>> OverChannel(const char* what, std::function<int()> call);
+  asio::awaitable<absl::StatusOr<size_t>> Run(const char* what, std::function<int()> call,
+                                              size_t read_bytes = SSL3_RT_MAX_PLAIN_LENGTH);
   absl::Status PrepareDemand() {
     return demand.Prepare(ssl(), *context->demand(), context->verifies());
   }
@@ -80,41 +74,35 @@ struct TlsLayer::Impl {
   std::optional<std::string> session_key;  // From a client's handshake until the session is stored.
   absl::Time session_expiry;
   TlsDemand demand;
-  // Either the first, which owns its SSL, or the other two.
-  std::optional<asio::ssl::stream<asio::ip::tcp::socket&>> stream;
-  ByteChannel* const channel = nullptr;
-  std::unique_ptr<SSL, decltype(&SSL_free)> channel_ssl{nullptr, &SSL_free};
+  ByteChannel& channel;
+  const std::unique_ptr<SSL, decltype(&SSL_free)> owned_ssl{NewSsl(*context), &SSL_free};
+  TlsBuffers buffers{ssl()};
 };
 
-asio::awaitable<absl::StatusOr<size_t>> TlsLayer::Impl::OverChannel(const char* what,
-                                                                    std::function<int()> call) {
-  std::string bytes;
+asio::awaitable<absl::StatusOr<size_t>> TlsLayer::Impl::Run(const char* what,
+                                                            std::function<int()> call,
+                                                            size_t read_bytes) {
   while (true) {
-    ERR_clear_error();
+    if (ERR_peek_error() != 0) ERR_clear_error();
     const int result = call();
     const int error = SSL_get_error(ssl(), result);
-    if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) {
-      const char* const reason = ERR_reason_error_string(ERR_get_error());
-      ERR_clear_error();
-      co_return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what,
-                           reason != nullptr ? reason : "the peer closed the connection");
+    absl::Status status;
+    if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ) status = TlsError(what, error);
+    // After a failure, this is the alert that tells the peer why.
+    if (!buffers.unsent.empty()) {
+      const std::string records = std::exchange(buffers.unsent, std::string());
+      const absl::Status written = co_await channel.WriteAll(records);
+      if (!written.ok()) status.Update(ChannelError(what, written));
     }
-    bytes.resize(BIO_ctrl_pending(SSL_get_wbio(ssl())));
-    if (!bytes.empty()) {
-      BIO_read(SSL_get_wbio(ssl()), bytes.data(), static_cast<int>(bytes.size()));
-      absl::Status written = co_await channel->WriteAll(bytes);
-      if (!written.ok()) co_return written;
-    }
+    if (!status.ok()) co_return status;
     if (error == SSL_ERROR_NONE) co_return static_cast<size_t>(result);
-    bytes.resize(SSL3_RT_MAX_PLAIN_LENGTH);
-    absl::StatusOr<size_t> count = co_await channel->ReadSome(bytes.data(), bytes.size());
-    if (!count.ok()) co_return count;
-    BIO_write(SSL_get_rbio(ssl()), bytes.data(), static_cast<int>(*count));
+    char* const space = buffers.received.Room(read_bytes);
+    const absl::StatusOr<size_t> count = co_await channel.ReadSome(space, read_bytes);
+    if (!count.ok()) co_return ChannelError(what, count.status());
+    buffers.received.Add(*count);
   }
 }
 
-TlsLayer::TlsLayer(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> context)
-    : impl_(std::make_unique<Impl>(socket, std::move(context))) {}
 TlsLayer::TlsLayer(ByteChannel& channel, std::shared_ptr<const TlsContext> context)
     : impl_(std::make_unique<Impl>(channel, std::move(context))) {}
 TlsLayer::~TlsLayer() = default;
@@ -171,16 +159,10 @@ void TlsLayer::LearnFacts(bool is_server) {
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeServer() {
-  auto [error] = co_await impl_->stream->async_handshake(asio::ssl::stream_base::server, NoThrow());
-  if (error) co_return TlsError("TLS handshake", error);
-  LearnFacts(/*is_server=*/true);
-  co_return absl::OkStatus();
-}
-
-asio::awaitable<absl::Status> TlsLayer::ConnectOverSocket() {
-  auto [error] = co_await impl_->stream->async_handshake(asio::ssl::stream_base::client, NoThrow());
-  if (error) co_return TlsError("TLS handshake", error);
-  co_return absl::OkStatus();
+  std::function<int()> call = [ssl = impl_->ssl()] { return SSL_accept(ssl); };
+  const absl::StatusOr<size_t> done = co_await impl_->Run("TLS handshake", std::move(call));
+  if (done.ok()) LearnFacts(/*is_server=*/true);
+  co_return done.status();
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name, IpAddress source,
@@ -203,21 +185,15 @@ asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name,
 }
 
 asio::awaitable<absl::Status> TlsLayer::ConnectAndVerify() {
-  absl::Status done;
-  if (impl_->stream) {
-    done = co_await ConnectOverSocket();
-  } else {
-    std::function<int()> call = [ssl = impl_->ssl()] { return SSL_connect(ssl); };
-    absl::StatusOr<size_t> result = co_await impl_->OverChannel("TLS handshake", std::move(call));
-    done = result.status();
-  }
+  std::function<int()> call = [ssl = impl_->ssl()] { return SSL_connect(ssl); };
+  const absl::StatusOr<size_t> done = co_await impl_->Run("TLS handshake", std::move(call));
   if (!done.ok()) {
     const long result = SSL_get_verify_result(impl_->ssl());
     if (impl_->context->verifies() && result != X509_V_OK) {
       co_return MakeStatus(absl::StatusCode::kAborted, "TLS handshake: certificate: {}",
                            X509_verify_cert_error_string(result));
     }
-    co_return done;
+    co_return done.status();
   }
   LearnFacts(/*is_server=*/false);
   if (impl_->context->demand() != nullptr) {
@@ -228,41 +204,31 @@ asio::awaitable<absl::Status> TlsLayer::ConnectAndVerify() {
 }
 
 asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadSome(char* to, size_t size) {
-  if (impl_->stream) return ReadFromSocket(to, size);
-  return impl_->OverChannel("read", [impl = impl_.get(), to, size] {
+  auto read = [impl = impl_.get(), to, size] {
     const int count = SSL_read(impl->ssl(), to, static_cast<int>(size));
     if (count > 0) impl->StoreSession();
     return count;
-  });
-}
-
-asio::awaitable<absl::StatusOr<size_t>> TlsLayer::ReadFromSocket(char* to, size_t size) {
-  auto [error, count] = co_await impl_->stream->async_read_some(asio::buffer(to, size), NoThrow());
-  if (count == 0) co_return TlsError("read", error);
-  impl_->StoreSession();
-  co_return count;
+  };
+  return impl_->Run("read", read, std::max<size_t>(size, SSL3_RT_MAX_PLAIN_LENGTH));
 }
 
 asio::awaitable<absl::Status> TlsLayer::WriteAll(std::string_view bytes) {
-  if (impl_->stream) return WriteToSocket(bytes);
-  return WithoutCount(impl_->OverChannel("write", [ssl = impl_->ssl(), bytes] {
+  const size_t records = bytes.size() / SSL3_RT_MAX_PLAIN_LENGTH + 1;
+  impl_->buffers.unsent.reserve(bytes.size() + records * SSL3_RT_SEND_MAX_ENCRYPTED_OVERHEAD);
+  return WithoutCount(impl_->Run("write", [ssl = impl_->ssl(), bytes] {
     return SSL_write(ssl, bytes.data(), static_cast<int>(bytes.size()));
   }));
-}
-
-asio::awaitable<absl::Status> TlsLayer::WriteToSocket(std::string_view bytes) {
-  auto [error, count] = co_await asio::async_write(
-      *impl_->stream, asio::buffer(bytes.data(), bytes.size()), NoThrow());
-  (void)count;  // All of it, or an error.
-  if (error) co_return TlsError("write", error);
-  co_return absl::OkStatus();
 }
 
 asio::awaitable<absl::Status> TlsLayer::ShutdownSend() {
   // Sends our close_notify, then waits for the peer's; the stream's deadline bounds the wait.
   // Either way nothing is left to read afterwards.
-  auto [error] = co_await impl_->stream->async_shutdown(NoThrow());
-  if (error && error != asio::error::eof) co_return TlsError("shutdown", error);
+  std::function<int()> call = [ssl = impl_->ssl()] {
+    const int result = SSL_shutdown(ssl);
+    return result == 0 ? SSL_shutdown(ssl) : result;
+  };
+  const absl::StatusOr<size_t> done = co_await impl_->Run("shutdown", std::move(call));
+  if (!done.ok()) co_return done.status();
   co_return absl::AbortedError("shutdown: the peer closed too");
 }
 

@@ -1,8 +1,7 @@
 // smtp/stream/tls_stream.h
-// TlsLayer is the TLS of a Transport: over a connected socket, of either side, or as a client over
-// a ByteChannel.
-// Threads:  owned by the socket's io context; one operation at a time.
-// Lifetime: the socket or channel outlives it.
+// TlsLayer is the TLS of a Transport, of either side, over a ByteChannel.
+// Threads:  owned by the channel's io context; one operation at a time.
+// Lifetime: the channel outlives it.
 // Errors:   kAborted, with OpenSSL's reason; a connection cut without close_notify is kAborted too,
 //           and says so: truncated content must never look like the end of it.
 #pragma once
@@ -10,7 +9,6 @@
 #include <absl/status/status.h>
 #include <absl/status/statusor.h>
 
-#include <boost/asio/ip/tcp.hpp>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,9 +20,12 @@
 
 namespace holdfast::smtp {
 
-// A connection that is no local socket. The methods are as in Transport.
+// The connection below TLS: a socket or a tunnel. The methods are as in Transport.
 class ByteChannel {
  public:
+  // How the message of a read's error ends when the peer has closed its side.
+  static constexpr std::string_view kClosedByPeer = "the peer closed the connection";
+
   virtual ~ByteChannel() = default;
   virtual asio::awaitable<absl::StatusOr<size_t>> ReadSome(char* to, size_t size) = 0;
   virtual asio::awaitable<absl::Status> WriteAll(std::string_view bytes) = 0;
@@ -32,9 +33,7 @@ class ByteChannel {
 
 class TlsLayer {
  public:
-  TlsLayer(asio::ip::tcp::socket& socket, std::shared_ptr<const TlsContext> context);
-  // Supports neither HandshakeServer() nor ShutdownSend(). Each WriteAll() is one write to the
-  // channel, whose result it returns.
+  // Each WriteAll() is one write to the channel, whose result it returns.
   TlsLayer(ByteChannel& channel, std::shared_ptr<const TlsContext> context);
   ~TlsLayer();
 
@@ -56,9 +55,6 @@ class TlsLayer {
   absl::Status Prepare(const std::string& server_name);
   void LearnFacts(bool is_server);
   asio::awaitable<absl::Status> ConnectAndVerify();
-  asio::awaitable<absl::Status> ConnectOverSocket();
-  asio::awaitable<absl::StatusOr<size_t>> ReadFromSocket(char* to, size_t size);
-  asio::awaitable<absl::Status> WriteToSocket(std::string_view bytes);
 
   std::unique_ptr<Impl> impl_;
   TlsFacts facts_;
