@@ -44,6 +44,8 @@ uint64_t NextRandomBits(uint64_t* state) {
   *state ^= *state >> 27;
   return *state * 0x2545F4914F6CDD1Dull;
 }
+// A next hop with this many connections is busy enough for one of them to be free soon.
+constexpr uint32_t kOpenConnectionsToShare = 8;
 
 }  // namespace
 
@@ -167,6 +169,15 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
       const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
       const bool is_other = !next_hop || (held && next_hop->key == held->first);
       if (!name.empty() && is_other) lane.route = RouteOf(destination->name(), &lane.originator);
+    }
+    // The next grant can use a connection that is open already, which saves a TLS handshake. Under a
+    // rate limit, that grant would count as a second message.
+    const std::optional<NextHopLimits>& known = destination->route().next_hop;
+    const bool has_rate =
+        destination->limits().rate_messages > 0 || found->second.has_stream_message;
+    if (!held && !has_rate && known && known->key == place.key &&
+        permits_.DemandOf(place.key).open >= kOpenConnectionsToShare) {
+      return std::nullopt;
     }
   }
   const PermitWant want{place.key,  place.limits,  1, /*needs_new_connection=*/true,

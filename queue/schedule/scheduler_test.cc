@@ -639,6 +639,22 @@ TEST(NextHopTest, ADestinationThatIsBusyAsItIsFoundHasItsPermitsFromThenOn) {
   EXPECT_TRUE(next[0].next_hop);
 }
 
+TEST(NextHopTest, ANewDestinationBehindABusyHostUsesAnOpenConnection) {
+  Bench bench;
+  bench.Queue(1, 1, "new.test");
+  const Grant first = bench.Tick(0).at(0);
+  AllBehindOneHost(bench, 50);
+  bench.Queue(2, 4, "one.test");
+  bench.Queue(6, 4, "two.test");
+  for (const Grant& grant : bench.Tick(0)) bench.Deliver(grant, 1);
+  const NextHopLimits place = *bench.next_hop_of("new.test");
+  ASSERT_FALSE(bench.scheduler().TakeNextHop(first.key, first.attempt_id, place));
+  bench.End(first, 1, AttemptEnded::Kind::kNotSent);
+  const Grant again = bench.Tick(1).at(0);
+  EXPECT_EQ(again.key, first.key);
+  EXPECT_TRUE(again.next_hop && again.warm);
+}
+
 // --- rests and the waits of retries ---
 
 TEST(BackoffTest, NoneIsLongerThanTheLongestWait) {
