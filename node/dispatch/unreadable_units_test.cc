@@ -90,6 +90,12 @@ TEST_F(UnreadableUnitsTest, WhatNobodyHasIsHeldAndTheGrantEndsOnceThatIsApplied)
   EXPECT_EQ(put_off_, 0);
 }
 
+TEST_F(UnreadableUnitsTest, WhatNoMemberCanRepairIsHeldWithoutAQuestion) {
+  units_->Add(kUnreadableUnit, kAttempt + 1, kBody, "it does not decompress");
+  EXPECT_EQ(held_, std::vector<std::string>{"it does not decompress"});
+  EXPECT_EQ(asked_, 1);  // For the fixture's own unit.
+}
+
 TEST_F(UnreadableUnitsTest, NodesThatDontAnswerAreAskedAgainAndThenTheUnitIsPutOff) {
   Answer(absl::StatusCode::kUnavailable);
   TickAfter(absl::Seconds(2));

@@ -27,8 +27,8 @@ PARTS = tuple((part, re.compile(pattern)) for part, pattern in (
     ("DKIM signature", r"^holdfast::smtp::DkimKey::"),
     ("DKIM hashes", r"^holdfast::smtp::(Dkim|Relaxed|SelectFields)"),
     ("TLS handshakes", r"^(SSL_(connect|accept|do_handshake|new|free)|X509_|OSSL_DECODER|ASN1_|EVP_PKEY_(derive|gen))"
-                       r"|^holdfast::smtp::TlsSession"),
-    ("TLS records", r"^SSL_(read|write)"),
+                       r"|^holdfast::smtp::Tls(Session|Layer::Impl::Run)"),
+    ("TLS records", r"^SSL_(read|write)|^holdfast::smtp::TlsLayer::(ReadSome|WriteAll)"),
     ("compression", r"\[liblz4"),
     ("content scans", r"^holdfast::smtp::(ContentScanner|Data(De|En)coder)"),
     ("rendering", r"^holdfast::smtp::(MessageTemplate|MessageRenderer|WriteMessage|PartWriter|AppendQuoted|Evaluator)"),

@@ -170,8 +170,8 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
       const bool is_other = !next_hop || (held && next_hop->key == held->first);
       if (!name.empty() && is_other) lane.route = RouteOf(destination->name(), &lane.originator);
     }
-    // The next grant can use a connection that is open already, which saves a TLS handshake. Under a
-    // rate limit, that grant would count as a second message.
+    // The next grant can use a connection that is open already, which saves a TLS handshake. Under
+    // a rate limit, that grant would count as a second message.
     const std::optional<NextHopLimits>& known = destination->route().next_hop;
     const bool has_rate =
         destination->limits().rate_messages > 0 || found->second.has_stream_message;

@@ -82,6 +82,22 @@ TEST(QueueStateTest, EnqueueAndAbandonWhicheverIsFirstWins) {
   EXPECT_EQ(queue.Apply(abandon).verdict.code(), absl::StatusCode::kAlreadyExists);
 }
 
+TEST(QueueStateTest, UncompressedSizesBelongToChunksAndThenToBodies) {
+  TestQueue queue;
+  command::Command chunk;
+  chunk.mutable_chunk()->set_queue_id(TestId(1).ToString());
+  ASSERT_TRUE(queue.Apply(chunk, 1).verdict.ok());
+  command::Command enqueue = testing::MakeEnqueue({.bodies = 1, .chunks = 1});
+  enqueue.mutable_enqueue()->add_uncompressed_bytes(5000);
+  EXPECT_TRUE(absl::IsInvalidArgument(queue.Apply(enqueue, 1).verdict));
+  enqueue.mutable_enqueue()->add_uncompressed_bytes(0);
+  ASSERT_TRUE(queue.Apply(enqueue, 1).verdict.ok());
+  const std::vector<BodyRef> ended = queue.Outcome({}).ended_bodies;
+  ASSERT_EQ(ended.size(), 2u);
+  EXPECT_EQ(ended[0].content_bytes(), 5000u);
+  EXPECT_EQ(ended[1].content_bytes(), 1000u);
+}
+
 TEST(QueueStateTest, ChunksBelongToTheirMessageUntilItEnds) {
   TestQueue queue;
   command::Command chunk;

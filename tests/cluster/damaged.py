@@ -44,6 +44,7 @@ def flip_marks(node):
     count = 0
     for path in (node.data / "store").glob("*.blob"):
         data = bytearray(path.read_bytes())
+        cases.expect(data.count(b" is followed by the same") < CONTENT_BYTES // 66, "the bodies are not compressed")
         place = data.find(MARK)
         while place >= 0:
             data[place] ^= 1

@@ -8,6 +8,7 @@ ops/lib/account.py, which must come to the same figures.
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent.parent / "ops" / "lib"))
@@ -118,6 +119,24 @@ def signals_end_both_cleanly(node, sink):
     expect_equal(counts["copies"], len(read_records(sink.record)[1]), "copies in the record")
 
 
+def files_are_sent_to_a_sink_with_tls(folder):
+    certificate, content, domains, load = (folder / name for name in ("mx.pem", "content", "domains", "files.txt"))
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=mx.test", "-keyout",
+                    certificate, "-out", certificate], check=True, capture_output=True)
+    content.write_text("DKIM-Signature: v=1\n\n.bare line ends\nand none at the end")
+    domains.write_text("a.test\r\n\r\n b.test", encoding="utf-8-sig")
+    with holdfast_bench.Sink("--certificate", str(certificate), "--latency", "1") as sink, \
+            harness.Node(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"})) as node:
+        node.start()
+        holdfast_bench.load([node.smtp_port], load, "--messages", "4", "--content", content, "--domain-file", domains)
+        harness.wait_empty([node])
+        expect_equal(holdfast_bench.account([load], [sink.record], clean=True)["delivered"], 4, "delivered")
+        expect_equal(sink.record.read_text().count("@b.test"), 2, "recipients at the second domain")
+        holdfast_bench.load([sink.port], None, "--messages", "1")
+        counts = sink.stop()
+        expect_equal([counts[name] for name in ("messages", "encrypted", "signed")], [5, 4, 4], "the sink's counts")
+
+
 def main():
     counter = cases.Cases(os.environ.get("HOLDFAST_ONLY"))
     # Deferred ones are taken after a while, so that every message ends while we wait.
@@ -129,6 +148,7 @@ def main():
             counter.run("kill -9 of the node under load", through_a_kill, node, sink)
             counter.run("a loss is found and named", a_loss_is_found, node, sink)
             counter.run("SIGTERM ends load and sink cleanly", signals_end_both_cleanly, node, sink)
+        counter.run("files are sent to a sink with TLS", files_are_sent_to_a_sink_with_tls, sink.directory)
     return counter.finish()
 
 

@@ -108,6 +108,9 @@ void MailChecker::OnApplied(NodeId node, GroupId group_id, const raft::Committed
                 node.value(), entry.index, absl::StatusCodeToString(verdict.code()),
                 absl::StatusCodeToString(result.verdict.code())));
   }
+  if (!command->enqueue().uncompressed_bytes().empty() && VersionAt(group_id, entry.index) < 3) {
+    Fail(format("group {} has a compressed body below state version 3", group_id.value()));
+  }
   if (command->has_raise_state_version() && result.verdict.ok()) {
     const uint32_t version = command->raise_state_version().version();
     group.versions[entry.index] = version;

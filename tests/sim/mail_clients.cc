@@ -30,6 +30,18 @@ std::shared_ptr<const smtp::Envelope> MakeEnvelope(uint64_t token,
   return envelope;
 }
 
+void FillIncompressibly(uint64_t seed, uint64_t bytes, std::string& content) {
+  Random random(seed);
+  while (content.size() < bytes) {
+    for (int word = 0; word < 100; ++word) {
+      // Eight characters from '@' to '_'.
+      const uint64_t letters = (random.Next() & 0x1F1F1F1F1F1F1F1F) | 0x4040404040404040;
+      content.append(reinterpret_cast<const char*>(&letters), sizeof(letters));
+    }
+    content += "\r\n";
+  }
+}
+
 }  // namespace
 
 MailClients::MailClients(const SimShared& shared, MailChecker& checker,
@@ -69,6 +81,8 @@ std::string MailClients::MakeContent(uint64_t token) {
                                : luck_.Below(weather_.large_bytes_max / 10);
     const std::string line = format("{:x}{:x}\r\n", luck_.Next(), luck_.Next());
     content.reserve(bytes + line.size());
+    // Large mail has both kinds of piece, and is still large when it is stored.
+    FillIncompressibly(token, bytes - bytes / 4, content);
     while (content.size() < bytes) content += line;
   }
   for (uint64_t line = luck_.Below(weather_.lines_max); line > 0; --line) {
@@ -109,8 +123,7 @@ void MailClients::Send(HostNode& node, uint64_t bytes,
     return replied(absl::UnavailableError("the node is not ready"));
   }
   Letter& letter = NewLetter();
-  const std::string line = std::string(900, 'x') + "\r\n";
-  while (letter.content.size() < bytes) letter.content += line;
+  FillIncompressibly(sent_, bytes, letter.content);
   letter.replied = std::move(replied);
   OfferFirst(node);
 }
