@@ -68,10 +68,11 @@ std::optional<absl::Time> TlsSessionCache::Offer(const std::string& key, SSL* ss
   if (found == by_key_.end()) return std::nullopt;
   const Entry& entry = *found->second;
   // The second case means that the clock was set back.
-  if (now >= entry.expiry || now < entry.expiry - kLifetime) {
+  if (now >= entry.expiry || now < entry.expiry - kLifetime - absl::Minutes(1)) {
     Erase(key);
     return std::nullopt;
   }
+  if (entry.session == nullptr) return std::nullopt;
   if (SSL_set_session(ssl, CopyOfSession(entry.session.get()).get()) != 1) return std::nullopt;
   return entry.expiry;
 }
@@ -83,16 +84,21 @@ bool TlsSessionCache::Store(const std::string& key, SSL* ssl, absl::Time expiry)
   Entry entry{key, CopyOfSession(current), expiry};
   if (entry.session == nullptr) return true;
   MutexLock lock(mutex_);
-  Erase(key);
-  if (entries_.size() == kSessionsMax) Erase(entries_.front().key);
-  const auto added = entries_.insert(entries_.end(), std::move(entry));
-  by_key_.emplace(added->key, added);
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end() || found->second->session != nullptr) Put(std::move(entry));
   return true;
 }
 
-void TlsSessionCache::Remove(const std::string& key) {
+void TlsSessionCache::Disable(const std::string& key, absl::Time now) {
   MutexLock lock(mutex_);
-  Erase(key);
+  Put({key, nullptr, now + kLifetime});
+}
+
+void TlsSessionCache::Put(Entry entry) {
+  Erase(entry.key);
+  if (entries_.size() == kSessionsMax) Erase(entries_.front().key);
+  const auto added = entries_.insert(entries_.end(), std::move(entry));
+  by_key_.emplace(added->key, added);
 }
 
 void TlsSessionCache::Erase(std::string_view key) {

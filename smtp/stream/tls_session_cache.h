@@ -44,15 +44,17 @@ class TlsSessionCache {
   std::optional<absl::Time> Offer(const std::string& key, ssl_st* ssl, absl::Time now);
   // Returns false if the server has not issued a session yet; TLS 1.3 does so after the handshake.
   bool Store(const std::string& key, ssl_st* ssl, absl::Time expiry);
-  void Remove(const std::string& key);
+  // No session is offered or stored under this key for kLifetime.
+  void Disable(const std::string& key, absl::Time now);
 
  private:
   struct Entry {
     std::string key;
-    std::shared_ptr<const ssl_session_st> session;
+    std::shared_ptr<const ssl_session_st> session;  // Null: disabled.
     absl::Time expiry;
   };
 
+  void Put(Entry entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Erase(std::string_view key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   Mutex mutex_;

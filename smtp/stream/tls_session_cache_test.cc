@@ -104,12 +104,16 @@ TEST_P(TlsResumptionTest, AServerThatDeclinesTheSessionIsVerifiedAgain) {
   EXPECT_EQ(Connect(client), "refused");
 }
 
-TEST_P(TlsResumptionTest, AFailedHandshakeRemovesTheSession) {
+TEST_P(TlsResumptionTest, AFailedHandshakeDisablesResumptionForAnHour) {
   const Context client = Client(false, other_);
   EXPECT_EQ(Connect(client), "full");
   server_hangs_up_ = true;
   EXPECT_EQ(Connect(client), "refused");
   EXPECT_EQ(Connect(client), "full");
+  EXPECT_EQ(Connect(client), "full");
+  EXPECT_FALSE(OfferAfter(client, absl::Minutes(61)).has_value());
+  EXPECT_EQ(Connect(client), "full");
+  EXPECT_EQ(Connect(client), "resumed");
 }
 
 TEST_P(TlsResumptionTest, ResumptionDoesNotExtendTheLifetime) {

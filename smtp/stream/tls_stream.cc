@@ -175,8 +175,8 @@ asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name,
   // The system's clock, by which OpenSSL checks certificates.
   const std::optional<absl::Time> offered = sessions.Offer(key, ssl, absl::Now());
   absl::Status done = co_await ConnectAndVerify();
-  // Also after a failure: some servers break off a handshake that offers a session.
-  if (offered && !(done.ok() && facts_.resumed)) sessions.Remove(key);
+  // Some servers break off every handshake that offers a session.
+  if (offered && !done.ok()) sessions.Disable(key, absl::Now());
   if (!done.ok()) co_return done;
   impl_->session_key = std::move(key);
   impl_->session_expiry =
