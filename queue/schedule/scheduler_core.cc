@@ -177,6 +177,7 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
         destination->limits().rate_messages > 0 || found->second.has_stream_message;
     if (!held && !has_rate && known && known->key == place.key &&
         permits_.DemandOf(place.key).open >= kOpenConnectionsToShare) {
+      found->second.rescheduled = true;
       return std::nullopt;
     }
   }
@@ -380,10 +381,13 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   InFlight attempt = std::move(found->second);
   in_flight_.erase(found);
   GiveBack(attempt, ended);
-  // The unit was due before the attempt began, so only a full sweep would find it.
-  if (ended.kind == AttemptEnded::Kind::kNotSent) sweep_all_ = absl::InfinitePast();
-  if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
   Destination* const destination = Find(attempt.destination);
+  // The unit was due before the attempt began, so only a full sweep would find it. Rescheduling is
+  // too frequent for that.
+  const bool is_served = attempt.rescheduled && leading_ && destination != nullptr &&
+                         (destination->active || Activate(attempt.destination, false));
+  if (ended.kind == AttemptEnded::Kind::kNotSent && !is_served) sweep_all_ = absl::InfinitePast();
+  if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
   if (destination == nullptr) return true;
   destination->OnEnd();
   if (!by_originator_ || !destination->active) {

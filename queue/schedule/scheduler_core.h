@@ -82,6 +82,7 @@ class Scheduler::Core {
     // Permits that are not yet released.
     std::optional<uint32_t> slot;
     std::optional<std::pair<LimitKey, uint32_t>> next_hop;
+    bool rescheduled = false;  // It is to end unsent, and be granted again for an open connection.
     bool has_stream_message = false;  // It counts for the rate of its stream.
     bool has_others = false;  // The mail has hosts other than the next hop: see BackoffBounds.
     std::string route;        // See Route::name.

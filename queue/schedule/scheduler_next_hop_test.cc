@@ -179,7 +179,7 @@ TEST(NextHopTest, ADestinationThatIsBusyAsItIsFoundHasItsPermitsFromThenOn) {
 }
 
 TEST(NextHopTest, ANewDestinationBehindABusyHostUsesAnOpenConnection) {
-  Bench bench;
+  Bench bench({}, false, {.concurrency_initial = 20});
   bench.Queue(1, 1, "new.test");
   const Grant first = bench.Tick(0).at(0);
   AllBehindOneHost(bench, 50);
@@ -189,6 +189,7 @@ TEST(NextHopTest, ANewDestinationBehindABusyHostUsesAnOpenConnection) {
   const NextHopLimits place = *bench.next_hop_of("new.test");
   ASSERT_FALSE(bench.scheduler().TakeNextHop(first.key, first.attempt_id, place));
   bench.End(first, 1, AttemptEnded::Kind::kNotSent);
+  EXPECT_EQ(bench.scheduler().counts().active_destinations, 1u);  // It needs no sweep.
   const Grant again = bench.Tick(1).at(0);
   EXPECT_EQ(again.key, first.key);
   EXPECT_TRUE(again.next_hop && again.warm);
