@@ -124,8 +124,12 @@ void AddInputFiles(CLI::App& app, LoadOptions& options) {
       "--content",
       [&options](const std::vector<std::string>& paths) {
         for (const std::string& path : paths) {
-          options.contents.push_back(
-              std::make_shared<const std::string>(ReadLines("--content", path)));
+          std::string text = ReadLines("--content", path);
+          if (!text.starts_with("\r\n") && text.find("\r\n\r\n") == std::string::npos) {
+            throw CLI::ValidationError("--content",
+                                       format("{} has no empty line before its body", path));
+          }
+          options.contents.push_back(std::make_shared<const std::string>(std::move(text)));
         }
       },
       "files with MIME header fields, an empty line and a body, sent in turn; overrides --size");
@@ -134,6 +138,11 @@ void AddInputFiles(CLI::App& app, LoadOptions& options) {
          [&options](const std::string& path) {
            std::istringstream words(ReadLines("--domain-file", path));
            options.domains.assign(std::istream_iterator<std::string>(words), {});
+           for (const std::string& domain : options.domains) {
+             if (smtp::DomainKey(domain)) continue;
+             throw CLI::ValidationError("--domain-file",
+                                        format("{}: `{}` is not a domain", path, domain));
+           }
            if (options.domains.empty()) {
              throw CLI::ValidationError("--domain-file", format("{} names no domain", path));
            }

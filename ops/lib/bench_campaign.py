@@ -6,7 +6,8 @@ STARTTLS with a P-256 certificate, and answer 20 ms late, the final dot another 
 before its 250 and signs it with RSA-2048. The mailing has five variables, and goes to the HTTP API in twelve batches.
 
 The time runs from the first submission to the last arrival. A run counts only if every message arrived once, signed and
-inside TLS, and none was deferred. CPU, memory and bytes are totals of all the relay's processes. It needs root.
+inside TLS, and none was deferred. CPU, memory and bytes are totals of all the relay's processes. Memory is
+Holdfast's peak resident size, and Postfix's proportional size at the end. It needs root and `ops/dev setup`.
 """
 
 import argparse
@@ -138,6 +139,8 @@ class Campaign:
                                   counts["handshakes"], counts["resumed"], deferrals.total())
                 faults = [f"{times} deferred: {why}" for why, times in deferrals.most_common(REASONS_SHOWN)]
                 faults += arrival_faults(self._addresses, sink.record.read_text(), counts)
+                if counts["bytes"] < 0.9 * count * self._mail.bytes:
+                    faults.append("messages were too short")
                 if load.exists() and not holdfast_bench.account([load], [sink.record])["clean"]:
                     faults.append("messages were lost or changed")
         return Result(figures, threads, faults, stacks.text if stacks else "")
@@ -178,7 +181,7 @@ def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer
 
 
 def print_medians(counted: dict[str, list[Figures]]) -> None:
-    medians = {title: Figures(*map(statistics.median, zip(*map(dataclasses.astuple, runs))))
+    medians = {title: Figures(*[statistics.median(column) for column in zip(*map(dataclasses.astuple, runs))])
                for title, runs in counted.items()}
     print(f"\nmedians\n{HEADER}  runs{'  times Postfix' if 'Postfix' in medians else ''}")
     for title, figures in medians.items():

@@ -27,11 +27,15 @@ BATCHES_MIN = 12
 BATCH_RECIPIENTS_MAX = 10_000
 SECONDS = 120
 
+# The initial concurrency and the lifetime of idle connections are Holdfast's.
 POSTFIX = f"""relayhost =
 smtp_host_lookup = dns
 smtp_bind_address = 0.0.0.0
 default_process_limit = 600
 default_destination_concurrency_limit = {CONNECTIONS}
+initial_destination_concurrency = 20
+smtp_connection_cache_time_limit = 5s
+connection_cache_ttl_limit = 5s
 smtp_connection_reuse_count_limit = {MESSAGES_PER_CONNECTION}
 smtp_tls_security_level = may
 smtp_tls_connection_reuse = yes

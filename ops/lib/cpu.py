@@ -4,8 +4,8 @@ with Meter(lambda: [pid, ...]) as meter:
     ...
 meter.seconds                      # {part: seconds}
 
-The processes are asked for at both ends, so that those which began in between count too. Their children that ended in
-between are the part `ended`; threads that did are left out.
+The processes are asked for at both ends, so that those which began in between count too. Their children and threads
+that ended in between are the part `ended`.
 """
 
 import collections
@@ -40,17 +40,21 @@ def part_of(thread: str) -> str:
 
 
 def by_part(pids: Iterable[int]) -> dict[str, float]:
-    """{part: CPU seconds} of the processes' threads that live now."""
+    """{part: CPU seconds} of the processes so far."""
     used: dict[str, float] = collections.defaultdict(float)
     for pid in pids:
         process = pathlib.Path(f"/proc/{pid}")
         whole = _fields(process)
-        if whole is not None:
-            used["ended"] += (int(whole[1][13]) + int(whole[1][14])) / _TICK
+        living = 0.0
         for task in (process / "task").glob("*"):
             found = _fields(task)
             if found is not None:
-                used[part_of(found[0])] += _seconds(task, found[1])
+                seconds = _seconds(task, found[1])
+                used[part_of(found[0])] += seconds
+                living += seconds
+        if whole is not None:
+            user, system, *of_children = (int(ticks) / _TICK for ticks in whole[1][11:15])
+            used["ended"] += sum(of_children) + max(0.0, user + system - living)
     return used
 
 
