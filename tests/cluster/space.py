@@ -8,10 +8,12 @@ a limit. Both need the right to mount; without it the test fails and says so. Me
 
 import argparse
 import asyncio
+import base64
 import contextlib
 import itertools
 import os
 import pathlib
+import random
 import shutil
 import subprocess
 import sys
@@ -27,6 +29,8 @@ import smtp_client  # noqa: E402
 DISK_BYTES = 1 << 30
 RESERVE_BYTES = 128 << 20
 MESSAGE_BYTES = 200_000
+# It does not compress.
+BODY = base64.encodebytes(random.Random(1).randbytes(MESSAGE_BYTES // 78 * 57)).replace(b"\n", b"\r\n")
 CONNECTIONS = 8
 DESTINATION = "away.test"
 AGAIN_SECONDS = 60.0  # The promise.
@@ -126,8 +130,7 @@ class QuickSink:
 
 def message(number: int) -> bytes:
     head = f"Subject: {number}\r\nMessage-ID: <{number}@full.test>\r\nDate: Mon, 1 Jan 2024 00:00:00 +0000\r\n\r\n"
-    line = f"{number:08}".encode() * 9 + b"\r\n"
-    return head.encode() + line * (MESSAGE_BYTES // len(line))
+    return head.encode() + BODY
 
 
 def fill(node: harness.Node) -> int:
