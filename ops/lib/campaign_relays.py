@@ -70,7 +70,7 @@ class Nodes(relays.Signing):
             if number == 1:
                 text += f'api {{ address: "127.0.0.1:{self._api_port}" }}\n'
             if peer_tls:
-                text = text.replace("plain_text_on_loopback: true", self._peer_tls(number))
+                text = re.sub(r'plain_text_on_loopback: true cluster_id: "\w+"', self._peer_tls(number), text)
             if not compress:
                 text = text.replace("storage {", "storage { compress_bodies: false")
             node.config.write_text(text)
