@@ -85,11 +85,10 @@ class Nodes(relays.Signing):
         return (f'tls {{ certificate_file: "{keys}/node{number}.pem" key_file: "{keys}/node{number}.key" '
                 f'authority_file: "{authority}/ca.pem" }}')
 
-    def __enter__(self) -> "Nodes":
-        super().__enter__()
+    def configure(self) -> None:
+        super().configure()
         self.nodes[0].cli("user", "add", "shop", "--senders", f"@{relays.SENDER_DOMAIN}", "--limit", "none")
         self._key = self.nodes[0].cli_json("user", "key", "add", "shop", "--scopes", "send")["key"]
-        return self
 
     def _request(self, method: str, path: str, body: dict[str, Any]) -> Any:
         headers = {"Authorization": f"Bearer {self._key}", "Content-Type": "application/json"}

@@ -5,6 +5,7 @@ with Holdfast(3, to_sink(sink.port, 50)) as relay:
     cases.wait_until(relay.drained, ...)
 """
 
+import contextlib
 import dataclasses
 import pathlib
 import subprocess
@@ -95,20 +96,26 @@ class Signing(Holdfast):
     def __enter__(self) -> "Signing":
         subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", self._secrets],
                        check=True, stdout=subprocess.DEVNULL)
-        self._dns.__enter__()
-        super().__enter__()
+        with contextlib.ExitStack() as started:
+            started.enter_context(self._directory)
+            started.enter_context(self._dns)
+            super().__enter__()
+            started.push(super().__exit__)
+            self.configure()
+            self._started = started.pop_all()
+        return self
+
+    def configure(self) -> None:
+        """Runs once the nodes accept mail."""
         node = self.nodes[0]
         record = node.cli_json("dkim", "add", SENDER_DOMAIN)["key"]["records"][0]
         self._zone[record["name"]] = dns_responder.Answer(records=((dns_responder.TXT, record["value"]),))
         cases.wait_until(lambda: node.dkim_check(SENDER_DOMAIN)[0]["state"] == "signing", 60,
                          "the key signs", poll=0.3)
         self._dns.ttl = DNS_TTL_SECONDS
-        return self
 
     def __exit__(self, *reason: Any) -> None:
-        super().__exit__(*reason)
-        self._dns.__exit__(*reason)
-        self._directory.cleanup()
+        self._started.__exit__(*reason)
 
 
 class Postfix:
