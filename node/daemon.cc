@@ -3,6 +3,7 @@
 #include <sched.h>
 #include <signal.h>
 
+#include <atomic>
 #include <cstdio>
 #include <memory>
 
@@ -20,6 +21,7 @@ namespace {
 
 constexpr int kFatal = 1;
 constexpr int kBadConfiguration = 2;
+constexpr int kRestart = 75;  // EX_TEMPFAIL.
 
 int Refuse(int code, const absl::Status& status) {
   std::fprintf(stderr, "holdfastd: %s\n", std::string(Message(status)).c_str());
@@ -99,7 +101,12 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
                 .node = std::to_string(settings.node_id.value())});
   LogWarnings(config, config_file);
   RaiseOpenFilesLimit();
-  Node node(settings, ProcessClock(), levels);
+  std::atomic<int> exit_code{0};
+  const auto restart = [&exit_code] {
+    exit_code.store(kRestart);
+    kill(getpid(), SIGTERM);
+  };
+  Node node(settings, ProcessClock(), levels, {config_file, restart});
   // Low ports need root, the data directory must belong to whom we become.
   if (absl::Status status = node.Bind(); !status.ok()) return Refuse(kBadConfiguration, status);
   if (absl::Status status = EnsureDataDirectory(settings.data_dir); !status.ok()) {
@@ -118,7 +125,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
   }
   const auto give_up = [&signals] { return StopWasAsked(signals); };
   if (absl::Status status = node.Start(give_up); !status.ok()) {
-    if (status.code() == absl::StatusCode::kCancelled) return 0;
+    if (status.code() == absl::StatusCode::kCancelled) return exit_code.load();
     const bool fatal = status.code() == absl::StatusCode::kDataLoss ||
                        status.code() == absl::StatusCode::kInternal;
     return Refuse(fatal ? kFatal : kBadConfiguration, status);
@@ -134,7 +141,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
   Log(LogLevel::kInfo, "stopping");
   node.Stop();
   Log(LogLevel::kInfo, "stopped");
-  return 0;
+  return exit_code.load();
 }
 
 }  // namespace holdfast::node

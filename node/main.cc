@@ -17,7 +17,7 @@ constexpr char kExamples[] = R"(Examples:
   holdfastd --config /etc/holdfast/node.textproto
   holdfastd --config node.textproto --check
 
-Exit codes: 0 stopped, 1 fatal at run time, 2 bad configuration.
+Exit codes: 0 stopped, 1 fatal at run time, 2 bad configuration, 75 restart requested.
 SIGTERM and SIGINT stop it gracefully, SIGHUP reloads certificates and the log level.)";
 
 constexpr char kRecoverExamples[] = R"(Examples:
@@ -46,6 +46,10 @@ int main(int argc, char** argv) {
   app.add_option("--config", config_file,
                  "node file (protobuf text format); default: all defaults");
   app.add_flag("--check", check, "validate the node file and exit; binds no port");
+  app.add_option("--feature-level", "with --check: fail unless this build supports the level")
+      ->type_name("UINT")
+      ->check(CLI::Range(kLevels.min, kLevels.max))
+      ->needs("--check");
   app.set_version_flag("--version", holdfast::node::kVersion);
   CLI::App* const recover = app.add_subcommand(
       "recover",

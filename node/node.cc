@@ -16,6 +16,7 @@
 #include "node/delivery/attempt_edges.h"
 #include "node/node_impl.h"
 #include "node/open_files.h"
+#include "node/peers/peer_links.h"
 #include "node/records/stored_secret.h"
 #include "node/relay/node_options.h"
 #include "node/store/amnesia.h"
@@ -44,9 +45,11 @@ constexpr absl::Duration kFlushConfirmsTimeout = absl::Seconds(2);
 
 }  // namespace
 
-Node::Impl::Impl(const NodeSettings& settings, const Clock& clock, LevelRange levels)
+Node::Impl::Impl(const NodeSettings& settings, const Clock& clock, LevelRange levels,
+                 NodeProcess process)
     : settings_(settings),
       clock_(clock),
+      process_(std::move(process)),
       state_(settings_, kQueueGroupsDefault, levels, EndForForeignLevel),
       secret_keys_(settings_.secrets_key_file, clock),
       logins_(state_.records, secret_keys_, clock),
@@ -95,7 +98,11 @@ absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
   const auto first_nodes = [&]() -> absl::StatusOr<FirstNodes> {
     HOLDFAST_RETURN_IF_ERROR(check_seed());
     const bool join = settings_.cluster && settings_.cluster->join;
-    return join ? room_.Join(give_up) : room_.Form(give_up);
+    if (join) return room_.Join(give_up);
+    forming_.store(true);
+    absl::StatusOr<FirstNodes> first = room_.Form(give_up);
+    forming_.store(false);
+    return first;
   };
   HOLDFAST_ASSIGN_OR_RETURN(const bool exists, NodeStoreExists(settings_, clock_));
   if (exists)
@@ -311,7 +318,7 @@ absl::Status Node::Impl::StartGroups() {
       relay_->cluster(), relay_->groups(), room_, state_.level, *store_, state_.health,
       *apply_context_, relay_->queues(), clock_, settings_.node_id, settings_.timing.drain_deadline,
       [this](bool paused) { listener_->SetPaused(paused); },
-      [this] { return listener_->sessions(); }});
+      [this] { return listener_->sessions(); }, admin_port()});
   HOLDFAST_RETURN_IF_ERROR(MakeBulkServices());
   HOLDFAST_RETURN_IF_ERROR(relay_->Load());
   io_.Start();
@@ -320,7 +327,8 @@ absl::Status Node::Impl::StartGroups() {
   verbs_->Serve(room_.gate());
   room_.Open(*host_, [this] {
     peer_call::Beat beat = relay_->MakeBeat();
-    if (state_.level.Speaks(2)) domains_->AddToBeat(&beat);
+    beat.set_admin_port(admin_port());
+    if (state_.level.Speaks(2) && !settings_.store_only) domains_->AddToBeat(&beat);
     AddFindings(
         LocalWarnings({own_hosts_, state_.health, certificates_, dnssec_.get(), history_.get()}),
         relay_->queues().logins().Refused(*state_.policy.Current()), &beat);
@@ -349,11 +357,14 @@ void Node::Impl::OnTick() {
   quota_gossip_->Tick();
   TickBulkServices();
   state_.health.SetSessionsFull(listener_->sessions() >= sessions_max_);
+  PublishReadiness();
   const absl::Duration now = clock_.SinceBoot();
   if (now - last_disk_probe_ < kDiskProbeInterval) return;
   last_disk_probe_ = now;
   disk_watch_->Look();
-  InspectSecrets();
+  if (!settings_.store_only) InspectSecrets();
+  state_.health.SetSlowLink(
+      SlowLinkWarning(room_.peers(), room_.beats().All(), settings_.timing.election_min));
   inbound_->Tick();
   filters_->Tick();
   domains_->Tick();
@@ -413,10 +424,10 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
   HOLDFAST_RETURN_IF_ERROR(StartAdminServices());
   state_.health.SetStarting("");
-  HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
+  if (!settings_.store_only) HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
   (void)Listen();  // It may have begun before.
   const absl::Status takes_mail = state_.health.MayAccept();
-  if (takes_mail.ok()) {
+  if (takes_mail.ok() || settings_.store_only) {
     SayReady();
   } else {
     Log(LogLevel::kWarn, "not_ready", {{"reason", Message(takes_mail)}});
@@ -522,8 +533,8 @@ void Node::Impl::Stop() {
   }
 }
 
-Node::Node(const NodeSettings& settings, const Clock& clock, LevelRange levels)
-    : impl_(std::make_unique<Impl>(settings, clock, levels)) {}
+Node::Node(const NodeSettings& settings, const Clock& clock, LevelRange levels, NodeProcess process)
+    : impl_(std::make_unique<Impl>(settings, clock, levels, std::move(process))) {}
 Node::~Node() = default;
 
 absl::Status Node::Bind() { return impl_->Bind(); }

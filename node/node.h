@@ -28,10 +28,17 @@
 
 namespace holdfast::node {
 
+// What a node knows of its process.
+struct NodeProcess {
+  std::string config_file;  // Empty: none.
+  // Has the process stop the node and exit for a restart. From any thread; does not block.
+  std::function<void()> restart;
+};
+
 class Node {
  public:
   // `levels`: what the build speaks.
-  Node(const NodeSettings& settings, const Clock& clock, LevelRange levels);
+  Node(const NodeSettings& settings, const Clock& clock, LevelRange levels, NodeProcess process);
   ~Node();  // Stop().
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;

@@ -4,10 +4,13 @@
 #include "base/log.h"
 #include "node/admin/attention_gauges.h"
 #include "node/cluster/cluster_gauges.h"
+#include "node/common/cluster_health.h"
 #include "node/common/version.h"
 #include "node/delivery/dnssec_status.h"
 #include "node/groups/fresh_rows.h"
 #include "node/http/admin_json.h"
+#include "node/maintenance/maintenance_service.h"
+#include "node/maintenance/revocation_service.h"
 #include "node/node_impl.h"
 #include "node/peers/removed_file.h"
 #include "node/records/stored_secret.h"
@@ -34,7 +37,8 @@ absl::Status Node::Impl::AnswerEarly() {
   early_ = std::make_unique<StartupResponder>(
       StartupResponder::Parts{io_.first(), *listener_, state_.health, [this] { return Listen(); }},
       EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
-                 state_.level.build().min, state_.level.build().max, nullptr});
+                 state_.level.build().min, state_.level.build().max, nullptr,
+                 [this] { return forming_.load(); }, settings_.admin.tcp});
   room_.OnWaiting([this](const std::string& why) { early_->OnWaiting(why); });
   room_.OnRemoved([this] {
     state_.health.SetRemoved();
@@ -44,6 +48,8 @@ absl::Status Node::Impl::AnswerEarly() {
   });
   state_.registry.AddGaugeFunction("holdfast_ready", "1 while mail is accepted.",
                                    [this] { return state_.health.Ready().ok() ? 1.0 : 0.0; });
+  state_.registry.AddGaugeFunction("holdfast_store_only", "1 if the node is store-only.",
+                                   [this] { return settings_.store_only ? 1.0 : 0.0; });
   state_.registry.AddGaugeFunction("holdfast_node_info",
                                    "Always 1; the labels identify the node and its version.",
                                    [] { return 1.0; },
@@ -89,6 +95,7 @@ absl::Status Node::Impl::StartHttp(const char* setting, const std::optional<Sock
   options.connections_max = settings_.admin.http_connections_max;
   options.timeout = settings_.admin.http_timeout;
   sources.ready = [this] { return state_.health.Ready(); };
+  sources.caught_up = [this] { return caught_up_.load(); };
   auto started = HttpServer::Start(io_.first(), options, std::move(sources));
   if (!started.ok()) return Annotate(started.status(), setting);
   *server = *std::move(started);
@@ -189,13 +196,32 @@ absl::Status Node::Impl::StartAdminServices() {
       MakeKeptService({*relay_, state_, *host_, *store_,
                        FreshRows({relay_->groups(), room_, clock_, settings_.node_id}), clock_}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
+  services_.push_back(MakeRevocationService(*records_, state_.level));
+  services_.push_back(
+      MakeMaintenanceService({settings_, *verbs_, *records_, relay_->groups(), state_.level, clock_,
+                              process_.config_file, process_.restart}));
   HOLDFAST_RETURN_IF_ERROR(StartApi());
+  return ServeAdmin();
+}
+
+absl::Status Node::Impl::ServeAdmin() {
   std::vector<grpc::Service*> services;
   for (const auto& service : services_) services.push_back(service.get());
   early_->LeaveSocket();
-  HOLDFAST_ASSIGN_OR_RETURN(admin_, AdminService::Start(settings_.admin, *backend_, services));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      admin_, AdminService::Start(settings_.admin, *backend_, services, &state_.records));
   admin_->SetServing(true);
+  admin_started_.store(true);
   return absl::OkStatus();
+}
+
+void Node::Impl::PublishReadiness() {
+  if (!admin_started_.load()) return;
+  const bool ready = state_.health.Ready().ok();
+  admin_->SetAcceptsMail(ready);
+  if (!ready || caught_up_.load()) return;
+  admin::ClusterStatusResponse cluster;
+  caught_up_.store(verbs_->Status(&cluster).ok() && HasCaughtUp(cluster, cluster.node_id()));
 }
 
 }  // namespace holdfast::node

@@ -65,7 +65,7 @@ class SuppressionFrontend;
 
 class Node::Impl {
  public:
-  Impl(const NodeSettings& settings, const Clock& clock, LevelRange levels);
+  Impl(const NodeSettings& settings, const Clock& clock, LevelRange levels, NodeProcess process);
   ~Impl() { Stop(); }
 
   absl::Status Bind();
@@ -105,6 +105,7 @@ class Node::Impl {
                          HttpSources sources, std::unique_ptr<HttpServer>* server);
   void AddMetrics();
   absl::Status StartAdminServices();
+  absl::Status ServeAdmin();
   // In node_bulk.cc. MakeBulkServices() runs before the groups start, StartApi() before the admin
   // service, and StopBulkServices() while the groups still work.
   absl::Status MakeBulkServices();
@@ -124,12 +125,19 @@ class Node::Impl {
   std::string StatusJson();
   void OnTick();
   void InspectSecrets();
+  // Updates the gRPC health service and /readyz/caught-up.
+  void PublishReadiness();
+  uint16_t admin_port() const {
+    return settings_.admin.tcp ? settings_.admin.tcp->address.port : 0;
+  }
   void DrainAttempts();
   // Transfers the leadership of this node's groups to other nodes.
   void HandOverGroups();
 
   const NodeSettings settings_;
   const Clock& clock_;
+  const NodeProcess process_;
+  std::atomic<bool> forming_{false};
   RelayState state_;
   SecretKeys secret_keys_;
   Logins logins_;
@@ -191,6 +199,8 @@ class Node::Impl {
   std::vector<std::unique_ptr<grpc::Service>> services_;  // In addition to backend_'s service.
   std::unique_ptr<AdminService> admin_;
   std::atomic<bool> backend_answers_{false};
+  std::atomic<bool> admin_started_{false};
+  std::atomic<bool> caught_up_{false};
   absl::Duration last_disk_probe_ = -absl::Hours(1);
   std::string no_secrets_;  // Why this node cannot read secrets. Used on the ticker.
   std::atomic<bool> listening_{false};

@@ -91,7 +91,8 @@ std::string Text(const OverloadSettings& overload) {
 }
 
 std::string Text(const AdminSettings& admin) {
-  return format("{} {} {} {} {} {}", admin.socket, admin.tcp ? admin.tcp->address.ToString() : "",
+  return format("{} {} {} {} {} {}", admin.socket,
+                admin.tcp ? Text(admin.tcp->address) + admin.tcp->admin_authority_file : "",
                 admin.message_bytes_max, admin.threads_max, admin.http_connections_max,
                 absl::FormatDuration(admin.http_timeout));
 }
@@ -146,6 +147,7 @@ std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSetti
   compare("timing", Text(running.timing), Text(wanted.timing));
   compare("overload", Text(running.overload), Text(wanted.overload));
   compare("secrets_key_file", running.secrets_key_file, wanted.secrets_key_file);
+  compare("store_only", format("{}", running.store_only), format("{}", wanted.store_only));
   return names;
 }
 

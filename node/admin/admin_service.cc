@@ -11,16 +11,18 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/mutex.h"
 #include "base/status.h"
 #include "node/admin/admin_call.h"
 #include "node/admin/admin_requests.h"
 #include "node/admin/admin_socket_listener.h"
-#include "node/config/config_reader.h"
+#include "node/admin/admin_tcp.h"
 #include "proto/admin.grpc.pb.h"
 
 namespace holdfast::node {
 namespace {
 
+constexpr const char* kMailHealthService = "holdfast.mail";
 constexpr size_t kQuotaBytesMin = 16 << 20;
 constexpr size_t kQuotaMessages = 3;
 
@@ -191,32 +193,14 @@ void SetUpGrpcOnce() {
   });
 }
 
-absl::StatusOr<std::string> ReadPem(const std::string& path) {
-  FileText file = ReadWholeFile(path);
-  if (!file.problems.empty()) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument, "{} {}", path, file.problems[0].text);
-  }
-  return std::move(file.text);
-}
-
-absl::StatusOr<std::shared_ptr<grpc::ServerCredentials>> MutualTlsCredentials(
-    const MutualTlsSettings& settings) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string key, ReadPem(settings.key_file));
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string certificate, ReadPem(settings.certificate_file));
-  grpc::SslServerCredentialsOptions options(
-      GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
-  HOLDFAST_ASSIGN_OR_RETURN(options.pem_root_certs, ReadPem(settings.authority_file));
-  options.pem_key_cert_pairs.push_back({key, certificate});
-  return grpc::SslServerCredentials(options);
-}
-
 }  // namespace
 
 class AdminService::Impl {
  public:
   explicit Impl(AdminBackend& backend) : rpc_(backend) {}
 
-  absl::Status Start(const AdminSettings& settings, const std::vector<grpc::Service*>& others) {
+  absl::Status Start(const AdminSettings& settings, const std::vector<grpc::Service*>& others,
+                     const RecordHolder* records) {
     SetUpGrpcOnce();
     grpc::ServerBuilder builder;
     const int bytes_max = static_cast<int>(settings.message_bytes_max);
@@ -225,8 +209,6 @@ class AdminService::Impl {
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     builder.SetSyncServerOption(grpc::ServerBuilder::MIN_POLLERS, 1);
     builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 2);
-    // Without this two nodes could share a TCP port, each getting half of the calls.
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
     grpc::ResourceQuota quota("admin");
     quota.SetMaxThreads(static_cast<int>(settings.threads_max));
     // gRPC compares a request with the limit only when it has read all of it. Beyond this quota it
@@ -235,8 +217,11 @@ class AdminService::Impl {
     builder.SetResourceQuota(quota);
     HOLDFAST_ASSIGN_OR_RETURN(listener_, AdminSocketListener::Open(settings.socket));
     if (settings.tcp) {
-      HOLDFAST_ASSIGN_OR_RETURN(const auto credentials, MutualTlsCredentials(settings.tcp->tls));
-      builder.AddListeningPort(settings.tcp->address.ToString(), credentials, &tcp_port_);
+      const auto authorize = [records](const AdminCaller& caller, std::string_view path) {
+        if (records == nullptr) return Authorize(caller, path, RecordSnapshot());
+        return Authorize(caller, path, *records->Current());
+      };
+      HOLDFAST_RETURN_IF_ERROR(AddAdminTcpPort(*settings.tcp, authorize, builder, &tcp_port_));
     }
     builder.RegisterService(&rpc_);
     for (grpc::Service* const other : others) builder.RegisterService(other);
@@ -252,13 +237,23 @@ class AdminService::Impl {
 
   void SetServing(bool serving) {
     grpc::HealthCheckServiceInterface* const health = server_->GetHealthCheckService();
-    health->SetServingStatus(serving);
+    MutexLock lock(mutex_);
+    serving_ = serving;
+    if (!serving) health->SetServingStatus(kMailHealthService, accepts_mail_ = false);
+    health->SetServingStatus("", serving);
     health->SetServingStatus("holdfast.admin.Admin", serving);
+  }
+
+  void SetAcceptsMail(bool accepts) {
+    MutexLock lock(mutex_);
+    if (!serving_ || std::exchange(accepts_mail_, accepts) == accepts) return;
+    server_->GetHealthCheckService()->SetServingStatus(kMailHealthService, accepts);
   }
 
   void Stop() {
     if (listener_ != nullptr) listener_->Close();
     if (server_ == nullptr) return;
+    SetServing(false);
     server_->Shutdown(std::chrono::system_clock::now() + std::chrono::seconds(1));
     server_->Wait();
     server_.reset();
@@ -271,15 +266,19 @@ class AdminService::Impl {
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<AdminSocketListener> listener_;
   int tcp_port_ = 0;
+  Mutex mutex_;
+  bool serving_ ABSL_GUARDED_BY(mutex_) = false;
+  bool accepts_mail_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 AdminService::AdminService(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 AdminService::~AdminService() { Stop(); }
 
 absl::StatusOr<std::unique_ptr<AdminService>> AdminService::Start(
-    const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others) {
+    const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others,
+    const RecordHolder* records) {
   auto impl = std::make_unique<Impl>(backend);
-  const absl::Status status = impl->Start(settings, others);
+  const absl::Status status = impl->Start(settings, others, records);
   if (!status.ok()) {
     impl->Stop();
     return status;
@@ -288,6 +287,7 @@ absl::StatusOr<std::unique_ptr<AdminService>> AdminService::Start(
 }
 
 void AdminService::SetServing(bool serving) { impl_->SetServing(serving); }
+void AdminService::SetAcceptsMail(bool accepts) { impl_->SetAcceptsMail(accepts); }
 uint16_t AdminService::tcp_port() const { return impl_->tcp_port(); }
 void AdminService::Stop() { impl_->Stop(); }
 

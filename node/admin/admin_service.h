@@ -6,7 +6,7 @@
 // hands the rest to AdminBackend.
 //
 // Threads:  Start() and Stop() from one thread. Calls run on at most settings.threads_max threads.
-// Lifetime: `backend` and `others` outlive it.
+// Lifetime: `backend`, `others` and `records` outlive it.
 // Limits:   settings.message_bytes_max a message, and a call's time as in admin_call.h.
 // Errors:   Start() says what is wrong with which address.
 #pragma once
@@ -20,6 +20,7 @@
 
 #include "node/admin/admin_backend.h"
 #include "node/config/settings.h"
+#include "node/control/records.h"
 
 namespace grpc {
 class Service;
@@ -31,14 +32,16 @@ class AdminService {
  public:
   // Binds and begins to answer. Start it behind the lock on the data directory, for a socket left
   // there by a node that died is replaced, and as the user that will run, for the socket is open to
-  // that user alone. `others`: further services there.
+  // that user alone. `others`: further services there. `records` has the revoked certificates.
   static absl::StatusOr<std::unique_ptr<AdminService>> Start(
-      const AdminSettings& settings, AdminBackend& backend,
-      std::vector<grpc::Service*> others = {});
+      const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others = {},
+      const RecordHolder* records = nullptr);
   ~AdminService();  // Stop().
 
-  // What grpc.health.v1 answers: SERVING while the node accepts mail.
+  // What grpc.health.v1 answers for the server and for holdfast.admin.Admin.
   void SetServing(bool serving);
+  // What it answers for holdfast.mail while the server is serving. From any thread.
+  void SetAcceptsMail(bool accepts);
   // The TCP port in use (settings may have said 0); 0 without TCP.
   uint16_t tcp_port() const;
   // Takes no new calls, lets running ones finish for a second, and cuts the rest. Idempotent.

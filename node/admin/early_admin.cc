@@ -12,6 +12,7 @@
 #include <optional>
 #include <utility>
 
+#include "node/admin/admin_tcp.h"
 #include "node/common/version.h"
 #include "proto/admin.pb.h"
 
@@ -48,6 +49,7 @@ std::string StatusOf(const EarlyFacts& facts) {
 std::string ClusterStatusOf(const EarlyFacts& facts) {
   admin::ClusterStatusResponse status;
   status.set_node_id(facts.node_id.value());
+  status.set_forming(facts.forming());
   admin::ClusterNode& self = *status.add_nodes();
   self.set_node_id(facts.node_id.value());
   self.set_hostname(facts.hostname);
@@ -90,6 +92,11 @@ class EarlyAdmin::Impl final : public grpc::CallbackGenericService {
     grpc::ServerBuilder builder;
     int bound = 0;
     builder.AddListeningPort("unix:" + facts_.socket, grpc::InsecureServerCredentials(), &bound);
+    const auto authorize = [](const AdminCaller& caller, std::string_view) {
+      return RoleOf(caller) == admin::MEMBER ? absl::OkStatus()
+                                             : absl::UnavailableError("this node is starting");
+    };
+    if (facts_.tcp && !AddAdminTcpPort(*facts_.tcp, authorize, builder, nullptr).ok()) return false;
     builder.RegisterCallbackGenericService(this);
     // The socket must never be open to others, not even before chmod.
     const mode_t before = umask(077);

@@ -14,9 +14,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/strong_id.h"
+#include "node/config/settings.h"
 
 namespace holdfast::node {
 
@@ -30,6 +32,10 @@ struct EarlyFacts {
   uint32_t level_max = 0;
   // Why the node refuses mail.
   std::function<std::string()> reason;
+  // Whether it waits for the other initial nodes of a new cluster.
+  std::function<bool()> forming = [] { return false; };
+  // Served to node certificates alone, for `holdfast enroll`: revocations are not known yet.
+  std::optional<AdminTcpSettings> tcp = std::nullopt;
 };
 
 class EarlyAdmin {

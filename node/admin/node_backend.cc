@@ -149,6 +149,7 @@ absl::Status NodeBackend::GetStatus(const AdminCall& /*call*/, admin::StatusResp
   response->set_hostname(parts_.hostname);
   response->set_version(kVersion);
   SetTimestamp(started_, response->mutable_started());
+  response->set_store_only(parts_.health.store_only());
   const absl::Status ready = parts_.health.Ready();
   response->set_ready(ready.ok());
   response->set_removed(parts_.health.removed());

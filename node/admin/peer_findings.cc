@@ -25,9 +25,10 @@ std::string FindingText(std::string text) {
 }  // namespace
 
 std::vector<std::string> LocalWarnings(const LocalSources& sources) {
-  std::vector<std::string> all = {sources.own_hosts.warning(), sources.health.cannot_lead(),
-                                  ProcessClock().Warning(), DnssecWarning(sources.dnssec),
-                                  sources.history != nullptr ? sources.history->Warning() : ""};
+  std::vector<std::string> all = {
+      sources.own_hosts.warning(),   sources.health.cannot_lead(),
+      sources.health.slow_link(),    ProcessClock().Warning(),
+      DnssecWarning(sources.dnssec), sources.history != nullptr ? sources.history->Warning() : ""};
   std::erase(all, "");
   for (std::string& one : sources.certificates.Warnings()) all.push_back(std::move(one));
   return all;

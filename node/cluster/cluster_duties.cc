@@ -40,6 +40,7 @@ void ClusterDuties::Tick() {
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
   }
   parts_.room.Tick();
+  if (!std::exchange(ticked_, true) && parts_.health.store_only()) parts_.queues.SetPassive(true);
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_balance_) return;
@@ -48,7 +49,7 @@ void ClusterDuties::Tick() {
   if (parts_.room.alone()) return;
   FollowNodes(groups);
   const LeaderFaults faults = FindFaults(groups, now);
-  if (draining() || clock_off_ || !parts_.policy.known()) {
+  if (draining() || clock_off_ || parts_.health.store_only() || !parts_.policy.known()) {
     // Again: the first try may have failed, and others may hand a group to this node before they
     // hear that it leaves.
     HandOverLed(groups);
@@ -241,10 +242,13 @@ absl::Time ClusterDuties::SystemTime() const {
 void ClusterDuties::FollowClock(bool off) {
   if (std::exchange(clock_off_, off) == off) return;
   parts_.host.SetMayCampaign(!off && !draining());
-  parts_.queues.SetClockOff(off);
+  parts_.queues.SetPassive(off || parts_.health.store_only());
 }
 
-void ClusterDuties::Place(const std::vector<raft::GroupStatus>& groups, absl::Duration now) {
+void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration now) {
+  for (raft::GroupStatus& group : groups) {
+    std::erase_if(group.voters, [this](NodeId voter) { return IsStoreOnly(voter); });
+  }
   std::map<NodeId, PeerLoad> peers;
   std::vector<ToldMove> told;
   for (const NodeId node : parts_.room.nodes()) {
@@ -389,9 +393,16 @@ void ClusterDuties::ChangeMembers(const std::vector<raft::GroupStatus>& groups) 
   }
 }
 
+bool ClusterDuties::IsStoreOnly(NodeId node) const {
+  if (node == options_.self) return parts_.health.store_only();
+  const std::optional<HeardBeat> heard = parts_.room.beats().Of(node);
+  return heard && heard->beat.store_only();
+}
+
 bool ClusterDuties::Refuses(NodeId node) const {
   const std::optional<HeardBeat> heard = HeardLately(node);
-  return heard && (heard->beat.draining() || heard->beat.fitness().clock_off());
+  return heard &&
+         (heard->beat.draining() || heard->beat.fitness().clock_off() || heard->beat.store_only());
 }
 
 bool ClusterDuties::MayTake(NodeId node) const {
@@ -431,6 +442,10 @@ absl::Status ClusterDuties::HandOverOnRequest(GroupId group, NodeId target,
                       "node {} does not lead group {}, or node {} is not another voter in it",
                       options_.self.value(), group.value(), target.value());
   }
+  if (IsStoreOnly(target)) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "node {} is store-only, so it leads no group", target.value());
+  }
   {
     MutexLock lock(mutex_);
     placement_.OnMoved(group, parts_.clock.SinceBoot());
@@ -443,7 +458,7 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
                                    const std::set<NodeId>& among) const {
   raft::LogIndex best{};
   for (const auto& [node, member] : group.members) {
-    if (node != options_.self && member.active && !member.learner) {
+    if (node != options_.self && member.active && !member.learner && !IsStoreOnly(node)) {
       best = std::max(best, member.match);
     }
   }
@@ -461,7 +476,9 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
   const std::vector<NodeId>& choice = willing.empty() && !willing_only ? fit : willing;
   if (choice.empty()) return NodeId{};
   // At home it need not move again.
-  const NodeId home = HomeOf(group.group, group.voters);
+  std::vector<NodeId> homes = group.voters;
+  std::erase_if(homes, [this](NodeId voter) { return IsStoreOnly(voter); });
+  const NodeId home = HomeOf(group.group, homes);
   if (std::find(choice.begin(), choice.end(), home) != choice.end()) return home;
   return choice[group.group.value() % choice.size()];
 }
@@ -469,12 +486,13 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
 void ClusterDuties::HandOverLed(const std::vector<raft::GroupStatus>& groups) {
   for (const raft::GroupStatus& group : groups) {
     if (group.role != raft::Role::kLeader || group.handing_over) continue;
-    const bool leaves = draining() || clock_off_;
+    const bool leaves = draining() || clock_off_ || parts_.health.store_only();
     const NodeId target = BestFollower(group, /*willing_only=*/!leaves);
     if (target == NodeId{}) continue;
     HandOver(group.group, target,
              draining()   ? "this node is draining"
              : clock_off_ ? "this node's clock is off"
+             : leaves     ? "this node is store-only"
                           : "this node has not received the cluster's policy");
   }
 }
@@ -561,7 +579,9 @@ void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
   AddLastHeartbeats(parts_.room.beats().All(), parts_.clock.SinceBoot(), fitness);
   MutexLock lock(mutex_);
   for (const NodeId node : unreachable_) fitness->add_unreachable(node.value());
-  if (!fitness->cannot_lead().empty() || own_link_fault_) fitness->set_recovering(true);
+  if (!fitness->cannot_lead().empty() || own_link_fault_ || parts_.health.store_only()) {
+    fitness->set_recovering(true);
+  }
 }
 
 peer_call::Beat ClusterDuties::MakeBeat() const {
@@ -583,6 +603,7 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
     beat.set_not_ready_reason(std::string(Message(ready).substr(0, kBeatTextBytesMax)));
   }
   beat.set_draining(draining());
+  beat.set_store_only(parts_.health.store_only());
   parts_.load.FillBeat(&beat);
   FillMoves(&beat);
   FillFaults(beat.mutable_fitness());

@@ -128,7 +128,7 @@ class ClusterDuties {
   bool FailOver(const std::vector<raft::GroupStatus>& groups, const LeaderFaults& faults,
                 absl::Duration now);
   // Hands over for load, and brings home.
-  void Place(const std::vector<raft::GroupStatus>& groups, absl::Duration now);
+  void Place(std::vector<raft::GroupStatus> groups, absl::Duration now);
   // The node was heard from lately; nullopt: it was not.
   std::optional<HeardBeat> HeardLately(NodeId node) const;
   // Connects to those who joined, and cuts off those who were removed, once no group has them:
@@ -150,7 +150,9 @@ class ClusterDuties {
   // It was heard from lately, stays, trusts its clock, knows a policy, can deliver, has no broken
   // link, and neither is overloaded nor was lately.
   bool MayTake(NodeId node) const;
-  // It says that it does not stand for election, not even when a leader asks it to.
+  // By its last heartbeat, however old.
+  bool IsStoreOnly(NodeId node) const;
+  // It says that it does not stand for election, or that it would hand the group back.
   bool Refuses(NodeId node) const;
 
   const Parts parts_;
@@ -158,6 +160,7 @@ class ClusterDuties {
   const absl::Time started_;
   std::atomic<bool> draining_{false};
   std::atomic<bool> beginning_{false};
+  bool ticked_ = false;
   bool begun_ = false;
   uint32_t seed_judged_at_ = 0;  // The level; 0: never.
   bool seed_is_usable_ = false;

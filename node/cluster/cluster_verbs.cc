@@ -32,6 +32,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.nodes = parts_.room.nodes();
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
+  facts.own.set_admin_port(parts_.admin_port);
   facts.heard = parts_.room.beats().All();
   facts.groups = parts_.groups.Statuses();
   absl::Status read;
@@ -54,6 +55,16 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.now = parts_.clock.SinceBoot();
   facts.level_possible = HighestSpoken(facts.level, SpokenByMembers());
   FillClusterStatus(facts, response);
+  uint64_t highest = facts.nodes.back().value();
+  for (const NodeRow& row : parts_.cluster.nodes()) {
+    highest = std::max<uint64_t>(highest, row.node.value());
+    for (admin::ClusterNode& node : *response->mutable_nodes()) {
+      if (node.node_id() != row.node.value() || row.removed) continue;
+      node.set_replaces_node_id(row.replaces.value());
+      node.set_awaited(row.token.empty());
+    }
+  }
+  response->set_next_node_id(highest + 1);
   return read;
 }
 

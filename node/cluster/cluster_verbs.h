@@ -50,6 +50,7 @@ class ClusterVerbs {
     // Stops and starts the taking of mail at command boundaries; see smtp::Listener::SetPaused().
     std::function<void(bool)> pause_listener;
     std::function<size_t()> sessions;
+    uint16_t admin_port = 0;  // 0: none.
   };
 
   explicit ClusterVerbs(const Parts& parts) : parts_(parts) {}

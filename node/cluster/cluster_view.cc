@@ -29,9 +29,11 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   node->set_load_permille(beat.load_permille());
   node->set_load_part(beat.load_part());
   node->set_overloaded(beat.fitness().overloaded());
-  // With the other two, a node also sets `recovering`, for builds that do not know them.
+  // With the others, a node also sets `recovering`, for builds that do not know them.
   node->set_recovering(beat.fitness().recovering() && beat.fitness().cannot_lead().empty() &&
-                       beat.fitness().unreachable().empty());
+                       beat.fitness().unreachable().empty() && !beat.store_only());
+  node->set_store_only(beat.store_only());
+  node->set_admin_port(beat.admin_port());
   node->set_load_reason(beat.fitness().load_reason());
   node->set_clock_off(beat.fitness().clock_off());
   node->set_cannot_lead(beat.fitness().cannot_lead());
@@ -127,7 +129,11 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
     admin::ClusterGroup& group = *response->add_groups();
     group.set_group(status.group.value());
     group.set_leader_node_id(status.leader.value());
-    group.set_home_node_id(HomeOf(status.group, status.voters).value());
+    std::vector<NodeId> homes = status.voters;
+    for (const admin::ClusterNode& node : response->nodes()) {
+      if (node.store_only()) std::erase(homes, NodeId{node.node_id()});
+    }
+    group.set_home_node_id(HomeOf(status.group, homes).value());
     group.set_term(status.term);
     group.set_commit_index(status.commit);
     if (status.group != kControlGroup) {

@@ -80,6 +80,12 @@ class NodeReader {
     ReadAttempts();
     ReadTiming();
     ReadCluster();
+    ReadAdminTcp();
+    root_.ReadFlag("store_only", &settings_.store_only);
+    if (settings_.store_only && !root_.Has("cluster")) {
+      root_.Problem("store_only",
+                    "store_only requires `cluster`: other nodes must accept the mail");
+    }
     ReadOverload();
     root_.ReadText("secrets_key_file", &settings_.secrets_key_file);
     CheckTilde(root_, "secrets_key_file", settings_.secrets_key_file);
@@ -373,12 +379,26 @@ class NodeReader {
     scope.ReadNumber("threads_max", &admin.threads_max, 2, 256);
     scope.ReadNumber("http_connections_max", &admin.http_connections_max, 1, 100000);
     scope.ReadDuration("http_timeout", &admin.http_timeout);
+  }
+
+  void ReadAdminTcp() {
+    const ConfigScope scope = root_.Nested("admin");
     if (!scope.Has("tcp")) return;
     const ConfigScope tcp = scope.Nested("tcp");
     AdminTcpSettings settings;
     if (const auto address = ReadAddress(tcp, "address", 7027)) settings.address = *address;
-    settings.tls = ReadMutualTls(tcp);
-    admin.tcp = std::move(settings);
+    const bool inherits = !tcp.Has("tls") && settings_.cluster && settings_.cluster->tls;
+    settings.tls = inherits ? *settings_.cluster->tls : ReadMutualTls(tcp);
+    std::string& authority = settings.admin_authority_file;
+    tcp.ReadText("admin_authority_file", &authority);
+    if (tcp.Has("admin_authority_file")) CheckReadable(tcp, "admin_authority_file", authority);
+    if (options_.check_files && access(authority.c_str(), R_OK) == 0) {
+      for (const TlsFinding& finding : InspectTlsFiles("", "", authority, SystemClock().Now())) {
+        tcp.Note(finding.warning ? ProblemKind::kWarning : ProblemKind::kLateMistake,
+                 "admin_authority_file", -1, finding.text);
+      }
+    }
+    settings_.admin.tcp = std::move(settings);
   }
 
   void CheckUser() {

@@ -45,6 +45,7 @@ struct MutualTlsSettings {
 struct AdminTcpSettings {
   SocketAddress address;
   MutualTlsSettings tls;
+  std::string admin_authority_file = {};  // Empty: none.
 };
 
 struct AdminSettings {
@@ -187,6 +188,7 @@ struct NodeSettings {
   std::optional<SocketAddress> ready_address;  // Empty: off.
   HistorySettings history;
   std::optional<ApiSettings> api;  // Empty: off.
+  bool store_only = false;
 
   // Any SMTP listener can be reached from another machine, be it by way of a load balancer here.
   bool BeyondLoopback() const;

@@ -32,6 +32,9 @@ class SetRecords;
 
 namespace holdfast::node {
 
+// Records of this kind are leases, whose renewals would flood the audit log. Feature level 3.
+inline constexpr std::string_view kLockKind = "lock";
+
 // Replicated behaviour: the same on all nodes, so not configuration of one node.
 struct ControlOptions {
   uint32_t policy_versions_max = 100;

@@ -112,7 +112,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
   suppressions_.Forget();
   retries_.Reset();
   scheduler_.OnLeader(parts_.clock.Now());
-  if (!clock_off_) AbandonStale();
+  if (!passive_) AbandonStale();
   RunScheduler();
 }
 
@@ -148,9 +148,9 @@ void GroupDuties::Drain() {
   scheduler_.SetPaused(true);
 }
 
-void GroupDuties::SetClockOff(bool off) {
-  if (std::exchange(clock_off_, off) == off || !leads_) return;
-  if (off) parts_.runner.AbortShortOfDot(group_);
+void GroupDuties::SetPassive(bool passive) {
+  if (std::exchange(passive_, passive) == passive || !leads_) return;
+  if (passive) parts_.runner.AbortShortOfDot(group_);
   RunScheduler();
 }
 
@@ -202,7 +202,7 @@ void GroupDuties::Tick() {
   if (!leads_) return;
   FollowHandOver();
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (clock_off_ || !parts_.policy.known()) return;
+  if (passive_ || !parts_.policy.known()) return;
   if (now >= next_sweep_) {
     next_sweep_ = now + kSweepInterval;
     in_doubt_.Sweep(GroupReader(*rows_));

@@ -127,10 +127,10 @@ class GroupDuties {
   void Tick();
   // No new attempts from now on.
   void Drain();
-  // While this node's clock is off, what it would stamp would be wrong: no attempts, nothing is
+  // For a store-only node, and one whose clock is off: no attempts, nothing is
   // settled or abandoned. Outcomes of attempts past their dot are recorded all the same, for
   // without them mail would be repeated.
-  void SetClockOff(bool off);
+  void SetPassive(bool passive);
   // Cuts attempts short of their dot, waits for that a moment, and transfers leadership to
   // `target`. What comes of it shows in leads(); if nothing does, attempts go on after
   // hand_over_wait.
@@ -205,7 +205,7 @@ class GroupDuties {
   void LetNextSuspectIn(uint64_t attempt_id);
   // This node leads, and will for a while.
   bool MayAttempt() const {
-    return leads_ && !hand_over_ && !draining_ && !clock_off_ && parts_.policy.known();
+    return leads_ && !hand_over_ && !draining_ && !passive_ && parts_.policy.known();
   }
   // `task` was granted in this leadership: what other leaders did meanwhile it can't know.
   bool IsOurs(const AttemptTask& task) const { return leads_ && task.leadership == leadership_; }
@@ -254,7 +254,7 @@ class GroupDuties {
   uint64_t leadership_ = 0;  // How many this life has seen begin.
   bool draining_ = false;
   bool waking_ = false;
-  bool clock_off_ = false;
+  bool passive_ = false;
   uint64_t policy_version_ = 0;
   // When they were looked at last, with the count of changes to limits.
   std::pair<std::shared_ptr<const Pauses>, uint64_t> pauses_;

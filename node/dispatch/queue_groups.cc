@@ -217,9 +217,9 @@ void QueueGroups::RetryUnreached(GroupId group) {
   parts_.apply.Post([duties = duties_[Place(group)].get()] { duties->RetryUnreached(); });
 }
 
-void QueueGroups::SetClockOff(bool off) {
-  parts_.apply.Post([this, off] {
-    for (const auto& duties : duties_) duties->SetClockOff(off);
+void QueueGroups::SetPassive(bool passive) {
+  parts_.apply.Post([this, passive] {
+    for (const auto& duties : duties_) duties->SetPassive(passive);
   });
 }
 

@@ -3,7 +3,7 @@
 // (GroupDuties), and their shared state: the attempts, their bounds, and the node's shares of
 // destination limits.
 //
-// Threads:  owned by the apply context. size(), boot_id(), Tick(), HandOver(), SetClockOff(),
+// Threads:  owned by the apply context. size(), boot_id(), Tick(), HandOver(), SetPassive(),
 //           RetryUnreached(), Drain(), AskIdle(), Serve(), attempts_running() and the calls made by
 //           attempts may come from other threads.
 // Lifetime: everything in Parts outlives Close(), which is called after all threads have stopped
@@ -111,7 +111,7 @@ class QueueGroups final : public IntentRecorder {
   // See GroupDuties.
   void HandOver(GroupId group, NodeId target);
   void RetryUnreached(GroupId group);
-  void SetClockOff(bool off);
+  void SetPassive(bool passive);
   // Starts no new attempts. Attempts that have not sent their final dot end as not sent.
   void Drain();
   // Blocks, and returns whether no attempt is running or waiting to be recorded. Also false on

@@ -46,6 +46,16 @@ std::string NodeHealth::cannot_lead() const {
   return no_secrets_.empty() ? no_outbound_path_ : no_secrets_;
 }
 
+void NodeHealth::SetSlowLink(std::string why) {
+  MutexLock lock(mutex_);
+  slow_link_ = std::move(why);
+}
+
+std::string NodeHealth::slow_link() const {
+  MutexLock lock(mutex_);
+  return slow_link_;
+}
+
 void NodeHealth::SetFilterDown(std::string why) {
   MutexLock lock(mutex_);
   filter_down_ = std::move(why);
@@ -92,6 +102,7 @@ absl::Status NodeHealth::MayAccept(uint64_t message_bytes) const {
     MutexLock lock(mutex_);
     if (!starting_why_.empty()) return absl::UnavailableError(ToAbsl(starting_why_));
   }
+  if (store_only()) return absl::UnavailableError("this node is store-only; use another one");
   if (draining_.load(std::memory_order_relaxed)) {
     return absl::UnavailableError("this node is drained; use another one");
   }

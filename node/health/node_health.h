@@ -30,6 +30,8 @@ class NodeHealth {
   // now would be judged by the default one.
   void SetPolicyPending(bool pending) { policy_pending_.store(pending, std::memory_order_relaxed); }
   void SetDraining(bool draining) { draining_.store(draining, std::memory_order_relaxed); }
+  void SetStoreOnly(bool store_only) { store_only_.store(store_only, std::memory_order_relaxed); }
+  bool store_only() const { return store_only_.load(std::memory_order_relaxed); }
   void SetRemoved() { removed_.store(true, std::memory_order_relaxed); }
   // So much mail waits in memory for the disk to take it that there is no memory for more.
   void SetDiskBehind(bool behind) { disk_behind_.store(behind, std::memory_order_relaxed); }
@@ -55,6 +57,9 @@ class NodeHealth {
   void SetNoOutboundPath(std::string why);
   // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
   std::string cannot_lead() const;
+  // The round trip to another node is too long for the election timeout. Only a warning.
+  void SetSlowLink(std::string why);
+  std::string slow_link() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
   // that the milter does not filter, and still leads its groups.
   void SetFilterDown(std::string why);
@@ -79,6 +84,7 @@ class NodeHealth {
   DiskBudget disk_;
   std::atomic<bool> policy_pending_{false};
   std::atomic<bool> draining_{false};
+  std::atomic<bool> store_only_{false};
   std::atomic<bool> removed_{false};
   std::atomic<bool> disk_behind_{false};
   std::atomic<bool> no_space_{false};
@@ -93,6 +99,7 @@ class NodeHealth {
   std::string clock_off_ ABSL_GUARDED_BY(mutex_);
   std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
   std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
+  std::string slow_link_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -153,7 +153,11 @@ void FillPage(const HttpSources& sources, std::string_view path, const PageVisit
   const std::optional<DashboardFile> file = all ? FindDashboardFile(path) : std::nullopt;
   if (file) return FillFile(*file, response);
   if (path == "/healthz") return Fill(http::status::ok, kText, "ok\n", response);
-  if (path == "/readyz") return FillReady(sources, response);
+  if (path == "/readyz/caught-up" && sources.ready().ok() && !sources.caught_up()) {
+    return Fill(http::status::service_unavailable, kText,
+                "not ready: this node has not caught up with all groups yet\n", response);
+  }
+  if (path == "/readyz" || path == "/readyz/caught-up") return FillReady(sources, response);
   if (path == "/metrics" && all) {
     return Fill(http::status::ok, "text/plain; version=0.0.4; charset=utf-8",
                 sources.metrics_text(), response);

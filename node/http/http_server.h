@@ -47,6 +47,8 @@ struct HttpSources {
   std::function<std::string()> overview_json = nullptr;
   // Who may see that. May be left out: then people at this machine may.
   std::function<PageAnswer(const PageVisit&)> may_view = nullptr;
+  // For /readyz/caught-up: whether the replicas have caught up once since the node started.
+  std::function<bool()> caught_up = [] { return true; };
 };
 
 struct HttpOptions {

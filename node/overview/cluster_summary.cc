@@ -67,6 +67,7 @@ struct Votes {
   size_t all = 0;
   size_t heard = 0;
   size_t take_mail = 0;
+  size_t store_only = 0;             // Of those that are heard.
   std::vector<absl::Time> heard_at;  // The latest first.
   std::string why_not;               // Why this node, or else another, refuses mail.
 
@@ -83,6 +84,10 @@ Votes Count(const Cluster& cluster, absl::Time now) {
     votes.heard += indirect || node.state() != admin::SILENT;
     votes.take_mail += indirect ? node.not_ready_reason().empty() : node.state() == admin::UP;
     votes.heard_at.push_back(HeardAt(node, cluster, now));
+    if (node.store_only() && node.state() == admin::NOT_READY) {
+      ++votes.store_only;
+      if (!votes.why_not.empty()) continue;
+    }
     if (votes.why_not.empty() || node.node_id() == cluster.node_id()) {
       votes.why_not = node.state() == admin::DRAINING ? "drained" : RefusalOf(node);
     }
@@ -93,8 +98,9 @@ Votes Count(const Cluster& cluster, absl::Time now) {
 
 std::string AcceptingNodes(const Votes& votes) {
   if (votes.take_mail < votes.all) {
-    return format("{} of {} nodes accept{} mail.", votes.take_mail, votes.all,
-                  votes.take_mail == 1 ? "s" : "");
+    return format("{} of {} nodes accept{} mail{}.", votes.take_mail, votes.all,
+                  votes.take_mail == 1 ? "s" : "",
+                  votes.store_only == 0 ? "" : format(" ({} store-only)", votes.store_only));
   }
   if (votes.all == 1) return "This node accepts mail.";
   if (votes.all == 2) return "Both nodes accept mail.";
@@ -162,6 +168,7 @@ NodeState StateOf(const admin::ClusterNode& node, absl::Time heard, absl::Time n
       return {"drained", admin::ATTENTION,
               "To return it to service, run on that node:", "holdfast node undrain"};
     case admin::NOT_READY:
+      if (node.store_only()) break;
       return Refusing(node);
     default:
       break;
@@ -177,7 +184,7 @@ NodeState StateOf(const admin::ClusterNode& node, absl::Time heard, absl::Time n
             "Other nodes take over its queue groups. If the overload lasts, add nodes.",
             "holdfast cluster status"};
   }
-  return {"accepts mail", admin::WELL, "", ""};
+  return {node.store_only() ? "store-only" : "accepts mail", admin::WELL, "", ""};
 }
 
 void AddConcern(const std::string& subject, const NodeState& state,
@@ -233,7 +240,7 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
   if (votes.take_mail == 0) {
     return {format("All mail is refused: {}.", votes.why_not), admin::TROUBLE, std::nullopt};
   }
-  const bool all_well = votes.take_mail == votes.all;
+  const bool all_well = votes.take_mail + votes.store_only == votes.all;
   return {format("{} {}", AcceptingNodes(votes), Tolerance(votes)),
           all_well ? admin::WELL : admin::ATTENTION, std::nullopt};
 }

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "base/mutex.h"
 #include "base/strong_id.h"
@@ -14,11 +15,15 @@
 
 namespace holdfast::node {
 
+inline constexpr size_t kRoundTripSamples = 10;
+
 struct HeardBeat {
   peer_call::Beat beat;
   absl::Duration heard;  // Clock::SinceBoot().
   // When the first of this node's own heartbeats was sent that the peer has not answered since.
   std::optional<absl::Duration> unanswered_since = std::nullopt;
+  // Of this node's last kRoundTripSamples heartbeats that the peer answered.
+  std::vector<absl::Duration> round_trips = {};
 };
 
 class BeatTable {
@@ -37,6 +42,14 @@ class BeatTable {
     if (found == beats_.end()) return;
     std::optional<absl::Duration>& since = found->second.unanswered_since;
     since = answered ? std::nullopt : std::optional(since.value_or(sent));
+  }
+  void OnRoundTrip(NodeId peer, absl::Duration time) {
+    MutexLock lock(mutex_);
+    const auto found = beats_.find(peer);
+    if (found == beats_.end()) return;
+    std::vector<absl::Duration>& times = found->second.round_trips;
+    if (times.size() == kRoundTripSamples) times.erase(times.begin());
+    times.push_back(time);
   }
   std::optional<HeardBeat> Of(NodeId peer) const {
     MutexLock lock(mutex_);

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <optional>
 
+#include <algorithm>
+
+#include "base/text.h"
+
 namespace holdfast::node {
 namespace {
 
@@ -80,6 +84,21 @@ void AddLastHeartbeats(const std::map<NodeId, HeardBeat>& beats, absl::Duration 
     one.set_node_id(node.value());
     one.set_ms_ago(static_cast<uint32_t>(absl::ToInt64Milliseconds(age)));
   }
+}
+
+std::string SlowLinkWarning(const std::vector<NodeId>& peers,
+                            const std::map<NodeId, HeardBeat>& heard, absl::Duration election_min) {
+  for (const NodeId peer : peers) {
+    const auto found = heard.find(peer);
+    if (found == heard.end() || found->second.round_trips.size() < kRoundTripSamples) continue;
+    const absl::Duration quickest = std::ranges::min(found->second.round_trips);
+    if (quickest <= election_min / 4) continue;
+    return format(
+        "the round trip to node {} takes {} ms, more than a quarter of timing.election_min ({}); "
+        "this can cause needless elections",
+        peer.value(), absl::ToInt64Milliseconds(quickest), absl::FormatDuration(election_min));
+  }
+  return "";
 }
 
 }  // namespace holdfast::node

@@ -34,4 +34,9 @@ std::map<NodeId, BrokenLink> FindBrokenLinks(NodeId self, const std::vector<Node
 void AddLastHeartbeats(const std::map<NodeId, HeardBeat>& beats, absl::Duration now,
                        peer_call::Fitness* fitness);
 
+// A warning if even the quickest of the last heartbeats to a peer took more than a quarter of
+// `election_min`; otherwise empty.
+std::string SlowLinkWarning(const std::vector<NodeId>& peers,
+                            const std::map<NodeId, HeardBeat>& heard, absl::Duration election_min);
+
 }  // namespace holdfast::node

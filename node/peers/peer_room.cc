@@ -395,6 +395,7 @@ void PeerRoom::Tick() {
     transport_->Call(
         peer, bytes, kBeatTimeout, [this, peer, sent](const absl::StatusOr<std::string>& answer) {
           beats_.OnSent(peer, answer.ok(), sent);
+          if (answer.ok()) beats_.OnRoundTrip(peer, clock_.SinceBoot() - sent);
           const bool removed = !answer.ok() && SaysRemoved(answer.status(), settings_.node_id);
           if (removed && !told_removed_.exchange(true)) tell_removed_();
         });

@@ -33,6 +33,7 @@ struct RelayState {
         leaders(queue_groups),
         health(leaders, settings.storage.disk_reserve_bytes),
         admission(health, records, settings.hostname) {
+    health.SetStoreOnly(settings.store_only);
     hosted_hooks.SetQuota(&outages);
     hosted_hooks.AddStateSource(&outages);
   }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/admin/access_rules.h"
 #include "node/api/api_keys.h"
 #include "node/auth/logins.h"
 #include "node/auth/users.h"
@@ -140,7 +141,8 @@ bool IsForBackup(const RecordRow& row, absl::Time now) {
     (void)pause.ParseFromString(ValueOf(row.value).open());
     return row.actor != kPausedByNode && now < absl::FromUnixMicros(pause.until_us());
   }
-  return !NounOf(row.kind).empty() || row.kind == kTokenKeyKind || row.kind == kSaltsKind;
+  return !NounOf(row.kind).empty() || row.kind == kTokenKeyKind || row.kind == kSaltsKind ||
+         row.kind == kRevocationKind;
 }
 
 admin::BackupRecord BackupOf(const RecordRow& row) {

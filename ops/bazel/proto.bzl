@@ -10,11 +10,12 @@ def holdfast_proto(name, deps = [], grpc = False, visibility = None):
     outs = [name + ".pb.h", name + ".pb.cc"]
     cmd = "protoc -I. --cpp_out=$(GENDIR) $(location " + name + ".proto)"
     if grpc:
+        deps = deps + ["access"]  # The option with which methods declare their role.
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]
         cmd += " --grpc_out=$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
     native.genrule(
         name = name + "_gen",
-        srcs = [name + ".proto"] + [d + ".proto" for d in deps],
+        srcs = depset([d + ".proto" for d in [name, "access"] + deps]).to_list(),
         outs = outs,
         cmd = cmd,
     )

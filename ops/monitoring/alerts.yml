@@ -132,6 +132,7 @@ groups:
         expr: >-
           holdfast_ready == 0
           and on (job) max by (job) (holdfast_ready) == 1
+          unless holdfast_store_only == 1
           unless holdfast_groups_without_leader > 0
           unless holdfast_disk_free_bytes < 3 * holdfast_disk_reserve_bytes
           unless abs(holdfast_clock_ahead_seconds) > 5

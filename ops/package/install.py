@@ -18,7 +18,7 @@ import config_fields
 import manual
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "proto/config.proto", "proto/admin.proto")
+DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "proto/config.proto")
 PROGRAMS = {"bin/holdfast": "ops/cli/holdfast", "sbin/holdfastd": "node/holdfastd"}
 # Where the unit and the guides have the programs.
 USUAL_PREFIX = "/usr"
@@ -79,6 +79,9 @@ def install(programs: pathlib.Path, place: pathlib.Path) -> None:
     for pattern in DOCUMENTS:
         for document in ROOT.glob(pattern):
             put(documents / document.relative_to(ROOT), document.read_bytes())
+    for source in ROOT.glob("proto/*.proto"):
+        if b"\npackage holdfast.admin;" in source.read_bytes():
+            put(documents / "proto" / source.name, source.read_bytes())
     for name in ("node.textproto", "policy.textproto"):
         put(documents / "examples" / name, (ROOT / "ops/config" / name).read_bytes())
 

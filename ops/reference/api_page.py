@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping
 from markdown_text import escape, link, page, prose, table
 
 OPEN = re.compile(r"(service|message|enum|oneof) (\w+) \{(\})?")
-METHOD = re.compile(r"rpc (\w+)\(((?:stream )?\w+)\) returns \(((?:stream )?\w+)\);")
+METHOD = re.compile(r"rpc (\w+)\(((?:stream )?\w+)\) returns \(((?:stream )?\w+)\) \{")
+ROLE = re.compile(r"option \(role\) = (\w+);")
 FIELD = re.compile(r"(?:((?:repeated |optional )?(?:[\w.]+|map<.*>)) )?(\w+) = \d+;")
 IGNORED = re.compile(r"((syntax|package|import|reserved) .*)?")
 INTRODUCTION = """\
@@ -19,7 +20,8 @@ mapping. All services are in the package `holdfast.admin`.
 
 A node serves the API on its admin socket (`admin.sock` in the data directory by default), and over TCP with client
 certificates if [`admin.tcp`](configuration.md#admintcp) is set. The audit log identifies a TCP caller by the common
-name of its certificate. On the socket it records the caller's user ID and the metadata value `holdfast-actor`."""
+name of its certificate. On the socket it records the caller's user ID and the metadata value `holdfast-actor`.
+Over TCP, each method requires a [role](../guides/remote-administration.md#roles)."""
 
 
 @dataclasses.dataclass
@@ -27,7 +29,7 @@ class Member:
     """A method, a field or an enum value."""
 
     name: str
-    types: tuple[str, ...]  # Request and response of a method, the type of a field, none for an enum value.
+    types: tuple[str, ...]  # Request, response and role of a method, the type of a field, none for an enum value.
     text: str
 
 
@@ -60,6 +62,9 @@ def read(path: str, source: str) -> list[Definition]:
             stack += [] if found[3] else definitions[-1:]
         elif found := METHOD.fullmatch(line):
             stack[-1].members.append(Member(found[1], (found[2], found[3]), text))
+            stack.append(stack[-1])
+        elif found := ROLE.fullmatch(line):
+            stack[-1].members[-1].types += (found[1].lower(),)
         elif found := FIELD.fullmatch(line):
             if stack[-1].kind == "oneof":
                 text = f"Part of the oneof `{stack[-1].name}`. {stack[-1].text} {text}"
@@ -80,7 +85,7 @@ def _type(written: str, scope: str, known: set[str]) -> str:
 
 
 def _section(definition: Definition, known: set[str]) -> Iterator[str]:
-    head = {"service": ["Method", "Request", "Response"], "message": ["Field", "Type"], "enum": ["Value"]}
+    head = {"service": ["Method", "Request", "Response", "Role"], "message": ["Field", "Type"], "enum": ["Value"]}
     yield f"### {definition.name}{' service' if definition.kind == 'service' else ''}"
     yield from prose(definition.text)
     yield table([*head[definition.kind], "Description"], [

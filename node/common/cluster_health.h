@@ -1,0 +1,24 @@
+// node/common/cluster_health.h
+// Whether a cluster can do without a node for a restart, by one node's view of it. The node and
+// the command line apply the same rules.
+// Threads: pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "proto/admin.pb.h"
+
+namespace holdfast::node {
+
+// Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
+// none.
+std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared);
+
+// Why a healthy cluster would refuse mail while `node` is down; empty if it would not.
+std::string WhyIndispensable(const admin::ClusterStatusResponse& cluster, uint64_t node);
+
+// `node` is a voter of every group, and its log is close to each leader's.
+bool HasCaughtUp(const admin::ClusterStatusResponse& cluster, uint64_t node);
+
+}  // namespace holdfast::node

@@ -1,0 +1,54 @@
+#include "node/common/cluster_health.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::node {
+namespace {
+
+admin::ClusterStatusResponse HealthyCluster(uint64_t nodes) {
+  admin::ClusterStatusResponse cluster;
+  admin::ClusterGroup& group = *cluster.add_groups();
+  group.set_leader_node_id(1);
+  for (uint64_t id = 1; id <= nodes; ++id) {
+    admin::ClusterNode& node = *cluster.add_nodes();
+    node.set_node_id(id);
+    node.set_state(admin::UP);
+    admin::ClusterMember& member = *group.add_members();
+    member.set_node_id(id);
+    member.set_active(true);
+  }
+  return cluster;
+}
+
+TEST(ClusterHealth, ARestartNeedsAQuorumOfOtherVoters) {
+  EXPECT_NE(WhyIndispensable(HealthyCluster(1), 1), "");
+  EXPECT_NE(WhyIndispensable(HealthyCluster(2), 1), "");
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  EXPECT_EQ(WhyIndispensable(cluster, 1), "");
+  cluster.mutable_groups(0)->mutable_members(2)->set_learner(true);
+  EXPECT_NE(WhyIndispensable(cluster, 1), "");
+  EXPECT_EQ(WhyIndispensable(cluster, 3), "");
+  EXPECT_FALSE(HasCaughtUp(cluster, 3));
+}
+
+TEST(ClusterHealth, AStoreOnlyNodeIsHealthyButNoSubstitute) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  cluster.mutable_nodes(2)->set_state(admin::NOT_READY);
+  EXPECT_NE(ClusterProblem(cluster, 0), "");
+  cluster.mutable_nodes(2)->set_store_only(true);
+  EXPECT_EQ(ClusterProblem(cluster, 0), "");
+  cluster.mutable_nodes(1)->set_store_only(true);
+  EXPECT_EQ(WhyIndispensable(cluster, 1), "node 1 is the only one that accepts mail");
+}
+
+TEST(ClusterHealth, ALaggingNodeHasNotCaughtUp) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  EXPECT_TRUE(HasCaughtUp(cluster, 2));
+  cluster.mutable_groups(0)->mutable_members(1)->set_entries_behind(5000);
+  EXPECT_FALSE(HasCaughtUp(cluster, 2));
+  EXPECT_EQ(ClusterProblem(cluster, 0), "node 2 is behind in group 0");
+  EXPECT_EQ(ClusterProblem(cluster, 2), "");
+}
+
+}  // namespace
+}  // namespace holdfast::node
