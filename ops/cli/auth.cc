@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/users.grpc.pb.h"

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/backup_file.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
@@ -273,8 +274,8 @@ void AddShow(CLI::App* cert, Session& session) {
 }  // namespace
 
 void AddCert(CLI::App& app, Session& session) {
-  CLI::App* const cert =
-      app.add_subcommand("cert", "Create and inspect cluster certificates; needs no node");
+  CLI::App* const cert = app.add_subcommand(
+      "cert", "Create, inspect and revoke certificates of nodes and administrators");
   cert->require_subcommand(1);
   cert->footer(
       "Examples:\n"
@@ -283,6 +284,7 @@ void AddCert(CLI::App& app, Session& session) {
       "  holdfast cert show node1/node1.pem");
   AddAuthority(cert, session);
   AddNodeCertificate(cert, session);
+  AddAdminCertificates(*cert, session);
   AddShow(cert, session);
 }
 

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "node/common/version.h"
 #include "node/config/config_values.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/kept.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
@@ -25,14 +26,16 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
       ->envname("HOLDFAST_SOCKET");
   CLI::Option* const address =
       app.add_option("--address", options.address, "the node's admin address over TCP, HOST:PORT");
+  CLI::Option* const context = app.add_option(
+      "--context", options.context,
+      "administer a cluster over TCP with this saved context; default: $HOLDFAST_CONTEXT");
   for (auto& [name, file, text] :
        {std::tuple<const char*, std::string&, const char*>{
             "--authority", options.authority_file,
             "CA certificate that signed the node's certificate (PEM file)"},
         {"--certificate", options.certificate_file, "client certificate (PEM file)"},
         {"--key", options.key_file, "private key of the client certificate (PEM file)"}}) {
-    CLI::Option* const option = app.add_option(name, file, text)->needs(address);
-    address->needs(option);
+    app.add_option(name, file, text)->needs(address)->excludes(context);
   }
   app.add_option("--output", options.output,
                  "output format; json writes 64-bit integers as strings (safe for JavaScript), "
@@ -122,6 +125,7 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddImport(app, session);
   AddStatus(app, session);
   AddOverview(app, session);
+  AddTop(app, session);
   AddCluster(app, session);
   AddNode(app, session);
   AddQueue(app, session);
@@ -147,6 +151,8 @@ void AddVerbs(CLI::App& app, Session& session) {
   AddSuppression(app, session);
   AddBackup(app, session);
   AddCert(app, session);
+  AddContext(app, session);
+  AddEnroll(app, session);
   AddVersion(app, session);
   AddHelp(app, session);
 }

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/fault_tolerance.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -17,7 +18,7 @@ std::string StateText(const admin::ClusterNode& node) {
     case admin::UP:
       return "up";
     case admin::NOT_READY:
-      return "not ready";
+      return node.store_only() ? "store-only" : "not ready";
     case admin::DRAINING:
       return "draining";
     case admin::SILENT:
@@ -69,7 +70,7 @@ void PrintNodes(const admin::ClusterStatusResponse& status, std::ostream& out) {
   }
   nodes.Print(out);
   for (const admin::ClusterNode& node : status.nodes()) {
-    if (!node.not_ready_reason().empty()) {
+    if (!node.not_ready_reason().empty() && !node.store_only()) {
       out << format("node {} refuses mail: {}\n", node.node_id(), Shown(node.not_ready_reason()));
     }
     if (node.program_replaced()) {
@@ -332,7 +333,7 @@ void AddDrain(CLI::App& node, Session& session) {
       "Examples:\n"
       "  holdfast node drain --timeout 60 && systemctl restart holdfastd\n"
       "  holdfast node undrain");
-  session.OnRun(drain, [&session, request] {
+  session.OnOneNode(drain, [&session, request] {
     admin::NodeDrainResponse response;
     if (!session.Call(&admin::Admin::Stub::NodeDrain, *request, &response)) return;
     if (session.json()) {
@@ -353,7 +354,7 @@ void AddDrain(CLI::App& node, Session& session) {
 void AddUndrain(CLI::App& node, Session& session) {
   CLI::App* const undrain = node.add_subcommand("undrain", "Return a drained node to service");
   undrain->footer("Examples:\n  holdfast node undrain");
-  session.OnRun(undrain, [&session] {
+  session.OnOneNode(undrain, [&session] {
     admin::NodeUndrainResponse response;
     if (!session.Call(&admin::Admin::Stub::NodeUndrain, admin::NodeUndrainRequest(), &response)) {
       return;
@@ -374,6 +375,7 @@ void AddCluster(CLI::App& app, Session& session) {
   cluster->require_subcommand(1);
   AddClusterStatus(*cluster, session);
   AddTransfer(*cluster, session);
+  AddRollingRestarts(*cluster, session);
   AddGrow(*cluster, session);
   AddReplace(*cluster, session);
   AddJoin(*cluster, session);

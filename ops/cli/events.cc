@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/event_print.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"

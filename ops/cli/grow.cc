@@ -9,7 +9,10 @@
 #include <memory>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/remote/contexts.h"
+#include "ops/cli/remote/remote_node.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
@@ -19,6 +22,7 @@
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/secrets_key.h"
+#include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -36,6 +40,8 @@ constexpr double kAnnounceSeconds = 8;
 struct GrowRequest {
   uint64_t replaces = 0;  // For `cluster replace`: the member that the one new node replaces.
   std::vector<std::string> nodes;
+  std::vector<uint64_t> store_only;  // For `cluster grow`: the ids of store-only nodes.
+  bool replacement_store_only = false;
   std::string authority;
   std::string config = kServiceConfig;
   std::string host;
@@ -114,9 +120,10 @@ class Growth {
   Growth(Session& session, const GrowRequest& request) : session_(session), request_(request) {}
 
   void Run() {
-    if (!Plan() || !HasExistingAuthority() ||
+    if (!Plan() || (!session_.is_remote() && !ReadLocalFiles()) || !HasExistingAuthority() ||
         !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &authority_) ||
-        !session_.Check(MakeDirectory(request_.out)) || !FindSecretsKey() || !EnableClustering() ||
+        !session_.Check(MakeDirectory(request_.out)) ||
+        !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) || !EnableClustering() ||
         !WriteBundles() || !Announce()) {
       return;
     }
@@ -138,11 +145,7 @@ class Growth {
                  kFeatureLevel));
       return false;
     }
-    for (const std::string& text : request_.nodes) {
-      absl::StatusOr<NewNode> place = ReadNewNode(text);
-      if (!session_.Check(place.status())) return false;
-      fresh_.push_back(*std::move(place));
-    }
+    if (!session_.Check(ReadNewNodes())) return false;
     std::vector<uint64_t> others;
     for (const admin::ClusterNode& node : cluster_.nodes()) {
       if (IsRequested(node)) continue;
@@ -166,9 +169,77 @@ class Growth {
     }
     const absl::Status possible =
         request_.replaces == 0 ? CheckGrowth(others, fresh_) : CheckReplacement(others);
-    return session_.Check(possible) && AddressesAreFree() &&
-           session_.ReadFile(request_.config, &node_file_) && CanBeWritten() &&
-           IsNodeFileOf(session_, request_.config, cluster_.node_id());
+    return session_.Check(possible) && AddressesAreFree();
+  }
+
+  absl::Status ReadNewNodes() {
+    for (const std::string& text : request_.nodes) {
+      const bool lacks_id = request_.replaces != 0 && text.find('=') == std::string::npos &&
+                            cluster_.next_node_id() != 0;
+      HOLDFAST_ASSIGN_OR_RETURN(
+          NewNode fresh,
+          ReadNewNode(lacks_id ? format("{}={}", cluster_.next_node_id(), text) : text));
+      for (const admin::ClusterNode& node : cluster_.nodes()) {
+        if (node.node_id() == request_.replaces) fresh.store_only = node.store_only();
+        if (node.replaces_node_id() != request_.replaces || !lacks_id) continue;
+        fresh.node_id = node.node_id();  // An earlier run announced it.
+        if (node.address() == fresh.address()) continue;
+        return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                          "node {0} at {1} was already added to replace node {2}; to correct that, "
+                          "use --node {0}",
+                          node.node_id(), node.address(), request_.replaces);
+      }
+      fresh.store_only |= request_.replacement_store_only;
+      fresh_.push_back(std::move(fresh));
+    }
+    for (const uint64_t id : request_.store_only) {
+      const auto named = std::ranges::find(fresh_, id, &NewNode::node_id);
+      if (named == fresh_.end()) {
+        return absl::InvalidArgumentError(
+            format("--store-only {} is not one of the new nodes", id));
+      }
+      named->store_only = true;
+    }
+    return absl::OkStatus();
+  }
+
+  bool ReadLocalFiles() {
+    if (!session_.ReadFile(request_.config, &node_file_) || !CanBeWritten()) return false;
+    const std::string authority = AdminAuthorityFileOf(node_file_);
+    return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
+           (authority.empty() || session_.ReadFile(authority, &admin_authority_));
+  }
+
+  // Only a node certificate may read the secrets key, so this call uses the new node's.
+  bool FetchFiles() {
+    const absl::StatusOr<KeyedCertificate> made = CertificateOf(fresh_.front(), authority_);
+    admin::AdminBundle own;
+    if (!session_.Check(made.status()) || !session_.ReadCredentials(&own)) return false;
+    const absl::StatusOr<RemoteNode> node =
+        ReachNode(session_.connected_address(), CredentialsOf(*made, own.authority()));
+    const absl::StatusOr<admin::NodeFilesResponse> files =
+        node.ok() ? node->Call(&admin::Maintenance::Stub::NodeFiles, admin::NodeFilesRequest(),
+                               kAnnounceSeconds)
+                  : node.status();
+    if (!files.ok()) {
+      session_.Fail(
+          format("cannot read the files of node {}: {}. Run this command on a node instead",
+                 cluster_.node_id(),
+                 absl::IsUnimplemented(files.status()) ? "its version is too old"
+                                                       : Message(files.status())));
+      return false;
+    }
+    if (files->secrets_key().empty() && !not_ready_reason_.empty()) {
+      session_.Fail(
+          format("node {} has no secrets key and is not ready: {}. Choose another with --address",
+                 cluster_.node_id(), not_ready_reason_));
+      return false;
+    }
+    node_file_ = files->node_file();
+    directory_ = files->directory();
+    secrets_key_ = files->secrets_key();
+    admin_authority_ = files->admin_authority();
+    return CanBeWritten();
   }
 
   absl::Status CheckReplacement(const std::vector<uint64_t>& members) const {
@@ -211,7 +282,7 @@ class Growth {
   // Checked before anything is changed.
   bool CanBeWritten() {
     return std::all_of(fresh_.begin(), fresh_.end(), [this](const NewNode& one) {
-      return session_.Check(NodeFileLike(node_file_, one, members_, request_.directory()).status());
+      return session_.Check(NodeFileLike(node_file_, one, members_, directory_).status());
     });
   }
 
@@ -264,7 +335,7 @@ class Growth {
   // takes one restart.
   bool EnableClustering() {
     if (!alone_) return true;
-    const std::string lines = ClusterLines(self_, request_.directory());
+    const std::string lines = ClusterLines(self_, directory_);
     // An earlier run wrote the lines, but the node has not been restarted.
     if (const size_t at = node_file_.find(lines); at != std::string::npos) {
       node_file_.erase(at, lines.size());
@@ -297,7 +368,7 @@ class Growth {
   }
 
   bool WriteOwnFiles(const std::string& lines) {
-    const std::string directory = request_.directory();
+    const std::string& directory = directory_;
     const std::string name = format("{}/node{}", directory, self_.node_id);
     const absl::StatusOr<KeyedCertificate> made = CertificateOf(self_, authority_);
     const NewFileOptions secret{.secret = true, .replace = true, .for_node = true};
@@ -339,7 +410,7 @@ class Growth {
   }
 
   bool WriteBundle(const NewNode& node) {
-    const std::string directory = request_.directory();
+    const std::string& directory = directory_;
     const absl::StatusOr<std::string> node_file =
         NodeFileLike(node_file_, node, members_, directory);
     const absl::StatusOr<KeyedCertificate> made = CertificateOf(node, authority_);
@@ -350,7 +421,8 @@ class Growth {
     Add(bundle, format("node{}.key", node.node_id), made->key_pem, true);
     Add(bundle, format("node{}.pem", node.node_id), made->certificate_pem, false);
     Add(bundle, kAuthorityFile, authority_.certificate_pem, false);
-    Add(bundle, "secrets.key", secrets_key_, true);
+    if (!admin_authority_.empty()) Add(bundle, kAdminAuthorityFile, admin_authority_, false);
+    if (!secrets_key_.empty() && !node.store_only) Add(bundle, "secrets.key", secrets_key_, true);
     // Last, because its presence means that the set is complete.
     Add(bundle, "node.textproto", *node_file, false);
     const std::string path = BundleFile(node);
@@ -442,6 +514,8 @@ class Growth {
   std::vector<NewNode> members_;  // This node first.
   NewNode self_;
   std::string node_file_;  // Without the `cluster` block that EnableClustering() adds.
+  std::string directory_ = request_.directory();
+  std::string admin_authority_;
   std::string secrets_key_;
   std::string not_ready_reason_;  // Of this node.
   bool alone_ = false;
@@ -458,10 +532,13 @@ void AddBundleCommand(CLI::App* command, Session& session,
                       "cluster port of this node; default: the current one, or 7026");
   command->add_option("--reason", request->reason, "recorded in the audit log");
   CLI::App* const app = command->get_parent()->get_parent();
-  session.OnLocal(command, [&session, request, app] {
+  const auto action = [&session, request, app] {
     if (app->count("--timeout") == 0) session.AllowSeconds(kGrowSeconds);
     Growth(session, *request).Run();
-  });
+  };
+  // `grow` may have to change this node's files and restart it.
+  if (command->get_name() == "grow") return session.OnLocal(command, action);
+  session.OnRun(command, action);
 }
 
 }  // namespace
@@ -479,6 +556,8 @@ void AddGrow(CLI::App& cluster, Session& session) {
       ->required();
   grow->add_option("--service", request->service, "name of the systemd service")
       ->capture_default_str();
+  grow->add_option("--store-only", request->store_only,
+                   "id of a new node that only votes and stores mail");
   AddBundleCommand(grow, session, request);
   grow->footer(
       "Writes a bundle for each new node. A single node is restarted once. New nodes stay "
@@ -492,7 +571,7 @@ void AddGrow(CLI::App& cluster, Session& session) {
 
 void AddReplace(CLI::App& cluster, Session& session) {
   CLI::App* const replace = cluster.add_subcommand(
-      "replace", "Replace a member with a new node; run it on another member");
+      "replace", "Replace a member with a new node; run it remotely or on another member");
   const auto request = std::make_shared<GrowRequest>();
   request->reason = "a node is replaced";
   replace->add_option("--node", request->replaces, "id of the member to replace, running or not")
@@ -500,11 +579,14 @@ void AddReplace(CLI::App& cluster, Session& session) {
       ->check(CLI::Range(uint64_t{1}, uint64_t{UINT32_MAX}));
   replace
       ->add_option("--with", request->nodes,
-                   "the new node: an unused id and its host name, such as 4=mail4.example.com")
+                   "the new node's host name, optionally after an unused id: 4=mail4.example.com")
       ->required()
       ->expected(1);
   replace->add_option("--ca", request->authority, "directory of the cluster CA (ca.pem, ca.key)")
       ->required();
+  replace->add_flag(
+      "--store-only", request->replacement_store_only,
+      "the new node only votes and stores mail; default: like the old one, if that is known");
   AddBundleCommand(replace, session, request);
   replace->footer(
       "Writes a bundle with the new node's node file, certificate and secrets key, and announces "

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/domain_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"

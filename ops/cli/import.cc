@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/postfix/postfix_import.h"
 #include "ops/cli/session.h"

@@ -53,7 +53,7 @@ template <typename Request, typename Response>
 bool CallWithRetries(Session& session, Session::Method<KeptStub, Request, Response> method,
                      const Request& request, Response* response) {
   session.AllowSeconds(session.options().timeout_seconds);
-  const bool is_local = session.options().address.empty();
+  const bool is_local = !session.is_remote();
   while (!session.TimeIsUp() && !(is_local && session.NoNodeRuns())) {
     const grpc::Status status = session.Ask(method, request, response);
     if (status.ok()) return true;

@@ -8,55 +8,37 @@
 #include <string>
 
 #include "base/text.h"
+#include "node/common/cluster_health.h"
+#include "node/common/version.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/remote/remote_node.h"
+#include "ops/cli/remote/restart_lease.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
 
+using node::ClusterProblem;
 using Stub = admin::Admin::Stub;
 
 // For the drain, the stop, the start and catching up.
 constexpr double kRestartSeconds = 600;
 constexpr const char* kService = "holdfastd";
 constexpr useconds_t kRestartPollMicroseconds = 200'000;
-// Under load a follower is always a few entries behind.
-constexpr uint64_t kEntriesBehindMax = 1000;
 
 struct RestartRequest {
   std::string service = kService;
   // Empty: kServiceConfig for the default service, otherwise none.
   std::string config;
   admin::NodeDrainRequest drain;
+  std::string version = {};  // That must be installed; empty: any.
 };
-
-std::string WhyNotUp(const admin::ClusterNode& node) {
-  if (node.state() == admin::SILENT) return "is unreachable";
-  if (node.state() == admin::DRAINING) return "is drained";
-  return "refuses mail: " + Shown(node.not_ready_reason());
-}
-
-// Why the cluster is not healthy, in this node's view; empty if it is. The state of node `spared`
-// is ignored; 0: of none.
-std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared) {
-  for (const admin::ClusterNode& node : cluster.nodes()) {
-    if (node.node_id() == spared || node.state() == admin::UP) continue;
-    return format("node {} {}", node.node_id(), WhyNotUp(node));
-  }
-  for (const admin::ClusterGroup& group : cluster.groups()) {
-    if (group.leader_node_id() == 0) return format("group {} has no leader", group.group());
-    for (const admin::ClusterMember& member : group.members()) {
-      if (member.node_id() == spared) continue;
-      if (member.active() && member.entries_behind() <= kEntriesBehindMax) continue;
-      return format("node {} is behind in group {}", member.node_id(), group.group());
-    }
-  }
-  return "";
-}
 
 // Reverts the drain when the node was not restarted.
 void Undrain(Session& session) {
@@ -114,6 +96,44 @@ bool WouldStart(Session& session, const RestartRequest& request, uint64_t node_i
   return false;
 }
 
+absl::StatusOr<admin::RestartLockResponse> SendLocalLock(const std::string& socket,
+                                                         const admin::RestartLockRequest& request) {
+  constexpr double kSeconds = 8;
+  RemoteNode node;
+  HOLDFAST_ASSIGN_OR_RETURN(node.channel,
+                            OpenChannel("unix:" + socket, nullptr, SecondsFromNow(kSeconds)));
+  return node.Call(&admin::Maintenance::Stub::RestartLock, request, kSeconds);
+}
+
+// A node that cannot commit, as with a wrong clock, must still be restartable.
+bool TakeRestartLock(Session& session, RestartLease& lease) {
+  const absl::Status status = lease.Acquire().status();
+  if (absl::IsAlreadyExists(status)) return session.Check(Annotate(status, "not restarted"));
+  if (!status.ok() && !absl::IsUnimplemented(status)) {
+    session.err() << format("note: continuing without the restart lock: {}\n",
+                            Shown(Message(status)));
+  }
+  return true;
+}
+
+// Another node may have failed, or been drained by another operator, during the drain.
+bool OthersStayHealthy(Session& session) {
+  // The leadership transfers take a few heartbeats to show.
+  const CallDeadline until = SecondsFromNow(5);
+  admin::ClusterStatusResponse cluster;
+  while (session.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster)) {
+    const std::string problem = ClusterProblem(cluster, cluster.node_id());
+    if (problem.empty()) return true;
+    if (SecondsFromNow(0) >= until) {
+      session.Fail(format("not restarted, because the cluster is degraded: {}", problem));
+      break;
+    }
+    usleep(kRestartPollMicroseconds);
+  }
+  Undrain(session);
+  return false;
+}
+
 // Returns when the cluster is healthy again.
 bool Restart(Session& session, const RestartRequest& request) {
   admin::ClusterStatusResponse cluster;
@@ -126,13 +146,20 @@ bool Restart(Session& session, const RestartRequest& request) {
   // A single node cannot hand over its groups. It finishes its work in progress when it is stopped,
   // and clients retry.
   const bool alone = cluster.nodes_size() == 1;
-  if (!alone && !Drain(session, request.drain)) return false;
+  RestartLease lease(std::bind_front(SendLocalLock, session.options().socket));
+  const bool has_lock = !alone && cluster.feature_level() >= kRestartLockLevel;
+  if (has_lock && !TakeRestartLock(session, lease)) return false;
+  if (!alone && (!Drain(session, request.drain) || !OthersStayHealthy(session))) return false;
   if (!RestartService(session, request.service, alone)) return false;
   session.Disconnect();
   return AwaitHealthyCluster(session);
 }
 
 void RunRestart(Session& session, const RestartRequest& request) {
+  if (!request.version.empty() && request.version != node::kVersion) {
+    return session.Fail(
+        format("not restarted: version {} is installed, not {}", node::kVersion, request.version));
+  }
   admin::StatusResponse status;
   if (!Restart(session, request) || !session.Call(&Stub::Status, admin::StatusRequest(), &status)) {
     return;
@@ -140,8 +167,9 @@ void RunRestart(Session& session, const RestartRequest& request) {
   if (session.json()) {
     session.PrintJson(status);
   } else {
-    session.out() << format("restarted: node {} runs version {} and accepts mail\n",
-                            status.node_id(), Shown(status.version()));
+    session.out() << format("restarted: node {} runs version {}{}\n", status.node_id(),
+                            Shown(status.version()),
+                            status.store_only() ? "" : " and accepts mail");
   }
 }
 
@@ -176,6 +204,8 @@ void AddRestart(CLI::App& node, Session& session) {
   restart->add_option_function<uint32_t>(
       "--deadline", [request](uint32_t seconds) { request->drain.set_deadline_seconds(seconds); },
       "seconds to wait for attempts and sessions; default: the node's drain_deadline");
+  restart->add_option("--expect-version", request->version,
+                      "refuse unless this version is installed");
   restart->footer(
       "The restart is refused while another node is down or behind, or if the node file has an "
       "error.\n"

@@ -5,6 +5,7 @@
 #include <sstream>
 #include <thread>
 
+#include "ops/cli/commands.h"
 #include "ops/cli/output/overview_print.h"
 #include "ops/cli/session.h"
 #include "proto/overview.grpc.pb.h"

@@ -1,6 +1,11 @@
 // `holdfast policy ...`: what the cluster does with mail.
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
 #include <istream>
 #include <utility>
 
@@ -8,10 +13,13 @@
 #include "base/text.h"
 #include "base/written_text.h"
 #include "node/config/config_reader.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/formats/size_units.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/setup/new_file.h"
+#include "ops/cli/setup/run_program.h"
 
 namespace holdfast::cli {
 namespace {
@@ -214,24 +222,89 @@ bool ConfirmIfStale(Session& session, const std::string& file, admin::PolicyAppl
   return false;
 }
 
-// Used by apply and rollback.
-void Apply(Session& session, const admin::PolicyApplyRequest& request, const std::string& file) {
+// Used by apply, edit and rollback. False: no new version was stored.
+bool Apply(Session& session, const admin::PolicyApplyRequest& request, const std::string& file) {
   admin::PolicyApplyResponse response;
-  if (!session.Call(&Stub::PolicyApply, request, &response)) return;
+  if (!session.Call(&Stub::PolicyApply, request, &response)) return false;
   if (session.json()) session.PrintJson(response);
-  if (!NoProblems(response, file, session)) return;
+  if (!NoProblems(response, file, session)) return false;
   if (!session.json()) {
     session.out() << (response.unchanged()
                           ? format("the policy is the same as version {}; nothing was changed\n",
                                    response.version())
                           : format("version {} applied\n", response.version()));
   }
-  if (response.unchanged()) return;
+  if (response.unchanged()) return false;
   if (response.version() > 1) {
     NoteRemovedSettings(session, PolicyTextOf(session, response.version() - 1),
                         request.policy_text());
   }
   session.TellWhere();
+  return true;
+}
+
+// On a terminal, a policy with errors can be edited again. False: it failed.
+bool RunPolicyEditor(Session& session, const std::string& file, std::string* text) {
+  while (true) {
+    // The variables may contain options and quotes.
+    const char* const script = R"(eval "${VISUAL:-${EDITOR:-vi}}" '"$1"')";
+    if (!RunProgram({"sh", "-c", script, "sh", file}, ProgramOutput::kPassedThrough).ok()) {
+      session.Fail("not applied: the editor failed; VISUAL or EDITOR selects it");
+      return false;
+    }
+    session.AllowSeconds(session.options().timeout_seconds);
+    session.Disconnect();  // The node may have stopped meanwhile.
+    if (!ReadPolicyFile<admin::PolicyApplyResponse>(file, session, text)) return false;
+    if (!session.from_terminal()) return true;
+    admin::PolicyCheckRequest check;
+    check.set_policy_text(*text);
+    admin::PolicyCheckResponse checked;
+    if (!session.Call(&Stub::PolicyCheck, check, &checked)) return false;
+    if (checked.problems().empty()) return true;
+    PrintProblems(checked.problems(), file, "", session);
+    session.err() << "Edit it again? [Y/n] " << std::flush;
+    std::string answer;
+    if (!std::getline(session.in(), answer) || answer.starts_with('n') || answer.starts_with('N')) {
+      session.Fail("not applied");
+      return false;
+    }
+  }
+}
+
+void EditPolicy(Session& session, admin::PolicyApplyRequest request) {
+  admin::PolicyShowResponse current;
+  if (!session.Call(&Stub::PolicyShow, admin::PolicyShowRequest(), &current)) return;
+  request.set_expected_version(current.version().version());
+  const char* const temporary = std::getenv("TMPDIR");
+  std::string directory = format("{}/holdfast-XXXXXX", temporary == nullptr ? "/tmp" : temporary);
+  if (mkdtemp(directory.data()) == nullptr) {
+    return session.Fail(format("cannot create {}: {}", directory, std::strerror(errno)));
+  }
+  const std::string file = directory + "/policy.textproto";
+  if (!session.Check(WriteNewFile(file, current.policy_text(), {}))) return;
+  const bool edited = RunPolicyEditor(session, file, request.mutable_policy_text());
+  if (edited && request.policy_text().find_first_not_of(" \t\r\n") == std::string::npos) {
+    session.Fail("not applied: the file is empty");
+  } else if (!edited ||
+             (!Apply(session, request, file) && request.policy_text() != current.policy_text())) {
+    session.err() << format("your changes are in {}\n", file);
+    return;
+  }
+  unlink(file.c_str());
+  rmdir(directory.c_str());
+}
+
+void AddPolicyEdit(CLI::App* policy, Session& session) {
+  CLI::App* const verb = policy->add_subcommand("edit", "Edit the current policy and apply it");
+  const auto request = std::make_shared<admin::PolicyApplyRequest>();
+  verb->add_option("--comment", *request->mutable_comment(),
+                   "reason for the change, recorded with the new version");
+  verb->footer(
+      "Runs $VISUAL, $EDITOR or vi. If the policy has errors or was changed meanwhile, nothing is\n"
+      "applied and the edited file is kept. The same holds if only comments were changed.\n"
+      "An empty file cancels the edit.\n"
+      "Examples:\n  holdfast policy edit --comment \"new smarthost\"");
+  session.OnRun(verb, [&session, request] { EditPolicy(session, *request); });
 }
 
 void AddApply(CLI::App* policy, Session& session) {
@@ -361,6 +434,7 @@ void AddPolicy(CLI::App& app, Session& session) {
   AddCheck(policy, session);
   AddDiff(policy, session);
   AddApply(policy, session);
+  AddPolicyEdit(policy, session);
   AddPolicyShow(policy, session);
   AddHistory(policy, session);
   AddRollback(policy, session);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/provider_limits.h"

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 

@@ -7,6 +7,7 @@
 #include "base/characters.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/looks.grpc.pb.h"

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {

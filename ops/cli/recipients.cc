@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/alias_map.h"
 #include "ops/cli/formats/recipient_list.h"
 #include "ops/cli/list_input.h"

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {

@@ -2,7 +2,6 @@
 
 #include <fmt/ranges.h>
 #include <google/protobuf/util/json_util.h>
-#include <grpc/support/log.h>
 #include <pwd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -26,6 +25,8 @@
 #include "ops/cli/output/json_numbers.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/output/where_text.h"
+#include "ops/cli/remote/contexts.h"
+#include "ops/cli/remote/remote_node.h"
 
 namespace holdfast::cli {
 namespace {
@@ -95,6 +96,21 @@ void Session::OnLocal(CLI::App* verb, std::function<void()> action) {
               "this command acts on the local machine, not on {}. Run it there, without --address",
               Shown(options_.address)));
     }
+    if (is_remote()) {
+      throw CLI::ValidationError("--context",
+                                 "this command acts on the local machine. Run it on the node, "
+                                 "without --context and HOLDFAST_CONTEXT");
+    }
+    action();
+  });
+}
+
+void Session::OnOneNode(CLI::App* verb, std::function<void()> action) {
+  OnRun(verb, [this, action = std::move(action)] {
+    if (is_remote() && options_.address.empty()) {
+      throw CLI::ValidationError("--context",
+                                 "this command acts on one node; name it with --address");
+    }
     action();
   });
 }
@@ -120,7 +136,18 @@ void Session::TellWhere() {
 }
 
 int Session::Run() {
-  node_is_named_ = !options_.socket.empty() || !options_.address.empty();
+  const char* const context = std::getenv("HOLDFAST_CONTEXT");
+  if (context != nullptr && options_.context.empty() && options_.socket.empty() &&
+      options_.key_file.empty()) {
+    options_.context = context;
+  }
+  if (!options_.address.empty() && options_.context.empty() &&
+      (options_.authority_file.empty() || options_.certificate_file.empty() ||
+       options_.key_file.empty())) {
+    throw CLI::ValidationError(
+        "--address requires --authority, --certificate and --key, or --context");
+  }
+  node_is_named_ = !options_.socket.empty() || is_remote();
   if (options_.socket.empty()) options_.socket = DefaultSocket();
   AllowSeconds(options_.timeout_seconds);
   action_();
@@ -134,7 +161,7 @@ void Session::AllowSeconds(double seconds) {
 }
 
 void Session::NoteVersion(std::string_view running) {
-  if (!options_.address.empty() || running == node::kVersion) return;
+  if (is_remote() || running == node::kVersion) return;
   err() << format("note: {} is installed, but this node runs {}: run `holdfast node restart`\n",
                   node::kVersion, Shown(running));
 }
@@ -174,47 +201,73 @@ bool Session::NoNodeRuns() const {
   return problem == std::strerror(ENOENT) || problem == std::strerror(ECONNREFUSED);
 }
 
-bool Session::Unreachable(std::string_view why) {
-  if (quiet_) return false;
-  err() << format("cannot reach {}: {} (is holdfastd running?)\n",
-                  options_.address.empty() ? options_.socket : options_.address, why);
+void Session::FailToReach(std::string_view text) {
+  if (quiet_) return;
+  err() << "cannot reach " << Shown(text) << '\n';
   exit_code_ = kUnreachable;
+}
+
+bool Session::Unreachable(std::string_view why) {
+  FailToReach(is_remote() ? format("{}: {}", options_.address, why)
+                          : format("{}: {} (is holdfastd running?)", options_.socket, why));
   return false;
+}
+
+bool Session::ReadCredentials(admin::AdminBundle* credentials) {
+  if (options_.context.empty()) {
+    credentials->add_addresses(options_.address);
+    return ReadFile(options_.authority_file, credentials->mutable_authority()) &&
+           ReadFile(options_.certificate_file, credentials->mutable_certificate()) &&
+           ReadFile(options_.key_file, credentials->mutable_key());
+  }
+  absl::StatusOr<admin::AdminBundle> context = LoadContext(options_.context);
+  if (!Check(context.status())) return false;
+  *credentials = *std::move(context);
+  return options_.address.empty() || Check(SetAdminAddresses({options_.address}, credentials));
+}
+
+bool Session::ConnectToContext(admin::AdminBundle context) {
+  const std::vector<std::string> known = AdminAddresses(context);
+  const absl::StatusOr<RemoteNode> node = ChooseNode(known, context, deadline_);
+  if (absl::IsPermissionDenied(node.status()) && !quiet_) return Check(node.status());
+  if (!node.ok()) {
+    FailToReach(Message(node.status()));
+    return false;
+  }
+  channel_ = node->channel;
+  connected_address_ = node->address;
+  const auto& members = node->cluster.nodes();
+  // Addresses are forgotten only while all members report theirs.
+  if (members.size() > 1 && std::ranges::all_of(members, &admin::ClusterNode::admin_port)) {
+    context.clear_discovered();
+  }
+  for (const admin::ClusterNode& member : members) {
+    const std::string address = AdminAddressOf(member, *node);
+    if (member.admin_port() != 0 && std::ranges::count(context.discovered(), address) == 0) {
+      context.add_discovered(address);
+    }
+  }
+  // A read-only context still works.
+  if (AdminAddresses(context) != known) (void)SaveContext(options_.context, context, true);
+  return true;
 }
 
 bool Session::Connect() {
   if (channel_ != nullptr) return true;
-  // What gRPC writes to the error stream is not for people; failures are told below.
-  gpr_set_log_function([](gpr_log_func_args*) {});
-  std::string target = options_.address;
-  std::shared_ptr<grpc::ChannelCredentials> credentials;
-  if (target.empty()) {
+  if (!is_remote()) {
     if (const std::string problem = SocketProblem(); !problem.empty()) return Unreachable(problem);
-    target = "unix:" + options_.socket;
-    credentials = grpc::InsecureChannelCredentials();
-  } else {
-    grpc::SslCredentialsOptions ssl;
-    if (!ReadFile(options_.authority_file, &ssl.pem_root_certs) ||
-        !ReadFile(options_.certificate_file, &ssl.pem_cert_chain) ||
-        !ReadFile(options_.key_file, &ssl.pem_private_key)) {
-      return false;
-    }
-    credentials = grpc::SslCredentials(ssl);
+    const auto channel = OpenChannel("unix:" + options_.socket, nullptr, deadline_);
+    channel_ = channel.value_or(nullptr);
+    return channel.ok() || Unreachable(Message(channel.status()));
   }
-  grpc::ChannelArguments arguments;
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  arguments.SetMaxReceiveMessageSize(-1);
-  const auto channel = grpc::CreateCustomChannel(target, credentials, arguments);
-  grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
-  while (state != GRPC_CHANNEL_READY) {
-    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN) {
-      return Unreachable("no connection could be made");
-    }
-    if (!channel->WaitForStateChange(state, deadline_)) return Unreachable("timed out");
-    state = channel->GetState(true);
-  }
-  channel_ = channel;
-  return true;
+  admin::AdminBundle credentials;
+  if (!ReadCredentials(&credentials)) return false;
+  if (options_.address.empty()) return ConnectToContext(std::move(credentials));
+  connected_address_ = credentials.addresses(0);
+  const auto channel = OpenChannel(connected_address_, &credentials, deadline_);
+  channel_ = channel.value_or(nullptr);
+  return channel.ok() ||
+         Unreachable(WhyNoChannel(channel.status(), connected_address_, credentials));
 }
 
 bool Session::Accept(const grpc::Status& status) {
@@ -238,6 +291,12 @@ bool Session::Accept(const grpc::Status& status) {
       break;
     default:
       Fail(status.error_message());
+      if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
+          channel_->GetState(false) != GRPC_CHANNEL_READY) {
+        Fail(
+            "the connection was lost, so the outcome is unknown; check the state before you try "
+            "again");
+      }
   }
   if (status.error_code() == grpc::StatusCode::UNAVAILABLE ||
       status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {

@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "ops/cli/cli.h"
 #include "proto/admin.grpc.pb.h"
+#include "proto/bundle.pb.h"
 
 namespace CLI {
 class App;
@@ -29,6 +30,8 @@ struct GlobalOptions {
   std::string socket;
   // Not empty: over TCP with the three files instead of the socket.
   std::string address;
+  // Not empty: over TCP with that context's certificate, to `address` or else to its nodes.
+  std::string context;
   std::string authority_file;
   std::string certificate_file;
   std::string key_file;
@@ -50,9 +53,19 @@ class Session {
   void OnRun(CLI::App* verb, std::function<void()> action);
   // The same for one that changes what all nodes have; it then says where that holds.
   void OnChange(CLI::App* verb, std::function<void()> action);
-  // The same for one that acts on this machine. With --address it is a usage error.
+  // The same for one that acts on this machine. Over TCP it is a usage error.
   void OnLocal(CLI::App* verb, std::function<void()> action);
+  // The same for one that acts on the node that answers, which a context must not choose.
+  void OnOneNode(CLI::App* verb, std::function<void()> action);
   int Run();
+
+  bool is_remote() const { return !options_.address.empty() || !options_.context.empty(); }
+  // Of a remote session, with its addresses. False when it failed, as with Call().
+  bool ReadCredentials(admin::AdminBundle* credentials);
+  // Of a remote session after a successful call.
+  const std::string& connected_address() const { return connected_address_; }
+  // "cannot reach " and the text on the error stream, and exit code 3.
+  void FailToReach(std::string_view text);
 
   // A method of any of the socket's services, `&admin::Admin::Stub::Status`.
   template <typename Stub, typename Request, typename Response>
@@ -169,7 +182,7 @@ class Session {
 
   // There is no socket, or nobody listens on it. Not so if access to it is denied.
   bool NoNodeRuns() const;
-  // The user chose a node with --socket, HOLDFAST_SOCKET or --address.
+  // The user chose a node with --socket, HOLDFAST_SOCKET, --address or a context.
   bool node_is_named() const { return node_is_named_; }
 
   // For a verb that takes long: what it has instead of the common --timeout.
@@ -215,6 +228,7 @@ class Session {
 
  private:
   bool Connect();
+  bool ConnectToContext(admin::AdminBundle context);
   // Why the socket cannot be connected to; empty when it can.
   std::string SocketProblem() const;
   bool Accept(const grpc::Status& status);
@@ -228,60 +242,11 @@ class Session {
   std::function<void()> action_;
   std::chrono::system_clock::time_point deadline_;
   std::shared_ptr<grpc::Channel> channel_;
+  std::string connected_address_;
   int exit_code_ = kDone;
   bool quiet_ = false;  // Ask() connects.
   bool told_where_ = false;
   bool node_is_named_ = false;
 };
-
-// One for each noun: adds its verbs to `app`.
-void AddStatus(CLI::App& app, Session& session);
-void AddOverview(CLI::App& app, Session& session);
-void AddCluster(CLI::App& app, Session& session);
-void AddRaiseLevel(CLI::App& cluster, Session& session);
-void AddRecover(CLI::App& cluster, Session& session);
-void AddNode(CLI::App& app, Session& session);
-void AddRestart(CLI::App& node, Session& session);
-void AddGrow(CLI::App& cluster, Session& session);
-void AddReplace(CLI::App& cluster, Session& session);
-void AddSetup(CLI::App& app, Session& session);
-void AddImport(CLI::App& app, Session& session);
-void AddQueue(CLI::App& app, Session& session);
-void AddCat(CLI::App& queue, Session& session);
-void AddWhy(CLI::App& queue, Session& session);
-void AddExplain(CLI::App& app, Session& session);
-void AddAudit(CLI::App& app, Session& session);
-void AddDestination(CLI::App& app, Session& session);
-void AddPolicy(CLI::App& app, Session& session);
-void AddCert(CLI::App& app, Session& session);
-void AddProviders(CLI::App& policy, Session& session);
-void AddPool(CLI::App& app, Session& session);
-void AddRoute(CLI::App& app, Session& session);
-void AddSecret(CLI::App& app, Session& session);
-void AddUser(CLI::App& app, Session& session);
-void AddAuth(CLI::App& app, Session& session);
-void AddBackup(CLI::App& app, Session& session);
-void AddSuppression(CLI::App& app, Session& session);
-
-// `holdfast node restart`, and waits until all nodes are together. `config` is its node file. False
-// when it failed.
-bool RestartThisNode(Session& session, const std::string& service, const std::string& config);
-
-// Whether the node file `config` is that of node `node_id`. If not, that is printed as a failure.
-bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id);
-
-// Prints the settings that the policy `before` has and `after` lacks.
-void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after);
-
-// `holdfast queue hold --user`, for who is stopped.
-void HoldMailOf(const std::string& user, const std::string& reason, Session& session);
-void AddDkim(CLI::App& app, Session& session);
-void AddTrace(CLI::App& app, Session& session);
-void AddEvents(CLI::App& app, Session& session);
-void AddWebhook(CLI::App& app, Session& session);
-void AddDebug(CLI::App& app, Session& session);
-void AddDomain(CLI::App& app, Session& session);
-void AddHosted(CLI::App& app, Session& session);
-void AddRecipients(CLI::App& app, Session& session);
 
 }  // namespace holdfast::cli

@@ -17,6 +17,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"

@@ -63,8 +63,9 @@ bool AwaitReady(Steps& steps, const std::string& config, uint64_t node_id) {
                    status.node_id(), config, node_id));
         return false;
       }
-      if (status.ready()) {
-        steps.Say("Node", format("node {} is running and accepts mail", status.node_id()));
+      if (status.ready() || status.store_only()) {
+        steps.Say("Node", format("node {} is running and {}", status.node_id(),
+                                 status.ready() ? "accepts mail" : "is store-only"));
         return true;
       }
       reason = status.not_ready_reason();

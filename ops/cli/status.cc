@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/text.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 

@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/formats/mailing_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"

@@ -76,8 +76,8 @@ TEST_F(NodeRestartTest, DrainsAndRestartsAndLooksWhetherAllAreTogether) {
   EXPECT_EQ(Restart(), 0) << err_;
   EXPECT_EQ(out_, "restarted: node 1 runs version 1.2.3 and accepts mail\n");
   EXPECT_EQ(Asked(), "restart holdfastd\n");
-  EXPECT_EQ(Verbs(),
-            (std::vector<std::string>{"cluster status", "node drain", "cluster status", "status"}));
+  EXPECT_EQ(Verbs(), (std::vector<std::string>{"cluster status", "node drain", "cluster status",
+                                               "cluster status", "status"}));
 }
 
 TEST_F(NodeRestartTest, TouchesNothingWhileAnotherNodeIsAway) {

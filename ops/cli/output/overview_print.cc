@@ -45,23 +45,6 @@ std::string Padded(std::string_view text, size_t width) {
   return std::string(text) + std::string(width - std::min(width, text.size()), ' ');
 }
 
-void PrintQueue(const admin::OverviewResponse& overview, std::ostream& out) {
-  const admin::WaitingMail& waiting = overview.waiting();
-  if (waiting.messages() == 0) {
-    out << "The queue is empty";
-  } else {
-    out << format("Queued: {} for {}", CountOf(waiting.messages(), "message"),
-                  CountOf(waiting.recipients(), "recipient"));
-    if (HasTime(waiting.oldest())) {
-      out << format(", the oldest for {}", AgeText(waiting.oldest(), overview.at()));
-    }
-  }
-  const admin::TrafficRate& rate = overview.rate();
-  out << format("\nPer minute{}: {} accepted, {} delivered, {} deferred, {} bounced\n",
-                WindowText(rate.window_seconds()), RateText(rate.accepted()),
-                RateText(rate.delivered()), RateText(rate.deferred()), RateText(rate.bounced()));
-}
-
 void PrintConcerns(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.concerns().empty()) return;
   size_t width = 0;
@@ -77,27 +60,6 @@ void PrintConcerns(const admin::OverviewResponse& overview, std::ostream& out) {
     if (!one.advice().empty()) out << below << CellText(one.advice(), kTextMax) << '\n';
     if (!one.command().empty()) out << below << Shown(one.command()) << '\n';
   }
-}
-
-void PrintNodes(const admin::OverviewResponse& overview, std::ostream& out) {
-  Table nodes({{"NODE"},
-               {"HOSTNAME"},
-               {"STATE"},
-               {"LEADS", Align::kRight},
-               {"LOAD", Align::kRight},
-               {"DISK FREE", Align::kRight},
-               {"IN/MIN", Align::kRight},
-               {"OUT/MIN", Align::kRight},
-               {"VERSION"}});
-  for (const admin::NodeLook& node : overview.nodes()) {
-    nodes.AddRow({format("{}{}", node.node_id(), node.answers() ? " *" : ""), node.hostname(),
-                  CellText(node.state(), kAnswerMax), format("{}", node.groups_led()),
-                  format("{} %", node.load_permille() / 10), BytesText(node.disk_free_bytes()),
-                  node.has_accepted() ? RateText(node.accepted()) : "-",
-                  node.has_delivered() ? RateText(node.delivered()) : "-", node.version()});
-  }
-  out << '\n';
-  nodes.Print(out);
 }
 
 std::string PrimaryRemarks(const admin::PrimarySummary& one) {
@@ -140,7 +102,47 @@ void PrintPrimaries(const admin::HostedSummary& hosted, std::ostream& out) {
   table.Print(out);
 }
 
-void PrintDestinations(const admin::OverviewResponse& overview, std::ostream& out) {
+}  // namespace
+
+void PrintOverviewQueue(const admin::OverviewResponse& overview, std::ostream& out) {
+  const admin::WaitingMail& waiting = overview.waiting();
+  if (waiting.messages() == 0) {
+    out << "The queue is empty";
+  } else {
+    out << format("Queued: {} for {}", CountOf(waiting.messages(), "message"),
+                  CountOf(waiting.recipients(), "recipient"));
+    if (HasTime(waiting.oldest())) {
+      out << format(", the oldest for {}", AgeText(waiting.oldest(), overview.at()));
+    }
+  }
+  const admin::TrafficRate& rate = overview.rate();
+  out << format("\nPer minute{}: {} accepted, {} delivered, {} deferred, {} bounced\n",
+                WindowText(rate.window_seconds()), RateText(rate.accepted()),
+                RateText(rate.delivered()), RateText(rate.deferred()), RateText(rate.bounced()));
+}
+
+void PrintOverviewNodes(const admin::OverviewResponse& overview, std::ostream& out) {
+  Table nodes({{"NODE"},
+               {"HOSTNAME"},
+               {"STATE"},
+               {"LEADS", Align::kRight},
+               {"LOAD", Align::kRight},
+               {"DISK FREE", Align::kRight},
+               {"IN/MIN", Align::kRight},
+               {"OUT/MIN", Align::kRight},
+               {"VERSION"}});
+  for (const admin::NodeLook& node : overview.nodes()) {
+    nodes.AddRow({format("{}{}", node.node_id(), node.answers() ? " *" : ""), node.hostname(),
+                  CellText(node.state(), kAnswerMax), format("{}", node.groups_led()),
+                  format("{} %", node.load_permille() / 10), BytesText(node.disk_free_bytes()),
+                  node.has_accepted() ? RateText(node.accepted()) : "-",
+                  node.has_delivered() ? RateText(node.delivered()) : "-", node.version()});
+  }
+  out << '\n';
+  nodes.Print(out);
+}
+
+void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.destinations().empty()) return;
   Table table({{"DESTINATION"},
                {"QUEUED", Align::kRight},
@@ -163,8 +165,6 @@ void PrintDestinations(const admin::OverviewResponse& overview, std::ostream& ou
   table.Print(out);
 }
 
-}  // namespace
-
 void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {
   out << format("{}  {}  {}\n", Shown(overview.name()), Shown(overview.headline()),
                 TimeText(overview.at()));
@@ -174,11 +174,11 @@ void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {
     out << format("Node {} has no quorum; its queue figures are from {}\n", overview.node_id(),
                   TimeText(overview.queue_as_of()));
   }
-  PrintQueue(overview, out);
+  PrintOverviewQueue(overview, out);
   PrintConcerns(overview, out);
-  PrintNodes(overview, out);
+  PrintOverviewNodes(overview, out);
   PrintPrimaries(overview.hosted(), out);
-  PrintDestinations(overview, out);
+  PrintOverviewDestinations(overview, out);
 }
 
 }  // namespace holdfast::cli

@@ -11,4 +11,9 @@ namespace holdfast::cli {
 
 void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out);
 
+// Its sections. The last ends with one line for each destination.
+void PrintOverviewQueue(const admin::OverviewResponse& overview, std::ostream& out);
+void PrintOverviewNodes(const admin::OverviewResponse& overview, std::ostream& out);
+void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ostream& out);
+
 }  // namespace holdfast::cli

@@ -10,6 +10,8 @@ namespace holdfast::cli {
 
 inline constexpr const char* kAuthorityFile = "ca.pem";
 inline constexpr const char* kAuthorityKeyFile = "ca.key";
+inline constexpr const char* kAdminAuthorityFile = "admin-ca.pem";
+inline constexpr const char* kAdminAuthorityKeyFile = "admin-ca.key";
 inline constexpr int kAuthorityDays = 3650;
 inline constexpr int kNodeDays = 730;
 

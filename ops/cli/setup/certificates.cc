@@ -11,9 +11,11 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <functional>
 #include <memory>
 #include <optional>
 
+#include "node/common/admin_identity.h"
 #include "raft/transport/peer_identity.h"
 
 namespace holdfast::cli {
@@ -35,7 +37,6 @@ using NamesPtr = std::unique_ptr<GENERAL_NAMES, Deleter<GENERAL_NAMES_free>>;
 using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Deleter<X509_EXTENSION_free>>;
 
 constexpr std::string_view kScheme = "holdfast://";
-constexpr std::string_view kAuthorityPath = "/authority";
 constexpr size_t kDnsNameBytesMax = 253;
 constexpr size_t kDnsLabelBytesMax = 63;
 
@@ -169,13 +170,26 @@ std::string KeyText(const X509* certificate) {
   return format("{} {}", type == nullptr ? "unknown" : type, EVP_PKEY_get_bits(key));
 }
 
-// The cluster of an authority made here.
-std::optional<std::string> ClusterOfAuthority(const X509* certificate) {
-  for (const std::string& uri : UrisOf(certificate)) {
+std::string CommonNameOf(const X509* certificate) {
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  return at < 0 ? "" : Text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+}
+
+std::string_view PathOf(AuthorityUse use) {
+  return use == AuthorityUse::kNodes ? "/authority" : "/admin-authority";
+}
+
+std::optional<std::string> ClusterOfAuthority(const X509* certificate,
+                                              AuthorityUse use = AuthorityUse::kNodes) {
+  std::vector<std::string> uris = UrisOf(certificate);
+  uris.push_back(CommonNameOf(certificate));
+  for (const std::string& uri : uris) {
     std::string_view rest = uri;
-    if (!rest.starts_with(kScheme) || !rest.ends_with(kAuthorityPath)) continue;
+    if (!rest.starts_with(kScheme)) continue;
     rest.remove_prefix(kScheme.size());
-    rest.remove_suffix(kAuthorityPath.size());
+    if (!rest.ends_with(PathOf(use))) continue;
+    rest.remove_suffix(PathOf(use).size());
     if (raft::IsClusterId(rest)) return std::string(rest);
   }
   return std::nullopt;
@@ -187,6 +201,18 @@ void FillIdentity(const X509* certificate, admin::Certificate& out) {
     out.set_kind("authority");
     out.set_cluster_id(*cluster);
     return;
+  }
+  if (const auto cluster = ClusterOfAuthority(certificate, AuthorityUse::kAdministrators)) {
+    out.set_kind("admin authority");
+    out.set_cluster_id(*cluster);
+  }
+  for (const std::string& uri : UrisOf(certificate)) {
+    const std::optional<node::AdminIdentity> identity = node::AdminIdentity::FromUri(uri);
+    if (!identity) continue;
+    out.set_kind("admin");
+    out.set_cluster_id(identity->cluster_id);
+    out.set_name(CommonNameOf(certificate));
+    out.set_role(identity->role);
   }
   const absl::StatusOr<raft::PeerIdentity> peer = raft::IdentityOfCertificate(UrisOf(certificate));
   if (!peer.ok()) return;  // Somebody else's, which `kind` says.
@@ -342,17 +368,56 @@ struct Issuer {
   std::string cluster_id;
 };
 
-absl::StatusOr<Issuer> FindIssuer(std::string_view pem, EVP_PKEY* key) {
+absl::StatusOr<Issuer> FindIssuer(std::string_view pem, EVP_PKEY* key, AuthorityUse use) {
   HOLDFAST_ASSIGN_OR_RETURN(std::vector<CertificatePtr> found, Certificates(pem));
   for (CertificatePtr& candidate : found) {
     const bool fits = X509_check_private_key(candidate.get(), key) == 1;
     ERR_clear_error();
     if (!fits) continue;
-    std::optional<std::string> cluster = ClusterOfAuthority(candidate.get());
+    std::optional<std::string> cluster = ClusterOfAuthority(candidate.get(), use);
     if (cluster) return Issuer{std::move(candidate), *std::move(cluster)};
-    return Invalid("the certificate is not that of a cluster CA");
+    return Invalid("the certificate is not that of {} CA",
+                   use == AuthorityUse::kNodes ? "a cluster" : "an admin");
   }
   return Invalid("the key does not match the certificate");
+}
+
+struct Leaf {
+  AuthorityUse use;
+  std::string common_name;
+  std::function<std::string(const std::string& cluster_id)> uri;
+  std::vector<std::string> hosts;
+};
+
+absl::StatusOr<KeyedCertificate> IssueLeaf(const KeyedCertificate& authority, const Leaf& leaf,
+                                           Validity validity) {
+  HOLDFAST_ASSIGN_OR_RETURN(KeyPtr issuer_key, ReadKey(authority.key_pem));
+  HOLDFAST_ASSIGN_OR_RETURN(Issuer issuer,
+                            FindIssuer(authority.certificate_pem, issuer_key.get(), leaf.use));
+  X509* const signer = issuer.certificate.get();
+  const absl::Time end = TimeOf(X509_get0_notAfter(signer));
+  if (validity.may_shorten && end > validity.from) validity.until = std::min(validity.until, end);
+  if (validity.until > end) {
+    return MakeStatus(StatusCode::kFailedPrecondition, "the CA expires on {}",
+                      absl::FormatTime("%Y-%m-%d", end, absl::UTCTimeZone()));
+  }
+  const NamesPtr all(GENERAL_NAMES_new());
+  HOLDFAST_RETURN_IF_ERROR(AddText(all.get(), GEN_URI, leaf.uri(issuer.cluster_id)));
+  for (const std::string& host : leaf.hosts) {
+    HOLDFAST_RETURN_IF_ERROR(AddHost(all.get(), host));
+  }
+  const KeyPtr key(EVP_EC_gen("P-256"));
+  if (key == nullptr) return OpenSslFailed("generate a key");
+  HOLDFAST_ASSIGN_OR_RETURN(CertificatePtr certificate,
+                            Unsigned(key.get(), issuer.cluster_id, validity));
+  X509* const made = certificate.get();
+  HOLDFAST_RETURN_IF_ERROR(AddSubject(made, "CN", leaf.common_name));
+  HOLDFAST_RETURN_IF_ERROR(AddExtension(made, signer, NID_basic_constraints, "critical,CA:FALSE"));
+  HOLDFAST_RETURN_IF_ERROR(AddExtension(made, signer, NID_key_usage, "critical,digitalSignature"));
+  HOLDFAST_RETURN_IF_ERROR(
+      AddExtension(made, signer, NID_ext_key_usage,
+                   leaf.use == AuthorityUse::kNodes ? "serverAuth,clientAuth" : "clientAuth"));
+  return Finish(made, key.get(), signer, issuer_key.get(), all.get());
 }
 
 }  // namespace
@@ -364,7 +429,7 @@ absl::StatusOr<std::string> NewClusterId() {
 }
 
 absl::StatusOr<KeyedCertificate> NewAuthority(const std::string& cluster_id,
-                                              const Validity& validity) {
+                                              const Validity& validity, AuthorityUse use) {
   if (!raft::IsClusterId(cluster_id)) {
     return Invalid("the cluster id must be 1 to 64 of A-Z a-z 0-9 - _ .");
   }
@@ -374,14 +439,14 @@ absl::StatusOr<KeyedCertificate> NewAuthority(const std::string& cluster_id,
   X509* const made = certificate.get();
   std::array<unsigned char, 4> tag{};
   if (RAND_bytes(tag.data(), tag.size()) != 1) return OpenSslFailed("name the authority");
-  HOLDFAST_RETURN_IF_ERROR(
-      AddSubject(made, "CN", format("Holdfast authority {}", Hex(tag.data(), tag.size()))));
+  HOLDFAST_RETURN_IF_ERROR(AddSubject(
+      made, "CN", format("Holdfast {} {}", PathOf(use).substr(1), Hex(tag.data(), tag.size()))));
   HOLDFAST_RETURN_IF_ERROR(
       AddExtension(made, made, NID_basic_constraints, "critical,CA:TRUE,pathlen:0"));
   HOLDFAST_RETURN_IF_ERROR(AddExtension(made, made, NID_key_usage, "critical,keyCertSign,cRLSign"));
   const NamesPtr names(GENERAL_NAMES_new());
   HOLDFAST_RETURN_IF_ERROR(
-      AddText(names.get(), GEN_URI, format("{}{}{}", kScheme, cluster_id, kAuthorityPath)));
+      AddText(names.get(), GEN_URI, format("{}{}{}", kScheme, cluster_id, PathOf(use))));
   return Finish(made, key.get(), made, key.get(), names.get());
 }
 
@@ -392,29 +457,45 @@ absl::StatusOr<KeyedCertificate> NewNodeCertificate(const KeyedCertificate& auth
   if (names.hosts.empty() || names.hosts.size() > kHostsMax) {
     return Invalid("a node needs 1 to {} hosts", kHostsMax);
   }
-  HOLDFAST_ASSIGN_OR_RETURN(KeyPtr issuer_key, ReadKey(authority.key_pem));
-  HOLDFAST_ASSIGN_OR_RETURN(Issuer issuer, FindIssuer(authority.certificate_pem, issuer_key.get()));
-  X509* const signer = issuer.certificate.get();
-  if (const absl::Time end = TimeOf(X509_get0_notAfter(signer)); validity.until > end) {
-    return MakeStatus(StatusCode::kFailedPrecondition, "the CA expires on {}",
-                      absl::FormatTime("%Y-%m-%d", end, absl::UTCTimeZone()));
+  const auto uri = [&names](const std::string& cluster_id) {
+    return raft::IdentityUri({cluster_id, NodeId(names.node_id)});
+  };
+  return IssueLeaf(authority,
+                   {AuthorityUse::kNodes, format("node {}", names.node_id), uri, names.hosts},
+                   validity);
+}
+
+absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& authority,
+                                                     const std::string& name,
+                                                     const std::string& role,
+                                                     const Validity& validity) {
+  std::string plain = name;
+  std::replace(plain.begin(), plain.end(), '@', '.');
+  if (!raft::IsClusterId(plain)) return Invalid("the name must be 1 to 64 of A-Z a-z 0-9 - _ . @");
+  const auto uri = [&role](const std::string& cluster_id) {
+    return node::AdminIdentity{cluster_id, role}.ToUri();
+  };
+  return IssueLeaf(authority, {AuthorityUse::kAdministrators, name, uri, {}}, validity);
+}
+
+absl::StatusOr<std::string> ClusterIdOf(std::string_view pem) {
+  if (const absl::StatusOr<std::vector<CertificatePtr>> found = Certificates(pem); found.ok()) {
+    for (const CertificatePtr& one : *found) {
+      if (std::optional<std::string> id = ClusterOfAuthority(one.get())) return *std::move(id);
+    }
   }
-  const NamesPtr all(GENERAL_NAMES_new());
-  HOLDFAST_RETURN_IF_ERROR(
-      AddText(all.get(), GEN_URI, raft::IdentityUri({issuer.cluster_id, NodeId(names.node_id)})));
-  for (const std::string& host : names.hosts) {
-    HOLDFAST_RETURN_IF_ERROR(AddHost(all.get(), host));
-  }
-  const KeyPtr key(EVP_EC_gen("P-256"));
-  if (key == nullptr) return OpenSslFailed("generate a key");
-  HOLDFAST_ASSIGN_OR_RETURN(CertificatePtr certificate,
-                            Unsigned(key.get(), issuer.cluster_id, validity));
-  X509* const made = certificate.get();
-  HOLDFAST_RETURN_IF_ERROR(AddSubject(made, "CN", format("node {}", names.node_id)));
-  HOLDFAST_RETURN_IF_ERROR(AddExtension(made, signer, NID_basic_constraints, "critical,CA:FALSE"));
-  HOLDFAST_RETURN_IF_ERROR(AddExtension(made, signer, NID_key_usage, "critical,digitalSignature"));
-  HOLDFAST_RETURN_IF_ERROR(AddExtension(made, signer, NID_ext_key_usage, "serverAuth,clientAuth"));
-  return Finish(made, key.get(), signer, issuer_key.get(), all.get());
+  return Invalid("ca.pem has no cluster CA; `holdfast cert ca` creates one");
+}
+
+bool IsIssuedBy(std::string_view pem, std::string_view authorities) {
+  const absl::StatusOr<std::vector<CertificatePtr>> leaf = Certificates(pem);
+  const absl::StatusOr<std::vector<CertificatePtr>> issuers = Certificates(authorities);
+  if (!leaf.ok() || !issuers.ok()) return false;
+  const bool issued = std::ranges::any_of(*issuers, [&leaf](const CertificatePtr& issuer) {
+    return X509_verify(leaf->front().get(), X509_get0_pubkey(issuer.get())) == 1;
+  });
+  ERR_clear_error();
+  return issued;
 }
 
 absl::StatusOr<admin::CertificateList> ReadCertificates(std::string_view pem, absl::Time now) {

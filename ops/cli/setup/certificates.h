@@ -6,7 +6,10 @@
 //   authority  O=<cluster id>, CN="Holdfast authority <8 digits>", URI holdfast://<id>/authority
 //   node       O=<cluster id>, CN="node <n>", URI holdfast://<id>/node/<n>, its host names and
 //              addresses; for both ends of TLS (serverAuth, clientAuth), and nothing else
+//   admin CA   like an authority, with URI holdfast://<id>/admin-authority; peers never trust it
+//   admin      O=<cluster id>, CN=<name>, URI holdfast://<id>/admin/<role>; clientAuth only
 //
+// Tools that cannot write a URI, such as Helm, may give an authority its URI as the common name.
 // Two authorities of one cluster differ in name and key identifier, so that both can stand in one
 // file while the certificates change over. Keys are EC P-256, signatures ECDSA with SHA-256.
 // Threads: functions from any. No file is touched here.
@@ -32,6 +35,7 @@ inline constexpr size_t kCertificatesMax = 100;  // In one file.
 struct Validity {
   absl::Time from;
   absl::Time until;
+  bool may_shorten = false;  // To the end of the CA's validity, instead of an error.
 };
 
 // PEM of both, the key as PKCS #8 without a passphrase.
@@ -49,8 +53,11 @@ struct NodeNames {
 // 32 hexadecimal digits from the kernel's randomness.
 absl::StatusOr<std::string> NewClusterId();
 
+enum class AuthorityUse { kNodes, kAdministrators };
+
 absl::StatusOr<KeyedCertificate> NewAuthority(const std::string& cluster_id,
-                                              const Validity& validity);
+                                              const Validity& validity,
+                                              AuthorityUse use = AuthorityUse::kNodes);
 
 // Signed by `authority`, for its cluster. Of several certificates in its PEM the one that the key
 // fits is taken. kFailedPrecondition: the authority ends before `validity` does; the message says
@@ -58,6 +65,17 @@ absl::StatusOr<KeyedCertificate> NewAuthority(const std::string& cluster_id,
 absl::StatusOr<KeyedCertificate> NewNodeCertificate(const KeyedCertificate& authority,
                                                     const NodeNames& names,
                                                     const Validity& validity);
+
+// The same with an admin CA. `name`: 1 to 64 of A-Z a-z 0-9 - _ . @
+absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& authority,
+                                                     const std::string& name,
+                                                     const std::string& role,
+                                                     const Validity& validity);
+
+// Of the first cluster CA in `pem`.
+absl::StatusOr<std::string> ClusterIdOf(std::string_view pem);
+// Whether a CA in `authorities` signed the first certificate in `pem`. Expiry is ignored.
+bool IsIssuedBy(std::string_view pem, std::string_view authorities);
 
 // All certificates in `pem`, at least one, as they are at `now`; `file` and `key_file` are left
 // empty. What else a file may hold (keys, text) is passed over.

@@ -74,8 +74,12 @@ std::vector<std::string> ForgetTheMachine(config::NodeConfig& node) {
   ForgetAddresses(node);
   if (node.has_tls()) left_out.emplace_back("tls, which needs a certificate for this host");
   node.clear_tls();
-  if (node.admin().has_tcp()) left_out.emplace_back("admin.tcp");
-  node.mutable_admin()->clear_tcp();
+  if (node.admin().tcp().has_tls()) {
+    left_out.emplace_back("admin.tcp");
+    node.mutable_admin()->clear_tcp();
+  } else if (node.admin().has_tcp()) {
+    node.mutable_admin()->mutable_tcp()->set_address(OnAnyMachine(node.admin().tcp().address()));
+  }
   if (node.admin().ByteSizeLong() == 0) node.clear_admin();
   if (!node.attempts().source_addresses().empty()) {
     left_out.emplace_back("attempts.source_addresses");
@@ -169,6 +173,13 @@ std::string SecretsKeyFileOf(std::string_view node_file) {
                                                 : "/etc/holdfast/secrets.key";
 }
 
+std::string AdminAuthorityFileOf(std::string_view node_file) {
+  config::NodeConfig node;
+  const WrittenText written = ReadWrittenText(node_file);
+  if (!google::protobuf::TextFormat::ParseFromString(written.text, &node)) return "";
+  return node.admin().tcp().admin_authority_file();
+}
+
 std::string ClusterLines(const NewNode& self, const std::string& directory) {
   config::NodeConfig node;
   node.mutable_cluster()->set_address("0.0.0.0:" + self.port);
@@ -191,6 +202,19 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
         "the node file has an error: run `holdfastd --check` for details");
   }
   const std::vector<std::string> left_out = ForgetTheMachine(node);
+  if (node.store_only()) {
+    return InvalidPlan(
+        "this node is store-only, so its files do not suit a new node; use a node that accepts "
+        "mail");
+  }
+  if (fresh.store_only) {
+    node.set_store_only(true);
+    node.clear_listeners();
+    node.clear_api();
+  }
+  if (node.admin().tcp().has_admin_authority_file()) {
+    node.mutable_admin()->mutable_tcp()->set_admin_authority_file(directory + "/admin-ca.pem");
+  }
   node.set_node_id(fresh.node_id);
   if (IsIpAddress(fresh.host)) {
     return InvalidPlan("node {} needs a DNS name, not the IP address {}", fresh.node_id,

@@ -19,6 +19,7 @@ struct NewNode {
   uint64_t node_id = 0;
   std::string host;
   std::string port = "7026";
+  bool store_only = false;
 
   std::string address() const;  // "mail2.example.com:7026".
 };
@@ -32,6 +33,9 @@ absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector
 
 // The path of the secrets key according to that node file.
 std::string SecretsKeyFileOf(std::string_view node_file);
+
+// The same for the CA of administrators' certificates; empty if it names none.
+std::string AdminAuthorityFileOf(std::string_view node_file);
 
 // `directory`: where the node's files are.
 std::string ClusterLines(const NewNode& self, const std::string& directory);

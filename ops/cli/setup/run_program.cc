@@ -13,7 +13,7 @@
 
 namespace holdfast::cli {
 
-absl::Status RunProgram(std::vector<std::string> words) {
+absl::Status RunProgram(std::vector<std::string> words, ProgramOutput output) {
   std::vector<char*> arguments;
   const std::string line = format("{}", fmt::join(words, " "));
   arguments.reserve(words.size() + 1);
@@ -22,7 +22,11 @@ absl::Status RunProgram(std::vector<std::string> words) {
   pid_t child = 0;
   posix_spawn_file_actions_t streams;
   posix_spawn_file_actions_init(&streams);
-  posix_spawn_file_actions_addopen(&streams, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+  if (output == ProgramOutput::kDiscarded) {
+    posix_spawn_file_actions_addopen(&streams, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+  } else if (output == ProgramOutput::kToErrors) {
+    posix_spawn_file_actions_adddup2(&streams, STDERR_FILENO, STDOUT_FILENO);
+  }
   const int error =
       posix_spawnp(&child, arguments[0], &streams, nullptr, arguments.data(), environ);
   posix_spawn_file_actions_destroy(&streams);

@@ -1,6 +1,5 @@
 // ops/cli/setup/run_program.h
-// Runs a local program and waits for it. Its standard error is passed through; its standard output
-// is discarded.
+// Runs a local program and waits for it. Its standard error is passed through.
 // Threads: any.
 // Errors:  kUnavailable, with the command line: it could not be started, or did not exit with 0.
 #pragma once
@@ -12,7 +11,10 @@
 
 namespace holdfast::cli {
 
+enum class ProgramOutput { kDiscarded, kToErrors, kPassedThrough };
+
 // `words`: the program, which is looked for in PATH, and its arguments.
-absl::Status RunProgram(std::vector<std::string> words);
+absl::Status RunProgram(std::vector<std::string> words,
+                        ProgramOutput output = ProgramOutput::kDiscarded);
 
 }  // namespace holdfast::cli

@@ -1,0 +1,69 @@
+// ops/cli/commands.h
+// The command groups of `holdfast`, and the steps that one group offers to others.
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "ops/cli/session.h"
+
+namespace holdfast::cli {
+
+// One for each noun: adds its verbs to `app`.
+void AddStatus(CLI::App& app, Session& session);
+void AddTop(CLI::App& app, Session& session);
+void AddContext(CLI::App& app, Session& session);
+void AddEnroll(CLI::App& app, Session& session);
+void AddAdminCertificates(CLI::App& cert, Session& session);
+void AddRollingRestarts(CLI::App& cluster, Session& session);
+void AddOverview(CLI::App& app, Session& session);
+void AddCluster(CLI::App& app, Session& session);
+void AddRaiseLevel(CLI::App& cluster, Session& session);
+void AddRecover(CLI::App& cluster, Session& session);
+void AddNode(CLI::App& app, Session& session);
+void AddRestart(CLI::App& node, Session& session);
+void AddGrow(CLI::App& cluster, Session& session);
+void AddReplace(CLI::App& cluster, Session& session);
+void AddSetup(CLI::App& app, Session& session);
+void AddImport(CLI::App& app, Session& session);
+void AddQueue(CLI::App& app, Session& session);
+void AddCat(CLI::App& queue, Session& session);
+void AddWhy(CLI::App& queue, Session& session);
+void AddExplain(CLI::App& app, Session& session);
+void AddAudit(CLI::App& app, Session& session);
+void AddDestination(CLI::App& app, Session& session);
+void AddPolicy(CLI::App& app, Session& session);
+void AddCert(CLI::App& app, Session& session);
+void AddProviders(CLI::App& policy, Session& session);
+void AddPool(CLI::App& app, Session& session);
+void AddRoute(CLI::App& app, Session& session);
+void AddSecret(CLI::App& app, Session& session);
+void AddUser(CLI::App& app, Session& session);
+void AddAuth(CLI::App& app, Session& session);
+void AddBackup(CLI::App& app, Session& session);
+void AddSuppression(CLI::App& app, Session& session);
+
+// `holdfast node restart`, and waits until all nodes are together. `config` is its node file. False
+// when it failed.
+bool RestartThisNode(Session& session, const std::string& service, const std::string& config);
+
+// Whether the node file `config` is that of node `node_id`. If not, that is printed as a failure.
+bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id);
+
+// Prints the settings that the policy `before` has and `after` lacks.
+void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after);
+
+// `holdfast queue hold --user`, for who is stopped.
+void HoldMailOf(const std::string& user, const std::string& reason, Session& session);
+void AddDkim(CLI::App& app, Session& session);
+void AddTrace(CLI::App& app, Session& session);
+void AddEvents(CLI::App& app, Session& session);
+void AddWebhook(CLI::App& app, Session& session);
+void AddDebug(CLI::App& app, Session& session);
+void AddDomain(CLI::App& app, Session& session);
+void AddHosted(CLI::App& app, Session& session);
+void AddRecipients(CLI::App& app, Session& session);
+
+}  // namespace holdfast::cli

@@ -1,0 +1,107 @@
+#include "ops/cli/remote/remote_node.h"
+
+#include <grpc/support/log.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/text.h"
+#include "ops/cli/remote/tls_diagnosis.h"
+#include "raft/transport/peer_address.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr double kReachSeconds = 3;
+
+bool AcceptsMail(const admin::ClusterStatusResponse& cluster) {
+  return std::ranges::any_of(cluster.nodes(), [&cluster](const admin::ClusterNode& node) {
+    return node.node_id() == cluster.node_id() && node.state() == admin::UP;
+  });
+}
+
+bool HasControlLeader(const admin::ClusterStatusResponse& cluster) {
+  return !cluster.groups().empty() && cluster.groups(0).leader_node_id() != 0;
+}
+
+}  // namespace
+
+absl::StatusOr<std::shared_ptr<grpc::Channel>> OpenChannel(const std::string& target,
+                                                           const admin::AdminBundle* tls,
+                                                           CallDeadline deadline) {
+  // gRPC's own log is not meant for users.
+  gpr_set_log_function([](gpr_log_func_args*) {});
+  grpc::ChannelArguments arguments;
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // A new channel must not inherit the backoff of an earlier one to a node that was down.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
+  arguments.SetMaxReceiveMessageSize(-1);
+  const auto credentials =
+      tls == nullptr ? grpc::InsecureChannelCredentials()
+                     : grpc::SslCredentials({tls->authority(), tls->key(), tls->certificate()});
+  auto channel = grpc::CreateCustomChannel(target, credentials, arguments);
+  while (true) {
+    const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/true);
+    if (state == GRPC_CHANNEL_READY) return channel;
+    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN) {
+      return absl::UnavailableError("no connection could be made");
+    }
+    if (!channel->WaitForStateChange(state, deadline)) {
+      return absl::DeadlineExceededError("timed out");
+    }
+  }
+}
+
+std::string WhyNoChannel(const absl::Status& failure, const std::string& address,
+                         const admin::AdminBundle& tls) {
+  return absl::IsUnavailable(failure) ? DiagnoseConnection(address, tls)
+                                      : std::string(Message(failure));
+}
+
+absl::Status FromGrpc(const grpc::Status& status) {
+  return {static_cast<absl::StatusCode>(status.error_code()), status.error_message()};
+}
+
+absl::StatusOr<RemoteNode> ReachNode(const std::string& address, const admin::AdminBundle& tls,
+                                     CallDeadline deadline) {
+  const auto channel =
+      OpenChannel(address, &tls, std::min(deadline, SecondsFromNow(kReachSeconds)));
+  if (!channel.ok()) return absl::UnavailableError(WhyNoChannel(channel.status(), address, tls));
+  RemoteNode node{address, *channel, {}};
+  HOLDFAST_ASSIGN_OR_RETURN(node.cluster, node.Call(&admin::Admin::Stub::ClusterStatus,
+                                                    admin::ClusterStatusRequest(), kReachSeconds));
+  return node;
+}
+
+absl::StatusOr<RemoteNode> ChooseNode(const std::vector<std::string>& addresses,
+                                      const admin::AdminBundle& tls, CallDeadline deadline) {
+  std::optional<RemoteNode> fallback;
+  std::string causes;
+  for (const std::string& address : addresses) {
+    absl::StatusOr<RemoteNode> node = ReachNode(address, tls, deadline);
+    if (absl::IsPermissionDenied(node.status())) return node;
+    if (!node.ok()) {
+      causes += format("{}{}: {}", causes.empty() ? "" : "; ", address, Message(node.status()));
+    } else if (AcceptsMail(node->cluster) && HasControlLeader(node->cluster)) {
+      return node;
+    } else if (!fallback ||
+               (HasControlLeader(node->cluster) && !HasControlLeader(fallback->cluster))) {
+      fallback = *std::move(node);
+    }
+  }
+  if (fallback) return *std::move(fallback);
+  return absl::UnavailableError(causes);
+}
+
+std::string AdminAddressOf(const admin::ClusterNode& member, const RemoteNode& from) {
+  std::optional<raft::HostAndPort> address = raft::ReadHostAndPort(member.address());
+  const std::optional<raft::HostAndPort> known = raft::ReadHostAndPort(from.address);
+  if (member.node_id() == from.cluster.node_id() || !address || !known) return from.address;
+  address->port =
+      member.admin_port() != 0 ? static_cast<uint16_t>(member.admin_port()) : known->port;
+  return address->ToString();
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,314 @@
+#include "ops/cli/remote/rolling_restart.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/common/cluster_health.h"
+#include "ops/cli/remote/contexts.h"
+#include "ops/cli/remote/remote_node.h"
+#include "ops/cli/remote/restart_lease.h"
+#include "ops/cli/setup/run_program.h"
+#include "proto/maintenance.grpc.pb.h"
+#include "raft/transport/peer_address.h"
+
+namespace holdfast::cli {
+namespace {
+
+using Maintenance = admin::Maintenance::Stub;
+using std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kRollingPoll(500);
+// While groups return to a restarted node, the leaders' reports lag behind for several seconds.
+constexpr std::chrono::seconds kDegradedGrace(10);
+constexpr double kLockCallSeconds = 8;
+constexpr double kRestartCallSeconds = 300;
+
+template <typename... Args>
+absl::Status Refusal(fmt::format_string<Args...> text, Args&&... args) {
+  return MakeStatus(absl::StatusCode::kFailedPrecondition, text, std::forward<Args>(args)...);
+}
+
+admin::ClusterNode MemberOf(const admin::ClusterStatusResponse& cluster, uint64_t id) {
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    if (node.node_id() == id) return node;
+  }
+  return {};
+}
+
+int64_t StartOf(const admin::ClusterNode& node) {
+  return node.started().seconds() * 1'000'000 + node.started().nanos() / 1000;
+}
+
+// Host names come from the cluster, and must not become shell syntax or options.
+bool IsShellWord(const std::string& word) {
+  return !word.starts_with('-') && std::ranges::all_of(word, [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view(".-_:~+").find(c) != std::string_view::npos;
+  });
+}
+
+class RollingRestart {
+ public:
+  RollingRestart(const RollingOptions& options, const admin::AdminBundle& context,
+                 const std::function<void(const std::string&)>& say, const RemoteNode& first)
+      : options_(options),
+        context_(context),
+        say_(say),
+        cluster_(first.cluster),
+        candidates_(AdminAddresses(context)),
+        lease_([this](const admin::RestartLockRequest& request) { return SendLock(request); }) {
+    for (const admin::ClusterNode& node : cluster_.nodes()) {
+      const std::string address = AdminAddressOf(node, first);
+      if (std::ranges::count(candidates_, address) == 0) candidates_.push_back(address);
+    }
+    // It is known to answer, whereas a context may begin with a node that is gone.
+    std::iter_swap(candidates_.begin(), std::ranges::find(candidates_, first.address));
+  }
+
+  absl::Status Run(admin::RollingRestartReport* report) {
+    HOLDFAST_RETURN_IF_ERROR(Prepare());
+    const std::vector<uint64_t> pending = Pending();
+    // An interrupted run may not have watched its last node for long enough.
+    if (pending.size() < addresses_.size() && (resumed_ || !pending.empty())) {
+      HOLDFAST_RETURN_IF_ERROR(Settle());
+    }
+    for (const uint64_t id : pending) {
+      HOLDFAST_RETURN_IF_ERROR(Annotate(RestartNode(id), format("node {}", id)));
+      report->add_restarted_node_ids(id);
+      HOLDFAST_RETURN_IF_ERROR(Settle());
+    }
+    return locked_ ? lease_.SavePlan({}) : absl::OkStatus();
+  }
+
+ private:
+  // Requests for the lock are idempotent, so any node may get one again.
+  absl::StatusOr<admin::RestartLockResponse> SendLock(const admin::RestartLockRequest& request) {
+    HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ChooseNode(candidates_, context_));
+    return node.Call(&Maintenance::RestartLock, request, kLockCallSeconds);
+  }
+
+  // Everything that can be checked before a node is touched.
+  absl::Status Prepare() {
+    locked_ = cluster_.feature_level() >= kRestartLockLevel;
+    if (!locked_ && !options_.no_lock) {
+      return Refusal(
+          "below feature level {} the cluster has no restart lock, so two operators could stop a "
+          "majority. Make sure that nobody else restarts nodes, and add --no-lock",
+          kRestartLockLevel);
+    }
+    if (locked_) {
+      HOLDFAST_ASSIGN_OR_RETURN(plan_, lease_.Acquire());
+    }
+    const std::string job = options_.version.empty() ? "restart" : "upgrade to " + options_.version;
+    resumed_ = plan_.job() == job && !options_.all;
+    if (resumed_) say_(format("resuming the {}", job));
+    HOLDFAST_RETURN_IF_ERROR(
+        AwaitHealthy(resumed_ ? std::chrono::seconds(options_.wait_seconds) : kDegradedGrace));
+    if (!resumed_) MakePlan(job);
+    HOLDFAST_RETURN_IF_ERROR(FindAddresses());
+    for (const uint64_t id : Pending()) {
+      const std::string needed = node::WhyIndispensable(cluster_, id);
+      if (!needed.empty()) return Refusal("{}; use `holdfast node restart` on it", needed);
+      admin::RestartCheckRequest check;
+      check.set_version(options_.version);
+      check.set_supervisor_only(!options_.install_command.empty());
+      HOLDFAST_RETURN_IF_ERROR(Annotate(HasRestartCall(id, check).status(), format("node {}", id)));
+    }
+    return locked_ ? lease_.SavePlan(plan_) : absl::OkStatus();
+  }
+
+  void MakePlan(const std::string& job) {
+    plan_.Clear();
+    plan_.set_job(job);
+    for (const admin::ClusterNode& node : cluster_.nodes()) {
+      if (options_.all || node.version() != options_.version || node.program_replaced()) {
+        (*plan_.mutable_started_us())[node.node_id()] = StartOf(node);
+      }
+    }
+  }
+
+  std::vector<uint64_t> Pending() const {
+    std::vector<uint64_t> ids;
+    for (const admin::ClusterNode& node : cluster_.nodes()) {
+      const auto planned = plan_.started_us().find(node.node_id());
+      const bool untouched =
+          planned != plan_.started_us().end() && planned->second == StartOf(node);
+      if (untouched || !HasVersion(node)) ids.push_back(node.node_id());
+    }
+    return ids;
+  }
+
+  bool HasVersion(const admin::ClusterNode& node) const {
+    return options_.version.empty() || node.version() == options_.version;
+  }
+
+  absl::Status FindAddresses() {
+    std::map<uint64_t, std::string> found;
+    std::string causes;
+    for (const std::string& address : candidates_) {
+      const absl::StatusOr<RemoteNode> node = ReachNode(address, context_);
+      if (!node.ok()) {
+        causes += format("; {}: {}", address, Message(node.status()));
+      } else if (node->cluster.cluster_id() == cluster_.cluster_id()) {
+        found.emplace(node->cluster.node_id(), address);
+      }
+    }
+    for (const admin::ClusterNode& node : cluster_.nodes()) {
+      if (!found.contains(node.node_id())) {
+        return Refusal(
+            "cannot reach the admin API of node {}: set admin.tcp in its node file, or "
+            "add its address to the context{}",
+            node.node_id(), causes);
+      }
+      addresses_[node.node_id()] = found[node.node_id()];
+    }
+    return absl::OkStatus();
+  }
+
+  // An error if `check` fails, or if the node can be restarted in neither way.
+  absl::StatusOr<bool> HasRestartCall(uint64_t id, const admin::RestartCheckRequest& check) const {
+    HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ReachNode(addresses_.at(id), context_));
+    const absl::Status status =
+        node.Call(&Maintenance::RestartCheck, check, kRestartCallSeconds).status();
+    if (status.ok()) return true;
+    if (!absl::IsUnimplemented(status)) return status;
+    if (!options_.restart_command.empty()) return false;
+    return Refusal(
+        "version {} cannot restart itself; add --restart 'ssh {{host}} holdfast node "
+        "restart{}'",
+        MemberOf(cluster_, id).version(),
+        options_.version.empty() ? "" : " --expect-version {version}");
+  }
+
+  absl::Status RunCommand(const std::string& pattern, uint64_t id) const {
+    const std::string host =
+        raft::ReadHostAndPort(addresses_.at(id)).value_or(raft::HostAndPort()).host;
+    for (const std::string& word : {host, options_.version}) {
+      if (!IsShellWord(word)) return Refusal("`{}` cannot be used in a shell command", word);
+    }
+    const std::string command = absl::StrReplaceAll(
+        pattern,
+        {{"{host}", host}, {"{node}", std::to_string(id)}, {"{version}", options_.version}});
+    say_(format("node {}: running {}", id, command));
+    if (RunProgram({"sh", "-c", command}, ProgramOutput::kToErrors).ok()) return absl::OkStatus();
+    return Refusal("the command failed: {}", command);
+  }
+
+  absl::Status RequestRestart(uint64_t id) const {
+    say_(format("node {}: draining and restarting", id));
+    HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ReachNode(addresses_.at(id), context_));
+    admin::NodeRestartRequest request;
+    request.set_node_id(id);
+    request.set_version(options_.version);
+    request.set_token(lease_.token());
+    request.set_deadline_seconds(options_.drain_seconds);
+    request.set_reason(options_.reason.empty() ? plan_.job() : options_.reason);
+    return node.Call(&Maintenance::NodeRestart, request, kRestartCallSeconds).status();
+  }
+
+  absl::Status RestartNode(uint64_t id) {
+    const int64_t started = StartOf(MemberOf(cluster_, id));
+    if (!options_.install_command.empty()) {
+      HOLDFAST_RETURN_IF_ERROR(RunCommand(options_.install_command, id));
+      HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(kDegradedGrace));
+    }
+    admin::RestartCheckRequest check;
+    check.set_version(options_.version);
+    HOLDFAST_ASSIGN_OR_RETURN(const bool has_call, HasRestartCall(id, check));
+    HOLDFAST_RETURN_IF_ERROR(has_call ? RequestRestart(id)
+                                      : RunCommand(options_.restart_command, id));
+    HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(std::chrono::seconds(options_.wait_seconds), [&] {
+      return StartOf(MemberOf(cluster_, id)) == started ? "it has not restarted" : "";
+    }));
+    const admin::ClusterNode node = MemberOf(cluster_, id);
+    if (!HasVersion(node)) {
+      return Refusal("it runs version {} after the restart, not {}", node.version(),
+                     options_.version);
+    }
+    say_(format("node {}: runs version {} and has caught up", id, node.version()));
+    return absl::OkStatus();
+  }
+
+  // Refreshes cluster_. Once all addresses are known, every node must find the cluster healthy.
+  std::string FindProblem() {
+    if (addresses_.empty()) return ProblemSeenBy(ChooseNode(candidates_, context_));
+    for (const auto& [id, address] : addresses_) {
+      const absl::StatusOr<RemoteNode> node = ReachNode(address, context_);
+      if (!node.ok()) return format("node {} does not answer: {}", id, Message(node.status()));
+      if (std::string problem = ProblemSeenBy(node); !problem.empty()) return problem;
+    }
+    return "";
+  }
+
+  std::string ProblemSeenBy(const absl::StatusOr<RemoteNode>& from) {
+    if (!from.ok()) return std::string(Message(from.status()));
+    std::string problem = node::ClusterProblem(from->cluster, /*spared=*/0);
+    for (const admin::ClusterGroup& group : from->cluster.groups()) {
+      if (!problem.empty() || !group.members().empty()) continue;
+      problem = format("the leader of group {} has not reported", group.group());
+    }
+    if (problem.empty()) cluster_ = from->cluster;
+    return problem;
+  }
+
+  // `missing` names a further condition that does not hold yet.
+  absl::Status AwaitHealthy(std::chrono::seconds patience,
+                            const std::function<std::string()>& missing = nullptr) {
+    const steady_clock::time_point until = steady_clock::now() + patience;
+    while (true) {
+      HOLDFAST_RETURN_IF_ERROR(lease_.CheckHeld());
+      std::string problem = FindProblem();
+      if (!problem.empty()) problem.insert(0, "the cluster is degraded: ");
+      if (problem.empty() && missing != nullptr) problem = missing();
+      if (problem.empty()) return absl::OkStatus();
+      if (steady_clock::now() >= until) return absl::FailedPreconditionError(problem);
+      std::this_thread::sleep_for(kRollingPoll);
+    }
+  }
+
+  absl::Status Settle() {
+    say_(format("watching the cluster for {} s", options_.settle_seconds));
+    const admin::ClusterStatusResponse before = cluster_;
+    const auto until = steady_clock::now() + std::chrono::seconds(options_.settle_seconds);
+    while (steady_clock::now() < until) {
+      std::this_thread::sleep_for(kRollingPoll);
+      HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(kDegradedGrace));
+      for (const admin::ClusterNode& node : before.nodes()) {
+        if (StartOf(MemberOf(cluster_, node.node_id())) == StartOf(node)) continue;
+        return Refusal("node {} restarted unexpectedly; see its log", node.node_id());
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  const RollingOptions& options_;
+  const admin::AdminBundle& context_;
+  const std::function<void(const std::string&)>& say_;
+  admin::ClusterStatusResponse cluster_;
+  std::vector<std::string> candidates_;  // Constant once the lease's thread runs.
+  std::map<uint64_t, std::string> addresses_;
+  admin::RestartPlan plan_;
+  bool locked_ = false;
+  bool resumed_ = false;
+  RestartLease lease_;
+};
+
+}  // namespace
+
+absl::Status RunRollingRestart(const RollingOptions& options, const admin::AdminBundle& context,
+                               const std::function<void(const std::string&)>& say,
+                               admin::RollingRestartReport* report) {
+  HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode first, ChooseNode(AdminAddresses(context), context));
+  const absl::Status status = RollingRestart(options, context, say, first).Run(report);
+  report->set_done(status.ok());
+  return status.ok() ? status : absl::AbortedError(status.message());
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,36 @@
+// ops/cli/remote/rolling_restart.h
+// Restarts the nodes of a cluster one at a time, optionally after installing another version. It
+// stops at the first failure; another run with the same options continues from there.
+// Threads: blocks its caller for the whole run.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "base/status.h"
+#include "proto/bundle.pb.h"
+#include "proto/maintenance.pb.h"
+
+namespace holdfast::cli {
+
+struct RollingOptions {
+  std::string version;  // Empty: a restart without an upgrade.
+  // Shell commands, with the placeholders {host}, {node} and {version}. Either may be empty.
+  std::string install_command;
+  std::string restart_command;  // For builds without the NodeRestart call.
+  std::string reason;
+  uint32_t settle_seconds = 60;
+  uint32_t wait_seconds = 600;  // For a restarted node to become healthy.
+  uint32_t drain_seconds = 0;   // 0: the node's drain_deadline.
+  bool no_lock = false;
+  bool all = false;  // Includes nodes that are done or have the version already.
+};
+
+// `say` gets a line for each step. `report` is also filled in after a failure. kUnavailable: no
+// node could be reached at the start.
+absl::Status RunRollingRestart(const RollingOptions& options, const admin::AdminBundle& context,
+                               const std::function<void(const std::string&)>& say,
+                               admin::RollingRestartReport* report);
+
+}  // namespace holdfast::cli
