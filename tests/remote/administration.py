@@ -1,0 +1,265 @@
+"""Administration from another machine: roles, revocation, contexts, `policy edit`, health and `top`.
+
+--grpcurl PROGRAM also has that client call every method, through server reflection.
+"""
+
+import importlib
+import os
+import re
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+
+import fleet as fleet_module  # It also finds ops/lib for the next ones.
+from fleet import host
+
+import cases
+import grpc
+import harness
+from cases import expect, expect_equal
+
+# Not read from the .proto files, so that opening a method to viewers takes a change here too.
+FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList QueueSummary QueueList QueueShow PolicyCheck
+PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
+HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
+BlockList RevocationList""".split())
+
+
+def generate_client(fleet):
+    """The methods of the admin API, from Python modules that protoc generates."""
+    sources = [path for path in harness.ROOT.glob("proto/*.proto") if "\npackage holdfast.admin;" in path.read_text()]
+    subprocess.run(["protoc", f"--python_out={fleet.home}", f"--grpc_out={fleet.home}",
+                    f"--plugin=protoc-gen-grpc={shutil.which('grpc_python_plugin')}", "proto/health.proto",
+                    *(f"proto/{path.name}" for path in sources)], cwd=harness.ROOT, check=True)
+    sys.path.insert(0, str(fleet.home))
+    return [(path.stem, method) for path in sorted(sources)
+            for service in importlib.import_module(f"proto.{path.stem}_pb2").DESCRIPTOR.services_by_name.values()
+            for method in service.methods]
+
+
+def channel(fleet, name, number):
+    files = [(fleet.home / name / file).read_bytes() for file in ("ca.pem", "client.key", "client.pem")]
+    return grpc.secure_channel(f"{host(number)}:7027", grpc.ssl_channel_credentials(*files),
+                               [("grpc.enable_http_proxy", 0)])
+
+
+def grpcurl(fleet, name, number, method, request="{}"):
+    return subprocess.run([fleet.options.grpcurl, "-cacert", "ca.pem", "-cert", "client.pem", "-key", "client.key",
+                           "-max-time", "20", "-d", request, f"{host(number)}:7027", method], cwd=fleet.home / name,
+                          env={}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+
+
+def is_denied(connection, module, method):
+    stub = getattr(importlib.import_module(f"proto.{module}_pb2_grpc"), f"{method.containing_service.name}Stub")
+    call = getattr(stub(connection), method.name)
+    request = getattr(importlib.import_module(f"proto.{module}_pb2"), method.input_type.name)()
+    try:
+        answer = call(iter([request]) if isinstance(call, grpc.StreamUnaryMultiCallable) else request, timeout=20)
+        if isinstance(call, grpc.UnaryStreamMultiCallable):
+            list(answer)
+    except grpc.RpcError as error:
+        expect(error.code() != grpc.StatusCode.UNIMPLEMENTED, f"{method.name} is not served")
+        return error.code() == grpc.StatusCode.PERMISSION_DENIED
+    return False
+
+
+def every_method_declares_a_role(fleet):
+    role = importlib.import_module("proto.access_pb2").role
+    expect_equal([method.name for _, method in fleet.methods if not method.GetOptions().Extensions[role]], [],
+                 "methods without a role")
+    return f"{len(fleet.methods)} methods"
+
+
+def each_role_against_each_method_while_a_node_is_down(fleet):
+    fleet.run("--context", "guest", "status")  # The context learns of the other nodes.
+    fleet.nodes[1].kill()
+    cases.wait_until(lambda: all(group["leader_node_id"] not in "01" for group in fleet.status()["groups"]), 30,
+                     "new leaders")
+    fleet.run("--context", "guest", "cluster", "status", says="2 *")
+    audit = fleet.operate("audit", "list")
+    for name, allowed in (("guest", FOR_VIEWERS), ("ops1", {one.name for _, one in fleet.methods} - {"NodeFiles"})):
+        with channel(fleet, name, 2) as connection:
+            expect_equal({one.name for module, one in fleet.methods if not is_denied(connection, module, one)}
+                         ^ allowed, set(), f"wrong decisions for {name}")
+        if fleet.options.grpcurl:
+            said = {one.name: grpcurl(fleet, name, 2, one.full_name) for _, one in fleet.methods}
+            expect_equal([one for one in said.values() if one.startswith(("Error invoking", "Failed"))], [], "errors")
+            expect_equal({method for method, text in said.items() if "PermissionDenied" not in text} ^ allowed, set(),
+                         f"wrong decisions for {name} with grpcurl")
+        if name == "guest":
+            expect_equal(fleet.operate("audit", "list"), audit, "the audit log after all calls of a viewer")
+    fleet.run("--context", "guest", "queue", "retry", "--all", code=1, says="requires the role operator")
+    fleet.nodes[1].start()
+    fleet.wait_healthy()
+
+
+def a_context_skips_a_frozen_node(fleet):
+    os.kill(fleet.nodes[1].pid, signal.SIGSTOP)
+    try:
+        expect("1 *" not in fleet.run("cluster", "status", says=" *", HOLDFAST_CONTEXT="ops1"), "another node answers")
+    finally:
+        os.kill(fleet.nodes[1].pid, signal.SIGCONT)
+    fleet.wait_healthy()
+
+
+def a_change_whose_answer_is_lost_is_not_repeated(fleet):
+    def joins():
+        return fleet.nodes[2].cli("audit", "list").stdout.count("lost answer")
+    # This call commits at once, and then waits for the new node.
+    waiting = fleet.spawn("--context", "ops1", "cluster", "join", "--node", 8, "--address", f"{host(8)}:7026",
+                          "--reason", "lost answer")
+    cases.wait_until(joins, 20, "the change is committed")
+    fleet.nodes[1].kill()
+    output = waiting.communicate()[0]
+    fleet.nodes[1].start()
+    fleet.operate("cluster", "remove", "--node", 8, "--reason", "never started")
+    fleet.wait_healthy()
+    expect(waiting.returncode == 1 and "the outcome is unknown" in output and "already" not in output, output)
+
+
+def an_administrator_is_no_peer(fleet):
+    def greets(certificate, key):
+        tls = ssl.create_default_context(cafile=fleet.home / "ca/ca.pem")
+        tls.load_cert_chain(certificate, key)
+        tls.set_alpn_protocols(["h2"])
+        try:
+            with tls.wrap_socket(socket.create_connection((host(1), 7026), 20), server_hostname=host(1)) as stream:
+                return bool(stream.recv(1))
+        except OSError:
+            return False
+    expect(greets(*(fleet.nodes[2].directory / f"node2.{kind}" for kind in ("pem", "key"))), "a node is a peer")
+    expect(not greets(fleet.home / "ops1/client.pem", fleet.home / "ops1/client.key"), "an operator is refused")
+
+
+def a_node_certificate_still_administers(fleet):
+    files = fleet.nodes[2].directory
+    fleet.run("--address", f"{host(1)}:7027", "--authority", "ca/ca.pem", "--certificate", files / "node2.pem",
+              "--key", files / "node2.key", "destination", "pause", "x.test", "--for", "1m", "--reason", "test")
+    fleet.operate("audit", "list", says="tls:node_2")
+
+
+def a_revocation_holds_on_all_nodes_and_ends_streams(fleet):
+    fleet.add_administrator("Laptop", "operator")
+    expect(fleet_module.offer(1, "before"), "mail is accepted")
+    stream = fleet.spawn("--context", "Laptop", "events", "--follow", "--since", "1h")
+    stream.stdout.readline()
+    fleet.run("--context", "Laptop", "cert", "revoke", "laptop", code=1, says="cannot revoke itself")
+    fleet.operate("cert", "revoke", "LAPTOP", "--reason", "lost", says="tls:ops1")
+    for number in fleet.nodes:
+        cases.wait_until(lambda: "was revoked" in fleet.run("--context", "Laptop", "--address", host(number), "status",
+                                                            code=None), 10, f"node {number} refuses it")
+    expect(fleet_module.offer(1, "after", "confidential@one.test"), "mail is accepted")
+    rest = stream.communicate(timeout=30)[0]
+    expect(stream.returncode == 1 and "confidential" not in rest, rest)
+    fleet.operate("cert", "revoke", "laptop", "--undo")
+    fleet.run("--context", "Laptop", "status")
+
+
+def wrong_input_names_its_cause(fleet):
+    fleet.operate("--address", "10.231.0.1", "status", code=3, says=f"not valid for 10.231.0.1, only for {host(1)}")
+    fleet.operate("--address", f"{host(1)}:25", "status", code=3, says="is this the port of admin.tcp?")
+    fleet.operate("--address", f"{host(1)}:9", "status", code=3, says="Connection refused")
+    fleet.run("cert", "ca", "--out", "foreign")
+    (fleet.home / "unlisted").mkdir()
+    shutil.copy(fleet.home / "ca/ca.pem", fleet.home / "unlisted")
+    for name, says in (("foreign", "certificate is not trusted"), ("unlisted", "refused the client certificate")):
+        fleet.run("cert", "admin", "--name", name, "--role", "operator", "--ca", name)
+        fleet.run("context", "add", name, "--bundle", f"{name}.bundle", code=1, says="names no node")
+        fleet.run("context", "add", name, "--bundle", f"{name}.bundle", "--node", host(1))
+        fleet.run("--context", name, "status", code=3, says=says)
+    (fleet.home / "mailed").write_text((fleet.home / "ops1.bundle").read_text(), encoding="utf-16", newline="\r\n")
+    fleet.run("context", "add", "mailed", "--bundle", "mailed", says="operator")
+    fleet.run("context", "add", "mailed", "--bundle", "mailed", code=1, says="already exists")
+    fleet.run("context", "add", "../x", "--bundle", "mailed", code=1, says="a context's name")
+    fleet.run("context", "add", "x", "--bundle", "ca/ca.pem", code=1, says="not a complete bundle")
+    fleet.run("context", "remove", "mailed")
+    fleet.run("--context", "mailed", "status", code=1, says="there is no context")
+    fleet.operate("node", "drain", code=2, says="name it with --address")
+    fleet.operate("node", "restart", code=2, says="local machine")
+
+
+def policy_edit_applies_or_keeps_the_file(fleet):
+    fleet.operate("policy", "edit", VISUAL="sed -i s/10m/11m/", says="applied")
+    fleet.operate("policy", "edit", VISUAL="true", says="nothing was changed")
+    fleet.operate("policy", "edit", VISUAL="sed -i '$a # only a comment'", says="your changes are in")
+    fleet.operate("policy", "edit", VISUAL="truncate -s 0", code=1, says="the file is empty")
+    kept = fleet.operate("policy", "edit", VISUAL="sed -i '$a wrong: 1'", code=1, says="changes are in").split()[-1]
+    expect("wrong: 1" in (fleet.home / kept).read_text(), "the edit is kept")
+    fleet.operate("policy", "show", says="11m")
+    other = f"{harness.find_binary('ops/cli/holdfast')} --context ops1 policy rollback 1"
+    fleet.operate("policy", "edit", VISUAL=f"{other}; sed -i s/11m/12m/", code=1, says="your changes are in")
+    expect("12m" not in fleet.operate("policy", "show"), "a concurrent change is not overwritten")
+
+
+def health_follows_readiness(fleet):
+    health = importlib.import_module("proto.health_pb2")
+    with channel(fleet, "guest", 3) as connection:
+        stub = importlib.import_module("proto.health_pb2_grpc").HealthStub(connection)
+        changes = stub.Watch(health.HealthCheckRequest(service="holdfast.mail"), timeout=90)
+        next(changes)
+        for verb, state, code in (("drain", "NOT_SERVING", 503), ("undrain", "SERVING", 200)):
+            fleet.operate("--address", host(3), "node", verb)
+            expect_equal(next(changes).status, getattr(health.HealthCheckResponse, state), f"after {verb}")
+            expect_equal(fleet.nodes[3].http("/readyz/caught-up")[0], code, "/readyz/caught-up")
+            expect_equal(stub.Check(health.HealthCheckRequest()).status, 1, "the server as a whole")
+            if fleet.options.grpcurl:
+                said = grpcurl(fleet, "guest", 3, "grpc.health.v1.Health/Check", '{"service": "holdfast.mail"}')
+                expect(f'"{state}"' in said, said)
+
+
+def top_sorts_and_shows_details(fleet):
+    def tmux(*arguments):
+        return subprocess.run(["tmux", "-S", fleet.home / "tmux", *arguments], capture_output=True, text=True,
+                              env={**fleet.environment, "LC_ALL": "C.UTF-8", "SHELL": "/bin/sh"}, check=False).stdout
+
+    def shows(pattern):
+        cases.wait_until(lambda: re.search(pattern, tmux("capture-pane", "-p"), re.S), 40,
+                         lambda: f"{pattern} in\n{tmux('capture-pane', '-p')}", poll=0.2)
+        if fleet.verbose:
+            print(tmux("capture-pane", "-p"))
+
+    fleet.sink.refuse("zebra.test", "451 4.7.0 slow \x1b[2J down")
+    command = f"{harness.find_binary('ops/cli/holdfast')} --context guest top --sort name; echo ended $?; cat"
+    tmux("new-session", "-d", "-x", "80", "-y", "24", command)
+    try:
+        shows(r"node3\.test.*sort \(name\)")
+        for domain in ("ant", "zebra"):
+            expect(fleet_module.offer(1, domain, f"user@{domain}.test"), "mail is accepted")
+        shows(r"\nant\.test.*\nzebra\.test")
+        tmux("send-keys", "r")
+        shows(r"\nzebra\.test.*\nant\.test")
+        tmux("send-keys", "Enter")
+        shows(r"node3\.test.*slow\s.{1,4}\[2J\sdown")
+        tmux("send-keys", "q")
+        shows("ended 0")
+    finally:
+        tmux("kill-server")
+    expect("\x1b" not in fleet.run("--context", "guest", "top", says="zebra.test"), "plain text without a terminal")
+
+
+def the_guides_python_example_works(fleet):
+    guide = (harness.ROOT / "docs/guides/remote-administration.md").read_text()
+    code = re.search(r"```\n(import pathlib.*?)```", guide, re.S)[1].replace("mx1.example.com", host(1))
+    fleet.run("context", "export", "guest", "--out", "keys")
+    run = subprocess.run([sys.executable, "-c", code], cwd=fleet.home, env={}, capture_output=True, text=True)
+    expect(f"{host(2)} UP" in run.stdout, run.stdout + run.stderr)
+
+
+def prepare(fleet, _options):
+    fleet.form()
+    fleet.add_administrator("guest", "viewer")
+    for name in ("ops1", "guest"):
+        fleet.run("context", "export", name, "--out", name)
+    fleet.methods = generate_client(fleet)
+    return (every_method_declares_a_role, the_guides_python_example_works, an_administrator_is_no_peer,
+            a_node_certificate_still_administers, wrong_input_names_its_cause, policy_edit_applies_or_keeps_the_file,
+            a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
+            a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
+            a_context_skips_a_frozen_node)
+
+
+if __name__ == "__main__":
+    sys.exit(fleet_module.main(__doc__, prepare, "--grpcurl"))

@@ -1,0 +1,172 @@
+"""`cluster upgrade`, `cluster restart` and `cluster replace` from another machine, under load.
+
+--release VERSION, or a directory with that release's programs, tests the upgrade from it instead.
+"""
+
+import contextlib
+import pathlib
+import shutil
+import subprocess
+import sys
+import threading
+
+import fleet as fleet_module  # It also finds ops/lib for the next ones.
+from fleet import Load, host
+
+import cases
+import harness
+import released
+from cases import expect, expect_equal
+
+RESTART = ("cluster", "restart", "--settle", "1")
+
+
+def version(fleet):
+    return fleet.run("version").strip()
+
+
+def upgrade_command(fleet):
+    """Its installation is recorded in the file `installed`."""
+    program = harness.find_binary("node/holdfastd")
+    return ("cluster", "upgrade", "--to", version(fleet), "--settle", "2",
+            "--install", f"ln -sfn {program} {{host}}/holdfastd && echo {{node}} >> installed")
+
+
+def drains(fleet):
+    return [node.log_text().count("event=draining") for node in fleet.nodes.values()]
+
+
+@contextlib.contextmanager
+def smtp_source(fleet):
+    """Postfix's client beside the Load. It knows no second host, so it gets one message at a time."""
+    accepted, stop = [], threading.Event()
+
+    def send():
+        while not stop.wait(0.1):
+            accepted.append(any(subprocess.run(
+                ["smtp-source", "-M", "client.test", "-f", "a@b.test", "-t", f"source{len(accepted)}@two.test",
+                 host(number)], capture_output=True, check=False).returncode == 0 for number in fleet.nodes))
+    thread = threading.Thread(target=send, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    harness.wait_empty(fleet.nodes.values())
+    expect(accepted and all(accepted), f"smtp-source was refused {accepted.count(False)} times")
+    expect_equal(sorted(one.recipient for one in fleet.sink.account_parts()[0] if one.recipient.startswith("source")),
+                 sorted(f"source{number}@two.test" for number in range(len(accepted))), "smtp-source's mail")
+
+
+def mistakes_stop_the_run_before_any_drain(fleet):
+    before = drains(fleet)
+    fleet.operate("cluster", "upgrade", "--to", "9.9", "--install", "true", code=1, says=", not 9.9")
+    fleet.operate("cluster", "upgrade", "--to", "9.8", "--install", "false", code=1, says="the command failed")
+    fleet.operate("cluster", "upgrade", "--to", "1;id", "--install", "echo {version}", code=1, says="cannot be used")
+    fleet.add_administrator("guest", "viewer")
+    fleet.run("--context", "guest", *RESTART, code=1, says="permission denied")
+    last = fleet.nodes[3]
+    text = last.config.read_text()
+    last.config.write_text(text + "wrong: 1\n")
+    fleet.operate(*RESTART, code=1, says="refuses the node file")
+    last.config.write_text(text)
+    last.kill()
+    fleet.operate(*RESTART, code=1, says="node 3")
+    last.options.environment["HOLDFAST_SUPERVISED"] = ""
+    last.start()
+    fleet.wait_healthy()
+    fleet.operate(*upgrade_command(fleet), "--all", code=1, says="node 3: no supervisor")
+    last.kill()
+    last.options.environment["HOLDFAST_SUPERVISED"] = "1"
+    last.start()
+    fleet.wait_healthy()
+    expect_equal((drains(fleet), (fleet.home / "installed").exists()), (before, False), "drains, and installations")
+
+
+def an_interrupted_upgrade_resumes_and_excludes_a_second_operator(fleet):
+    fleet.add_administrator("ops2", "operator")
+    before, command = drains(fleet), upgrade_command(fleet)
+    with Load(fleet, "upgrade") as load, smtp_source(fleet):
+        first = fleet.spawn("--context", "ops1", *("600" if word == "2" else word for word in command), "--all")
+        try:
+            expect(any(line.startswith("watching") for line in first.stdout), "the first node is upgraded")
+            second = fleet.spawn("--context", "ops2", *RESTART)
+            local = fleet.nodes[3].cli("node", "restart", "--service", "none", check=False)
+            expect("tls:ops1 is restarting nodes" in second.communicate()[0], "a second run is refused")
+            expect("not restarted" in local.stderr, local.stderr)
+        finally:
+            first.kill()
+        fleet.operate(*command, says="done: 2 nodes restarted")
+        load.wait_for(10)
+    fleet.operate(*command, says="done: 0 nodes restarted")
+    expect_equal((fleet.home / "installed").read_text().split(), ["1", "2", "3"], "installations")
+    expect_equal(drains(fleet), [count + 1 for count in before], "drains")
+    audit = fleet.operate("audit", "list")
+    expect_equal((audit.count("node restart"), audit.count("restart lock")), (3, 0), "audit entries")
+    return load.verify()
+
+
+def a_dead_node_is_replaced(fleet):
+    fleet.operate("user", "add", "shop", "--senders", "@shop.test")  # A node is then ready only with the secrets key.
+    dead = fleet.nodes.pop(2)
+    dead.kill()
+    cases.wait_until(lambda: all(group["leader_node_id"] not in "02" for group in fleet.status()["groups"]), 30,
+                     "new leaders")
+    with Load(fleet, "replace") as load:
+        for _ in range(2):
+            fleet.operate("cluster", "replace", "--node", 2, "--with", host(4), "--ca", "ca", says="node4.bundle")
+        new = fleet.machine(4)
+        # The machines share one file system, so each has another directory in place of /etc/holdfast.
+        bundle = fleet.home / "node4.bundle"
+        text = bundle.read_text()
+        for node in fleet.nodes.values():
+            text = text.replace(str(node.directory), str(new.directory))
+        bundle.write_text(text)
+        new.config.unlink()
+        fleet.run("setup", "--bundle", bundle, "--timeout", "1", code=None, says="node 4 has its files")
+        new.spawn()
+        fleet.wait_healthy()
+        load.wait_for(10)
+    fleet.operate("--address", host(4), "status", says="accepts mail")
+    listed = next(line for line in fleet.run("context", "list").splitlines() if line.startswith("ops1"))
+    expect(host(4) in listed and host(2) not in listed, listed)
+    return load.verify()
+
+
+def a_release_is_upgraded(fleet):
+    # Stands in for `ssh HOST holdfast node restart` and systemd.
+    systemctl = fleet.home / "systemctl"
+    systemctl.write_text('#!/bin/sh\npid=$(cat pid); touch again; kill $pid; tail --pid $pid -f /dev/null\n')
+    systemctl.chmod(0o755)
+    shutil.copy(harness.find_binary("ops/cli/holdfast"), fleet.home / "cli")
+    restart = "cd {host} && PATH=$OLDPWD:$PATH cli --socket data/admin.sock node restart --service x --expect-version "
+    command = upgrade_command(fleet)
+    fleet.operate(*command, code=1, says="add --no-lock")
+    fleet.operate(*command, "--no-lock", code=1, says="cannot restart itself")
+    fleet.operate(*command, "--no-lock", "--restart", restart + "9.9", code=1, says="is installed, not 9.9")
+    expect_equal(drains(fleet), [0, 0, 0], "drains")
+    with Load(fleet, "release") as load, smtp_source(fleet):
+        fleet.operate(*command, "--no-lock", "--restart", restart + "{version}", says="done: 3 nodes restarted")
+        fleet.operate("cluster", "raise-level", "--unreleased", "--reason", "upgraded", says="level 3")
+        fleet.wait_healthy()
+        fleet.operate(*RESTART, says="done: 3 nodes restarted")
+    fleet.nodes[1].install(fleet.release / "node/holdfastd")
+    fleet.operate(*RESTART, code=1, says="does not support the cluster's feature level 3")
+    return load.verify()
+
+
+def prepare(fleet, options):
+    name = options.release
+    fleet.release = name and (released.programs(name) if name in released.RELEASES else pathlib.Path(name).resolve())
+    fleet.form(release=fleet.release)
+    for number, node in fleet.nodes.items():
+        (fleet.home / host(number)).symlink_to(node.directory)
+    if fleet.release:
+        return (a_release_is_upgraded,)
+    return (mistakes_stop_the_run_before_any_drain, an_interrupted_upgrade_resumes_and_excludes_a_second_operator,
+            a_dead_node_is_replaced)
+
+
+if __name__ == "__main__":
+    sys.exit(fleet_module.main(__doc__, prepare, "--release"))
