@@ -119,6 +119,20 @@ def transfer(cluster: chaos_world.Cluster, name: str, mbit: int, size: int) -> T
     return Transfer(large, small, (bytes_sent(cluster.links.host(1)) - before) / FOLLOWERS / len(content))
 
 
+def transfers(cluster: chaos_world.Cluster, options: argparse.Namespace) -> Iterator[tuple[int, int, Transfer]]:
+    for round_trip in options.round_trip:
+        with contextlib.ExitStack() as delay:
+            if round_trip > 1:
+                delay.enter_context(delay_line.between(cluster.links, NUMBERS, round_trip / 2000))
+                # New connections: for ten seconds, BBR would size the old ones' windows for the old round trip.
+                for node in cluster.nodes:
+                    node.kill()
+                cluster.start()
+                cluster.wait_spread()
+            for turn, mbit in enumerate(options.mbit):
+                yield round_trip, mbit, transfer(cluster, f"large-{turn}-{round_trip}", mbit, options.bytes)
+
+
 def run(options: argparse.Namespace, machine: str) -> int:
     if not netns.inside():
         why = netns.impossible()
@@ -127,11 +141,7 @@ def run(options: argparse.Namespace, machine: str) -> int:
     print(f"{machine}\n\nMbit/s  round trip  reply  seconds  uplink needs  copies  small: refused  slowest", flush=True)
     refused = 0
     with three_nodes() as cluster:
-        for round_trip, mbit in itertools.product(options.round_trip, options.mbit):
-            with contextlib.ExitStack() as delay:
-                if round_trip > 1:
-                    delay.enter_context(delay_line.between(cluster.links, NUMBERS, round_trip / 2000))
-                result = transfer(cluster, f"large-{mbit}-{round_trip}", mbit, options.bytes)
+        for round_trip, mbit, result in transfers(cluster, options):
             small_refused = sum(not one.reply.startswith("250") for one in result.small)
             refused += small_refused + (not result.large.reply.startswith("250"))
             needed = options.bytes * FOLLOWERS * 8 / (mbit * 1e6)
