@@ -175,6 +175,8 @@ std::shared_ptr<grpc::Channel> GrpcCredentials::Connect(const GrpcTransportOptio
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, WholeMilliseconds(options.connect_timeout));
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, WholeMilliseconds(options.backoff_min));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, WholeMilliseconds(options.backoff_max));
+  // A restarted container has a new address, which gRPC would look up only after 30 s.
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000);
   arguments.SetMaxReceiveMessageSize(ReceiveBytesMax(options));
   arguments.SetMaxSendMessageSize(ReceiveBytesMax(options));
   return grpc::CreateCustomChannel(address, client_, arguments);
