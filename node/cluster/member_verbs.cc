@@ -169,6 +169,12 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
     HOLDFAST_RETURN_IF_ERROR(
         MayRemove(node, voters, [this](NodeId other) { return IsAlive(other); }));
   }
+  if (votes && std::ranges::all_of(status.nodes(), [node](const admin::ClusterNode& other) {
+        return other.node_id() == node.value() || other.store_only();
+      })) {
+    return absl::FailedPreconditionError(
+        "all other nodes are store-only, so none would accept mail");
+  }
   if (IsReplacing(node, rows)) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "node {} is currently replacing node {}: wait for that to finish, or replace "

@@ -1,9 +1,13 @@
 #include "node/maintenance/maintenance_service.h"
 
+#include <absl/strings/numbers.h>
+#include <absl/strings/strip.h>
+
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "base/log.h"
@@ -30,6 +34,11 @@ constexpr std::chrono::milliseconds kMaintenancePoll(50);
 absl::StatusOr<std::string> ContentOf(const std::string& path, FileText file) {
   if (file.problems.empty()) return std::move(file.text);
   return absl::FailedPreconditionError(file.problems.front().ToString(path));
+}
+
+auto MembershipOf(const NodeSettings& node) {
+  return std::tie(node.node_id, node.data_dir, node.timing.tick, node.timing.heartbeat,
+                  node.timing.election_min);
 }
 
 class MaintenanceService final : public admin::Maintenance::Service {
@@ -97,7 +106,34 @@ class MaintenanceService final : public admin::Maintenance::Service {
 
   absl::Status WouldStart(const std::string& version) const {
     HOLDFAST_RETURN_IF_ERROR(CheckSupervised());
-    return CheckInstalledProgram(version, parts_.config_file, parts_.level.agreed());
+    HOLDFAST_RETURN_IF_ERROR(
+        CheckInstalledProgram(version, parts_.config_file, parts_.level.agreed()));
+    if (parts_.config_file.empty()) return absl::OkStatus();
+    // A file with fields of a later version cannot be compared.
+    const auto next =
+        ReadNodeConfig(ReadConfigFile(parts_.config_file).text, {.check_files = false});
+    if (!next.ok() || MembershipOf(next.settings) == MembershipOf(parts_.settings)) {
+      return absl::OkStatus();
+    }
+    return absl::FailedPreconditionError(
+        "the node file changes node_id, data_dir or a Raft timer, so the node could not rejoin");
+  }
+
+  // A removed node's certificate still administers until it is revoked, as in earlier releases. It
+  // must not obtain a secrets key that was rotated since.
+  absl::Status CheckNotRemoved(const AdminCall& call) const {
+    absl::string_view name = call.actor;
+    uint64_t id = 0;
+    if (!absl::ConsumePrefix(&name, "tls:node_") || !absl::SimpleAtoi(name, &id)) {
+      return absl::OkStatus();
+    }
+    admin::ClusterStatusResponse cluster;
+    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+    if (id >= cluster.next_node_id() ||
+        std::ranges::count(cluster.nodes(), id, &admin::ClusterNode::node_id) > 0) {
+      return absl::OkStatus();
+    }
+    return absl::PermissionDeniedError(format("permission denied: node {} is not a member", id));
   }
 
   absl::Status CheckOthers() const {
@@ -157,6 +193,7 @@ class MaintenanceService final : public admin::Maintenance::Service {
   absl::Status ReadFiles(const AdminCall& call, admin::NodeFilesResponse* files) {
     const std::string& config = parts_.config_file;
     if (config.empty()) return absl::FailedPreconditionError("this node has no node file");
+    HOLDFAST_RETURN_IF_ERROR(CheckNotRemoved(call));
     HOLDFAST_RETURN_IF_ERROR(Audit(call, "node files", ""));
     HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_node_file(),
                               ContentOf(config, ReadConfigFile(config)));

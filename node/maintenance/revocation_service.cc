@@ -44,7 +44,10 @@ class RevocationService final : public admin::Revocations::Service {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::string_view given = Trimmed(request.name());
     if (given.starts_with("tls:")) given.remove_prefix(4);  // Copied from the audit log.
-    if (given.empty()) return absl::InvalidArgumentError("the certificate's name is missing");
+    if (given.empty() || given.ends_with(".bundle") || given.ends_with(".pem")) {
+      return absl::InvalidArgumentError(
+          "expected the certificate's name, such as ops1, not a file");
+    }
     RecordEdit edit = records_.EditOf(kRevocationKind, RevocationName(given));
     if (absl::AsciiStrToLower(call.actor) == "tls:" + edit.name) {
       return absl::FailedPreconditionError(

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <csignal>
 #include <filesystem>
 #include <memory>
@@ -21,9 +22,6 @@
 
 namespace holdfast::cli {
 namespace {
-
-// For the certificate that is used before the slot has an id. No member has it.
-constexpr uint64_t kEnrollingNodeId = UINT32_MAX;
 
 struct EnrollRequest {
   std::string slot;
@@ -128,7 +126,7 @@ class Enroller {
     return NewNodeCertificate(authority_, names, validity);
   }
 
-  absl::StatusOr<Enrollment> Recall() const {
+  absl::StatusOr<Enrollment> Recall() {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string pem, EnrollInput(Own("node.pem")));
     HOLDFAST_ASSIGN_OR_RETURN(const admin::CertificateList held,
                               ReadCertificates(pem, SystemClock().Now()));
@@ -148,6 +146,16 @@ class Enroller {
     }
     HOLDFAST_ASSIGN_OR_RETURN(const config::NodeConfig before,
                               ParseNodeFile(Own("node.textproto")));
+    const auto is_listed = [this](const config::Peer& peer) {
+      const size_t slot = peer.node_id() - 1;
+      return slot < slots_.hosts.size() && peer.address() == slots_.AddressOf(slot);
+    };
+    const auto& peers = before.cluster().peers();
+    const bool same_slots = static_cast<size_t>(peers.size()) + 1 == slots_.hosts.size() &&
+                            std::ranges::all_of(peers, is_listed);
+    // --peers was corrected before the cluster could form.
+    if (!same_slots && !before.cluster().join() && !FileExists(volume_ / "store"))
+      return AskSlots();
     return Enrollment{before.node_id(), before.cluster(), std::nullopt};
   }
 
@@ -158,7 +166,11 @@ class Enroller {
                  "cluster. Nothing was changed",
                  request_.volume));
     }
-    HOLDFAST_ASSIGN_OR_RETURN(const KeyedCertificate own, Issue(kEnrollingNodeId));
+    return AskSlots();
+  }
+
+  absl::StatusOr<Enrollment> AskSlots() {
+    HOLDFAST_ASSIGN_OR_RETURN(const KeyedCertificate own, Issue(kTransientNodeId));
     HOLDFAST_RETURN_IF_ERROR(MakeDirectory(volume_ / "enrollment"));
     std::string said;
     absl::StatusOr<Enrollment> plan =
@@ -208,7 +220,7 @@ void AddEnroll(CLI::App& app, Session& session) {
   const auto request = std::make_shared<EnrollRequest>();
   verb->add_option("--slot", request->slot, "this slot: one of --peers, or its first label")
       ->required();
-  verb->add_option("--peers", request->peers, "DNS names of all slots, in the same order on each")
+  verb->add_option("--peers", request->peers, "DNS names of all slots, including this one")
       ->required()
       ->delimiter(',');
   verb->add_option("--ca", request->authority, "directory of ca.pem and ca.key")->required();

@@ -210,9 +210,10 @@ class Growth {
            (authority.empty() || session_.ReadFile(authority, &admin_authority_));
   }
 
-  // Only a node certificate may read the secrets key, so this call uses the new node's.
+  // Only a node certificate may read the secrets key, so one is issued for this call.
   bool FetchFiles() {
-    const absl::StatusOr<KeyedCertificate> made = CertificateOf(fresh_.front(), authority_);
+    const absl::StatusOr<KeyedCertificate> made =
+        CertificateOf({kTransientNodeId, fresh_.front().host}, authority_);
     admin::AdminBundle own;
     if (!session_.Check(made.status()) || !session_.ReadCredentials(&own)) return false;
     const absl::StatusOr<RemoteNode> node =
@@ -256,6 +257,12 @@ class Growth {
           absl::StatusCode::kInvalidArgument,
           "node id {} is in use: the new node needs an id that this cluster has never had",
           node.node_id);
+    }
+    if (node.store_only && std::ranges::all_of(cluster_.nodes(), [this](const auto& other) {
+          return other.node_id() == request_.replaces || other.store_only();
+        })) {
+      return absl::FailedPreconditionError(
+          "all nodes would be store-only, so none would accept mail");
     }
     if (is_member(request_.replaces) || IsAnnounced(node)) return absl::OkStatus();
     return MakeStatus(absl::StatusCode::kNotFound,

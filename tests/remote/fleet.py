@@ -106,8 +106,8 @@ class Fleet:
             node.spawn()
         self.wait_healthy()
 
-    def spawn(self, *arguments, **environment):
-        return subprocess.Popen([harness.find_binary("ops/cli/holdfast"), *map(str, arguments)], cwd=self.home,
+    def spawn(self, *arguments, enter=(), **environment):
+        return subprocess.Popen([*enter, harness.find_binary("ops/cli/holdfast"), *map(str, arguments)], cwd=self.home,
                                 env={**self.environment, **environment}, text=True, stdin=subprocess.DEVNULL,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 

@@ -14,6 +14,7 @@ import fleet as fleet_module  # It also finds ops/lib for the next ones.
 from fleet import Load, host
 
 import cases
+import grpc
 import harness
 import released
 from cases import expect, expect_equal
@@ -70,6 +71,8 @@ def mistakes_stop_the_run_before_any_drain(fleet):
     text = last.config.read_text()
     last.config.write_text(text + "wrong: 1\n")
     fleet.operate(*RESTART, code=1, says="refuses the node file")
+    last.config.write_text(text + 'timing { election_min: "900ms" }\n')
+    fleet.operate(*RESTART, code=1, says="could not rejoin")
     last.config.write_text(text)
     last.kill()
     fleet.operate(*RESTART, code=1, says="node 3")
@@ -129,6 +132,11 @@ def a_dead_node_is_replaced(fleet):
         fleet.wait_healthy()
         load.wait_for(10)
     fleet.operate("--address", host(4), "status", says="accepts mail")
+    keys = [(dead.directory / name).read_bytes() for name in ("ca.pem", "node2.key", "node2.pem")]
+    with grpc.secure_channel(f"{host(1)}:7027", grpc.ssl_channel_credentials(*keys),
+                             [("grpc.enable_http_proxy", 0)]) as channel:
+        call = channel.unary_unary("/holdfast.admin.Maintenance/NodeFiles").future(b"", timeout=20)
+        expect_equal(call.code(), grpc.StatusCode.PERMISSION_DENIED, "the removed node asks for the secrets key")
     listed = next(line for line in fleet.run("context", "list").splitlines() if line.startswith("ops1"))
     expect(host(4) in listed and host(2) not in listed, listed)
     return load.verify()

@@ -75,6 +75,10 @@ class RollingRestart {
   absl::Status Run(admin::RollingRestartReport* report) {
     HOLDFAST_RETURN_IF_ERROR(Prepare());
     const std::vector<uint64_t> pending = Pending();
+    for (const auto& [id, address] : addresses_) {
+      if (std::ranges::count(pending, id) > 0) continue;
+      say_(format("node {}: skipped, because it is done; --all includes it", id));
+    }
     // An interrupted run may not have watched its last node for long enough.
     if (pending.size() < addresses_.size() && (resumed_ || !pending.empty())) {
       HOLDFAST_RETURN_IF_ERROR(Settle());

@@ -14,6 +14,8 @@ inline constexpr const char* kAdminAuthorityFile = "admin-ca.pem";
 inline constexpr const char* kAdminAuthorityKeyFile = "admin-ca.key";
 inline constexpr int kAuthorityDays = 3650;
 inline constexpr int kNodeDays = 730;
+// For a certificate that the holder of the CA uses for admin calls. No member has this id.
+inline constexpr uint64_t kTransientNodeId = UINT32_MAX;
 
 inline Validity FromNow(int days) {
   const absl::Time now = SystemClock().Now();

@@ -93,7 +93,9 @@ absl::StatusOr<Slots> ReadSlots(const std::string& slot, const std::vector<std::
   }
   Slots slots;
   size_t matches = 0;
-  for (const std::string& peer : peers) {
+  std::vector<std::string> sorted = peers;
+  std::ranges::sort(sorted, {}, SlotName);
+  for (const std::string& peer : sorted) {
     const std::string host = SlotName(peer);
     if (host.empty() || host.find_first_of(":= /") != std::string::npos) {
       return absl::InvalidArgumentError(format("--peers: `{}` is not a host name", peer));

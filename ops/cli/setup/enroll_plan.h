@@ -17,7 +17,7 @@
 namespace holdfast::cli {
 
 struct Slots {
-  std::vector<std::string> hosts;  // In the same order on all slots.
+  std::vector<std::string> hosts;  // Sorted, so that all slots derive the same ids.
   size_t own = 0;
   uint16_t cluster_port = 7026;
 

@@ -35,7 +35,7 @@ class EnrollPlanTest : public testing::Test {
   }
 
   absl::StatusOr<Enrollment> Decide(const Answer& a, const Answer& c) const {
-    return PlanEnrollment(ReadSlots("B", {"a.mx", " b.MX.", "c.mx"}).value(), {a, down_, c});
+    return PlanEnrollment(ReadSlots("B", {" b.MX.", "C.mx", "a.mx"}).value(), {a, down_, c});
   }
 
   const Answer down_ = absl::UnavailableError("refused");

@@ -74,10 +74,11 @@ std::vector<std::string> ForgetTheMachine(config::NodeConfig& node) {
   ForgetAddresses(node);
   if (node.has_tls()) left_out.emplace_back("tls, which needs a certificate for this host");
   node.clear_tls();
-  if (node.admin().tcp().has_tls()) {
+  if (node.admin().tcp().has_tls() && !node.admin().tcp().has_admin_authority_file()) {
     left_out.emplace_back("admin.tcp");
     node.mutable_admin()->clear_tcp();
   } else if (node.admin().has_tcp()) {
+    node.mutable_admin()->mutable_tcp()->clear_tls();  // It defaults to the cluster's.
     node.mutable_admin()->mutable_tcp()->set_address(OnAnyMachine(node.admin().tcp().address()));
   }
   if (node.admin().ByteSizeLong() == 0) node.clear_admin();
