@@ -11,7 +11,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
-from typing import Any, Protocol
+from typing import Any, Protocol, Self
 
 import cases
 import cluster
@@ -93,7 +93,7 @@ class Signing(Holdfast):
                  f'resolver {{ forwarders: "127.0.0.1:{self._dns.port}" }}\n')
         super().__init__(count, dataclasses.replace(options, node_extra=extra), ", signing")
 
-    def __enter__(self) -> "Signing":
+    def __enter__(self) -> Self:
         subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", self._secrets],
                        check=True, stdout=subprocess.DEVNULL)
         with contextlib.ExitStack() as started:
