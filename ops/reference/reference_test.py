@@ -18,7 +18,9 @@ PROTO = """\
 syntax = "proto3";
 service Mail {
   // Follows <all> of it.
-  rpc Follow(Empty) returns (stream Item);
+  rpc Follow(Empty) returns (stream Item) {
+    option (role) = VIEWER;
+  }
 }
 message Empty {}
 message Item {
@@ -71,12 +73,12 @@ def text_renders_as_written() -> None:
 
 def api_page_has_methods_fields_and_nested_types() -> None:
     text = api_page.render({"mail.proto": PROTO})
-    for row in ("| `Follow` | [Empty](#empty) | stream [Item](#item) | Follows \\<all> of it. |",
+    for row in ("| `Follow` | [Empty](#empty) | stream [Item](#item) | viewer | Follows \\<all> of it. |",
                 "| `id` | string | Part of the oneof `key`. |", "| `states` | repeated [Item.State](#itemstate) |",
                 "| `NEW` |", "About mail."):
         expect(row in text, f"{row} is missing:\n{text}")
     error = error_of(lambda: api_page.read("mail.proto", PROTO.replace("= 2;", "= 2 [packed = true];")))
-    expect(error.startswith("mail.proto:15: cannot parse"), error)
+    expect(error.startswith("mail.proto:17: cannot parse"), error)
 
 
 def log_calls_give_names_levels_and_fields() -> None:
