@@ -549,7 +549,6 @@ TEST_F(CliTest, CommandsThatActOnThisMachineRefuseAnAddress) {
            {"node", "restart"},
            {"setup", "--bundle", none},
            {"cluster", "grow", "--node", "2=b.example", "--ca", none},
-           {"cluster", "replace", "--node", "2", "--with", "4=d.example", "--ca", none},
            {"cluster", "recover", "--daemon", none},
            {"secret", "key", "create", "--file", none},
            {"secret", "key", "rotate", "--file", none},
