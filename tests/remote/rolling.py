@@ -6,6 +6,7 @@
 import contextlib
 import pathlib
 import shutil
+import smtplib
 import subprocess
 import sys
 import threading
@@ -110,6 +111,22 @@ def an_interrupted_upgrade_resumes_and_excludes_a_second_operator(fleet):
     return load.verify()
 
 
+def a_lost_answer_is_an_unknown_outcome(fleet):
+    before = drains(fleet)
+    with contextlib.closing(smtplib.SMTP(host(1), local_hostname="client.test")) as client:
+        client.ehlo()
+        client.mail("a@b.test")
+        client.rcpt("user@one.test")
+        client.docmd("DATA")  # The drain waits for this transaction.
+        run = fleet.spawn("--context", "ops1", *RESTART, "--all")
+        cases.wait_until(lambda: drains(fleet) != before, 60, "node 1 drains")
+        fleet.nodes[1].kill()
+    output = run.communicate(timeout=120)[0]
+    fleet.nodes[1].start()
+    fleet.wait_healthy()
+    expect(run.returncode == 1 and "the outcome is unknown" in output, output)
+
+
 def a_dead_node_is_replaced(fleet):
     fleet.operate("user", "add", "shop", "--senders", "@shop.test")  # A node is then ready only with the secrets key.
     dead = fleet.nodes.pop(2)
@@ -173,7 +190,7 @@ def prepare(fleet, options):
     if fleet.release:
         return (a_release_is_upgraded,)
     return (mistakes_stop_the_run_before_any_drain, an_interrupted_upgrade_resumes_and_excludes_a_second_operator,
-            a_dead_node_is_replaced)
+            a_lost_answer_is_an_unknown_outcome, a_dead_node_is_replaced)
 
 
 if __name__ == "__main__":

@@ -214,7 +214,13 @@ class RollingRestart {
     request.set_token(lease_.token());
     request.set_deadline_seconds(options_.drain_seconds);
     request.set_reason(options_.reason.empty() ? plan_.job() : options_.reason);
-    return node.Call(&Maintenance::NodeRestart, request, kRestartCallSeconds).status();
+    absl::Status status =
+        node.Call(&Maintenance::NodeRestart, request, kRestartCallSeconds).status();
+    if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+        absl::IsCancelled(status)) {
+      return Annotate(status, "the outcome is unknown; the node may still restart");
+    }
+    return status;
   }
 
   absl::Status RestartNode(uint64_t id) {
