@@ -14,10 +14,23 @@
 namespace holdfast::node {
 namespace {
 
-// Filters write addresses with or without angle brackets.
+// Filters write addresses with or without angle brackets, and some with a display name.
 std::string_view WithoutAngleBrackets(std::string_view address) {
-  if (!address.starts_with('<') || !address.ends_with('>')) return address;
-  return address.substr(1, address.size() - 2);
+  const size_t open = address.find('<');
+  if (open == std::string_view::npos || !address.ends_with('>')) return address;
+  return address.substr(open + 1, address.size() - open - 2);
+}
+
+// Each ESMTP parameter with a space in front. They are parsed singly, so that an unknown or invalid
+// one can be ignored, as in Postfix.
+std::vector<std::string> ParametersOfChange(const smtp::MilterChange& change) {
+  std::vector<std::string> words;
+  for (std::string_view rest = change.value; !rest.empty();) {
+    const std::string_view word = rest.substr(0, rest.find(' '));
+    rest.remove_prefix(std::min(rest.size(), word.size() + 1));
+    if (!word.empty()) words.push_back(format(" {}", word));
+  }
+  return words;
 }
 
 std::optional<smtp::Path> PathOfChange(const smtp::MilterChange& change, bool smtputf8) {
@@ -32,10 +45,7 @@ std::optional<smtp::Path> PathOfChange(const smtp::MilterChange& change, bool sm
 
 bool AddFilterRecipient(const smtp::MilterChange& change, smtp::Envelope& envelope) {
   const std::optional<smtp::Path> path = PathOfChange(change, envelope.smtputf8);
-  smtp::RcptParameters parameters;
-  const smtp::ParameterResult result =
-      smtp::ParseRcptParameters(format(" {}", change.value), envelope.smtputf8, parameters);
-  if (!path || result.error != smtp::ParameterError::kNone) return false;
+  if (!path) return false;
   const auto is_same = [&path](const smtp::EnvelopeRecipient& one) {
     return one.local_part == path->local_part && one.destination == path->domain_key;
   };
@@ -45,25 +55,32 @@ bool AddFilterRecipient(const smtp::MilterChange& change, smtp::Envelope& envelo
   recipient.local_part = path->local_part;
   recipient.domain = path->domain;
   recipient.destination = path->domain_key;
-  recipient.notify = parameters.notify.value_or(smtp::NotifySet{.never = true});
-  recipient.orcpt = parameters.orcpt;
+  recipient.notify = smtp::NotifySet{.never = true};
+  for (const std::string& word : ParametersOfChange(change)) {
+    smtp::RcptParameters given;
+    const smtp::ParameterResult result = smtp::ParseRcptParameters(word, envelope.smtputf8, given);
+    if (result.error != smtp::ParameterError::kNone) continue;
+    if (given.notify) recipient.notify = given.notify;
+    if (given.orcpt) recipient.orcpt = given.orcpt;
+  }
   return true;
 }
 
 bool ChangeFilterSender(const smtp::MilterChange& change, smtp::Envelope& envelope) {
   const std::optional<smtp::Path> path = PathOfChange(change, envelope.smtputf8);
-  smtp::MailParameters parameters;
-  const smtp::ParameterResult result =
-      smtp::ParseMailParameters(format(" {}", change.value), parameters);
-  if (!path || result.error != smtp::ParameterError::kNone) return false;
+  if (!path) return false;
   // The SPF result is about the old sender, and must not allow a DSN to the new one.
   if (!envelope.sender_spf.empty() && path->mailbox() != envelope.reverse_path) {
     envelope.sender_spf = "none";
   }
   envelope.reverse_path = path->mailbox();
   envelope.reverse_path_key = path->domain_key;
-  if (parameters.ret) envelope.ret = parameters.ret;
-  if (parameters.envid) envelope.envid = parameters.envid;
+  for (const std::string& word : ParametersOfChange(change)) {
+    smtp::MailParameters given;
+    if (smtp::ParseMailParameters(word, given).error != smtp::ParameterError::kNone) continue;
+    if (given.ret) envelope.ret = given.ret;
+    if (given.envid) envelope.envid = given.envid;
+  }
   return true;
 }
 
@@ -82,8 +99,7 @@ absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
       });
     }
     if (valid) continue;
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "it sent an invalid address or invalid parameters for `{}`",
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "it sent an invalid address `{}`",
                       smtp::Printable(change.name, 100));
   }
   return envelope;

@@ -13,7 +13,7 @@ namespace holdfast::node {
 
 // Ignores other changes. An added recipient gets NOTIFY=NEVER unless the filter says otherwise,
 // because the sender did not ask for that copy. Deleting an address deletes all targets of its
-// alias. kInvalidArgument: an address or a parameter is invalid.
+// alias. kInvalidArgument: an address is invalid.
 absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
                                                  const std::vector<smtp::MilterChange>& changes);
 

@@ -42,6 +42,19 @@ TEST(EnvelopeChangesTest, ANewSenderDoesNotInheritTheSpfResult) {
   EXPECT_EQ(changed->sender_spf, "none");
 }
 
+TEST(EnvelopeChangesTest, DisplayNamesAndInvalidParametersAreIgnored) {
+  const absl::StatusOr<smtp::Envelope> changed = WithMilterChanges(
+      EnvelopeWithAlias(),
+      {{ChangeKind::kChangeSender, 0, "Ben <b@new.example>", "XVERP RET=HDRS"},
+       {ChangeKind::kAddRecipient, 0, "Zoe <z@to.example>", "ORCPT=z NOTIFY=DELAY"}});
+  ASSERT_TRUE(changed.ok());
+  EXPECT_EQ(changed->reverse_path, "b@new.example");
+  EXPECT_EQ(changed->ret, smtp::DsnReturn::kHeaders);
+  EXPECT_EQ(changed->recipients.back().mailbox, "z@to.example");
+  EXPECT_EQ(changed->recipients.back().notify, smtp::NotifySet{.delay = true});
+  EXPECT_FALSE(changed->recipients.back().orcpt);
+}
+
 TEST(EnvelopeChangesTest, InvalidAddressesAreRefused) {
   for (const char* address : {"", "<>", "local", "a@b.example> x", "a@b.example\r\nDATA"}) {
     EXPECT_FALSE(

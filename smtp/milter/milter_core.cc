@@ -48,20 +48,20 @@ const MilterStageRule& RuleOf(MilterStage stage) {
 struct MilterChangeRule {
   char type;
   MilterChange::Kind kind;
-  uint32_t actions;  // The filter must have negotiated one of them.
   bool has_index;
   bool is_header;
 };
 
+// Postfix and Sendmail make these changes even if the filter did not negotiate them.
 constexpr std::array<MilterChangeRule, 8> kMilterChangeRules = {{
-    {'h', MilterChange::Kind::kAddHeader, 0x01, false, true},
-    {'i', MilterChange::Kind::kInsertHeader, 0x01, true, true},
-    {'m', MilterChange::Kind::kChangeHeader, 0x10, true, true},
-    {'+', MilterChange::Kind::kAddRecipient, 0x84, false, false},
-    {'2', MilterChange::Kind::kAddRecipient, 0x80, false, false},
-    {'-', MilterChange::Kind::kDeleteRecipient, 0x08, false, false},
-    {'e', MilterChange::Kind::kChangeSender, 0x40, false, false},
-    {'q', MilterChange::Kind::kQuarantine, 0x20, false, false},
+    {'h', MilterChange::Kind::kAddHeader, false, true},
+    {'i', MilterChange::Kind::kInsertHeader, true, true},
+    {'m', MilterChange::Kind::kChangeHeader, true, true},
+    {'+', MilterChange::Kind::kAddRecipient, false, false},
+    {'2', MilterChange::Kind::kAddRecipient, false, false},
+    {'-', MilterChange::Kind::kDeleteRecipient, false, false},
+    {'e', MilterChange::Kind::kChangeSender, false, false},
+    {'q', MilterChange::Kind::kQuarantine, false, false},
 }};
 
 absl::Status BadMilterPacket(std::string_view what, char type) {
@@ -70,14 +70,15 @@ absl::Status BadMilterPacket(std::string_view what, char type) {
 }
 
 // Filters fold with LF. As in Postfix, a line that does not begin with a blank gets a tab, so that
-// it cannot become a field of its own. An empty line would end the header, and is refused.
+// it cannot become a field of its own. An empty line would end the header, and is dropped.
 std::optional<std::string> FoldedMilterValue(std::string_view value) {
   std::string folded;
   for (bool first = true; !value.empty(); first = false) {
     std::string_view line = value.substr(0, value.find('\n'));
     value.remove_prefix(std::min(value.size(), line.size() + 1));
     if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.find('\r') != std::string_view::npos || (line.empty() && !first)) return std::nullopt;
+    if (line.find('\r') != std::string_view::npos) return std::nullopt;
+    if (line.empty()) continue;
     if (!first) folded.append(IsBlank(line.front()) ? "\r\n" : "\r\n\t");
     folded.append(line);
   }
@@ -242,7 +243,6 @@ absl::Status MilterCore::OnVerdict(const MilterPacket& packet) {
       if (in_message_) verdict_.kind = Kind::kDiscard;
       break;
     case 's':
-      if (stage_ == MilterStage::kEndOfMessage) return BadMilterPacket("an unexpected", 's');
       if (stage_ == MilterStage::kBody) verdict_.kind = Kind::kSkip;
       break;
     case 'r':
@@ -267,7 +267,6 @@ absl::Status MilterCore::OnChange(const MilterPacket& packet) {
       std::find_if(kMilterChangeRules.begin(), kMilterChangeRules.end(),
                    [&packet](const MilterChangeRule& one) { return one.type == packet.type; });
   if (rule == kMilterChangeRules.end()) return BadMilterPacket("an unexpected", packet.type);
-  if ((actions_ & rule->actions) == 0) return BadMilterPacket("an unnegotiated", packet.type);
   change_bytes_ += packet.payload.size();
   if (changes_.size() >= limits_.changes_max || change_bytes_ > limits_.change_bytes_max) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,

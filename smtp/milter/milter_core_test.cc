@@ -110,7 +110,7 @@ TEST(MilterCoreTest, ARefusalKeepsTheFiltersWords) {
 TEST(MilterCoreTest, HeaderValuesAreFoldedWithCrlf) {
   MilterCore core = NegotiatedCore();
   const std::string answer =
-      PacketOf('h', "X\0a\n b\r\nTo: c\n\0"s) + PacketOf('m', "\0\0\0\0Y\0\0"s) + PacketOf('c');
+      PacketOf('h', "X\0a\n b\r\n\nTo: c\n\n\0"s) + PacketOf('m', "\0\0\0\0Y\0\0"s) + PacketOf('c');
   ASSERT_TRUE(AnswerAt(core, MilterStage::kEndOfMessage, answer).ok());
   const std::vector<MilterChange> changes = core.TakeChanges();
   ASSERT_EQ(changes.size(), 2U);
@@ -141,13 +141,11 @@ TEST(MilterCoreTest, InvalidAnswersAreFailures) {
   const std::vector<std::string> answers = {"\0\0\0\0"s,
                                             "\0\x10\0\0h"s,
                                             PacketOf('a', "x"),
-                                            PacketOf('s'),
                                             PacketOf('f'),
                                             PacketOf('h', "X\0"s),
                                             PacketOf('h', "\0y\0"s),
                                             PacketOf('h', "X:\0y\0"s),
                                             PacketOf('h', "X Y\0y\0"s),
-                                            PacketOf('h', "X\0a\n\nb\0"s),
                                             PacketOf('h', "X\0a\rb\0"s),
                                             PacketOf('i', "\0\0"s),
                                             PacketOf('b', "\0"s),
@@ -161,11 +159,23 @@ TEST(MilterCoreTest, InvalidAnswersAreFailures) {
   }
 }
 
-TEST(MilterCoreTest, ChangesMustBeNegotiatedAndComeAtTheEnd) {
+TEST(MilterCoreTest, ChangesMustComeAtTheEnd) {
   MilterCore early = NegotiatedCore();
   EXPECT_FALSE(AnswerAt(early, MilterStage::kHeader, PacketOf('h', "X\0y\0"s)).ok());
-  MilterCore unnegotiated = NegotiatedCore(OfferOf(6, 0x02, 0));
-  EXPECT_FALSE(AnswerAt(unnegotiated, MilterStage::kEndOfMessage, PacketOf('h', "X\0y\0"s)).ok());
+}
+
+TEST(MilterCoreTest, OnlyANewBodyMustBeNegotiated) {
+  MilterCore core = NegotiatedCore(OfferOf(6, 0, 0));
+  ASSERT_TRUE(AnswerAt(core, MilterStage::kEndOfMessage, PacketOf('h', "X\0y\0"s)).ok());
+  EXPECT_EQ(core.TakeChanges().size(), 1U);
+  EXPECT_FALSE(core.Feed(PacketOf('b', "new")).ok());
+}
+
+TEST(MilterCoreTest, SkipAtTheEndOfTheMessageMeansContinue) {
+  MilterCore core = NegotiatedCore();
+  ASSERT_TRUE(AnswerAt(core, MilterStage::kEndOfMessage, PacketOf('s')).ok());
+  EXPECT_TRUE(core.idle());
+  EXPECT_EQ(core.verdict().kind, Answer::kContinue);
 }
 
 }  // namespace

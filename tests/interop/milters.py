@@ -332,7 +332,7 @@ def faulty_milter():
 def failures_never_accept(world):
     with faulty_milter() as (server, address):
         for timeout, answers in (("1m", (("packet of 4294967294 bytes", b"\xff\xff\xff\xffh"),
-                                         ("invalid header field", packet(b"h", b"X\0a\n\nbody\0") + packet(b"a")),
+                                         ("invalid header field", packet(b"h", b"X\0a\rbody\0") + packet(b"a")),
                                          ("invalid address", packet(b"+", b"<a b@one.test>\0") + packet(b"a")),
                                          ("is not an SMTP refusal", packet(b"y", b"250 2.0.0 Fine\0")))),
                                  ("500ms", (("timed out", b""), ("timed out", packet(b"p"))))):
