@@ -43,7 +43,24 @@ std::optional<smtp::Path> PathOfChange(const smtp::MilterChange& change, bool sm
   return std::move(result.path);
 }
 
-bool AddFilterRecipient(const smtp::MilterChange& change, smtp::Envelope& envelope) {
+bool DeletesRecipient(const smtp::MilterChange& change, const smtp::EnvelopeRecipient& recipient) {
+  return change.kind == smtp::MilterChange::Kind::kDeleteRecipient &&
+         recipient.mailbox == WithoutAngleBrackets(change.name);
+}
+
+// Whether the filter deletes a recipient whose failure the sender would have been told.
+bool DeletesNotifyingRecipient(const std::vector<smtp::MilterChange>& changes,
+                               const smtp::Envelope& envelope) {
+  for (const smtp::MilterChange& change : changes) {
+    for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
+      if (DeletesRecipient(change, one) && (!one.notify || one.notify->failure)) return true;
+    }
+  }
+  return false;
+}
+
+bool AddFilterRecipient(const smtp::MilterChange& change, bool redirects,
+                        smtp::Envelope& envelope) {
   const std::optional<smtp::Path> path = PathOfChange(change, envelope.smtputf8);
   if (!path) return false;
   const auto is_same = [&path](const smtp::EnvelopeRecipient& one) {
@@ -55,7 +72,7 @@ bool AddFilterRecipient(const smtp::MilterChange& change, smtp::Envelope& envelo
   recipient.local_part = path->local_part;
   recipient.domain = path->domain;
   recipient.destination = path->domain_key;
-  recipient.notify = smtp::NotifySet{.never = true};
+  if (!redirects) recipient.notify = smtp::NotifySet{.never = true};
   for (const std::string& word : ParametersOfChange(change)) {
     smtp::RcptParameters given;
     const smtp::ParameterResult result = smtp::ParseRcptParameters(word, envelope.smtputf8, given);
@@ -89,13 +106,14 @@ bool ChangeFilterSender(const smtp::MilterChange& change, smtp::Envelope& envelo
 absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
                                                  const std::vector<smtp::MilterChange>& changes) {
   using Kind = smtp::MilterChange::Kind;
+  const bool redirects = DeletesNotifyingRecipient(changes, envelope);
   for (const smtp::MilterChange& change : changes) {
     bool valid = true;
-    if (change.kind == Kind::kAddRecipient) valid = AddFilterRecipient(change, envelope);
+    if (change.kind == Kind::kAddRecipient) valid = AddFilterRecipient(change, redirects, envelope);
     if (change.kind == Kind::kChangeSender) valid = ChangeFilterSender(change, envelope);
     if (change.kind == Kind::kDeleteRecipient) {
       std::erase_if(envelope.recipients, [&change](const smtp::EnvelopeRecipient& one) {
-        return one.mailbox == WithoutAngleBrackets(change.name);
+        return DeletesRecipient(change, one);
       });
     }
     if (valid) continue;

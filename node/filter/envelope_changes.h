@@ -12,8 +12,8 @@
 namespace holdfast::node {
 
 // Ignores other changes. An added recipient gets NOTIFY=NEVER unless the filter says otherwise,
-// because the sender did not ask for that copy. Deleting an address deletes all targets of its
-// alias. kInvalidArgument: an address is invalid.
+// because the sender did not ask for that copy. One that replaces a deleted recipient can bounce.
+// Deleting an address deletes all targets of its alias. kInvalidArgument: an address is invalid.
 absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
                                                  const std::vector<smtp::MilterChange>& changes);
 

@@ -55,6 +55,17 @@ TEST(EnvelopeChangesTest, DisplayNamesAndInvalidParametersAreIgnored) {
   EXPECT_FALSE(changed->recipients.back().orcpt);
 }
 
+TEST(EnvelopeChangesTest, ARedirectedMessageCanBounceUnlessTheSenderDeclinedThat) {
+  const std::vector<smtp::MilterChange> redirect = {
+      {ChangeKind::kAddRecipient, 0, "z@to.example", ""},
+      {ChangeKind::kDeleteRecipient, 0, "all@to.example", ""}};
+  smtp::Envelope envelope = EnvelopeWithAlias();
+  EXPECT_FALSE(WithMilterChanges(envelope, redirect)->recipients.at(0).notify);
+  const smtp::NotifySet never{.never = true};
+  for (smtp::EnvelopeRecipient& one : envelope.recipients) one.notify = never;
+  EXPECT_EQ(WithMilterChanges(envelope, redirect)->recipients.at(0).notify, never);
+}
+
 TEST(EnvelopeChangesTest, InvalidAddressesAreRefused) {
   for (const char* address : {"", "<>", "local", "a@b.example> x", "a@b.example\r\nDATA"}) {
     EXPECT_FALSE(
