@@ -30,6 +30,13 @@ size_t BytesOf(const Path& to, const std::optional<std::string>& orcpt) {
          (orcpt ? orcpt->size() : 0) + kFramingBytes;
 }
 
+std::optional<NotifySet> WithoutSuccess(std::optional<NotifySet> notify) {
+  if (!notify) return notify;
+  notify->success = false;
+  notify->never = !notify->failure && !notify->delay;
+  return notify;
+}
+
 }  // namespace
 
 void SessionCore::OnMail(std::string_view arguments) {
@@ -189,6 +196,7 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path>
       (accepted > 0 && accepted + targets.size() > options_.limits.recipients_max)) {
     return RefuseTooMany(rcpt.recipient);
   }
+  std::optional<NotifySet> notify = rcpt.parameters.notify;
   for (const Path& to : targets) {
     if (!transaction_->known.insert(to.local_part + "@" + to.domain_key).second) continue;
     EnvelopeRecipient& recipient = transaction_->recipients.emplace_back();
@@ -196,7 +204,8 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path>
     recipient.local_part = to.local_part;
     recipient.domain = to.domain;
     recipient.destination = to.domain_key;
-    recipient.notify = rcpt.parameters.notify;
+    recipient.notify = notify;
+    notify = WithoutSuccess(notify);  // RFC 3461 5.2.7.3: one success DSN for an alias.
     recipient.orcpt = orcpt;
     transaction_->envelope_bytes += BytesOf(to, orcpt);
   }
