@@ -51,6 +51,7 @@ class SenderSpfCheck final : public smtp::SessionCheck {
     query.domain = from.domain_key;
     query.sender = format("{}@{}", from.local_part, from.domain_key);
     query.helo = question.client.ehlo_name;
+    query.strict = false;
     // A load balancer's address says nothing about the client, and a literal has no record.
     const bool checkable = !question.client.unnamed && !from.domain_key.starts_with('[');
     verdict_ = dns_.Start<smtp::SpfVerdict>(

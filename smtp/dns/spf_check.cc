@@ -124,7 +124,10 @@ absl::Status Run::Count(const DnsAnswer<Record>& answer, std::string_view name) 
 Run::Match Run::HasAddress(const std::string& name, const SpfTerm& term) {
   const AddressAnswer* const answer = dns_.Addresses(name, query_.client);
   if (answer == nullptr) return false;
-  HOLDFAST_RETURN_IF_ERROR(Count(*answer, name));
+  if (Failed(answer->status)) return NoAnswer(name);
+  if (query_.strict || term.kind == SpfTerm::Kind::kA) {
+    HOLDFAST_RETURN_IF_ERROR(Count(*answer, name));
+  }
   const int bits = query_.client.is_v4() ? term.bits4 : term.bits6;
   return std::any_of(answer->records.begin(), answer->records.end(),
                      [&](const IpAddress& one) { return InNetwork(query_.client, one, bits); });
@@ -138,13 +141,17 @@ Run::Match Run::HasMx(const std::string& name, const SpfTerm& term) {
     return MakeStatus(absl::StatusCode::kInvalidArgument, "{} has more than {} MX hosts", name,
                       kNamesMax);
   }
-  // Some receivers resolve all hosts before comparing, and count those that do not exist.
   bool found = false;
+  absl::Status failure;
   for (const MxRecord& mx : answer->records) {
     if (mx.host.empty()) continue;
-    HOLDFAST_ASSIGN_OR_RETURN(const bool fits, HasAddress(mx.host, term));
-    found |= fits;
+    Match fits = HasAddress(mx.host, term);
+    if (query_.strict && !fits.ok()) return fits;
+    failure.Update(fits.status());
+    found |= fits.value_or(false);
+    if (found && !query_.strict) return true;
   }
+  HOLDFAST_RETURN_IF_ERROR(failure);
   return found;
 }
 
@@ -165,7 +172,9 @@ absl::StatusOr<std::vector<std::string>> Run::ValidNames() {
     const std::string& name = names->records[i];
     const AddressAnswer* const back = dns_.Addresses(name, query_.client);
     if (back == nullptr || Failed(back->status)) continue;
-    HOLDFAST_RETURN_IF_ERROR(Count(*back, name));
+    if (query_.strict) {
+      HOLDFAST_RETURN_IF_ERROR(Count(*back, name));
+    }
     if (std::count(back->records.begin(), back->records.end(), query_.client) > 0) {
       valid.push_back(NormalName(name));
     }
@@ -247,8 +256,9 @@ Run::Match Run::Matches(const SpfTerm& term, const std::string& domain) {
     case Kind::kAll:
       return true;
     case Kind::kIp4:
-    case Kind::kIp6:
-      return InNetwork(query_.client, term.address, term.address.is_v4() ? term.bits4 : term.bits6);
+      return InNetwork(query_.client, term.address, term.bits4);
+    case Kind::kIp6:  // RFC 7208 5: not even "::ffff:192.0.2.1" matches an IPv4 client.
+      return !query_.client.is_v4() && InNetwork(query_.client, term.address, term.bits6);
     case Kind::kRedirect:
     case Kind::kExplanation:
     case Kind::kUnknownModifier:

@@ -32,6 +32,9 @@ struct SpfQuery {
   std::string domain;
   std::string sender;  // "postmaster@example.com".
   std::string helo;
+  // Predicts the strictest receivers: each MX host or PTR name without an address is a void lookup,
+  // and every MX host must resolve. RFC 7208 4.6.4 counts only terms.
+  bool strict = true;
 };
 
 struct SpfVerdict {

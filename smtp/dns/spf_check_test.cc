@@ -13,7 +13,8 @@ class SpfCheckTest : public ::testing::Test {
   // "pass 2: include:b.example", with the look-ups used.
   std::string Check(const std::string& client = "192.0.2.11",
                     const std::string& domain = "a.example") const {
-    const SpfQuery query{*IpAddress::Parse(client), domain, "anna@" + domain, "mx.a.example"};
+    const SpfQuery query{*IpAddress::Parse(client), domain, "anna@" + domain, "mx.a.example",
+                         strict_};
     const SpfVerdict verdict = zone_.Ask([&](DnsNotes& dns) { return CheckSpf(query, dns); });
     return format("{} {}: {}", ToString(verdict.result), verdict.lookups, verdict.why);
   }
@@ -27,6 +28,7 @@ class SpfCheckTest : public ::testing::Test {
   }
 
   testing::DnsZone zone_;
+  bool strict_ = true;
 };
 
 TEST_F(SpfCheckTest, AddressesAndNetworks) {
@@ -49,6 +51,32 @@ TEST_F(SpfCheckTest, NamesOfHosts) {
   zone_.Add("b.example", "MX", "10 out.a.example");
   EXPECT_EQ(CheckRecord("mx:b.example/24 -all"), "pass 1: mx:b.example/24");
   EXPECT_EQ(CheckRecord("mx:b.example -all", "192.0.2.8"), "pass 1: mx:b.example");
+}
+
+TEST_F(SpfCheckTest, Ip6NeverMatchesAnIpv4Client) {
+  EXPECT_EQ(CheckRecord("ip6:::ffff:192.0.2.11 ip6:::ffff:198.51.100.1/64 -all"), "fail 0: -all");
+}
+
+TEST_F(SpfCheckTest, HostsWithoutIpv6AreVoidLookupsOnlyForStrictReceivers) {
+  for (const std::string host : {"x.b.example", "y.b.example", "z.b.example"}) {
+    zone_.Add("b.example", "MX", format("10 {}", host));
+    zone_.Add(host, "A", "192.0.2.11");
+  }
+  Spf("a.example", "mx:b.example ip6:2001:db8::9 -all");
+  EXPECT_TRUE(Check("2001:db8::9").starts_with("permerror"));
+  strict_ = false;
+  EXPECT_EQ(Check("2001:db8::9"), "pass 1: ip6:2001:db8::9");
+  EXPECT_TRUE(CheckRecord("a:x.example mx:y.example a:z.example +all").starts_with("permerror"));
+}
+
+TEST_F(SpfCheckTest, AMatchingMxHostPassesAlthoughAnotherDoesNotResolve) {
+  zone_.Add("b.example", "MX", "10 broken.example");
+  zone_.Add("b.example", "MX", "20 out.b.example");
+  zone_.Add("out.b.example", "A", "192.0.2.11");
+  zone_.Break("broken.example");
+  strict_ = false;
+  EXPECT_EQ(CheckRecord("mx:b.example -all"), "pass 1: mx:b.example");
+  EXPECT_EQ(Check("192.0.2.12"), "temperror 1: DNS lookup failed for broken.example");
 }
 
 TEST_F(SpfCheckTest, WhatOthersSay) {

@@ -145,7 +145,6 @@ bool TakeBits(std::string_view* text, SpfTerm* term) {
 bool TakeNetwork(std::string_view text, bool v4, SpfTerm* term) {
   const size_t slash = text.find('/');
   const std::optional<IpAddress> address = IpAddress::Parse(text.substr(0, slash));
-  // "::ffff:192.0.2.1" denotes an IPv4 address and matches as one.
   if (!address || (v4 && text.find(':') != std::string_view::npos) ||
       (!v4 && text.find(':') == std::string_view::npos)) {
     return false;
@@ -155,7 +154,6 @@ bool TakeNetwork(std::string_view text, bool v4, SpfTerm* term) {
   const std::optional<int> bits = BitsOf(text.substr(slash + 1), v4 ? 32 : 128);
   if (!bits) return false;
   (v4 ? term->bits4 : term->bits6) = *bits;
-  if (!v4 && address->is_v4()) term->bits4 = std::max(0, *bits - 96);
   return true;
 }
 
