@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -63,10 +64,6 @@ bool AddFilterRecipient(const smtp::MilterChange& change, bool redirects,
                         smtp::Envelope& envelope) {
   const std::optional<smtp::Path> path = PathOfChange(change, envelope.smtputf8);
   if (!path) return false;
-  const auto is_same = [&path](const smtp::EnvelopeRecipient& one) {
-    return one.local_part == path->local_part && one.destination == path->domain_key;
-  };
-  if (std::any_of(envelope.recipients.begin(), envelope.recipients.end(), is_same)) return true;
   smtp::EnvelopeRecipient& recipient = envelope.recipients.emplace_back();
   recipient.mailbox = path->mailbox();
   recipient.local_part = path->local_part;
@@ -101,11 +98,22 @@ bool ChangeFilterSender(const smtp::MilterChange& change, smtp::Envelope& envelo
   return true;
 }
 
+void SeparateDuplicates(smtp::Envelope& envelope) {
+  std::set<std::pair<std::string, std::string>> known;
+  for (smtp::EnvelopeRecipient& one : std::exchange(envelope.recipients, {})) {
+    const bool is_new = known.emplace(one.local_part, one.destination).second;
+    (is_new ? envelope.recipients : envelope.duplicates).push_back(std::move(one));
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
                                                  const std::vector<smtp::MilterChange>& changes) {
   using Kind = smtp::MilterChange::Kind;
+  for (smtp::EnvelopeRecipient& one : std::exchange(envelope.duplicates, {})) {
+    envelope.recipients.push_back(std::move(one));
+  }
   const bool redirects = DeletesNotifyingRecipient(changes, envelope);
   for (const smtp::MilterChange& change : changes) {
     bool valid = true;
@@ -120,6 +128,7 @@ absl::StatusOr<smtp::Envelope> WithMilterChanges(smtp::Envelope envelope,
     return MakeStatus(absl::StatusCode::kInvalidArgument, "it sent an invalid address `{}`",
                       smtp::Printable(change.name, 100));
   }
+  SeparateDuplicates(envelope);
   return envelope;
 }
 

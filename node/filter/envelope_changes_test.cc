@@ -66,6 +66,20 @@ TEST(EnvelopeChangesTest, ARedirectedMessageCanBounceUnlessTheSenderDeclinedThat
   EXPECT_EQ(WithMilterChanges(envelope, redirect)->recipients.at(0).notify, never);
 }
 
+TEST(EnvelopeChangesTest, ATargetThatIsAlsoAddressedDirectlyOutlivesItsAlias) {
+  const smtp::MilterChange add{ChangeKind::kAddRecipient, 0, "x@to.example", ""};
+  const smtp::MilterChange remove{ChangeKind::kDeleteRecipient, 0, "all@to.example", ""};
+  smtp::Envelope by_client = EnvelopeWithAlias();
+  by_client.duplicates = {{"x@to.example", "x", "to.example", "to.example", {}, {}}};
+  for (const auto& changed :
+       {WithMilterChanges(by_client, {remove}),
+        WithMilterChanges(EnvelopeWithAlias(), {add, remove}),
+        WithMilterChanges(*WithMilterChanges(EnvelopeWithAlias(), {add}), {remove})}) {
+    ASSERT_EQ(changed->recipients.size(), 1U);
+    EXPECT_EQ(changed->recipients[0].mailbox, "x@to.example");
+  }
+}
+
 TEST(EnvelopeChangesTest, InvalidAddressesAreRefused) {
   for (const char* address : {"", "<>", "local", "a@b.example> x", "a@b.example\r\nDATA"}) {
     EXPECT_FALSE(

@@ -76,6 +76,9 @@ struct Envelope {
   bool smtputf8 = false;
   std::optional<uint64_t> declared_bytes;  // SIZE=, a promise nobody keeps.
   std::vector<EnvelopeRecipient> recipients;
+  // Further addresses that lead to a mailbox in `recipients`. They are not stored; one takes that
+  // recipient's place if a filter deletes it.
+  std::vector<EnvelopeRecipient> duplicates;
   // The SPF result for the reverse-path, as in Received-SPF: "pass". Empty: not evaluated.
   std::string sender_spf;
 

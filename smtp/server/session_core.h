@@ -132,8 +132,9 @@ class SessionCore {
     MailCommand mail;
     MailDecision decision;
     std::vector<EnvelopeRecipient> recipients;
+    std::vector<EnvelopeRecipient> duplicates;
     std::set<std::string> known;  // Local part and destination of each, to merge repeats.
-    size_t envelope_bytes = 0;    // Of `recipients`; see envelope_bytes_max.
+    size_t envelope_bytes = 0;    // Of both lists; see envelope_bytes_max.
     bool chunking = false;        // A BDAT was accepted.
     std::string sender_spf;
   };

@@ -198,14 +198,16 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path>
   }
   std::optional<NotifySet> notify = rcpt.parameters.notify;
   for (const Path& to : targets) {
-    if (!transaction_->known.insert(to.local_part + "@" + to.domain_key).second) continue;
-    EnvelopeRecipient& recipient = transaction_->recipients.emplace_back();
+    const bool is_new = transaction_->known.insert(to.local_part + "@" + to.domain_key).second;
+    if (!is_new && checks_ == nullptr) continue;
+    EnvelopeRecipient& recipient =
+        (is_new ? transaction_->recipients : transaction_->duplicates).emplace_back();
     recipient.mailbox = rcpt.recipient.mailbox();
     recipient.local_part = to.local_part;
     recipient.domain = to.domain;
     recipient.destination = to.domain_key;
     recipient.notify = notify;
-    notify = WithoutSuccess(notify);  // RFC 3461 5.2.7.3: one success DSN for an alias.
+    if (is_new) notify = WithoutSuccess(notify);  // RFC 3461 5.2.7.3: one success DSN for an alias.
     recipient.orcpt = orcpt;
     transaction_->envelope_bytes += BytesOf(to, orcpt);
   }
@@ -239,6 +241,7 @@ std::shared_ptr<const Envelope> SessionCore::TakeEnvelope(absl::Time now) {
   envelope->declared_bytes = mail.parameters.size_bytes;
   envelope->release_at = mail.release_at;
   envelope->recipients = transaction_->recipients;
+  envelope->duplicates = transaction_->duplicates;
   envelope->sender_spf = transaction_->sender_spf;
   envelope_ = envelope;
   return envelope;

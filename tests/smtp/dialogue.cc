@@ -90,6 +90,9 @@ std::string ShowEnvelope(const std::optional<SunkMessage>& message) {
     if (to.orcpt) text += " orcpt=" + *to.orcpt;
     text += "\n";
   }
+  for (const EnvelopeRecipient& to : envelope.duplicates) {
+    text += format("E: duplicate <{}@{}> for <{}>\n", to.local_part, to.domain, to.mailbox);
+  }
   const FinalFacts& facts = message->facts;
   text += format("E: bytes {} own {} received {}", facts.bytes, facts.trace_header_bytes,
                  facts.received_fields);
