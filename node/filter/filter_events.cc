@@ -50,7 +50,11 @@ smtp::MilterMacros MacrosAtMail(const smtp::CheckQuestion& mail, const std::stri
     macros["cipher"] = client.tls.cipher;
     macros["cipher_bits"] = client.tls.cipher.find("128") == std::string::npos ? "256" : "128";
   }
-  if (!client.auth_user.empty()) macros["auth_authen"] = client.auth_user;
+  if (!client.auth_user.empty()) {
+    macros["auth_authen"] = client.auth_user;
+    // Many filters recognise an authenticated client by this macro, so an API key needs one too.
+    macros["auth_type"] = client.auth_mechanism.empty() ? "EXTERNAL" : client.auth_mechanism;
+  }
   if (mail.mail.parameters.auth) macros["auth_author"] = *mail.mail.parameters.auth;
   macros["mail_addr"] = mail.mail.reverse_path.mailbox();
   macros["mail_host"] = mail.mail.reverse_path.domain;

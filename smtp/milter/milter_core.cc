@@ -32,7 +32,8 @@ struct MilterStageRule {
 constexpr std::array<MilterStageRule, kMilterStages> kMilterStageRules = {{
     {'C', 0x01, 0x1000, 0, "j {daemon_name} {daemon_addr} v _"},
     {'H', 0x02, 0x2000, 1, "{tls_version} {cipher} {cipher_bits}"},
-    {'M', 0x04, 0x4000, 2, "i {auth_authen} {auth_author} {mail_addr} {mail_host} {mail_mailer}"},
+    {'M', 0x04, 0x4000, 2,
+     "i {auth_type} {auth_authen} {auth_author} {mail_addr} {mail_host} {mail_mailer}"},
     {'R', 0x08, 0x8000, 3, "i {rcpt_addr} {rcpt_host} {rcpt_mailer}"},
     {'T', 0x200, 0x10000, 4, "i"},
     {'L', 0x20, 0x80, -1, ""},

@@ -58,6 +58,12 @@ TEST(MilterCoreTest, ADeclinedEventStillSendsItsMacros) {
   EXPECT_FALSE(core.waiting());
 }
 
+TEST(MilterCoreTest, TheAuthTypeIsADefaultMacro) {
+  MilterCore core = NegotiatedCore();
+  ASSERT_TRUE(core.Send(MilterStage::kMail, "x", {{"auth_type", "PLAIN"}}).ok());
+  EXPECT_EQ(core.TakeOutput(), PacketOf('D', "M{auth_type}\0PLAIN\0"s) + PacketOf('M', "x"));
+}
+
 TEST(MilterCoreTest, RequestedMacrosReplaceTheDefaultOnes) {
   MilterCore core = NegotiatedCore(OfferOf(6, 0x100, 0x1000, "\0\0\0\0{client_port} {none}\0"s));
   ASSERT_TRUE(core.Send(MilterStage::kConnect, "x", {{"j", "mx"}, {"client_port", "1"}}).ok());

@@ -47,6 +47,8 @@ struct ClientFacts {
   bool esmtp = false;     // The client said EHLO.
   SessionTls tls;
   std::string auth_user;  // Empty: not authenticated.
+  // Of the last AUTH command, which succeeded if there is an `auth_user`.
+  std::string auth_mechanism;
 };
 
 struct EnvelopeRecipient {

@@ -69,6 +69,7 @@ void SessionCore::OnAuth(std::string_view arguments) {
   // would reject that as a downgrade (RFC 5802 section 6).
   const bool offers_binding = std::any_of(mechanisms.begin(), mechanisms.end(),
                                           [](const auto& one) { return one.ends_with("-PLUS"); });
+  client_.auth_mechanism = *mechanism;
   login_ = logins_->Begin(*mechanism, client_, offers_binding ? bindings_ : ChannelBindings());
   OnStep(login_->Next(response));
 }
