@@ -27,8 +27,10 @@ TEST(MailgunTest, EvaluatesFilterExpressions) {
 }
 
 TEST(MailgunTest, ReadsTimes) {
-  for (const char* text : {"1318528920", "1318528920.0", "Thu, 13 Oct 2011 18:02:00 GMT",
-                           "Thu, 13 Oct 2011 20:02:00 +0200", "13 Oct 2011 18:02 -0000"}) {
+  for (const char* text :
+       {"1318528920", "1318528920.0", "Thu, 13 Oct 2011 18:02:00 GMT",
+        "Thu, 13 Oct 2011 20:02:00 +0200", "13 Oct 2011 18:02 -0000", "13 Oct 2011 18:02 UT",
+        "13 Oct 2011 18:02 UTC", "Thu, 13 Oct 2011 11:02:00 PDT", "Thu Oct 13 2011 13:02:00 EST"}) {
     EXPECT_EQ(ParseMailgunTime(text), absl::FromUnixSeconds(1318528920)) << text;
   }
   for (const char* text : {"", "nan", "1e300", "infinite-future", "13 Oct 2011 18:02:00"}) {
@@ -86,6 +88,51 @@ TEST(MailgunTest, CopiesCountTowardsTheRecipientLimit) {
   for (int i = 0; i < 501; ++i) to += format("a{}@p.example,", i);
   EXPECT_TRUE(ReadForm(to).ok());
   EXPECT_FALSE(ReadForm(to + "&recipient-variables={}").ok());
+}
+
+TEST(MailgunTest, IgnoresFieldsThatClientsAddByThemselves) {
+  const std::string plain = MessageOf(ReadForm("to=a@p.example").value()).value().content;
+  for (const char* more :
+       {"h:content-type=text/html", "h:content-transfer-encoding=7bit",
+        "h:Return-Path=<b@shop.example>", "h:Message-Id=", "o:testmode=", "o:require-tls="}) {
+    const auto message = MessageOf(ReadForm(format("to=a@p.example&{}", more)).value());
+    EXPECT_EQ(message.value().content, plain) << more;
+    EXPECT_FALSE(message->dry_run) << more;
+  }
+}
+
+TEST(MailgunTest, AFinishedMessageKeepsItsFromAndSubject) {
+  const std::string mime = "From: n@shop.example\r\n\r\nt\r\n";
+  ApiFields form = *ParseUrlEncoded("from=x@shop.example&subject=s&to=a@p.example&cc=c@p.example");
+  form.push_back({"message", mime});
+  const auto message = MessageOf(ReadMailgunForm(form, true).value());
+  EXPECT_EQ(message.value().content, mime);
+  EXPECT_EQ(message->sender, "n@shop.example");
+  EXPECT_EQ(message->recipients, (std::vector<std::string>{"a@p.example", "c@p.example"}));
+}
+
+TEST(MailgunTest, ReplyToMayHaveAnUnquotedComma) {
+  const auto message =
+      MessageOf(ReadForm("to=a@p.example&h:Reply-To=Shop,+Inc+<h@shop.example>").value());
+  EXPECT_NE(message.value().content.find("Reply-To: \"Shop, Inc\" <h@shop.example>\r\n"),
+            std::string::npos);
+  EXPECT_FALSE(MessageOf(ReadForm("to=a@p.example&h:Reply-To=nobody").value()).ok());
+}
+
+TEST(MailgunTest, ReplyToMayBeARecipientVariable) {
+  const auto mailing =
+      MailingOf(ReadForm("to=a@p.example&h:Reply-To=%25recipient.r%25"
+                         R"(&recipient-variables={"a@p.example":{"r":"Bo <b@shop.example>"}})")
+                    .value());
+  EXPECT_EQ(mailing.value().content().headers_size(), 0);
+  ASSERT_EQ(mailing->recipients(0).headers_size(), 1);
+  EXPECT_EQ(mailing->recipients(0).headers(0).value(), "Bo <b@shop.example>");
+}
+
+TEST(MailgunTest, ASingleMessageCannotHaveTheUnsubscribePlaceholderInItsHeader) {
+  const auto message =
+      MessageOf(ReadForm("to=a@p.example&h:List-Unsubscribe=<%25unsubscribe_url%25>").value());
+  EXPECT_NE(Message(message.status()).find("only in a mailing"), std::string_view::npos);
 }
 
 }  // namespace

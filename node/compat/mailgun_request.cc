@@ -4,6 +4,7 @@
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 #include <string>
@@ -26,6 +27,19 @@ constexpr std::string_view kOptionFieldPrefix = "X-Mailgun-";
 constexpr size_t kMailgunVariablesMax = 100;
 constexpr size_t kMailgunAddressBytesMax = 2000;      // With its name.
 constexpr double kMailgunSecondsMax = 7'258'118'400;  // The year 2200.
+// RFC 5322 4.3, and UTC.
+constexpr auto kZoneOffsets =
+    std::to_array<std::pair<const char*, const char*>>({{" UT", " Z"},
+                                                        {" UTC", " Z"},
+                                                        {" GMT", " Z"},
+                                                        {" EDT", " -0400"},
+                                                        {" EST", " -0500"},
+                                                        {" CDT", " -0500"},
+                                                        {" CST", " -0600"},
+                                                        {" MDT", " -0600"},
+                                                        {" MST", " -0700"},
+                                                        {" PDT", " -0700"},
+                                                        {" PST", " -0800"}});
 
 absl::Status BadParameter(std::string_view name, std::string_view reason) {
   return absl::InvalidArgumentError(format("{}: {}", MendUtf8(name.substr(0, 100)), reason));
@@ -111,6 +125,8 @@ class MailgunFormReader {
       return BadParameter(field.name, "the field is not UTF-8");
     }
     if (name == "to") return AddAddresses(name, field.value, all_.to);
+    if (name == "cc") return AddAddresses(name, field.value, all_.cc);
+    if (name == "bcc") return AddAddresses(name, field.value, all_.bcc);
     if (name.starts_with("o:")) return AddOption(name, field.value);
     if (name.starts_with("h:")) return AddHeader(name.substr(2), field.value);
     if (name == "X-Mailgun-Variables") return AddHeader(name, field.value);
@@ -119,6 +135,8 @@ class MailgunFormReader {
       return BadParameter(name, "stored templates are not supported; send text or html");
     }
     if (!mime_) return AddContent(name, field);
+    // The Ruby and Python clients repeat these fields of the finished message.
+    if (name == "from" || name == "subject") return absl::OkStatus();
     if (name != "message") return BadParameter(name, "messages.mime does not take this parameter");
     return AddMime(field.value);
   }
@@ -163,8 +181,6 @@ class MailgunFormReader {
 
   absl::Status AddContent(std::string_view name, const ApiField& field) {
     smtp::Draft& draft = mail_.draft;
-    if (name == "cc") return AddAddresses(name, field.value, all_.cc);
-    if (name == "bcc") return AddAddresses(name, field.value, all_.bcc);
     if (name == "from") {
       const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(field.value);
       if (!from.ok()) return Annotate(from.status(), name);
@@ -197,7 +213,8 @@ class MailgunFormReader {
         return BadParameter(name, "expected a date such as Thu, 13 Oct 2011 18:02:00 +0000");
       }
     } else if (name == "o:testmode" || name == "o:require-tls") {
-      const std::optional<bool> flag = ParseMailgunFlag(value);
+      // The PHP client writes false as an empty value.
+      const std::optional<bool> flag = ParseMailgunFlag(value.empty() ? "no" : value);
       if (!flag) return BadParameter(name, "expected yes or no");
       if (name == "o:testmode") mail_.test_mode = *flag;
       if (name == "o:require-tls" && *flag) {
@@ -252,14 +269,29 @@ class MailgunFormReader {
 
   absl::Status AddHeader(std::string_view name, std::string_view value) {
     if (IsOptionField(name)) return AddOptionField(name, value);
+    if (value.empty()) return absl::OkStatus();
     if (smtp::EqualsIgnoreCase(name, "List-Unsubscribe")) {
       mail_.AddHeader(name, WithoutUnsubscribeAddresses(value));
     } else if (smtp::EqualsIgnoreCase(name, "Message-Id") && !value.starts_with('<')) {
       mail_.AddHeader(name, format("<{}>", value));
-    } else if (!value.empty()) {
+    } else if (smtp::EqualsIgnoreCase(name, "Reply-To")) {
+      AddReplyTo(value);
+    } else {
       mail_.AddHeader(name, value);
     }
     return absl::OkStatus();
+  }
+
+  void AddReplyTo(std::string_view value) {
+    if (std::vector<smtp::NamedAddress> list; AddAddresses("h:Reply-To", value, list).ok()) {
+      mail_.AddHeader("Reply-To", smtp::NamedAddressesText(list));
+    } else if (value.find(kRecipientVariablePrefix) != std::string_view::npos &&
+               value.size() <= kMailgunAddressBytesMax) {
+      // It becomes an address only with a recipient's values.
+      all_.headers = {{"Reply-To", std::string(value)}};
+    } else {
+      mail_.AddHeader("Reply-To", value);  // It is unfolded, and checked with the other fields.
+    }
   }
 
   absl::Status AddVariable(const std::string& name, const std::string& value) {
@@ -275,6 +307,7 @@ class MailgunFormReader {
       FindPlaceholders(*text, used);
     }
     for (const smtp::DraftField& field : draft.headers) FindPlaceholders(field.value, used);
+    for (const smtp::DraftField& field : all_.headers) FindPlaceholders(field.value, used);
     for (const auto& member : mail_.metadata) FindPlaceholders(member.second, used);
     if (used.size() <= smtp::kPlaceholdersMax) return used;
     return BadParameter("recipient-variables",
@@ -305,6 +338,7 @@ class MailgunFormReader {
       version.to = {to};
       version.cc = all_.cc;
       version.bcc = all_.bcc;
+      version.headers = all_.headers;
       for (const std::string& placeholder : used) {
         std::optional<std::string> value = ValueFor(placeholder, to, values);
         if (value) version.substitutions[placeholder] = *std::move(value);
@@ -334,8 +368,10 @@ std::optional<absl::Time> ParseMailgunTime(std::string_view text) {
     return absl::UnixEpoch() + absl::Seconds(seconds);
   }
   if (const size_t comma = text.find(','); comma == 3) text = Trimmed(text.substr(comma + 1));
-  const std::string date = absl::StrReplaceAll(ToAbsl(text), {{" GMT", " Z"}, {" UTC", " Z"}});
-  for (const char* pattern : {"%d %b %E4Y %H:%M:%S %z", "%d %b %E4Y %H:%M %z"}) {
+  const std::string date = absl::StrReplaceAll(ToAbsl(text), kZoneOffsets);
+  // The last form is that of the Python client's examples.
+  for (const char* pattern :
+       {"%d %b %E4Y %H:%M:%S %z", "%d %b %E4Y %H:%M %z", "%a %b %d %E4Y %H:%M:%S %z"}) {
     if (absl::Time time; absl::ParseTime(pattern, date, &time, nullptr)) {
       const auto seconds = static_cast<double>(absl::ToUnixSeconds(time));
       if (seconds >= 0 && seconds <= kMailgunSecondsMax) return time;

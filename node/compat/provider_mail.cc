@@ -112,20 +112,26 @@ void ApplyOwnHeaders(const Personalization& version, smtp::Draft& draft) {
   }
 }
 
+bool UsesPlaceholder(const smtp::Draft& draft, std::string_view placeholder) {
+  const auto is_in = [placeholder](std::string_view text) {
+    return text.find(placeholder) != std::string_view::npos;
+  };
+  return is_in(draft.text) || is_in(draft.html) ||
+         std::any_of(draft.headers.begin(), draft.headers.end(),
+                     [&is_in](const smtp::DraftField& field) { return is_in(field.value); });
+}
+
 absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessage* message) {
   smtp::Draft& draft = mail.draft;
   const Personalization& version = mail.personalizations.front();
+  ApplyOwnHeaders(version, draft);
   for (const std::string& placeholder : mail.unsubscribe_placeholders) {
-    if (draft.text.find(placeholder) == std::string::npos &&
-        draft.html.find(placeholder) == std::string::npos) {
-      continue;
-    }
+    if (!UsesPlaceholder(draft, placeholder)) continue;
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "{} works only in a mailing; add recipient-variables or a second "
                       "personalization, or remove it",
                       smtp::Excerpt(placeholder));
   }
-  ApplyOwnHeaders(version, draft);
   draft.to = version.to;
   draft.cc = version.cc;
   HOLDFAST_RETURN_IF_ERROR(substituter.Apply("from", &draft.from.name));
@@ -153,6 +159,13 @@ absl::Status TakeMimeInto(ProviderMail& mail, ApiMessage* message) {
   }
   message->content += mime;
   return absl::OkStatus();
+}
+
+// Rails and Symfony pass on these fields of their own message object. They do not describe the
+// message that is composed here.
+bool IsGeneratedField(std::string_view lower_name) {
+  return lower_name == "mime-version" || lower_name == "content-type" ||
+         lower_name == "content-transfer-encoding" || lower_name == "return-path";
 }
 
 // Each message of a mailing has its own Message-ID, by which its events are found.
@@ -239,7 +252,7 @@ void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
     stream = Trimmed(unfolded);
   } else if (lower == "x-holdfast-campaign") {
     campaign = Trimmed(unfolded);
-  } else if (lower != "mime-version") {
+  } else if (!IsGeneratedField(lower)) {
     draft.headers.push_back({std::string(name), std::move(unfolded)});
   }
 }

@@ -127,8 +127,11 @@ ApiResponse PostMailgunMessage(const ProviderParts& parts, const ApiRequest& req
   form.insert(form.end(), request.query.begin(), request.query.end());
   absl::StatusOr<ProviderMail> mail = ReadMailgunForm(form, mime);
   if (!mail.ok()) return ProblemOf(mail.status());
-  // Not the body itself, whose boundary differs in each try.
+  // Not the body itself, whose boundary differs in each try. With the Go client, the order of
+  // header fields and variables differs too.
   const auto fields = [&form] {
+    std::stable_sort(form.begin(), form.end(),
+                     [](const ApiField& a, const ApiField& b) { return a.name < b.name; });
     std::string all;
     for (const ApiField& one : form) {
       all += format("{}:{}{}:{}{}:", one.name.size(), one.name, one.filename.size(), one.filename,

@@ -132,7 +132,7 @@ def mailgun_options(world):
         {**plain, "to": "test@people.test", "o:testmode": True, "recipient-variables": "{}"},
         {**plain, "to": "later@people.test", "o:deliverytime": later},
         {**plain, "to": "later@people.test", "o:deliverytime": later, "recipient-variables": "{}"},
-        {**plain, "to": ten}, {**plain, "to": ten}, {**plain, "to": "twice@people.test"},
+        {**plain, "to": ten}, {"to": ten, **plain}, {**plain, "to": "twice@people.test"},
         {**plain, "to": "twice@people.test"}, {"to": "mime@people.test", "message": mime})))
     expect_equal([answer["status"] for answer in answers], [200] * 9, f"{answers}")
     expect_equal(answers[5], answers[4], "the answer to a repeat")
