@@ -4,8 +4,10 @@
 #include <string>
 
 #include "node/api/form.h"
+#include "node/api/json.h"
 #include "node/compat/mailgun_feedback.h"
 #include "node/compat/mailgun_request.h"
+#include "node/compat/sendgrid_request.h"
 
 namespace holdfast::node {
 namespace {
@@ -133,6 +135,32 @@ TEST(MailgunTest, ASingleMessageCannotHaveTheUnsubscribePlaceholderInItsHeader) 
   const auto message =
       MessageOf(ReadForm("to=a@p.example&h:List-Unsubscribe=<%25unsubscribe_url%25>").value());
   EXPECT_NE(Message(message.status()).find("only in a mailing"), std::string_view::npos);
+}
+
+ApiMessage SendGridMessageWith(std::string_view members) {
+  constexpr std::string_view kCommon = R"(
+      "personalizations": [{"to": [{"email": "a@p.example"}], "substitutions": {"-n-": "7"}}],
+      "from": {"email": "n@shop.example"}, "subject": "s",
+      "content": [{"type": "text/plain", "value": "t"}])";
+  JsonValue document;
+  EXPECT_FALSE(ParseJson(format("{{{},{}}}", kCommon, members), &document));
+  ProviderMail mail;
+  EXPECT_FALSE(ReadSendGridMail(document, &mail));
+  return MessageOf(mail).value();
+}
+
+TEST(SendGridTest, SubstitutesInReplyToButNotInCustomArguments) {
+  const ApiMessage message = SendGridMessageWith(R"(
+      "reply_to": {"name": "Case -n-", "email": "c-n-@shop.example"},
+      "custom_args": {"genre": "rock-n-roll"})");
+  EXPECT_NE(message.content.find("Reply-To: Case 7 <c7@shop.example>\r\n"), std::string::npos);
+  EXPECT_EQ(message.metadata, R"({"genre":"rock-n-roll"})");
+}
+
+TEST(SendGridTest, TheFileNameReplacesAnIncompleteAttachmentType) {
+  const ApiMessage message = SendGridMessageWith(
+      R"("attachments": [{"content": "", "filename": "a.png", "name": "a", "type": "png"}])");
+  EXPECT_NE(message.content.find("Content-Type: image/png\r\n"), std::string::npos);
 }
 
 }  // namespace

@@ -146,6 +146,7 @@ class MailgunFormReader {
     if (mime_ ? !mail_.mime : mail_.draft.from.address.empty()) {
       return BadParameter(mime_ ? "message" : "from", "the parameter is missing");
     }
+    mail_.metadata_has_placeholders = true;
     mail_.unsubscribe_placeholders = {"%unsubscribe_url%", "%tag_unsubscribe_url%"};
     const size_t copies = (all_.cc.size() + all_.bcc.size()) * (variables_ ? all_.to.size() : 1);
     if (all_.to.size() + copies > kProviderRecipientsMax) {

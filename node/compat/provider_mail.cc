@@ -78,8 +78,10 @@ absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personali
                                        Substituter& substituter) {
   TextByName metadata = version.metadata;
   metadata.insert(mail.metadata.begin(), mail.metadata.end());
-  for (auto& member : metadata) {
-    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("metadata", &member.second));
+  if (mail.metadata_has_placeholders) {
+    for (auto& member : metadata) {
+      HOLDFAST_RETURN_IF_ERROR(substituter.Apply("metadata", &member.second));
+    }
   }
   std::string json = JsonObjectOf(metadata);
   if (json.size() <= kMailingMetadataBytesMax) return json;
@@ -135,6 +137,10 @@ absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessag
   draft.to = version.to;
   draft.cc = version.cc;
   HOLDFAST_RETURN_IF_ERROR(substituter.Apply("from", &draft.from.name));
+  for (smtp::NamedAddress& one : draft.reply_to) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.name));
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.address));
+  }
   HOLDFAST_RETURN_IF_ERROR(substituter.Apply("subject", &draft.subject));
   HOLDFAST_RETURN_IF_ERROR(substituter.Apply("text", &draft.text));
   HOLDFAST_RETURN_IF_ERROR(substituter.Apply("html", &draft.html));

@@ -48,7 +48,8 @@ struct ProviderMail {
   std::string stream;
   std::string campaign;
   std::vector<std::string> tags;
-  TextByName metadata;  // Its values may contain placeholders.
+  TextByName metadata;
+  bool metadata_has_placeholders = false;
   std::optional<absl::Time> send_at;
   bool test_mode = false;
 };

@@ -127,13 +127,15 @@ void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
     text = part["value"].Required().Text(kApiBodyBytesMax);
   }
   for (const JsonField& item : root["attachments"].Items(smtp::kDraftAttachmentsMax)) {
-    item.AllowOnly({"content", "type", "filename", "disposition", "content_id"});
+    // The clients' examples have a "name", which is not used, and types such as "jpg".
+    item.AllowOnly({"content", "type", "filename", "name", "disposition", "content_id"});
     smtp::Attachment& attachment = draft->attachments.emplace_back();
     if (!absl::Base64Unescape(item["content"].Required().Text(kApiBodyBytesMax),
                               &attachment.content)) {
       item["content"].Fail("must be base64");
     }
     attachment.content_type = item["type"].Line(kSendGridLabelBytesMax);
+    if (attachment.content_type.find('/') == std::string::npos) attachment.content_type.clear();
     attachment.filename = item["filename"].Line(kSendGridLabelBytesMax);
     if (item["disposition"].Line(kSendGridLabelBytesMax) != "inline") continue;
     const std::string id = item["content_id"].Line(kSendGridLabelBytesMax);
