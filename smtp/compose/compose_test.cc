@@ -101,6 +101,12 @@ TEST(TemplateTest, RefusesBadTextsWithTheirLine) {
   }
 }
 
+TEST(TemplateTest, ARecipientCannotHaveAnOptionField) {
+  std::string variables;
+  AddRecipientField(variables, "X-Holdfast-Stream", "resets");
+  EXPECT_TRUE(Contains(Outcome(DraftWithText("t"), variables), "cannot be set for one recipient"));
+}
+
 TEST(TemplateTest, ValuesCannotAddFieldsOrAddresses) {
   const std::vector<std::pair<std::function<void(Draft&)>, std::string>> cases = {
       {[](Draft& d) { d.subject = "{{break}}"; }, "subject: a header value cannot contain a line"},

@@ -257,6 +257,12 @@ class MessageRenderer {
       return absl::InvalidArgumentError(
           format("the variables are larger than {} KiB", kVariablesBytesMax / 1024));
     }
+    for (const Member& own : own_fields_) {
+      if (!ToLowerAscii(own.name).starts_with("x-holdfast-")) continue;
+      return DraftError("headers", format("{} cannot be set for one recipient; set this option for "
+                                          "the whole mailing",
+                                          Excerpt(own.name)));
+    }
     std::string header;
     HOLDFAST_RETURN_IF_ERROR(AppendFields(header));
     HOLDFAST_RETURN_IF_ERROR(Run("text", compiled_.text, kExpandedTextBytesMax, nullptr));
