@@ -148,29 +148,41 @@ struct NewSuppression {
   std::string error;
 };
 
-// A form has one address, and JSON an array of them.
+constexpr std::string_view kOnlyAllTags = "unsubscribes for one tag are not supported; use *";
+
+bool MeansAllTags(std::string_view tag) { return tag.empty() || tag == "*"; }
+
+std::optional<ApiProblem> CheckSuppressionTag(const ApiRequest& request, const ApiFields& form) {
+  const ApiField* const tag = FindField(form, "tag");
+  if (MeansAllTags(tag == nullptr ? request.Query("tag") : tag->value)) return std::nullopt;
+  return InvalidField("tag", std::string(kOnlyAllTags));
+}
+
+// A form has one address, and JSON one or an array of them.
 std::optional<ApiProblem> ReadNewSuppressions(const ApiRequest& request,
                                               std::vector<NewSuppression>* rows) {
-  constexpr std::string_view kOnlyAllTags = "unsubscribing from one tag is not supported; use *";
   if (request.MediaType() != "application/json") {
     ApiFields form;
     if (auto problem = ParseFormBody(request, &form)) return problem;
+    if (auto problem = CheckSuppressionTag(request, form)) return problem;
     form.insert(form.end(), request.query.begin(), request.query.end());
     const ApiField* const address = FindField(form, "address");
     const ApiField* const error = FindField(form, "error");
-    const ApiField* const tag = FindField(form, "tag");
     if (address == nullptr) return InvalidField("address", "the parameter is missing");
-    if (tag != nullptr && tag->value != "*") return InvalidField("tag", std::string(kOnlyAllTags));
     rows->push_back({address->value, error == nullptr ? "" : MendUtf8(error->value)});
     return std::nullopt;
   }
   JsonValue document;
   if (auto problem = ParseJsonBody(request, &document)) return problem;
   std::vector<FieldError> errors;
-  for (const JsonField& item : JsonField(document, &errors).Items(kMailgunRowsMax)) {
-    item.AllowOnly({"address", "code", "error", "tags", "created_at"});
-    for (const JsonField& tag : item["tags"].Items(kMailgunRowsMax)) {
-      if (tag.Text(kMailgunFilterBytesMax) != "*") tag.Fail(std::string(kOnlyAllTags));
+  const JsonField root(document, &errors);
+  const bool is_single = root.Is(JsonValue::Kind::kObject);
+  for (const JsonField& item : is_single ? std::vector{root} : root.Items(kMailgunRowsMax)) {
+    item.AllowOnly({"address", "code", "error", "tag", "tags", "created_at"});
+    std::vector<JsonField> tags = item["tags"].Items(kMailgunRowsMax);
+    tags.push_back(item["tag"]);
+    for (const JsonField& tag : tags) {
+      if (!MeansAllTags(tag.Text(kMailgunFilterBytesMax))) tag.Fail(std::string(kOnlyAllTags));
     }
     rows->push_back({item["address"].Required().Line(kMailgunFilterBytesMax),
                      item["error"].Text(kMailgunFilterBytesMax)});
@@ -246,6 +258,9 @@ ApiResponse ListMailgunSuppressions(const ProviderParts& parts, std::string_view
   const std::optional<size_t> limit = ReadPageLimit(request.Query("limit"), kMailgunRowsMax);
   if (!limit) return InvalidField("limit", "expected a positive number");
   if (!request.Query("term").empty()) return InvalidField("term", "this filter is not supported");
+  if (request.Query("page") == "previous" || request.Query("page") == "last") {
+    return InvalidField("page", "a list can only be read forwards; follow paging.next");
+  }
   std::optional<std::string> cursor;
   if (const std::string_view given = request.Query("address"); given != kListEnd) {
     if (!absl::WebSafeBase64Unescape(ToAbsl(given), &cursor.emplace())) {
@@ -272,6 +287,8 @@ ApiResponse ListMailgunSuppressions(const ProviderParts& parts, std::string_view
   }
   const std::string first = format("{}?limit={}", DomainUrl(request, list), *limit);
   json.End().Key("paging").BeginObject().Key("first").Text(first);
+  // The Ruby client fails on a page without this URL, even if it never follows it.
+  json.Key("previous").Text(format("{}&page=previous", first));
   json.Key("next").Text(
       format("{}&page=next&address={}", first,
              cursor ? absl::WebSafeBase64Escape(*cursor) : std::string(kListEnd)));
@@ -326,6 +343,11 @@ ApiResponse GetMailgunSuppression(const ProviderParts& parts, std::string_view l
 
 ApiResponse RemoveMailgunSuppression(const ProviderParts& parts, std::string_view list,
                                      const ApiRequest& request) {
+  // A request for one tag must not subscribe the address to all mail again. A body that is not a
+  // form is ignored.
+  ApiFields form;
+  (void)ParseFormBody(request, &form);
+  if (auto problem = CheckSuppressionTag(request, form)) return *std::move(problem);
   const std::string_view address = request.Parameter("address");
   const TableAudit audit{format("user {} (API key {})", request.user(), request.key_id),
                          "suppression remove", "",

@@ -184,6 +184,23 @@ def mailgun_suppressions(world):
     expect_equal((other[0], other[1]["status"]), ([], 404), "what another user sees and removes")
 
 
+def other_suppression_clients(world):
+    """Requests in the forms that Mailgun's clients for Python, Ruby, Go and PHP use."""
+    path, address = f"/v3/{DOMAIN}/unsubscribes", "tagged@people.test"
+    form = {"Content-Type": "application/x-www-form-urlencoded"}
+    answers = [world.request("POST", path, {"address": address}),
+               world.request("POST", path, [{"address": address, "tag": "*"}]),
+               world.request("POST", path, f"address={address}&tag=".encode(), headers=form),
+               world.request("POST", path, [{"address": address, "tag": "offers"}]),
+               world.request("POST", path, [{"address": address}]),
+               world.request("DELETE", f"{path}/{address}?tag=offers"),
+               world.request("DELETE", f"{path}/{address}", b"tag=offers", headers=form),
+               world.request("DELETE", f"{path}/{address}?tag=*")]
+    expect_equal([answer.status for answer in answers], [200, 200, 200, 400, 200, 400, 400, 200], "the statuses")
+    previous = world.request("GET", path).json()["paging"]["previous"]
+    expect_equal(world.request("GET", previous.removeprefix(world.url())).status, 400, "paging backwards")
+
+
 def sendgrid_library(world):
     plain = {"from": SENDER, "to": "unsent@people.test", "subject": "x", "text": "x"}
     batch = {"from": SENDER, "subject": "For {{name}}", "html": "{{name}} 50% {{other}}", "personalizations": [
@@ -272,6 +289,7 @@ def main():
         counter.run("mailgun.js: test mode, delivery time, repeats, MIME", mailgun_options, world)
         counter.run("mailgun.js: refusals name the field", mailgun_refusals, world)
         counter.run("mailgun.js: bounces, complaints and unsubscribes", mailgun_suppressions, world)
+        counter.run("unsubscribes from Mailgun's other clients", other_suppression_clients, world)
         counter.run("@sendgrid/mail", sendgrid_library, world)
         counter.run("nodemailer's Mailgun transport", nodemailer, world)
         for backend in ("mailgun", "sendgrid"):
