@@ -1,5 +1,6 @@
 #include "node/suppression/unsubscribe_routes.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -68,16 +69,22 @@ ApiResponse ShowUnsubscribeButton(Suppressions& suppressions, const ApiRequest& 
       "<button>Unsubscribe</button>\n</form>");
 }
 
+std::optional<ApiProblem> CheckOneClickBody(const ApiRequest& request) {
+  // The example in RFC 8058 8.3 is not a valid form: its delimiters lack the two leading hyphens.
+  constexpr std::string_view kPart = "name=\"List-Unsubscribe\"\r\n\r\nOne-Click";
+  if (request.body.find(kPart) != std::string::npos) return std::nullopt;
+  ApiFields form;
+  if (auto problem = ParseFormBody(request, &form)) return problem;
+  const ApiField* const field = FindField(form, "List-Unsubscribe");
+  if (field != nullptr && field->value.starts_with("One-Click")) return std::nullopt;
+  return InvalidField("List-Unsubscribe", "must be One-Click");
+}
+
 ApiResponse RecordUnsubscribe(Suppressions& suppressions, const CommitFeedback& record,
                               const ApiRequest& request) {
   const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
   if (!resolved.ok()) return TokenProblem(resolved.status());
-  ApiFields form;
-  if (auto problem = ParseFormBody(request, &form)) return *std::move(problem);
-  const ApiField* const field = FindField(form, "List-Unsubscribe");
-  if (field == nullptr || !field->value.starts_with("One-Click")) {
-    return InvalidField("List-Unsubscribe", "must be One-Click");
-  }
+  if (auto problem = CheckOneClickBody(request)) return *std::move(problem);
   command::Feedback feedback;
   feedback.set_kind(command::Feedback::UNSUBSCRIBE);
   feedback.set_suppress(true);

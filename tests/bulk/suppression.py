@@ -141,6 +141,9 @@ def an_unsubscribe_stops_queued_mail_of_its_stream(world):
     expect_equal(outcome(world, person), "delivered", "after the removal")
     shell(world, f"curl --fail --form List-Unsubscribe=One-Click {world.url(world.nodes[1])}{link}")
     wait_for_rows(world, person, [("shop", "news", "unsubscribe")])
+    body = b'--b\r\nContent-Disposition: form-data; name="List-Unsubscribe"\r\n\r\nOne-Click\r\n--b--\r\n'
+    answer = world.request("POST", link, body, "", headers={"Content-Type": "multipart/form-data; boundary=--b"})
+    expect_equal(answer.status, 200, "a form with delimiters as in RFC 8058 8.3")
 
 
 def the_button_works_in_a_browser(world):
