@@ -45,7 +45,10 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
     if (bytes.empty() || problem || is_done()) return 0;
     const bool had_head = is_header_done();
     Error error;
-    const size_t used = put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
+    // RFC 9112 section 2.2: empty lines may precede the request line.
+    size_t used = got_some() ? 0 : std::min(bytes.find_first_not_of("\r\n"), bytes.size());
+    bytes.remove_prefix(used);
+    used += put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
     if (!had_head) header_bytes_ += used;
     if (error == boost::beast::http::error::header_limit || header_bytes_ > kHttpHeaderBytesMax ||
         fields_ > kHttpFieldsMax) {

@@ -36,6 +36,16 @@ TEST(HttpRequestParserTest, ReadsAChunkedRequestHoweverItIsCut) {
   }
 }
 
+TEST(HttpRequestParserTest, SkipsAnEmptyLineBeforeTheRequest) {
+  for (const size_t step : {1, 1000}) {
+    ApiRequest request;
+    HttpRequestParser parser(&request);
+    FeedInSteps(parser, "\r\nPOST /x HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n\r\n", step);
+    EXPECT_TRUE(parser.done() && !parser.problem());
+    EXPECT_EQ(request.body, "\r\n");
+  }
+}
+
 TEST(HttpRequestParserTest, RefusesAmbiguousAndOversizedHeaders) {
   const std::pair<std::string, int> cases[] = {
       {"", 400},
