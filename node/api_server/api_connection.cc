@@ -190,7 +190,7 @@ boost::asio::awaitable<bool> ApiConnection::ReadBody(Exchange* exchange) {
 }
 
 boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
-  exchange->request.body = std::string();
+  std::string().swap(exchange->request.body);  // An assignment would keep the buffer.
   exchange->memory.clear();
   const HttpRequestParser& parser = exchange->parser;
   const bool keep_alive =
