@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/tables/list_head_cache.h"
 #include "node/tables/table_rows.h"
 
 namespace holdfast::node {
@@ -18,8 +19,7 @@ std::string KeyAfterPrefix(std::string prefix) {
   return prefix;
 }
 
-TableList ListOf(std::string_view table, std::string_view name, std::string_view stored) {
-  const auto head = table_rows::ListHead::Decode(stored);
+TableList ListOf(std::string_view table, std::string_view name, const table_rows::ListHead& head) {
   return {std::string(table), std::string(name), head.rows, head.version, head.generation};
 }
 
@@ -44,7 +44,7 @@ absl::StatusOr<std::optional<TableList>> TableReader::FindList(std::string_view 
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
                             rows_->Get(table_rows::HeadKey(table_rows::ListId(table, list))));
   if (!stored) return std::optional<TableList>();
-  return std::optional(ListOf(table, list, *stored));
+  return std::optional(ListOf(table, list, table_rows::ListHead::Decode(*stored)));
 }
 
 absl::StatusOr<bool> TableReader::IsInUse(const TableList& list) const {
@@ -54,9 +54,11 @@ absl::StatusOr<bool> TableReader::IsInUse(const TableList& list) const {
 
 absl::StatusOr<TableLookup> TableReader::Find(std::string_view table, std::string_view list,
                                               std::string_view key) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const ListHeadCache::Head head,
+                            heads_.Find(table_rows::ListId(table, list), *rows_));
+  TableLookup found;
+  if (head) found.list = ListOf(table, list, *head);
   for (int tries = 0; tries < kReadTriesMax; ++tries) {
-    TableLookup found;
-    HOLDFAST_ASSIGN_OR_RETURN(found.list, FindList(table, list));
     if (!found.list) return found;
     HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
                               rows_->Get(RowsPrefixOf(*found.list).append(key)));
@@ -67,6 +69,7 @@ absl::StatusOr<TableLookup> TableReader::Find(std::string_view table, std::strin
     // The row may be missing only because its generation was replaced and removed just now.
     HOLDFAST_ASSIGN_OR_RETURN(const bool in_use, IsInUse(*found.list));
     if (in_use) return found;
+    HOLDFAST_ASSIGN_OR_RETURN(found.list, FindList(table, list));
   }
   return ReplacedWhileRead(table, list);
 }
@@ -131,7 +134,7 @@ absl::Status TableReader::ForEachList(
     std::vector<TableList> lists;
     const auto take = [&lists](std::string_view key, std::string_view stored) {
       const auto names = table_rows::SplitListId(key.substr(table_rows::kHeadPrefix.size()));
-      lists.push_back(ListOf(names.first, names.second, stored));
+      lists.push_back(ListOf(names.first, names.second, table_rows::ListHead::Decode(stored)));
       return true;
     };
     HOLDFAST_RETURN_IF_ERROR(rows_->Scan(from, to, kListsPerScan, take).status());

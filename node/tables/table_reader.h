@@ -69,10 +69,13 @@ struct TablePage {
   std::optional<std::string> next;  // nullopt: this is the last page.
 };
 
+class ListHeadCache;
+
 class TableReader {
  public:
-  // `rows`: the committed rows of the control group.
-  explicit TableReader(std::unique_ptr<raft::StateReader> rows) : rows_(std::move(rows)) {}
+  // `rows`: the committed rows of the control group. `heads` outlives this object.
+  TableReader(std::unique_ptr<raft::StateReader> rows, ListHeadCache& heads)
+      : rows_(std::move(rows)), heads_(heads) {}
 
   absl::StatusOr<TableLookup> Find(std::string_view table, std::string_view list,
                                    std::string_view key) const;
@@ -99,6 +102,7 @@ class TableReader {
   absl::StatusOr<bool> IsInUse(const TableList& list) const;
 
   const std::unique_ptr<raft::StateReader> rows_;
+  ListHeadCache& heads_;
 };
 
 }  // namespace holdfast::node

@@ -12,6 +12,7 @@
 #include "node/groups/propose_and_wait.h"
 #include "node/groups/waiter.h"
 #include "node/tables/control_freshness.h"
+#include "node/tables/list_head_cache.h"
 #include "node/tables/table_rows.h"
 #include "node/tables/table_state.h"
 #include "node/tables/table_sweeper.h"
@@ -36,7 +37,7 @@ struct TableStore::Impl {
   Impl(Parts given, const Options& chosen)
       : parts(std::move(given)),
         options(chosen),
-        reader(parts.groups.Rows(kControlGroup)),
+        reader(parts.groups.Rows(kControlGroup), heads),
         watchers(reader),
         freshness({parts.groups, parts.peers, parts.clock, parts.self},
                   {options.reads_max, options.confirm_timeout, options.staleness_max}),
@@ -78,6 +79,7 @@ struct TableStore::Impl {
 
   const Parts parts;
   const Options options;
+  ListHeadCache heads;
   const TableReader reader;
   TableWatchers watchers;
   ControlFreshness freshness;
@@ -205,12 +207,14 @@ void TableStore::Stop() {
 absl::StatusOr<bool> TableStore::Apply(const command::ChangeTables& change, uint64_t index,
                                        ControlTables& rows) {
   impl_->applied_any = true;
+  impl_->heads.Suspend();
   return TableState(rows, impl_->touched).Apply(change, index);
 }
 
 void TableStore::OnCommitted(raft::LogIndex last, const ControlTables& rows) {
   Impl& impl = *impl_;
   if (std::exchange(impl.applied_any, false)) {
+    impl.heads.OnChanged(impl.touched);
     impl.watchers.OnChanged(std::exchange(impl.touched, {}));
     impl.sweeper->SetWork(ReadTableWork(rows), impl.parts.clock.SinceBoot());
     if (impl.freshness.StartPolling()) impl.freshness.Confirm(nullptr);
@@ -222,6 +226,7 @@ void TableStore::OnCommitted(raft::LogIndex last, const ControlTables& rows) {
 void TableStore::OnAllRows(raft::LogIndex last, const ControlTables& rows) {
   Impl& impl = *impl_;
   impl.touched.clear();
+  impl.heads.OnReset();
   impl.watchers.OnReset();
   impl.sweeper->SetWork(ReadTableWork(rows), impl.parts.clock.SinceBoot());
   rows.Scan(table_rows::kHeadPrefix, {}, [&impl](std::string_view, std::string_view) {

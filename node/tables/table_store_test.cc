@@ -416,5 +416,37 @@ TEST(TableCommandTest, AnUnknownStepIsNotKnown) {
   EXPECT_FALSE(ControlState::Knows(command));
 }
 
+TEST_F(TablesTest, ALookupInAKnownListReadsOnlyItsRow) {
+  ASSERT_TRUE(Put("l", "a", "1").ok());
+  const auto look_up = [this] {
+    EXPECT_TRUE(store_.reader().Find("t", "l", "a").value().row);
+    EXPECT_FALSE(store_.reader().Find("t", "missing", "a").value().list);
+  };
+  look_up();
+  ASSERT_TRUE(Put("other", "a", "1").ok());
+  int reads = 0;
+  fake_.before_read = [&reads] { ++reads; };
+  look_up();
+  EXPECT_EQ(reads, 1);
+}
+
+TEST_F(TablesTest, ALookupSeesANewListAsSoonAsItIsStored) {
+  const auto is_found = [this] {
+    return store_.reader().Find("t", "l", "a").value().row.has_value();
+  };
+  EXPECT_FALSE(is_found());
+  TableBatch batch;
+  batch.Put("t", "l", "a", "1");
+  ChangeTables change;
+  batch.MoveTo(change);
+  ASSERT_TRUE(store_.Apply(change, 1, fake_.rows).ok());
+  EXPECT_TRUE(is_found());
+  store_.OnCommitted(raft::LogIndex{1}, fake_.rows);
+  EXPECT_TRUE(is_found());
+  fake_.rows.Delete(table_rows::HeadKey(table_rows::ListId("t", "l")));
+  store_.OnAllRows(raft::LogIndex{2}, fake_.rows);
+  EXPECT_FALSE(is_found()) << "a snapshot has dropped the list";
+}
+
 }  // namespace
 }  // namespace holdfast::node
