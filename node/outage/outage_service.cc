@@ -123,7 +123,7 @@ void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
     } else if (const auto* ended = std::get_if<queue::RecipientFinal>(&event)) {
       const HostedDomain* const domain = policy->Hosted(ended->destination);
       if (domain == nullptr) continue;
-      totals_.Touch(number, domain->name);
+      totals_.OnEnded(number, *ended);
       if (ended->end != queue::RecipientEnd::kDelivered) continue;
       coordinator_.OnOutcome(
           *domain, {std::nullopt, domain->name, ended->address, started, ended->message.accepted});

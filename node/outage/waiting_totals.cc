@@ -31,6 +31,12 @@ void WaitingTotals::Touch(size_t group, const std::string& domain, absl::Time ac
   oldest = std::min(oldest, accepted);
 }
 
+void WaitingTotals::OnEnded(size_t group, const queue::RecipientFinal& ended) {
+  if (!ended.destination_empty) return Touch(group, ended.destination);
+  groups_[group].touched.erase(ended.destination);
+  Set(groups_[group], ended.destination, {});
+}
+
 void WaitingTotals::Rescan(size_t number) {
   Group& group = groups_[number];
   group.scan_again = group.scan_from.has_value() && !group.scan_from->empty();

@@ -19,6 +19,7 @@
 
 #include "node/control/hosted_domains.h"
 #include "node/outage/outage_status.h"
+#include "queue/state/events.h"
 #include "queue/state/tables.h"
 
 namespace holdfast::node {
@@ -33,6 +34,9 @@ class WaitingTotals {
 
   // The domain's row may have changed. `accepted`: of a message that is now queued there, if any.
   void Touch(size_t group, const std::string& domain, absl::Time accepted = absl::InfiniteFuture());
+  // Like Touch(), but the last mail of a domain needs no read: looking for a row that is gone is
+  // the most expensive kind.
+  void OnEnded(size_t group, const queue::RecipientFinal& ended);
   // Any row may have changed, or other domains are hosted.
   void Rescan(size_t group);
   // Reads some of the group's rows that are outstanding.

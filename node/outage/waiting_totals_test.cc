@@ -87,5 +87,22 @@ TEST_F(WaitingTotalsTest, ForgetsMailThatHasLeftAndDomainsThatAreNoLongerHosted)
   EXPECT_EQ(seen_["d4.test"].messages, 1U);
 }
 
+TEST_F(WaitingTotalsTest, TheLastMessageOfADomainLeavesWithoutARead) {
+  for (int i = 0; i < 2; ++i) Queue(0, "d1.test");
+  Settle();
+  for (const uint32_t left : {1U, 0U}) {
+    totals_.Touch(0, "d1.test");
+    const queue::ApplyResult result = groups_[0].Outcome({.id = left + 1});
+    for (const queue::Event& event : result.events) {
+      if (const auto* ended = std::get_if<queue::RecipientFinal>(&event))
+        totals_.OnEnded(0, *ended);
+    }
+    groups_[0].tables().ResetCounts();
+    Settle();
+    EXPECT_EQ(seen_["d1.test"].messages, left);
+    EXPECT_EQ(groups_[0].tables().counts().gets, left);
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::node

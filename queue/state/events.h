@@ -137,6 +137,8 @@ struct RecipientFinal {
   absl::Time at;
   std::string actor;          // The operator who ended it, if any.
   bool dsn_withheld = false;  // The sender was not told, to prevent backscatter.
+  // After this command, the group has no mail for the destination.
+  bool destination_empty = false;
 };
 
 struct RecipientDeferred {

@@ -37,6 +37,10 @@ uint64_t CountOf(const rows::DestinationRow& row, UnitList list) {
   return 0;
 }
 
+bool HasNoUnits(const rows::DestinationRow& row) {
+  return row.ready_units() + row.intent_units() + row.held_units() == 0;
+}
+
 bool HasDefaultReady(const rows::DestinationRow& row) {
   return row.ready_units() > row.stream_ready_units();
 }
@@ -184,7 +188,7 @@ void Ledger::FlushDestination(const std::string& destination, Entry& entry) {
     if (entry.wake_before) tables_.Delete(WakeKey(*entry.wake_before, destination));
     if (wake) tables_.PutNew(WakeKey(*wake, destination), "");
   }
-  const bool is_empty = row.ready_units() + row.intent_units() + row.held_units() == 0;
+  const bool is_empty = HasNoUnits(row);
   if (is_empty != !entry.existed) {
     totals().set_destinations(totals().destinations() + (is_empty ? -1 : 1));
   }
@@ -200,8 +204,14 @@ void Ledger::FlushDestination(const std::string& destination, Entry& entry) {
   }
 }
 
-void Ledger::Flush() {
+void Ledger::Flush(size_t first_event) {
   for (auto& [destination, entry] : destinations_) FlushDestination(destination, entry);
+  for (size_t i = first_event; i < events_.size(); ++i) {
+    auto* const ended = std::get_if<RecipientFinal>(&events_[i]);
+    if (ended == nullptr) continue;
+    const auto entry = destinations_.find(ended->destination);
+    ended->destination_empty = entry != destinations_.end() && HasNoUnits(entry->second.row);
+  }
   subqueues_.Flush();
   if (totals_) tables_.Put(TotalsKey(), EncodeRow(*totals_));
 }

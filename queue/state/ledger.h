@@ -37,7 +37,8 @@ class Ledger {
   SubqueueLedger& subqueues() { return subqueues_; }
 
   // Writes what changed. Call once, last.
-  void Flush();
+  // The events before `first_event` belong to earlier commands.
+  void Flush(size_t first_event);
 
  private:
   struct Entry {

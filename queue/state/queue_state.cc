@@ -51,6 +51,7 @@ ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& comm
 using Kind = command::Command::KindCase;
 
 ApplyResult ApplyStep::Run(std::vector<Event> earlier) {
+  const size_t first_event = earlier.size();
   result_.events = std::move(earlier);
   const size_t expected = result_.events.size() + EventsExpected(command_);
   if (expected > result_.events.capacity())
@@ -58,7 +59,7 @@ ApplyResult ApplyStep::Run(std::vector<Event> earlier) {
   result_.verdict = CheckIdempotencyKey(command_, tables_);
   if (result_.verdict.ok()) result_.verdict = Dispatch();
   if (result_.verdict.ok()) StoreIdempotencyKey(command_, tables_);
-  ledger_.Flush();
+  ledger_.Flush(first_event);
   kept_.Flush();
   mailings_.Flush();
   for (size_t i = 0; i < bodies_.size(); ++i) {
