@@ -16,29 +16,32 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "base/utf8.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr int kSilenceMillisecondsMax = 20'000;
+constexpr absl::Duration kRunTimeMax = absl::Seconds(20);
 // It becomes a gRPC status, which travels in a header of limited size.
 constexpr size_t kOutputBytesMax = 2000;
 // Builds that support this level have the option --feature-level. Older ones fail on it, as they
 // should in such a cluster.
 constexpr uint32_t kLevelOptionSince = 3;
 
-// False: the program fell silent without closing its output.
+// False: the program did not close its output in time.
 bool ReadOutput(int pipe, std::string* output) {
   pollfd readable{pipe, POLLIN, 0};
   std::array<char, 512> piece{};
-  while (poll(&readable, 1, kSilenceMillisecondsMax) > 0) {
+  const absl::Duration until = SystemClock().SinceBoot() + kRunTimeMax;
+  while (true) {
+    const int64_t left_ms = absl::ToInt64Milliseconds(until - SystemClock().SinceBoot());
+    if (left_ms <= 0 || poll(&readable, 1, static_cast<int>(left_ms)) <= 0) return false;
     const ssize_t size = read(pipe, piece.data(), piece.size());
     if (size <= 0) return true;
     if (output->size() < kOutputBytesMax) output->append(piece.data(), static_cast<size_t>(size));
   }
-  return false;
 }
 
 // Standard output and error, which are the status's message if the program fails.
