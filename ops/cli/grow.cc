@@ -4,23 +4,21 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 #include <memory>
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
-#include "ops/cli/setup/bundle.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
-#include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "proto/maintenance.grpc.pb.h"
 
@@ -55,75 +53,18 @@ struct GrowRequest {
   }
 };
 
-// Here and below, false means that an error was printed.
-// Creates the CA if it is missing. The CA of another cluster is unusable, because the cluster id is
-// recorded in the nodes' stores.
-bool OpenAuthority(Session& session, const std::string& directory, const std::string& cluster_id,
-                   KeyedCertificate* authority) {
-  const std::string file = format("{}/{}", directory, kAuthorityFile);
-  const std::string key_file = format("{}/{}", directory, kAuthorityKeyFile);
-  if (FileExists(file) != FileExists(key_file)) {
-    session.Fail(
-        format("{} has only one of {} and {}: specify a directory with both, or a new directory to "
-               "create a CA in",
-               directory, kAuthorityFile, kAuthorityKeyFile));
-    return false;
-  }
-  if (!FileExists(file)) {
-    absl::StatusOr<KeyedCertificate> made = NewAuthority(cluster_id, FromNow(kAuthorityDays));
-    if (!session.Check(made.status()) || !session.Check(MakeDirectory(directory)) ||
-        !session.Check(WriteNewFile(key_file, made->key_pem, {.secret = true})) ||
-        !session.Check(WriteNewFile(file, made->certificate_pem, {}))) {
-      return false;
-    }
-    *authority = *std::move(made);
-    return true;
-  }
-  if (!session.ReadFile(file, &authority->certificate_pem) ||
-      !session.ReadFile(key_file, &authority->key_pem)) {
-    return false;
-  }
-  const absl::StatusOr<admin::CertificateList> read =
-      ReadCertificates(authority->certificate_pem, SystemClock().Now());
-  if (!session.Check(read.status())) return false;
-  const auto fits = [&](const admin::Certificate& one) { return one.cluster_id() == cluster_id; };
-  if (std::any_of(read->certificates().begin(), read->certificates().end(), fits)) return true;
-  session.Fail(
-      format("{} is the CA of another cluster, not of {}: specify this cluster's CA or, for a "
-             "single node, a new directory",
-             directory, cluster_id));
-  return false;
-}
-
-absl::StatusOr<KeyedCertificate> CertificateOf(const NewNode& node,
-                                               const KeyedCertificate& authority) {
-  return NewNodeCertificate(authority, {node.node_id, {node.host}}, FromNow(kNodeDays));
-}
-
-void Add(admin::Bundle& bundle, std::string name, std::string text, bool secret) {
-  admin::BundledFile& file = *bundle.add_files();
-  file.set_name(std::move(name));
-  file.set_text(std::move(text));
-  file.set_secret(secret);
-}
-
-// The content of `file` in the bundle; empty if it has none.
-std::string TextOf(const admin::Bundle& bundle, std::string_view file) {
-  for (const admin::BundledFile& one : bundle.files()) {
-    if (one.name() == file) return one.text();
-  }
-  return "";
-}
-
+// False means that an error was printed.
 class Growth {
  public:
   Growth(Session& session, const GrowRequest& request) : session_(session), request_(request) {}
 
   void Run() {
     if (!Plan() || (!session_.is_remote() && !ReadLocalFiles()) || !HasExistingAuthority() ||
-        !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &authority_) ||
+        !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &files_.authority) ||
         !session_.Check(MakeDirectory(request_.out)) ||
-        !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) || !EnableClustering() ||
+        !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) ||
+        (alone_ &&
+         !EnableClustering(session_, self_, {request_.config, request_.service}, files_)) ||
         !WriteBundles() || !Announce()) {
       return;
     }
@@ -204,16 +145,16 @@ class Growth {
   }
 
   bool ReadLocalFiles() {
-    if (!session_.ReadFile(request_.config, &node_file_) || !CanBeWritten()) return false;
-    const std::string authority = AdminAuthorityFileOf(node_file_);
+    if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
+    const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
-           (authority.empty() || session_.ReadFile(authority, &admin_authority_));
+           (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
   }
 
   // Only a node certificate may read the secrets key, so one is issued for this call.
   bool FetchFiles() {
     const absl::StatusOr<KeyedCertificate> made =
-        CertificateOf({kTransientNodeId, fresh_.front().host}, authority_);
+        CertificateOf({kTransientNodeId, fresh_.front().host}, files_.authority);
     admin::AdminBundle own;
     if (!session_.Check(made.status()) || !session_.ReadCredentials(&own)) return false;
     const absl::StatusOr<RemoteNode> node =
@@ -236,10 +177,10 @@ class Growth {
                  cluster_.node_id(), not_ready_reason_));
       return false;
     }
-    node_file_ = files->node_file();
-    directory_ = files->directory();
-    secrets_key_ = files->secrets_key();
-    admin_authority_ = files->admin_authority();
+    files_.node_file = files->node_file();
+    files_.directory = files->directory();
+    files_.secrets_key = files->secrets_key();
+    files_.admin_authority = files->admin_authority();
     return CanBeWritten();
   }
 
@@ -280,16 +221,17 @@ class Growth {
     return false;
   }
 
-  bool IsAnnounced(const NewNode& place) const {
+  bool IsAnnounced(const NewNode& fresh) const {
     return std::any_of(
         cluster_.nodes().begin(), cluster_.nodes().end(),
-        [&place](const admin::ClusterNode& node) { return node.node_id() == place.node_id; });
+        [&fresh](const admin::ClusterNode& node) { return node.node_id() == fresh.node_id; });
   }
 
   // Checked before anything is changed.
   bool CanBeWritten() {
     return std::all_of(fresh_.begin(), fresh_.end(), [this](const NewNode& one) {
-      return session_.Check(NodeFileLike(node_file_, one, members_, directory_).status());
+      return session_.Check(
+          NodeFileLike(files_.node_file, one, members_, files_.directory).status());
     });
   }
 
@@ -325,7 +267,7 @@ class Growth {
   }
 
   bool FindSecretsKey() {
-    const std::string file = SecretsKeyFileOf(node_file_);
+    const std::string file = SecretsKeyFileOf(files_.node_file);
     // A node that lacks the key of existing secrets is not ready, and a new key would not fit them.
     if (!FileExists(file) && !not_ready_reason_.empty()) {
       session_.Fail(
@@ -335,67 +277,7 @@ class Growth {
       return false;
     }
     return (FileExists(file) || session_.Check(CreateSecretsKey(file))) &&
-           session_.ReadFile(file, &secrets_key_);
-  }
-
-  // A node that has never been in a cluster has no certificate and no cluster port. Adding them
-  // takes one restart.
-  bool EnableClustering() {
-    if (!alone_) return true;
-    const std::string lines = ClusterLines(self_, directory_);
-    // An earlier run wrote the lines, but the node has not been restarted.
-    if (const size_t at = node_file_.find(lines); at != std::string::npos) {
-      node_file_.erase(at, lines.size());
-    } else if (!WriteOwnFiles(lines)) {
-      return false;
-    }
-    if (!FileExists("/run/systemd/system")) {
-      session_.Fail(
-          format("not finished: a `cluster` block was added to {}. Restart holdfastd, then run "
-                 "this command again",
-                 request_.config));
-      return false;
-    }
-    if (!session_.json()) {
-      session_.out() << "restarting this node once to enable clustering\n" << std::flush;
-    }
-    if (RestartThisNode(session_, request_.service, request_.config)) return true;
-    if (!session_.NodeAnswers()) RestoreNodeFile();
-    return false;
-  }
-
-  // The node does not start with the new file. Restores the old one, so that mail keeps flowing.
-  void RestoreNodeFile() {
-    const NewFileOptions options{.replace = true, .keep_rights = true};
-    if (!session_.Check(WriteNewFile(request_.config, node_file_, options)) ||
-        !session_.Check(RunProgram({"systemctl", "restart", request_.service}))) {
-      return;
-    }
-    session_.Fail(format("{} was restored, and the node is running with it", request_.config));
-  }
-
-  bool WriteOwnFiles(const std::string& lines) {
-    const std::string& directory = directory_;
-    const std::string name = format("{}/node{}", directory, self_.node_id);
-    const absl::StatusOr<KeyedCertificate> made = CertificateOf(self_, authority_);
-    const NewFileOptions secret{.secret = true, .replace = true, .for_node = true};
-    const NewFileOptions open{.replace = true, .keep_rights = true};
-    // Validated before it replaces the working file.
-    const std::string draft = request_.config + ".grown";
-    if (!session_.Check(made.status()) ||
-        !session_.Check(WriteNewFile(name + ".key", made->key_pem, secret)) ||
-        !session_.Check(WriteNewFile(name + ".pem", made->certificate_pem, open)) ||
-        !session_.Check(WriteNewFile(directory + "/ca.pem", authority_.certificate_pem, open)) ||
-        !session_.Check(WriteNewFile(draft, node_file_ + lines, open))) {
-      return false;
-    }
-    const bool is_right = IsNodeFileRight(draft);
-    std::remove(draft.c_str());
-    if (is_right) return session_.Check(WriteNewFile(request_.config, node_file_ + lines, open));
-    session_.Fail(
-        format("{} was not changed, because adding a `cluster` block causes the error shown above",
-               request_.config));
-    return false;
+           session_.ReadFile(file, &files_.secrets_key);
   }
 
   std::string BundleFile(const NewNode& node) const {
@@ -411,50 +293,11 @@ class Growth {
 
   bool WriteBundles() {
     for (const NewNode& one : fresh_) {
-      if (!HasJoined(one) && !WriteBundle(one)) return false;
+      if (!HasJoined(one) && !WriteBundle(session_, files_, one, members_, BundleFile(one))) {
+        return false;
+      }
     }
     return true;
-  }
-
-  bool WriteBundle(const NewNode& node) {
-    const std::string& directory = directory_;
-    const absl::StatusOr<std::string> node_file =
-        NodeFileLike(node_file_, node, members_, directory);
-    const absl::StatusOr<KeyedCertificate> made = CertificateOf(node, authority_);
-    if (!session_.Check(node_file.status()) || !session_.Check(made.status())) return false;
-    admin::Bundle bundle;
-    bundle.set_node_id(node.node_id);
-    bundle.set_directory(directory);
-    Add(bundle, format("node{}.key", node.node_id), made->key_pem, true);
-    Add(bundle, format("node{}.pem", node.node_id), made->certificate_pem, false);
-    Add(bundle, kAuthorityFile, authority_.certificate_pem, false);
-    if (!admin_authority_.empty()) Add(bundle, kAdminAuthorityFile, admin_authority_, false);
-    if (!secrets_key_.empty() && !node.store_only) Add(bundle, "secrets.key", secrets_key_, true);
-    // Last, because its presence means that the set is complete.
-    Add(bundle, "node.textproto", *node_file, false);
-    const std::string path = BundleFile(node);
-    if (!FileExists(path)) {
-      return session_.Check(WriteNewFile(path, BundleText(bundle), {.secret = true}));
-    }
-    return IsSame(path, bundle);
-  }
-
-  // A bundle from an earlier run is kept, because its certificate may be in use already.
-  bool IsSame(const std::string& path, const admin::Bundle& wanted) {
-    std::string text;
-    if (!session_.ReadFile(path, &text)) return false;
-    const absl::StatusOr<admin::Bundle> there = ReadBundle(text);
-    const auto is_equal = [&](const char* file) {
-      return TextOf(*there, file) == TextOf(wanted, file);
-    };
-    if (there.ok() && is_equal(kAuthorityFile) && is_equal("secrets.key") &&
-        is_equal("node.textproto")) {
-      return true;
-    }
-    session_.Fail(format(
-        "{} already exists with other contents: remove it, or choose another directory with --out",
-        path));
-    return false;
   }
 
   // The cluster admits only nodes that were announced.
@@ -516,14 +359,10 @@ class Growth {
   Session& session_;
   const GrowRequest& request_;
   admin::ClusterStatusResponse cluster_;
-  KeyedCertificate authority_;
   std::vector<NewNode> fresh_;
   std::vector<NewNode> members_;  // This node first.
   NewNode self_;
-  std::string node_file_;  // Without the `cluster` block that EnableClustering() adds.
-  std::string directory_ = request_.directory();
-  std::string admin_authority_;
-  std::string secrets_key_;
+  MemberFiles files_{.directory = request_.directory()};
   std::string not_ready_reason_;  // Of this node.
   bool alone_ = false;
 };
