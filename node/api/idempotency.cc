@@ -175,11 +175,6 @@ void AttachIdempotencyKey(const IdempotencyClaim& claim, std::string answer, abs
   attached.set_expires_us(absl::ToUnixMicros(now + claim.keep_for));
 }
 
-void IdempotencyKeys::Attach(const IdempotencyClaim& claim, std::string answer,
-                             command::Command* command) const {
-  AttachIdempotencyKey(claim, std::move(answer), parts_.clock.Now(), command);
-}
-
 void IdempotencyKeys::Sweep() {
   // A key stays a little longer, for nodes whose clocks are behind and by which it has not expired.
   const absl::Time cutoff = parts_.clock.Now() - std::min(absl::Minutes(1), parts_.keep_for / 4);

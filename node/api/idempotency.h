@@ -6,7 +6,7 @@
 //   std::optional<IdempotencyClaim> claim;
 //   if (auto problem = keys.ReadClaim(request, &claim)) return *std::move(problem);
 //   answer = keys.Find(*claim, deadline);       // A repeat ends here, before it counts for limits.
-//   keys.Attach(*claim, id, &command);          // Propose it to claim->group, and to no other.
+//   AttachIdempotencyKey(*claim, id, now, &command);  // Propose it to claim->group only.
 //   if (IsAlreadyExists(result.status)) answer = keys.Find(*claim, deadline);
 //
 // Threads:  thread-safe. Find() blocks.
@@ -49,7 +49,7 @@ struct IdempotencyClaim {
   absl::Duration keep_for;
 };
 
-// The first request's answer, as given to Attach(); nullopt if the key is not known.
+// The first request's answer, as given to AttachIdempotencyKey(); nullopt if the key is not known.
 using FirstAnswer = absl::StatusOr<std::optional<std::string>>;
 
 class IdempotencyKeys {
@@ -94,8 +94,6 @@ class IdempotencyKeys {
 
   // Sees every command that was committed before the call. Waits for a leader until `deadline`.
   FirstAnswer Find(const IdempotencyClaim& claim, absl::Time deadline) const;
-  // `answer` is opaque, at most 4 KiB. It is stored only if apply accepts the command.
-  void Attach(const IdempotencyClaim& claim, std::string answer, command::Command* command) const;
 
   // Proposes the removal of some expired keys in each group that this node leads. Call it about
   // once a second from one thread, while the clock is reliable.
@@ -108,7 +106,7 @@ class IdempotencyKeys {
   absl::Duration next_full_sweep_;
 };
 
-// IdempotencyKeys::Attach() at a given time.
+// `answer` is opaque, at most 4 KiB. It is stored only if apply accepts the command.
 void AttachIdempotencyKey(const IdempotencyClaim& claim, std::string answer, absl::Time now,
                           command::Command* command);
 

@@ -1,6 +1,5 @@
 #include "node/api/json_writer.h"
 
-#include <cmath>
 #include <utility>
 
 #include "base/check.h"
@@ -47,10 +46,6 @@ JsonWriter& JsonWriter::Text(std::string_view text) {
 }
 
 JsonWriter& JsonWriter::Integer(int64_t number) { return Raw(format("{}", number)); }
-
-JsonWriter& JsonWriter::Real(double number) {
-  return std::isfinite(number) ? Raw(format("{}", number)) : Null();
-}
 
 JsonWriter& JsonWriter::Time(absl::Time time) {
   return Text(absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone()));

@@ -29,7 +29,6 @@ class JsonWriter {
 
   JsonWriter& Text(std::string_view text);
   JsonWriter& Integer(int64_t number);
-  JsonWriter& Real(double number);  // null unless finite.
   JsonWriter& Flag(bool flag) { return Raw(flag ? "true" : "false"); }
   JsonWriter& Null() { return Raw("null"); }
   JsonWriter& Time(absl::Time time);  // RFC 3339 in UTC, with milliseconds.

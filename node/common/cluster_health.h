@@ -11,6 +11,9 @@
 
 namespace holdfast::node {
 
+// The feature level from which a replicated lock allows only one restart at a time.
+inline constexpr uint32_t kRestartLockLevel = 3;
+
 // Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
 // none.
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared);

@@ -23,7 +23,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kRestartLockLevel = 3;
 constexpr std::string_view kRestartLockName = "restart";
 // From the check of the cluster until the other nodes see this one draining.
 constexpr uint32_t kDrainLockSeconds = 20;

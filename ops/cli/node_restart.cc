@@ -147,7 +147,7 @@ bool Restart(Session& session, const RestartRequest& request) {
   // and clients retry.
   const bool alone = cluster.nodes_size() == 1;
   RestartLease lease(std::bind_front(SendLocalLock, session.options().socket));
-  const bool has_lock = !alone && cluster.feature_level() >= kRestartLockLevel;
+  const bool has_lock = !alone && cluster.feature_level() >= node::kRestartLockLevel;
   if (has_lock && !TakeRestartLock(session, lease)) return false;
   if (!alone && (!Drain(session, request.drain) || !OthersStayHealthy(session))) return false;
   if (!RestartService(session, request.service, alone)) return false;

@@ -156,8 +156,7 @@ int Session::Run() {
 
 void Session::AllowSeconds(double seconds) {
   options_.timeout_seconds = seconds;
-  deadline_ = std::chrono::system_clock::now() +
-              std::chrono::milliseconds(static_cast<int64_t>(seconds * 1000));
+  deadline_ = SecondsFromNow(seconds);
 }
 
 void Session::NoteVersion(std::string_view running) {

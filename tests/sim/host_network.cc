@@ -316,4 +316,35 @@ void HostNetwork::CutOrMend() {
   if (kind == 2) Cut(b, a);
 }
 
+std::vector<std::unique_ptr<HostNode>> HostNetwork::MakeNodes(const std::vector<NodeId>& voters,
+                                                              uint32_t groups,
+                                                              const HostNode::MakeInside& make) {
+  HostNode::Links links;
+  links.send = [this](HostNode& from, NodeId to, GroupId group, raft::Message message) {
+    Send(from, to, group, std::move(message));
+  };
+  links.fetch = [this](HostNode& from, NodeId peer, std::string request,
+                       std::shared_ptr<raft::FetchSink> sink) {
+    Fetch(from, peer, std::move(request), std::move(sink));
+  };
+  links.call = [this](HostNode& from, NodeId to, std::string request, absl::Duration timeout,
+                      raft::CallReply done) {
+    Call(from, to, std::move(request), timeout, std::move(done));
+  };
+  links.forget = [this](NodeId node) { Forget(node); };
+  raft::GroupHostOptions options;
+  options.log_entries_kept = shared_.luck.Between(4, 30);
+  options.snapshots.bytes_per_second = 0;
+  options.snapshots.patience = absl::Seconds(2);
+  options.snapshots.log_kept_times = 8;
+  std::vector<std::unique_ptr<HostNode>> nodes;
+  for (const NodeId id : voters) {
+    options.self = id;
+    nodes.push_back(std::make_unique<HostNode>(shared_, options, voters, groups, links, make,
+                                               absl::FromUnixSeconds(1'800'000'000)));
+    Join(*nodes.back());
+  }
+  return nodes;
+}
+
 }  // namespace holdfast::raft_test

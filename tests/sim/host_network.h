@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "tests/sim/host_node.h"
 #include "tests/sim/uplink.h"
@@ -45,6 +46,10 @@ class HostNetwork {
   void SetApart(Apart apart) { apart_ = std::move(apart); }
 
   void Join(HostNode& node) { nodes_[node.id()] = &node; }
+  // Makes and joins a node for each voter. Logs are short, so one that was away needs a snapshot.
+  std::vector<std::unique_ptr<HostNode>> MakeNodes(const std::vector<NodeId>& voters,
+                                                   uint32_t groups,
+                                                   const HostNode::MakeInside& make);
   NetworkWeather& weather() { return weather_; }
   // Before the nodes start. Replaces the weather's delays, except for fetches.
   void Limit(const LinkLimits& limits) { limits_ = limits; }

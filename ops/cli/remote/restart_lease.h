@@ -15,8 +15,6 @@
 
 namespace holdfast::cli {
 
-inline constexpr uint32_t kRestartLockLevel = 3;
-
 class RestartLease {
  public:
   using Send =

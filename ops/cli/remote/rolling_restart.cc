@@ -100,12 +100,12 @@ class RollingRestart {
 
   // Everything that can be checked before a node is touched.
   absl::Status Prepare() {
-    locked_ = cluster_.feature_level() >= kRestartLockLevel;
+    locked_ = cluster_.feature_level() >= node::kRestartLockLevel;
     if (!locked_ && !options_.no_lock) {
       return Refusal(
           "below feature level {} the cluster has no restart lock, so two operators could stop a "
           "majority. Make sure that nobody else restarts nodes, and add --no-lock",
-          kRestartLockLevel);
+          node::kRestartLockLevel);
     }
     if (locked_) {
       HOLDFAST_ASSIGN_OR_RETURN(plan_, lease_.Acquire());

@@ -251,21 +251,9 @@ class KeySim {
             [this](NodeId id) -> raft::Store& { return NodeOf(id).store(); }),
         account_(checker_, counts) {
     smtp::TimerClock::Simulate(&timers_);
-    raft::GroupHostOptions options;
-    options.log_entries_kept = rng_.Between(4, 30);  // A node that was away needs a snapshot.
-    options.snapshots.bytes_per_second = 0;
-    options.snapshots.patience = absl::Seconds(2);
-    options.snapshots.log_kept_times = 8;
-    for (const NodeId id : voters_) {
-      options.self = id;
-      nodes_.push_back(std::make_unique<HostNode>(
-          shared_, options, voters_, kGroups, Links(),
-          [this, &counts, trusts_lookup](HostNode& node) {
-            return std::make_unique<KeyNode>(node, account_, counts, trusts_lookup);
-          },
-          absl::FromUnixSeconds(1'800'000'000)));
-      network_.Join(*nodes_.back());
-    }
+    nodes_ = network_.MakeNodes(voters_, kGroups, [this, &counts, trusts_lookup](HostNode& node) {
+      return std::make_unique<KeyNode>(node, account_, counts, trusts_lookup);
+    });
   }
   ~KeySim() {
     for (const auto& node : nodes_) {
@@ -301,23 +289,6 @@ class KeySim {
  private:
   HostNode& NodeOf(NodeId id) { return *nodes_[id.value() - 1]; }
   HostNode& AnyNode() { return *nodes_[rng_.Below(nodes_.size())]; }
-
-  HostNode::Links Links() {
-    HostNode::Links links;
-    links.send = [this](HostNode& from, NodeId to, GroupId group, raft::Message message) {
-      network_.Send(from, to, group, std::move(message));
-    };
-    links.fetch = [this](HostNode& from, NodeId peer, std::string request,
-                         std::shared_ptr<raft::FetchSink> sink) {
-      network_.Fetch(from, peer, std::move(request), std::move(sink));
-    };
-    links.call = [this](HostNode& from, NodeId to, std::string request, absl::Duration timeout,
-                        raft::CallReply done) {
-      network_.Call(from, to, std::move(request), timeout, std::move(done));
-    };
-    links.forget = [this](NodeId node) { network_.Forget(node); };
-    return links;
-  }
 
   // Lets a few milliseconds pass. False at `end`, or after a violation.
   bool Step(absl::Duration end) {

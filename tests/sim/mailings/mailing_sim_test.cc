@@ -45,19 +45,9 @@ class MailingSim {
                              [this, group, proposal] { Offer(group, proposal); });
                },
                [this] { return QueueId::FromParts(++ids_, 0, 0).ToString(); }} {
-    raft::GroupHostOptions options;
-    options.log_entries_kept = rng_.Between(4, 30);  // A node that was away needs a snapshot.
-    options.snapshots.bytes_per_second = 0;
-    options.snapshots.patience = absl::Seconds(2);
-    options.snapshots.log_kept_times = 8;
-    for (const NodeId id : voters_) {
-      options.self = id;
-      nodes_.push_back(std::make_unique<HostNode>(
-          shared_, options, voters_, kMailingGroups, Links(),
-          [this](HostNode& node) { return std::make_unique<MailingReplica>(node, world_); },
-          absl::FromUnixSeconds(1'800'000'000)));
-      network_.Join(*nodes_.back());
-    }
+    nodes_ = network_.MakeNodes(voters_, kMailingGroups, [this](HostNode& node) {
+      return std::make_unique<MailingReplica>(node, world_);
+    });
   }
   ~MailingSim() {
     for (const auto& node : nodes_) {
@@ -104,19 +94,6 @@ class MailingSim {
   HostNode& NodeOf(NodeId id) { return *nodes_[id.value() - 1]; }
   HostNode& AnyNode() { return *nodes_[rng_.Below(nodes_.size())]; }
   GroupId AnyGroup() { return GroupId(static_cast<uint32_t>(rng_.Between(1, kMailingGroups))); }
-
-  HostNode::Links Links() {
-    HostNode::Links links;
-    links.send = [this](HostNode& from, NodeId to, GroupId group, raft::Message message) {
-      network_.Send(from, to, group, std::move(message));
-    };
-    links.fetch = [this](HostNode& from, NodeId peer, std::string request,
-                         std::shared_ptr<raft::FetchSink> sink) {
-      network_.Fetch(from, peer, std::move(request), std::move(sink));
-    };
-    links.forget = [this](NodeId node) { network_.Forget(node); };
-    return links;
-  }
 
   void RunFor(absl::Duration time) {
     const absl::Duration end = loop_.now() + time;
