@@ -1,6 +1,6 @@
 """`ops/dev chaos`: real nodes under load and faults that a seed draws; then everything heals, and an account is made.
 
-  ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]... [--mailing]
+  ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]... [--mailing] [--features]
 
 At no time is more than a minority harmed. Afterwards nothing that was acknowledged may be missing, each duplicate must
 be one that the nodes' logs list as in doubt, nothing may have expired, the queue must be empty, all replicas equal, and
@@ -24,7 +24,9 @@ import time
 import account
 import bench_links
 import cases
+import chaos_evidence
 import chaos_faults
+import chaos_features
 import chaos_mailing
 import chaos_world
 import dns_responder
@@ -77,11 +79,12 @@ class CheckMail:
 
 
 class Chaos:
-    def __init__(self, options, cluster, sink, directory, mailing):
+    def __init__(self, options, cluster, sink, directory, mailing, features):
         self.options = options
         self.cluster = cluster
         self.sink = sink
         self.mailing = mailing  # None without --mailing.
+        self.features = features  # None without --features.
         self.directory = directory
         self.timeline = Timeline()
         self.counter = cases.Cases()
@@ -107,6 +110,8 @@ class Chaos:
         if left_out:
             self.timeline.say(f"left out, for this machine can't do it: {', '.join(left_out)}")
         self.timeline.say(f"{self.options.nodes} nodes are ready: {', '.join(self.targets())}")
+        if self.features and not self.counter.run("pools and webhook are set up", self.features.start, self.cluster):
+            return
         if self.mailing and not self.counter.run("the mailing starts", self.mailing.start, self.cluster.nodes[0]):
             return
         self.loads.start()
@@ -143,6 +148,8 @@ class Chaos:
         finally:
             for fault in undone:
                 fault.end()
+        if self.features:
+            self.features.place_addresses(self.cluster)
         ended = time.monotonic()
         self.wait_well()
         return f"well again after {time.monotonic() - ended:.1f} s"
@@ -181,6 +188,8 @@ class Chaos:
         self.counter.run("each duplicate is of an attempt in doubt", self.check_duplicates)
         if self.mailing:
             self.counter.run("the mailing's counters", self.check_mailing)
+        if self.features:
+            self.check_features()
         self.counter.run("replicas are equal", self.check_replicas)
         self.timeline.say("faults: " + ", ".join(f"{kind} {count}" for kind, count in sorted(self.done.items())))
 
@@ -198,10 +207,15 @@ class Chaos:
         cases.wait_until(self.cluster.queue_empty, SETTLE_SECONDS,
                          lambda: f"queue empty: {[(node.target, node.queue()) for node in self.cluster.nodes]}")
 
+    def acknowledged(self):
+        return chaos_world.read_records(self.loads.records)[0] + self.loads.accepted.entries
+
     def read_account(self):
-        acknowledged = chaos_world.read_records(self.loads.records)[0] + self.loads.accepted.entries
         _, copies, notices = chaos_world.read_records([self.sink.record])
-        return account.account(acknowledged, copies, notices)
+        acknowledged = self.acknowledged()
+        # The check of the webhook accounts for these.
+        suppressed = chaos_evidence.suppressed(acknowledged, notices) if self.features else set()
+        return account.account([one for one in acknowledged if one not in suppressed], copies, notices)
 
     def check_account(self):
         self.account = self.read_account()
@@ -224,6 +238,12 @@ class Chaos:
     def check_mailing(self):
         return self.mailing.check(self.cluster.nodes, self.read_doubts())
 
+    def check_features(self):
+        self.counter.run("each message came from its pool", self.features.check_pools, self.sink.record)
+        self.counter.run("each message passed the milter once", self.features.check_milter, self.acknowledged())
+        self.counter.run("each result reached the webhook", self.features.check_webhook, self.sink.record,
+                         self.acknowledged(), SETTLE_SECONDS)
+
     def check_duplicates(self):
         doubts = self.read_doubts()
         unexplained = doubts.unexplained(self.account.repeated, 0.0)
@@ -240,7 +260,7 @@ def play(options, directory):
     with contextlib.ExitStack() as stack:
         sink = stack.enter_context(holdfast_bench.Sink(*sink_arguments(), directory=directory))
         links = stack.enter_context(chaos_world.make_links())
-        routes = {"*": f"[{links.hub}]:{sink.port}"}
+        routes = {}
         policy = ('postmaster_address: "postmaster@back.test" trusted_networks: "127.0.0.0/8" '
                   'trusted_networks: "10.231.0.0/24"\n')
         mailing, resolver = None, ""
@@ -249,18 +269,23 @@ def play(options, directory):
             readers = stack.enter_context(sink_module.Sink(sink_options))
             mailing = chaos_mailing.ChaosMailing(readers, options.minutes * 60)
             routes[chaos_mailing.DOMAIN] = f"[{links.hub}]:{readers.port}"
-            policy += chaos_mailing.POLICY
+            policy += chaos_mailing.policy(chaos_features.MAILING_POOL if options.features else "")
             # A node looks up the sending domain of a new mailing.
             dns = stack.enter_context(dns_responder.Responder({}, address=links.hub))
             resolver = f'resolver {{ forwarders: "{links.hub}:{dns.port}" }}\n'
+        features = chaos_features.Features(stack, directory, sink.port, mailing) if options.features else None
+        receiver_port = features.port if features else sink.port
+        routes["*"] = f"[{links.hub}]:{receiver_port}"
         node_options = harness.NodeOptions(
             routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
             policy_extra=policy, node_extra=resolver)
+        if features:
+            node_options = features.configure(node_options)
         with chaos_world.Cluster(options.nodes, node_options, links, directory) as cluster:
-            cluster.receiver_port = sink.port
+            cluster.receiver_port = receiver_port
             cluster.start()
             cluster.wait_spread()
-            chaos = Chaos(options, cluster, sink, directory, mailing)
+            chaos = Chaos(options, cluster, sink, directory, mailing, features)
             chaos.run()
             if chaos.counter.failed:
                 keep(cluster, directory)
@@ -292,6 +317,8 @@ def parse():
                         help="these faults alone: " + ", ".join(chaos_faults.KINDS))
     parser.add_argument("--mailing", action="store_true",
                         help="also send a mailing, and compare its counters with the receiver's record")
+    parser.add_argument("--features", action="store_true",
+                        help="send the load through a milter and IP pools, report it to a webhook, and check all three")
     parser.add_argument("--proxies", action="store_true", help="no network namespaces, even if there could be some")
     options = parser.parse_args()
     for kind in options.only:
@@ -302,7 +329,7 @@ def parse():
 
 def replay_command(options):
     only = "".join(f" --only '{kind}'" for kind in options.only)
-    flags = "".join(f" --{name}" for name in ("mailing", "proxies") if getattr(options, name))
+    flags = "".join(f" --{name}" for name in ("mailing", "features", "proxies") if getattr(options, name))
     return (f"ops/dev chaos --minutes {options.minutes:g} --seed {options.seed} --nodes {options.nodes} --rate "
             f"{options.rate:g}{only}{flags}")
 
@@ -317,6 +344,8 @@ def main():
             netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
         print(f"no network namespaces here ({why}): proxies on loopback instead, no packet loss, no full disks",
               flush=True)
+    if options.features and not netns.inside():
+        sys.exit("--features needs network namespaces, because IP pools do not apply to a next hop on loopback")
     if options.seed is None:
         options.seed = random.SystemRandom().randrange(1 << 31)
     print(f"seed {options.seed}: {replay_command(options)}", flush=True)

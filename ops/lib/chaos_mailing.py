@@ -16,12 +16,18 @@ import sink as sink_module
 
 DOMAIN = "readers.test"
 RATE = 20  # Attempts per second. The limit makes the mailing last as long as the faults.
-POLICY = f'streams {{ name: "bulk" message_rate: "{RATE}/1s" }}'
+RATE_FIELD = f'message_rate: "{RATE}/1s"'
 SECONDS_MIN = 5
 OUTCOMES = ("waiting", "delivered", "bounced", "expired", "suppressed", "cancelled")
 # The sink's reply depends on the local part. Over 5 % of unknown users would pause the mailing. A late reply to the
 # final dot gives the faults attempts to interrupt.
 LOCAL_PARTS = ("reject", "defer", "suppressed", *["late"] * 17, *["reader"] * 30)
+
+
+def policy(pool: str) -> str:
+    """`pool`: empty for the nodes' own addresses."""
+    pool_field = f'pool: "{pool}"' if pool else ""
+    return f'streams {{ name: "bulk" {RATE_FIELD} {pool_field} }}'
 
 
 @dataclasses.dataclass(frozen=True)
@@ -77,7 +83,7 @@ class ChaosMailing:
     def finish(self, node: harness.Node, seconds: float) -> str:
         """Lifts the rate limit, because the backlog grows with the length of the run, and waits for the end."""
         waiting = self._status(node)["counts"]["waiting"]
-        node.apply_policy(policy_extra=node.options.policy_extra.replace(POLICY, ""))
+        node.apply_policy(policy_extra=node.options.policy_extra.replace(RATE_FIELD, ""))
         cases.wait_until(lambda: self._status(node)["state"] == "finished", seconds,
                          lambda: node.cli("mailing", "status", self._id).stdout, poll=0.5)
         return f"{waiting} recipients were still waiting"
@@ -91,6 +97,14 @@ class ChaosMailing:
         cases.expect(not found, "; ".join(found))
         figures = ", ".join(f"{name} {counts[name]}" for name in ("accepted", "delivered", "bounced", "suppressed"))
         return f"{figures}, duplicates {evidence.duplicates()}, in doubt {counts['in_doubt']}"
+
+    def source_addresses(self) -> set[str]:
+        return {record.peer[0] for record in self._sink.records() if record.sender}
+
+    def outcomes(self) -> dict[str, str]:
+        """The expected outcome for each address."""
+        return {one: "bounced" if one.startswith("reject") else "suppressed" if one.startswith("suppressed")
+                else "delivered" for one in self._addresses}
 
     def _status(self, node: harness.Node) -> typing.Any:
         return node.cli_json("mailing", "status", self._id)["mailing"]

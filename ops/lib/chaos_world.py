@@ -72,7 +72,7 @@ class Node(harness.Node):
         if shim is not None:
             self.faults = Faults(self.directory / "faults")
             self.options = dataclasses.replace(options, environment={
-                "LD_PRELOAD": shim, "HOLDFAST_FAULTS": str(self.faults.path)})
+                **options.environment, "LD_PRELOAD": shim, "HOLDFAST_FAULTS": str(self.faults.path)})
         self.expected_end = False  # Whoever ends the process says so, for any other end is a fault.
 
     def spawn(self, *arguments):
