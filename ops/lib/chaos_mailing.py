@@ -84,7 +84,7 @@ class ChaosMailing:
         """Lifts the rate limit, because the backlog grows with the length of the run, and waits for the end."""
         waiting = self._status(node)["counts"]["waiting"]
         node.apply_policy(policy_extra=node.options.policy_extra.replace(RATE_FIELD, ""))
-        cases.wait_until(lambda: self._status(node)["state"] == "finished", seconds,
+        cases.wait_until(lambda: self._status(node)["state"] == "finished", seconds + waiting / RATE,
                          lambda: node.cli("mailing", "status", self._id).stdout, poll=0.5)
         return f"{waiting} recipients were still waiting"
 
