@@ -65,6 +65,6 @@ void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::T
 
 void TellWait(const WaitText& wait, admin::QueueSummaryRow* row) { SetWaitTarget(wait, row); }
 
-void TellWait(const WaitText& wait, admin::DestinationUse* place) { SetWaitTarget(wait, place); }
+void TellWait(const WaitText& wait, admin::DestinationUse* usage) { SetWaitTarget(wait, usage); }
 
 }  // namespace holdfast::node

@@ -35,6 +35,6 @@ void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::T
 void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::Time now,
               admin::QueueShowResponse* response);
 void TellWait(const WaitText& wait, admin::QueueSummaryRow* row);
-void TellWait(const WaitText& wait, admin::DestinationUse* place);
+void TellWait(const WaitText& wait, admin::DestinationUse* usage);
 
 }  // namespace holdfast::node

@@ -89,10 +89,10 @@ TEST(WaitViewsTest, ADestinationsRowHasReasonAndTime) {
   TellWait(OneInBackoff().waits["one.test"], &row);
   EXPECT_EQ(row.waits_for(), "one.test");
   EXPECT_EQ(SecondOf(row.waits_until()), 60);
-  admin::DestinationUse place;
-  TellWait({"waits for the connection limit", "the connection limit", std::nullopt}, &place);
-  EXPECT_EQ(place.waits_for(), "the connection limit");
-  EXPECT_FALSE(place.has_waits_until());
+  admin::DestinationUse usage;
+  TellWait({"waits for the connection limit", "the connection limit", std::nullopt}, &usage);
+  EXPECT_EQ(usage.waits_for(), "the connection limit");
+  EXPECT_FALSE(usage.has_waits_until());
 }
 
 }  // namespace

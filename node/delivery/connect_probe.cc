@@ -27,13 +27,13 @@ bool ReachedNoHost(const AttemptReport& report) {
          });
 }
 
-boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget place, RouteProbeTask task) {
+boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask task) {
   const std::optional<smtp::Route> route = RouteOf(task.Route(), task.destination);
   if (!route) co_return true;
   smtp::RoutePlan plan =
-      co_await smtp::PlanRoute(place.resolver, *route, std::move(place.plan), place.seed);
+      co_await smtp::PlanRoute(target.resolver, *route, std::move(target.plan), target.seed);
   if (plan.hops.empty()) co_return plan.failure->permanent;
-  smtp::ClientTimeouts& timeouts = place.options.timeouts;
+  smtp::ClientTimeouts& timeouts = target.options.timeouts;
   for (absl::Duration* one : {&timeouts.connect, &timeouts.greeting, &timeouts.command,
                               &timeouts.tls_handshake, &timeouts.quit}) {
     *one = std::min(*one, kConnectProbeTimeout);
@@ -42,7 +42,7 @@ boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget place, RouteProbeTask t
   for (const smtp::NextHop& hop : plan.hops) {
     std::vector<smtp::NextHop> hops(1, hop);
     smtp::Connection::Opened opened =
-        co_await smtp::Connection::Open(place.executor, std::move(hops), place.options);
+        co_await smtp::Connection::Open(target.executor, std::move(hops), target.options);
     if (opened.connection != nullptr) {
       co_await opened.connection->Quit();
       co_return true;

@@ -17,6 +17,6 @@ namespace holdfast::node {
 bool ReachedNoHost(const AttemptReport& report);
 
 // True also if DNS says for certain that there is no host, because that is an answer.
-boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget place, RouteProbeTask task);
+boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask task);
 
 }  // namespace holdfast::node

@@ -180,18 +180,18 @@ std::string DescribeTls(const RouteSettings& route, const std::vector<smtp::Next
   return others ? format("{}; else {}", text, rest) : text;
 }
 
-boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeTask task) {
+boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget target, RouteProbeTask task) {
   const RouteSettings& route = task.Route();
   RouteProbeReport report;
   report.route = InWords(route);
-  const std::optional<smtp::Route> way = RouteOf(route, task.destination);
-  if (!way) {
+  const std::optional<smtp::Route> smtp_route = RouteOf(route, task.destination);
+  if (!smtp_route) {
     report.steps.push_back({false, "the destination is not a valid address literal"});
     co_return report;
   }
   LoginPass pass;
   if (route.login && task.connect) {
-    pass = co_await GetPass(&place.logins, &route);
+    pass = co_await GetPass(&target.logins, &route);
     if (!pass.status.ok()) {
       report.steps.push_back({false, std::string(Message(pass.status))});
       co_return report;
@@ -199,18 +199,18 @@ boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeT
     if (route.login->oauth) {
       report.steps.push_back({true, format("a token from {}", TokenServerOf(*route.login->oauth))});
     }
-    place.options.core.credentials = CredentialsOf(*route.login, pass.secret.value);
+    target.options.core.credentials = CredentialsOf(*route.login, pass.secret.value);
   }
-  smtp::ClientTimeouts& timeouts = place.options.timeouts;
+  smtp::ClientTimeouts& timeouts = target.options.timeouts;
   for (absl::Duration* one :
        {&timeouts.connect, &timeouts.greeting, &timeouts.command, &timeouts.tls_handshake}) {
     *one = std::min(*one, kPatience);
   }
-  StsEnforcement their_policy(place.sts, task.policy->settings(), route, task.destination,
-                              place.clock);
-  their_policy.Begin(place.executor, place.resolver);
+  StsEnforcement their_policy(target.sts, task.policy->settings(), route, task.destination,
+                              target.clock);
+  their_policy.Begin(target.executor, target.resolver);
   smtp::RoutePlan plan =
-      co_await smtp::PlanRoute(place.resolver, *way, std::move(place.plan), place.seed);
+      co_await smtp::PlanRoute(target.resolver, *smtp_route, std::move(target.plan), target.seed);
   co_await their_policy.Await();
   their_policy.Demand(&plan);
   report.their_policy = their_policy.InWords();
@@ -218,17 +218,17 @@ boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeT
     report.steps.push_back({false, format("DNS: {}", plan.failure->text)});
     co_return report;
   }
-  TellHosts(plan, route, place.options, &report);
+  TellHosts(plan, route, target.options, &report);
   if (!task.connect || report.from.empty()) co_return report;
   if (plan.hops.size() > kHostsMax) plan.hops.resize(kHostsMax);
   for (const smtp::NextHop& hop : plan.hops) {
     std::vector<smtp::NextHop> hops(1, hop);
     smtp::Connection::Opened opened =
-        co_await smtp::Connection::Open(place.executor, std::move(hops), place.options);
+        co_await smtp::Connection::Open(target.executor, std::move(hops), target.options);
     const bool failed = opened.connection == nullptr;
     if (route.login) {
       const LoginAnswer answer = LoginAnswerOf(failed ? &opened.failures.back().failure : nullptr);
-      place.logins.Leave(route, pass, answer.end, answer.text);
+      target.logins.Leave(route, pass, answer.end, answer.text);
     }
     if (!failed) {
       report.steps.push_back({true, format("connected to {}", HopText(hop))});

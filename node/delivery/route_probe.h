@@ -62,8 +62,8 @@ struct ProbeTarget {
   smtp::ConnectionOptions options = {};  // The same as for an attempt on this route.
 };
 
-// Runs on the executor of `place`. Never fails: the report says what happened.
-boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget place, RouteProbeTask task);
+// Runs on the executor of `target`. Never fails: the report says what happened.
+boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget target, RouteProbeTask task);
 
 // "mail to * goes to [smtp.example]:587, as user apikey".
 std::string InWords(const RouteSettings& route);

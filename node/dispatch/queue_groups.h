@@ -93,7 +93,7 @@ class QueueGroups final : public IntentRecorder {
     std::function<std::unique_ptr<IntentRecorder>(IntentRecorder&)> watch_intents = nullptr;
   };
 
-  // `luck` seeds the random choices of schedulers, retries and attempts.
+  // `rng` seeds the random choices of schedulers, retries and attempts.
   QueueGroups(const Parts& parts, const Options& options, AttemptEdges edges, Random& rng);
   ~QueueGroups() override;
 

@@ -56,9 +56,9 @@ std::vector<queue::UnitKey> SuppressionSweep::Step(const queue::TablesReader& re
     const queue::ScanEnd end = reader.Scan(from_.empty() ? range.from : from_, range.to, rows_left,
                                            [&units, &last](std::string_view key, std::string_view) {
                                              last = key;
-                                             const std::optional<queue::ListKey> place =
+                                             const std::optional<queue::ListKey> list_key =
                                                  queue::DecodeListKey(key);
-                                             if (place) units.push_back(place->unit);
+                                             if (list_key) units.push_back(list_key->unit);
                                              return true;
                                            });
     for (const queue::UnitKey& unit : units) {

@@ -330,8 +330,9 @@ void DkimWatch::TakeAnswers(std::vector<Question> questions, std::vector<std::st
     if (lookup.kind == KeyLookup::kUnknown && unanswered != nullptr) {
       unanswered->push_back(format("{}: {}", question.name, lookup.text));
     }
-    const bool is_news = key.state() == record::DkimKey::WAITING && key.remembered_seconds() == 0;
-    if (lookup.kind != KeyLookup::kShown || !is_news) continue;
+    const bool is_unrecorded =
+        key.state() == record::DkimKey::WAITING && key.remembered_seconds() == 0;
+    if (lookup.kind != KeyLookup::kShown || !is_unrecorded) continue;
     const std::string name = NameBeside(question.text_at);
     beside.emplace_back(&lookup, Send(name, name));
   }

@@ -16,7 +16,7 @@ namespace {
 constexpr absl::Duration kChangesPollInterval = absl::Milliseconds(100);
 constexpr absl::Duration kMailingRoundInterval = absl::Seconds(1);
 constexpr absl::Duration kMailingRetryDelay = absl::Seconds(1);
-constexpr absl::Duration kLargeWriteRestMax = absl::Milliseconds(500);
+constexpr absl::Duration kLargeWriteDelayMax = absl::Milliseconds(500);
 // What is due later is left to the round.
 constexpr absl::Duration kMailingTimerMax = absl::Minutes(1);
 constexpr size_t kRoundMailingsPerPass = 2;
@@ -96,7 +96,7 @@ void MailingDuties::GoRound(Group& group) {
 bool MailingDuties::MayWriteMuch() {
   const absl::Duration now = parts_.clock.SinceBoot();
   if (large_writes_->load() == 0) return now >= next_large_write_;
-  next_large_write_ = now + std::min(now - last_large_write_, kLargeWriteRestMax);
+  next_large_write_ = now + std::min(now - last_large_write_, kLargeWriteDelayMax);
   return false;
 }
 

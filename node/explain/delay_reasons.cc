@@ -46,8 +46,8 @@ Waits HeldUp(const std::map<std::string, ReadyMail>& ready, ShareExchange& share
   return waits;
 }
 
-bool HoldsUpAnything(const ShareExchange::View& place) {
-  return !IsLimit(place.wait) || place.demand.wanted.connections > place.running;
+bool HoldsUpAnything(const ShareExchange::View& usage) {
+  return !IsLimit(usage.wait) || usage.demand.wanted.connections > usage.running;
 }
 
 }  // namespace holdfast::node

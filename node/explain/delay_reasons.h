@@ -41,6 +41,6 @@ Waits HeldUp(const std::map<std::string, ReadyMail>& ready, ShareExchange& share
 
 // Whether attempts wait for a permit, or the host is unreachable. A limit that is merely reached
 // delays nothing.
-bool HoldsUpAnything(const ShareExchange::View& place);
+bool HoldsUpAnything(const ShareExchange::View& usage);
 
 }  // namespace holdfast::node

@@ -38,7 +38,7 @@ class HeldUpTest : public ::testing::Test {
     return shares_.permits().Take(asker, key, LimitsOf(*policy_.Current(), destination), 1);
   }
 
-  void MakeTheNextHopRest() {
+  void BackOffFromTheNextHop() {
     const auto hop = shares_.next_hops().For(*policy_.Current(), "a.test");
     ASSERT_TRUE(hop);
     for (int i = 0; i < 3; ++i) {
@@ -81,7 +81,7 @@ TEST_F(HeldUpTest, MailThatIsUnderWayDoesNotWaitForTheLimitThatItUsesUp) {
 }
 
 TEST_F(HeldUpTest, ANextHopThatRestsHoldsUpAllBehindIt) {
-  MakeTheNextHopRest();
+  BackOffFromTheNextHop();
   const Waits waits =
       WaitsFor({{"a.test", {"a.test", {}}}, {"b.test", {"b.test", {}}}}, shares_, clock_);
   ASSERT_EQ(waits.size(), 2u);

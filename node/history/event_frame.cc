@@ -28,10 +28,10 @@ void EventFrame::Add(const history::LoggedEvent& logged) {
   AddEntries(logged.event(), {group_, logged.index()});
 }
 
-void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition place) {
+void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition position) {
   std::vector<IndexEntry>& entries = piece_.entries;
-  entries.push_back(MessageEntry(event.queue_id(), place));
-  if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), place));
+  entries.push_back(MessageEntry(event.queue_id(), position));
+  if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), position));
   const std::vector<Term> terms = TermsOf(event);
   for (const Term& term : terms) entries.push_back(TermEntry(term.Hash(), event.queue_id()));
   if (!terms.empty() && event.queue_id() > piece_.frame.newest_id()) {

@@ -44,7 +44,7 @@ class EventFrame {
   const JournalPiece& piece() const { return piece_; }
 
  private:
-  void AddEntries(const admin::MailEvent& event, LogPosition place);
+  void AddEntries(const admin::MailEvent& event, LogPosition position);
 
   std::string bytes_ = std::string(kHeadBytes, '\0');
   JournalPiece piece_;

@@ -57,13 +57,13 @@ std::string QueueIdOf(const IndexEntry& term_entry) {
   return queue::QueueId::FromParts(milliseconds, rest >> 20, rest).ToString();
 }
 
-IndexEntry MessageEntry(std::string_view queue_id, LogPosition place) {
+IndexEntry MessageEntry(std::string_view queue_id, LogPosition position) {
   const PackedId id = Pack(queue_id);
   // Ids created at the same time differ in few bits; multiplying spreads them over the upper bits.
   uint64_t hash = (id.low ^ id.high << 48) * 0x9e3779b97f4a7c15ULL;
   hash = (hash ^ hash >> 32) * 0xd6e8feb86659fd93ULL;
-  const uint64_t index = place.index & ((uint64_t{1} << kIndexBits) - 1);
-  return {(hash & kKeyMask) | kMessageKind, uint64_t{place.group.value()} << kIndexBits | index};
+  const uint64_t index = position.index & ((uint64_t{1} << kIndexBits) - 1);
+  return {(hash & kKeyMask) | kMessageKind, uint64_t{position.group.value()} << kIndexBits | index};
 }
 
 LogPosition PlaceOf(const IndexEntry& message_entry) {

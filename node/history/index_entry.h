@@ -37,7 +37,7 @@ struct LogPosition {
   uint64_t index = 0;
   friend bool operator==(const LogPosition&, const LogPosition&) = default;
 };
-IndexEntry MessageEntry(std::string_view queue_id, LogPosition place);
+IndexEntry MessageEntry(std::string_view queue_id, LogPosition position);
 LogPosition PlaceOf(const IndexEntry& message_entry);
 
 // The stored form: sixteen bytes that sort in the same order.

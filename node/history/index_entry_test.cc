@@ -19,8 +19,8 @@ std::string IdAt(uint64_t ms, uint32_t node = 1, uint32_t counter = 1) {
 TEST(IndexEntryTest, SaysWhatWasPutIn) {
   const std::string id = IdAt(1'734'000'123'456, 4'095, 1'048'575);
   EXPECT_EQ(QueueIdOf(TermEntry(0x12'3456'789A'BCDE, id)), id);
-  const LogPosition place{GroupId(12), 987'654'321'000};
-  EXPECT_EQ(PlaceOf(MessageEntry(id, place)), place);
+  const LogPosition position{GroupId(12), 987'654'321'000};
+  EXPECT_EQ(PlaceOf(MessageEntry(id, position)), position);
 }
 
 TEST(IndexEntryTest, OfOneTermTheNewestMessageComesFirst) {

@@ -49,7 +49,7 @@ class RouteSelectorTest : public ::testing::Test {
                                     [](std::string_view) { return false; }};
 };
 
-TEST_F(RouteSelectorTest, WithoutRoutesForSendersThereIsOneWay) {
+TEST_F(RouteSelectorTest, WithoutRoutesForSendersThereIsOneRoute) {
   Publish(false, {PauseFor({PausedKind::kNextHop, "general.test"})});
   EXPECT_FALSE(route_lookup_.DependsOnOriginator());
   const queue::Route lane_route = route_lookup_.Of("big.test");

@@ -50,14 +50,14 @@ void ProviderAuthGate::Refuse(const std::string& name, Login* login, std::string
   login->state = Login::State::kRefused;
   login->why = std::move(why);
   login->until = now + kPause * static_cast<double>(std::max<size_t>(nodes_(), 1));
-  news_.push_back({name, login->until, login->why});
-  has_news_.store(true);
+  updates_.push_back({name, login->until, login->why});
+  has_updates_.store(true);
 }
 
 void ProviderAuthGate::Open(const std::string& name, Login* login) {
   if (login->state == Login::State::kRefused) {
-    news_.push_back({name, -absl::InfiniteDuration(), ""});
-    has_news_.store(true);
+    updates_.push_back({name, -absl::InfiniteDuration(), ""});
+    has_updates_.store(true);
   }
   login->state = Login::State::kUnknown;
 }
@@ -205,9 +205,9 @@ void ProviderAuthGate::Tick() {
 }
 
 std::vector<LoginPause> ProviderAuthGate::TakeUpdates() {
-  if (!has_news_.exchange(false)) return {};
+  if (!has_updates_.exchange(false)) return {};
   MutexLock lock(mutex_);
-  return std::exchange(news_, {});
+  return std::exchange(updates_, {});
 }
 
 const ProviderAuthGate::Login* ProviderAuthGate::FindRefused(const RouteSettings& route) const {

@@ -125,12 +125,12 @@ class ProviderAuthGate {
   const ReadSecret read_;
   const std::function<size_t()> nodes_;
   TokenSource* const tokens_;
-  std::atomic<bool> has_news_{false};
+  std::atomic<bool> has_updates_{false};
   mutable Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   absl::Duration looked_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, Login> logins_ ABSL_GUARDED_BY(mutex_);
-  std::vector<LoginPause> news_ ABSL_GUARDED_BY(mutex_);
+  std::vector<LoginPause> updates_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

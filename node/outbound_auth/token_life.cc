@@ -11,7 +11,7 @@ TokenLife::Step TokenLife::OnWanted(absl::Duration now, const Want& want) {
   Step step;
   // Changed secrets end the backoff but do not invalidate a good token, because every renewal on
   // any node may rotate the refresh token.
-  const bool may_ask = now >= rests_until_ || changed || want.by_person;
+  const bool may_ask = now >= backoff_until_ || changed || want.by_person;
   const bool is_due = !usable || now >= renew_ || want.by_person;
   if (is_due && may_ask && !fetching_) {
     step.fetch = fetching_ = true;
@@ -27,7 +27,7 @@ TokenLife::Step TokenLife::OnWanted(absl::Duration now, const Want& want) {
 
 void TokenLife::OnFetched(absl::Duration now, absl::Duration lifetime) {
   fetching_ = false;
-  rests_until_ = -absl::InfiniteDuration();
+  backoff_until_ = -absl::InfiniteDuration();
   ++number_;
   fetched_ = now;
   renew_ = now + lifetime * 0.75;
@@ -37,7 +37,7 @@ void TokenLife::OnFetched(absl::Duration now, absl::Duration lifetime) {
 
 void TokenLife::OnNotFetched(absl::Duration now, size_t nodes) {
   fetching_ = false;
-  rests_until_ = now + kPause * static_cast<double>(std::max<size_t>(nodes, 1));
+  backoff_until_ = now + kPause * static_cast<double>(std::max<size_t>(nodes, 1));
 }
 
 bool TokenLife::IsOld(absl::Duration now, uint64_t number) const {

@@ -54,7 +54,7 @@ class TokenLife {
   absl::Duration fetched_;
   absl::Duration renew_;
   absl::Duration ends_ = -absl::InfiniteDuration();
-  absl::Duration rests_until_ = -absl::InfiniteDuration();
+  absl::Duration backoff_until_ = -absl::InfiniteDuration();
 };
 
 }  // namespace holdfast::node

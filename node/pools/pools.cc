@@ -72,7 +72,7 @@ void Pools::ReportUnusable(const PoolSettings& pools) {
   const std::shared_ptr<const AddressClaims> claims = holders_.Current();
   if (!claims->complete) return;
   std::map<std::string, std::string> found;
-  const auto is_news = [&](const std::string& subject, const std::string& reason) {
+  const auto has_changed = [&](const std::string& subject, const std::string& reason) {
     found[subject] = reason;
     return reported_[subject] != reason;
   };
@@ -85,7 +85,7 @@ void Pools::ReportUnusable(const PoolSettings& pools) {
       ++unusable;
       ++addresses;
       const std::string reason = WhyUnusable(claims->pooled, address.ip);
-      if (!is_news(address.ip.ToString(), reason)) continue;
+      if (!has_changed(address.ip.ToString(), reason)) continue;
       Log(LogLevel::kWarn, "pool_address_unusable",
           {{"pool", name}, {"address", address.ip.ToString()}, {"reason", reason}});
     }
@@ -93,7 +93,7 @@ void Pools::ReportUnusable(const PoolSettings& pools) {
     ++empty;
     const std::string effect =
         pool.fallback.empty() ? "its mail waits" : format("its mail uses pool {}", pool.fallback);
-    if (!is_news(format("pool {}", name), effect)) continue;
+    if (!has_changed(format("pool {}", name), effect)) continue;
     Log(LogLevel::kError, "pool_without_address",
         {{"pool", name}, {"effect", effect}, {"advice", "run: holdfast pool list"}});
   }

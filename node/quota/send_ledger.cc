@@ -69,15 +69,15 @@ peer_call::SentMail SendLedger::Count(const std::string& sender, const RateLimit
 void SendLedger::Learn(const peer_call::SentMail& told) {
   if (!senders_.contains(told.sender()) && senders_.size() >= kSendersKept) MakeRoom();
   Sent& sent = senders_[told.sender()];
-  bool is_news = false;
+  bool has_changed = false;
   for (const peer_call::SentSlot& row : told.slots()) {
     if (row.from_us() < sent.forgotten_us) continue;
     uint64_t& known = sent.slots[{row.from_us(), row.counter()}];
-    is_news |= row.recipients() > known;
+    has_changed |= row.recipients() > known;
     known = std::max(known, row.recipients());
   }
   // Forward the update: the counting node may fail before all others have it.
-  if (is_news) changes_.Touch(told.sender());
+  if (has_changed) changes_.Touch(told.sender());
 }
 
 std::vector<peer_call::SentMail> SendLedger::Updates(uint64_t* seen, size_t max) const {

@@ -124,7 +124,7 @@ void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions 
     if (!session.Call(&HostedStub::HostedLoad, options.request, &response)) return;
     for (admin::HostedProblem& problem : *response.mutable_problems()) {
       const size_t line = problem.index() < file.rows.size() ? file.rows[problem.index()].line : 0;
-      problem.set_text(format("{}: {}", ListPlace(options.path, line), problem.text()));
+      problem.set_text(format("{}: {}", ListLocation(options.path, line), problem.text()));
     }
   } else {
     AddListProblems(options.path, file.problems, &response);

@@ -20,16 +20,16 @@ std::optional<std::string> ReadListFile(Session& session, const std::string& pat
     bytes.append(block, 0, static_cast<size_t>(in.gcount()));
   }
   if (bytes.size() > kListBytesMax) {
-    session.Fail(format("{} is larger than 1 GiB; split it by domain", ListPlace(path, 0)));
+    session.Fail(format("{} is larger than 1 GiB; split it by domain", ListLocation(path, 0)));
   } else if (in.bad() || !in.eof()) {
-    session.Fail(format("cannot read {}: {}", ListPlace(path, 0), std::strerror(errno)));
+    session.Fail(format("cannot read {}: {}", ListLocation(path, 0), std::strerror(errno)));
   } else {
     return bytes;
   }
   return std::nullopt;
 }
 
-std::string ListPlace(const std::string& path, size_t line) {
+std::string ListLocation(const std::string& path, size_t line) {
   const std::string name = path == "-" ? "standard input" : path;
   return line == 0 ? name : format("{}:{}", name, line);
 }

@@ -22,7 +22,7 @@ using HostedStub = admin::Hosted::Stub;
 std::optional<std::string> ReadListFile(Session& session, const std::string& path);
 
 // "addresses.txt:12"; without a number if `line` is 0.
-std::string ListPlace(const std::string& path, size_t line);
+std::string ListLocation(const std::string& path, size_t line);
 
 // Restarts the time limit, because reading may have taken long. Unless --timeout was given, the
 // limit is long enough for millions of entries.
@@ -33,7 +33,7 @@ template <typename Response>
 void AddListProblems(const std::string& path, const ListProblems& problems, Response* response) {
   for (const ListProblem& problem : problems.first()) {
     response->add_problems()->set_text(
-        format("{}: {}", ListPlace(path, problem.line), problem.text));
+        format("{}: {}", ListLocation(path, problem.line), problem.text));
   }
   response->set_problem_count(static_cast<uint32_t>(problems.count()));
 }

@@ -235,7 +235,7 @@ class MailingSender {
   // Whether there are no problems.
   bool Report(const std::string& path, const ListProblems& problems) {
     for (const ListProblem& problem : problems.first()) {
-      session_.Fail(format("{}: {}", ListPlace(path, problem.line), problem.text));
+      session_.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
     }
     if (problems.count() > problems.first().size()) {
       session_.Fail(format("{} of {} problems are shown", problems.first().size(),
@@ -254,7 +254,7 @@ class MailingSender {
     }
     for (const ListProblem& problem : listed.first()) {
       if (++skips_shown_ > ListProblems::kKeptMax) break;
-      Warn(format("{}: skipped: {}", ListPlace(arguments_.list, problem.line), problem.text));
+      Warn(format("{}: skipped: {}", ListLocation(arguments_.list, problem.line), problem.text));
     }
     result_.set_invalid(result_.invalid() + static_cast<uint32_t>(count));
     return true;
@@ -286,13 +286,13 @@ class MailingSender {
     };
     list_ = ReadMailingList(*bytes, arguments_.list_options, take, &unreadable, &list_);
     for (const std::string& note : list_.notes) {
-      Warn(format("{}: {}", ListPlace(arguments_.list, 0), note));
+      Warn(format("{}: {}", ListLocation(arguments_.list, 0), note));
     }
     if (!Report(arguments_.list, unreadable) || !AcceptInvalid(invalid, invalid.count())) {
       return false;
     }
     if (recipients_.empty()) {
-      session_.Fail(format("{} has no recipients", ListPlace(arguments_.list, 0)));
+      session_.Fail(format("{} has no recipients", ListLocation(arguments_.list, 0)));
       return false;
     }
     DivideIntoBatches();
@@ -332,7 +332,7 @@ class MailingSender {
     if (batch == 0 && response.refused() && response.valid() == 0) {
       std::vector<std::string> names = list_.columns;
       std::erase(names, "");
-      session_.Fail(format("{}: {}", ListPlace(arguments_.list, problems.first().at(0).line),
+      session_.Fail(format("{}: {}", ListLocation(arguments_.list, problems.first().at(0).line),
                            problems.first()[0].text));
       session_.Fail(format("nothing was sent; the columns are: {}", fmt::join(names, ", ")));
       return false;

@@ -55,7 +55,7 @@ class RecipientsLoad {
  public:
   RecipientsLoad(const CLI::App& app, Session& session, RecipientsLoadOptions options)
       : app_(app), session_(session), options_(std::move(options)), requests_{options_.request} {
-    requests_.front().set_source(ListPlace(options_.path, 0));
+    requests_.front().set_source(ListLocation(options_.path, 0));
     for (const std::string& text : options_.domains) {
       const std::optional<std::string> domain = ReadListDomain(text);
       if (!domain) throw CLI::ValidationError("--domain", ListExcerpt(text) + " is not a domain");
@@ -79,7 +79,7 @@ class RecipientsLoad {
       if (!session_.Send(&HostedStub::RecipientsLoad, requests_, &response)) return;
       for (admin::HostedProblem& problem : *response.mutable_problems()) {
         problem.set_text(
-            format("{}: {}", ListPlace(options_.path, LineOf(problem)), problem.text()));
+            format("{}: {}", ListLocation(options_.path, LineOf(problem)), problem.text()));
       }
     } else {
       AddListProblems(options_.path, problems, &response);
@@ -108,7 +108,7 @@ class RecipientsLoad {
     recipients_ = ReadRecipientFile(*bytes, {default_domain, options_.columns});
     *problems = recipients_.problems;
     if (options_.request.dry_run() && !recipients_.format.empty()) {
-      Note(format("{} was read as {}", ListPlace(options_.path, 0), recipients_.format));
+      Note(format("{} was read as {}", ListLocation(options_.path, 0), recipients_.format));
     }
     for (const std::string& note : recipients_.notes) Note(note);
     return true;

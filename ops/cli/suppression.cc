@@ -236,7 +236,7 @@ class SuppressionImport {
   SuppressionImport(Session& session, std::string path, const admin::SuppressionSelection& scope)
       : session_(session), path_(std::move(path)), scope_(scope) {
     request_.set_skip_invalid(true);
-    request_.set_source(MendUtf8(ListPlace(path_, 0)));
+    request_.set_source(MendUtf8(ListLocation(path_, 0)));
   }
 
   void Run(std::string_view bytes, const MailingListOptions& options) {
@@ -335,7 +335,7 @@ class SuppressionImport {
     }
     if (problems_.empty()) return;
     for (const ListProblem& problem : problems_.first()) {
-      session_.Fail(format("{}: {}", ListPlace(path_, problem.line), Shown(problem.text)));
+      session_.Fail(format("{}: {}", ListLocation(path_, problem.line), Shown(problem.text)));
     }
     session_.Fail(format("{} in the file; the other rows were imported. Correct it and repeat",
                          CountOf(total_.invalid(), "problem")));

@@ -91,9 +91,9 @@ std::optional<smtp::IpAddress> AddressOf(const addrinfo& found) {
   return smtp::IpAddress::V6(octets);
 }
 
-std::vector<smtp::NextHop> HopsOf(const SubmitTarget& place, std::string& why) {
+std::vector<smtp::NextHop> HopsOf(const SubmitTarget& target, std::string& why) {
   std::vector<smtp::NextHop> hops;
-  for (const NodeAddress& node : place.nodes) {
+  for (const NodeAddress& node : target.nodes) {
     const AddressesOf found(node);
     if (found.error != 0) why = format("{}: {}", node.host, gai_strerror(found.error));
     for (const addrinfo* each = found.first; each != nullptr; each = each->ai_next) {
@@ -114,7 +114,7 @@ std::string OwnName() {
   return name.data();
 }
 
-absl::StatusOr<smtp::ConnectionOptions> OptionsOf(const SubmitTarget& place,
+absl::StatusOr<smtp::ConnectionOptions> OptionsOf(const SubmitTarget& target,
                                                   const HandOverTimes& times) {
   smtp::ConnectionOptions options;
   options.core.ehlo_name = OwnName();
@@ -129,16 +129,16 @@ absl::StatusOr<smtp::ConnectionOptions> OptionsOf(const SubmitTarget& place,
   options.timeouts.block = answer;
   options.timeouts.final_dot = answer;
   options.timeouts.quit = absl::Seconds(1);
-  if (place.is_here) return options;
-  const bool login = !place.user.empty();
+  if (target.is_here) return options;
+  const bool login = !target.user.empty();
   HOLDFAST_ASSIGN_OR_RETURN(const std::shared_ptr<const smtp::TlsContext> tls,
                             smtp::TlsContext::LoadClient({.verify = login, .roots_file = {}}));
   options.core.tls = login ? smtp::TlsPolicy::kVerify : smtp::TlsPolicy::kMay;
   (login ? options.tls_verify : options.tls_opportunistic) = tls;
   if (login) {
     options.core.credentials.emplace();
-    options.core.credentials->user = place.user;
-    options.core.credentials->password = place.password;
+    options.core.credentials->user = target.user;
+    options.core.credentials->password = target.password;
   }
   return options;
 }
@@ -212,13 +212,13 @@ asio::awaitable<void> Talk(Conversation& talk, asio::any_io_executor executor,
 
 }  // namespace
 
-HandedOver HandOver(const SubmitTarget& place, const Offered& offered, const HandOverTimes& times,
+HandedOver HandOver(const SubmitTarget& target, const Offered& offered, const HandOverTimes& times,
                     const std::function<void(const HandedOver&)>& settle) {
   HandedOver result;
   result.answers.resize(offered.recipients.size());
-  std::string why = place.mistake;
-  std::vector<smtp::NextHop> hops = HopsOf(place, why);
-  absl::StatusOr<smtp::ConnectionOptions> options = OptionsOf(place, times);
+  std::string why = target.mistake;
+  std::vector<smtp::NextHop> hops = HopsOf(target, why);
+  absl::StatusOr<smtp::ConnectionOptions> options = OptionsOf(target, times);
   if (!options.ok()) why = Message(options.status());
   if (hops.empty() || !options.ok()) {
     for (RecipientAnswer& answer : result.answers) answer.text = why;
@@ -234,8 +234,8 @@ HandedOver HandOver(const SubmitTarget& place, const Offered& offered, const Han
   return std::move(talk.result);
 }
 
-int ConnectToNode(const SubmitTarget& place, int seconds) {
-  for (const NodeAddress& node : place.nodes) {
+int ConnectToNode(const SubmitTarget& target, int seconds) {
+  for (const NodeAddress& node : target.nodes) {
     const AddressesOf found(node);
     for (const addrinfo* each = found.first; each != nullptr; each = each->ai_next) {
       const int made = socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -47,10 +47,10 @@ struct HandedOver {
 
 // Calls `settle` with the results before QUIT, and returns them. Until QUIT the node recognizes a
 // resubmission by its content, so a crash before `settle` has saved them causes no duplicate.
-HandedOver HandOver(const SubmitTarget& place, const Offered& offered, const HandOverTimes& times,
+HandedOver HandOver(const SubmitTarget& target, const Offered& offered, const HandOverTimes& times,
                     const std::function<void(const HandedOver&)>& settle);
 
 // A TCP connection to the first reachable node, or -1.
-int ConnectToNode(const SubmitTarget& place, int seconds);
+int ConnectToNode(const SubmitTarget& target, int seconds);
 
 }  // namespace holdfast::sendmail

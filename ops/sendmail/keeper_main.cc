@@ -78,9 +78,9 @@ std::string HostName() {
   return smtp::DomainKey(full) ? full : "localhost";
 }
 
-std::string DomainOf(const SubmitTarget& place) {
+std::string DomainOf(const SubmitTarget& target) {
   std::string domain = MailName();
-  if (domain.empty()) domain = place.hostname;
+  if (domain.empty()) domain = target.hostname;
   return domain.empty() ? HostName() : domain;
 }
 
@@ -116,14 +116,14 @@ int Run(std::map<std::string, std::string> arguments) {
   if (arguments["--outbox"].empty())
     return Fail(absl::InvalidArgumentError("--outbox DIR is required"));
   // With invalid settings, mail is still accepted and stays spooled until they are fixed.
-  const SubmitTarget place =
+  const SubmitTarget target =
       ReadSubmitTarget(ReadFile(arguments["--settings"]), ReadFile(arguments["--node-file"]));
-  if (!place.mistake.empty()) Log(LogLevel::kError, "settings", {{"reason", place.mistake}});
+  if (!target.mistake.empty()) Log(LogLevel::kError, "settings", {{"reason", target.mistake}});
   const absl::StatusOr<std::unique_ptr<Outbox>> outbox =
       Outbox::Open(arguments["--outbox"], OutboxLimits());
   if (!outbox.ok()) return Fail(outbox.status());
   SpoolerOptions options;
-  options.domain = DomainOf(place);
+  options.domain = DomainOf(target);
   const std::string& expiry = arguments["--expiry"];
   if (!expiry.empty()) options.expiry_seconds = std::atoll(expiry.c_str());
   int listener = PassedSocket();
@@ -141,8 +141,8 @@ int Run(std::map<std::string, std::string> arguments) {
   sigaddset(&signals, SIGINT);
   sigprocmask(SIG_BLOCK, &signals, nullptr);  // Before there are threads.
   const int stop = signalfd(-1, &signals, SFD_CLOEXEC);
-  Log(LogLevel::kInfo, "ready", {{"node", NameOf(place)}, {"domain", options.domain}});
-  Spooler spooler(**outbox, place, options);
+  Log(LogLevel::kInfo, "ready", {{"node", NameOf(target)}, {"domain", options.domain}});
+  Spooler spooler(**outbox, target, options);
   const Spooler::End end = spooler.Serve(listener, stop);
   // Its threads may still run, and may be killed at any moment.
   _exit(end == Spooler::End::kRenew ? EX_TEMPFAIL : EX_OK);

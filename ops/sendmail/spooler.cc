@@ -117,9 +117,9 @@ Sorted SortAnswers(const std::vector<std::string>& recipients, const HandedOver&
 
 }  // namespace
 
-Spooler::Spooler(Outbox& outbox, SubmitTarget place, SpoolerOptions options)
+Spooler::Spooler(Outbox& outbox, SubmitTarget target, SpoolerOptions options)
     : outbox_(outbox),
-      place_(std::move(place)),
+      target_(std::move(target)),
       options_(std::move(options)),
       room_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
@@ -227,7 +227,7 @@ void Spooler::Attend(uint32_t uid, int socket) {
       return;
     }
     if (head->tag == Tag::kConnect) {
-      const int node = ConnectToNode(place_, options_.first_attempt.connect_seconds);
+      const int node = ConnectToNode(target_, options_.first_attempt.connect_seconds);
       if (node < 0) return;
       (void)connection.SendDescriptor(node);
       close(node);
@@ -318,7 +318,7 @@ void Spooler::HandIn(SpoolConnection& connection, const Request& request, uint64
   offered.text = (*draft)->descriptor();
   offered.text_bytes = (*draft)->bytes();
   offered.eight_bit = (*draft)->eight_bit();
-  HandOver(place_, offered, options_.first_attempt, [&](const HandedOver& result) {
+  HandOver(target_, offered, options_.first_attempt, [&](const HandedOver& result) {
     NoteNode(result.reached);
     Answer(connection, Settle(request, **draft, result));
   });
@@ -423,7 +423,7 @@ void Spooler::NoteNode(bool reached) {
   MutexLock lock(mutex_);
   if (!away_ && !reached) {
     away_since_ = SinceBoot();
-    Log(LogLevel::kWarn, "node_away", {{"node", NameOf(place_)}});
+    Log(LogLevel::kWarn, "node_away", {{"node", NameOf(target_)}});
   }
   away_ = !reached;
 }
@@ -462,7 +462,7 @@ bool Spooler::OfferOne(const std::string& key) {
   offered.text_bytes = mail->text_bytes();
   offered.eight_bit = true;
   const HandedOver result =
-      HandOver(place_, offered, options_.later,
+      HandOver(target_, offered, options_.later,
                [&](const HandedOver& settled) { SettleWaiting(key, *mail, *text, settled); });
   close(*text);
   NoteNode(result.reached);

@@ -53,7 +53,7 @@ class Spooler {
  public:
   enum class End { kStopped, kIdle, kRenew };
 
-  Spooler(Outbox& outbox, SubmitTarget place, SpoolerOptions options);
+  Spooler(Outbox& outbox, SubmitTarget target, SpoolerOptions options);
 
   // Serves until `stop` becomes readable. Threads may still be running afterwards, so the process
   // must exit.
@@ -110,7 +110,7 @@ class Spooler {
   void WakeOffering();
 
   Outbox& outbox_;
-  const SubmitTarget place_;
+  const SubmitTarget target_;
   const SpoolerOptions options_;
   const int room_;  // An eventfd that signals a free caller slot.
   Mutex mutex_;

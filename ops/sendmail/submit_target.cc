@@ -78,7 +78,7 @@ absl::StatusOr<Settings> ReadSettings(std::string_view text) {
   return settings;
 }
 
-absl::Status ReadNodes(const Settings& settings, SubmitTarget& place) {
+absl::Status ReadNodes(const Settings& settings, SubmitTarget& target) {
   for (const std::string& node : settings.node()) {
     const std::optional<NodeAddress> address = ReadAddress(node);
     if (!address) {
@@ -86,42 +86,42 @@ absl::Status ReadNodes(const Settings& settings, SubmitTarget& place) {
                         "{}: node: `{}` is invalid: expected \"host\" or \"host:port\"", kFile,
                         node);
     }
-    place.nodes.push_back(*address);
+    target.nodes.push_back(*address);
   }
-  place.user = settings.user();
-  place.password = settings.password();
-  if (place.user.empty() == place.password.empty()) return absl::OkStatus();
+  target.user = settings.user();
+  target.password = settings.password();
+  if (target.user.empty() == target.password.empty()) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "{}: `user` and `password` must be set together", kFile);
 }
 
 }  // namespace
 
-std::string NameOf(const SubmitTarget& place) {
-  if (place.nodes.empty()) return "nowhere";
-  return format("{}:{}", place.nodes.front().host, place.nodes.front().port);
+std::string NameOf(const SubmitTarget& target) {
+  if (target.nodes.empty()) return "nowhere";
+  return format("{}:{}", target.nodes.front().host, target.nodes.front().port);
 }
 
 SubmitTarget ReadSubmitTarget(std::string_view settings, std::string_view node_file) {
-  SubmitTarget place;
+  SubmitTarget target;
   absl::StatusOr<cli::NodeFacts> here = cli::NodeFacts();
   here->port = "25";
   if (!Trimmed(node_file).empty()) here = cli::FactsOf(node_file);
-  if (here.ok()) place.hostname = here->hostname;
+  if (here.ok()) target.hostname = here->hostname;
   const absl::StatusOr<Settings> read = ReadSettings(settings);
   absl::Status mistake = read.status();
   if (read.ok() && !read->node().empty()) {
-    place.is_here = false;
-    mistake = ReadNodes(*read, place);
+    target.is_here = false;
+    mistake = ReadNodes(*read, target);
   } else if (read.ok()) {
     mistake = here.status();
     const std::optional<uint16_t> port = here.ok() ? PortOf(here->port) : std::nullopt;
-    if (port) place.nodes.push_back({here->address, *port});
+    if (port) target.nodes.push_back({here->address, *port});
   }
-  if (mistake.ok()) return place;
-  place.nodes.clear();
-  place.mistake = Message(mistake);
-  return place;
+  if (mistake.ok()) return target;
+  target.nodes.clear();
+  target.mistake = Message(mistake);
+  return target;
 }
 
 }  // namespace holdfast::sendmail

@@ -29,7 +29,7 @@ struct SubmitTarget {
 };
 
 // The first node, for the log: "relay.example.com:25".
-std::string NameOf(const SubmitTarget& place);
+std::string NameOf(const SubmitTarget& target);
 
 // Takes the texts of the two files; empty for a missing file.
 SubmitTarget ReadSubmitTarget(std::string_view settings, std::string_view node_file);

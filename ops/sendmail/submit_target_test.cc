@@ -6,34 +6,34 @@ namespace holdfast::sendmail {
 namespace {
 
 TEST(SubmitTargetTest, IsTheNodeOfThisMachine) {
-  const auto place = ReadSubmitTarget("# Nothing.\n",
-                                      "hostname: \"relay.example\"\n"
-                                      "listeners { address: \"0.0.0.0:2525\" }\n");
-  EXPECT_EQ(place.mistake, "");
-  EXPECT_EQ(NameOf(place), "127.0.0.1:2525");
-  EXPECT_EQ(place.hostname, "relay.example");
-  EXPECT_TRUE(place.is_here);
+  const auto target = ReadSubmitTarget("# Nothing.\n",
+                                       "hostname: \"relay.example\"\n"
+                                       "listeners { address: \"0.0.0.0:2525\" }\n");
+  EXPECT_EQ(target.mistake, "");
+  EXPECT_EQ(NameOf(target), "127.0.0.1:2525");
+  EXPECT_EQ(target.hostname, "relay.example");
+  EXPECT_TRUE(target.is_here);
   EXPECT_EQ(NameOf(ReadSubmitTarget("", "")), "127.0.0.1:25");
 }
 
 TEST(SubmitTargetTest, IsWhereTheSettingsSay) {
-  const auto place = ReadSubmitTarget(
+  const auto target = ReadSubmitTarget(
       "\xef\xbb\xbfnode: \xe2\x80\x9crelay1.example\xe2\x80\x9d\r\nnode: \"[2001:db8::1]:2525\"\r\n"
       "node: \"2001:db8::2\" node: \"192.0.2.1:587\" user: \"web1\" password: \"x\"",
       "listeners { address: \"0.0.0.0:2525\" }");
-  EXPECT_EQ(place.mistake, "");
+  EXPECT_EQ(target.mistake, "");
   const std::vector<NodeAddress> nodes = {
       {"relay1.example", 25}, {"2001:db8::1", 2525}, {"2001:db8::2", 25}, {"192.0.2.1", 587}};
-  EXPECT_EQ(place.nodes, nodes);
-  EXPECT_FALSE(place.is_here);
-  EXPECT_EQ(place.user, "web1");
+  EXPECT_EQ(target.nodes, nodes);
+  EXPECT_FALSE(target.is_here);
+  EXPECT_EQ(target.user, "web1");
 }
 
 std::string MistakeIn(std::string_view settings) {
-  const SubmitTarget place = ReadSubmitTarget(settings, "hostname: \"relay.example\"");
-  EXPECT_TRUE(place.nodes.empty());
-  EXPECT_EQ(place.hostname, "relay.example") << "the sender's address stays what it is";
-  return place.mistake;
+  const SubmitTarget target = ReadSubmitTarget(settings, "hostname: \"relay.example\"");
+  EXPECT_TRUE(target.nodes.empty());
+  EXPECT_EQ(target.hostname, "relay.example") << "the sender's address stays what it is";
+  return target.mistake;
 }
 
 TEST(SubmitTargetTest, MistakesHaveTheirPlace) {

@@ -14,7 +14,7 @@ bool Health::OnAnswered(const HealthOptions& options, uint32_t limit, bool has_o
                         absl::Duration now) {
   // Another host may have answered.
   const bool is_back = !has_others || failures_ == 0;
-  const bool rested = is_back && (IsProbed(options) || rests_until_ > now);
+  const bool backoff_ended = is_back && (IsProbed(options) || backoff_until_ > now);
   if (is_back) Wake();
   if (ceiling_ != kNoCeiling && now >= ceiling_since_ + options.raise_interval) {
     ceiling_since_ = now;
@@ -23,12 +23,12 @@ bool Health::OnAnswered(const HealthOptions& options, uint32_t limit, bool has_o
   if (is_back && ceiling_ == kNoCeiling) why_.clear();
   const uint32_t most = std::min(std::max(limit, options.concurrency_initial), ceiling_);
   concurrency_ = std::min(concurrency_ + 1, most);
-  return rested;
+  return backoff_ended;
 }
 
-void Health::BackOffFor(absl::Duration rest, std::string why, absl::Duration now) {
+void Health::BackOffFor(absl::Duration delay, std::string why, absl::Duration now) {
   backoff_since_ = now;
-  rests_until_ = now + rest;
+  backoff_until_ = now + delay;
   why_ = std::move(why);
 }
 
@@ -36,15 +36,17 @@ bool Health::OnUnreachable(const HealthOptions& options, const BackoffBounds& bo
                            std::string why, absl::Duration began, absl::Duration now,
                            uint64_t random_bits) {
   // Attempts that began before the backoff add no information.
-  if (began < backoff_since_ || rests_until_ > now) return false;
+  if (began < backoff_since_ || backoff_until_ > now) return false;
   ++failures_;
   concurrency_ = std::max(concurrency_, 2u) - 1;
   if (failures_ < options.failures_to_rest) return false;
-  rest_ = rest_ == absl::ZeroDuration() ? std::min(options.rest_first, bounds.first) : rest_ * 2;
-  rest_ = std::min({rest_, options.rest_max, bounds.longest});
+  backoff_ =
+      backoff_ == absl::ZeroDuration() ? std::min(options.rest_first, bounds.first) : backoff_ * 2;
+  backoff_ = std::min({backoff_, options.rest_max, bounds.longest});
   pauses_ = false;
   // Subtract up to 10% of jitter, so that nodes do not all retry at once and no bound is exceeded.
-  BackOffFor(rest_ - rest_ / 1000 * static_cast<int64_t>(random_bits % 101), std::move(why), now);
+  BackOffFor(backoff_ - backoff_ / 1000 * static_cast<int64_t>(random_bits % 101), std::move(why),
+             now);
   return true;
 }
 
@@ -65,14 +67,14 @@ bool Health::OnTooMany(const HealthOptions& options, const BackoffBounds& bounds
 void Health::Wake() {
   failures_ = 0;
   refusals_ = 0;
-  rest_ = absl::ZeroDuration();
-  rests_until_ = -absl::InfiniteDuration();
+  backoff_ = absl::ZeroDuration();
+  backoff_until_ = -absl::InfiniteDuration();
   if (ceiling_ == kNoCeiling) why_.clear();
 }
 
 absl::Duration Health::BackoffUntil(const BackoffBounds& bounds) const {
   if (bounds.has_others && !pauses_) return -absl::InfiniteDuration();
-  return std::min(rests_until_, backoff_since_ + bounds.longest);
+  return std::min(backoff_until_, backoff_since_ + bounds.longest);
 }
 
 uint32_t Health::Concurrency(const HealthOptions& options, bool has_others) const {

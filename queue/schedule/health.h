@@ -3,7 +3,7 @@
 // concurrency limit, and its backoff.
 //
 //   - Answered attempts raise the concurrency, doubling it with each round.
-//   - Several consecutive connection failures start a backoff (a *rest*). One attempt at a time
+//   - Several consecutive connection failures start a backoff. One attempt at a time
 //     then probes the host, and each failed probe doubles the backoff. An answer resets it.
 //   - A rate limit reply causes a short *pause* and halves the concurrency, which then grows
 //     slowly, by one at a time.
@@ -86,16 +86,16 @@ class Health {
  private:
   static constexpr uint32_t kNoCeiling = UINT32_MAX;
 
-  void BackOffFor(absl::Duration rest, std::string why, absl::Duration now);
+  void BackOffFor(absl::Duration delay, std::string why, absl::Duration now);
 
   uint32_t concurrency_;
   uint32_t ceiling_ = kNoCeiling;  // Set by a rate limit reply.
   absl::Duration ceiling_since_;
   uint32_t failures_ = 0;  // In a row.
   uint32_t refusals_ = 0;  // Consecutive rounds of rate limit replies.
-  absl::Duration rest_;
+  absl::Duration backoff_;
   absl::Duration backoff_since_ = -absl::InfiniteDuration();
-  absl::Duration rests_until_ = -absl::InfiniteDuration();
+  absl::Duration backoff_until_ = -absl::InfiniteDuration();
   bool pauses_ = false;  // The current delay is a pause, not a backoff.
   std::string why_;
 };

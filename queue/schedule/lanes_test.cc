@@ -134,7 +134,7 @@ TEST_F(LanesTest, AFullWayKeepsBackNobodyElse) {
   EXPECT_EQ(permits_.in_use(LimitKey::NextHop("a@one.test")), 5u);
 }
 
-TEST_F(LanesTest, EachAttemptHasThePermitOfItsOwnWay) {
+TEST_F(LanesTest, EachAttemptHasThePermitOfItsOwnRoute) {
   Queue("a@one.test", 1);
   const std::vector<Grant> grants = Tick(0);
   ASSERT_EQ(grants.size(), 1u);

@@ -107,8 +107,8 @@ class Scheduler::Core {
 
   // When an attempt may begin on that route: the end of a pause or backoff, or `now`.
   absl::Time BeginOf(const Destination& destination, const Route& route, absl::Time now) const {
-    const absl::Time rested = now + BackoffOf(destination.key(), route, permits_);
-    return std::max(rested,
+    const absl::Time backoff_end = now + BackoffOf(destination.key(), route, permits_);
+    return std::max(backoff_end,
                     route.limits.paused == nullptr ? now : route.limits.paused->MayBegin(now));
   }
   bool IsInBackoff(const Destination& destination) const {

@@ -78,11 +78,11 @@ void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
   const KeyRange range = DueRange(destination.name(), now, reader);
   reader.Scan(range.from, range.to, kExpiredRowsPerLook,
               [&](std::string_view key, std::string_view value) {
-                std::optional<ListKey> place = DecodeListKey(key);
+                std::optional<ListKey> list_key = DecodeListKey(key);
                 std::optional<int64_t> expires = DecodeListValue(value);
-                if (place && expires && !in_flight_.contains(place->unit) &&
-                    !destination.Contains(place->unit)) {
-                  due.emplace_back(ReadyUnit{place->due_us, place->unit}, *expires);
+                if (list_key && expires && !in_flight_.contains(list_key->unit) &&
+                    !destination.Contains(list_key->unit)) {
+                  due.emplace_back(ReadyUnit{list_key->due_us, list_key->unit}, *expires);
                 }
                 return true;
               });
@@ -122,9 +122,9 @@ void Scheduler::Core::Refill(Destination& destination, const std::optional<Ready
   std::optional<ReadyUnit> read_to;
   const ScanEnd end =
       reader.Scan(range.from, range.to, rows_max, [&](std::string_view key, std::string_view) {
-        std::optional<ListKey> place = DecodeListKey(key);
-        if (!place) return true;
-        const ReadyUnit unit{place->due_us, place->unit};
+        std::optional<ListKey> list_key = DecodeListKey(key);
+        if (!list_key) return true;
+        const ReadyUnit unit{list_key->due_us, list_key->unit};
         const auto attempt = in_flight_.find(unit.key);
         if (attempt != in_flight_.end()) {
           attempt->second.ready.emplace(destination.name(), unit);

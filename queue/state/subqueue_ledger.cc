@@ -49,20 +49,20 @@ class CounterRow {
 
 }  // namespace
 
-void SubqueueLedger::Enter(const ListKey& place, uint32_t recipients) {
-  streams_[place.subqueue.stream].recipients += recipients;
-  if (place.list != UnitList::kReady) return;
-  ReadyChange& change = ready_[place.subqueue][place.destination];
+void SubqueueLedger::Enter(const ListKey& list_key, uint32_t recipients) {
+  streams_[list_key.subqueue.stream].recipients += recipients;
+  if (list_key.list != UnitList::kReady) return;
+  ReadyChange& change = ready_[list_key.subqueue][list_key.destination];
   ++change.units;
-  change.earliest_entered_us = std::min(change.earliest_entered_us, place.due_us);
+  change.earliest_entered_us = std::min(change.earliest_entered_us, list_key.due_us);
 }
 
-void SubqueueLedger::Leave(const ListKey& place, uint32_t recipients) {
-  streams_[place.subqueue.stream].recipients -= recipients;
-  if (place.list != UnitList::kReady) return;
-  ReadyChange& change = ready_[place.subqueue][place.destination];
+void SubqueueLedger::Leave(const ListKey& list_key, uint32_t recipients) {
+  streams_[list_key.subqueue.stream].recipients -= recipients;
+  if (list_key.list != UnitList::kReady) return;
+  ReadyChange& change = ready_[list_key.subqueue][list_key.destination];
   --change.units;
-  change.earliest_left_us = std::min(change.earliest_left_us, place.due_us);
+  change.earliest_left_us = std::min(change.earliest_left_us, list_key.due_us);
 }
 
 void SubqueueLedger::AddUnexpanded(const std::string& stream, int64_t recipients) {

@@ -22,8 +22,8 @@ class SubqueueLedger {
   explicit SubqueueLedger(Tables& tables) : tables_(tables) {}
 
   // A unit of a named subqueue, with this many open recipients, entered or left a list.
-  void Enter(const ListKey& place, uint32_t recipients);
-  void Leave(const ListKey& place, uint32_t recipients);
+  void Enter(const ListKey& list_key, uint32_t recipients);
+  void Leave(const ListKey& list_key, uint32_t recipients);
   // Recipients of a mailing that have no unit yet. They count for their stream's ceiling, and
   // prevent its removal.
   void AddUnexpanded(const std::string& stream, int64_t recipients);

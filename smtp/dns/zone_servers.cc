@@ -94,9 +94,9 @@ std::shared_ptr<UnboundServer> UnboundZoneServers::Server(const IpAddress& addre
   options.timeout = options_.timeout / 2;
   options.cache_bytes_max = kCacheBytes;
   options.questions_max = options.sockets_max = kQuestionsMax;
-  const Endpoint place =
-      options_.place_of ? options_.place_of(address) : Endpoint{address, kDnsPort};
-  auto made = UnboundServer::Create(executor_, {place.address, place.port, ""}, options);
+  const Endpoint endpoint =
+      options_.endpoint_of ? options_.endpoint_of(address) : Endpoint{address, kDnsPort};
+  auto made = UnboundServer::Create(executor_, {endpoint.address, endpoint.port, ""}, options);
   if (!made.ok()) return nullptr;
   known = *made;
   return *std::move(made);

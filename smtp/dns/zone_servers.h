@@ -38,7 +38,7 @@ struct UnboundZoneServersOptions {
   absl::Duration timeout = absl::Seconds(4);
   absl::Duration silent_for = absl::Minutes(10);
   // Maps a name server's address to the endpoint to query. The default is its port 53.
-  std::function<Endpoint(const IpAddress&)> place_of;
+  std::function<Endpoint(const IpAddress&)> endpoint_of;
 };
 
 class UnboundZoneServers final : public ZoneServers {

@@ -40,7 +40,7 @@ class ZoneServersTest : public ::testing::Test {
   std::string Ask() {
     UnboundZoneServersOptions options;
     options.timeout = absl::Seconds(1);
-    options.place_of = [this](const IpAddress& address) {
+    options.endpoint_of = [this](const IpAddress& address) {
       return Place(address.ToString() == "192.0.2.1" ? first_ : second_);
     };
     UnboundZoneServers servers(io_.get_executor(), *resolver_, options);

@@ -46,10 +46,10 @@ void MimeReader::Finish() {
   if (bytes > 0 && !line_ends_.facts().ends_with_crlf) normal_ += "\r\n";
   ReadPiece(normal_);
   HOLDFAST_CHECK(line_.empty()) << "a line without its end";
-  if (place_ == Place::kHeader) EndHeader(false);
-  if (place_ == Place::kHeader) EndHeader(false);  // An empty message in the last part.
+  if (section_ == Section::kHeader) EndHeader(false);
+  if (section_ == Section::kHeader) EndHeader(false);  // An empty message in the last part.
   if (std::exchange(line_end_held_, false)) visitor_.OnLineEnd();
-  if (place_ == Place::kBody) visitor_.OnBodyEnd(true);
+  if (section_ == Section::kBody) visitor_.OnBodyEnd(true);
 }
 
 // CRLF is never split between two calls: ContentScanner writes it as one.
@@ -59,14 +59,14 @@ void MimeReader::ReadPiece(std::string_view piece) {
     bool whole = newline != std::string_view::npos;
     std::string_view line = piece.substr(0, whole ? newline + 1 : newline);
     const bool perhaps_delimiter = line_start_ && !levels_.empty() && line.front() == '-';
-    if (place_ != Place::kHeader && line_.empty() && !perhaps_delimiter) {
+    if (section_ != Section::kHeader && line_.empty() && !perhaps_delimiter) {
       piece.remove_prefix(line.size());
       ReadText(line);
       continue;
     }
     // Whether a line is too long to buffer does not depend on how the input is split, so a second
     // pass with other pieces finds the same parts.
-    const size_t held_max = place_ == Place::kHeader ? kFieldBytesMax : kDelimiterBytesMax;
+    const size_t held_max = section_ == Section::kHeader ? kFieldBytesMax : kDelimiterBytesMax;
     if (line_.size() + line.size() - (whole ? 2 : 0) > held_max) {
       whole = false;
       line = line.substr(0, held_max + 1 - line_.size());
@@ -75,7 +75,7 @@ void MimeReader::ReadPiece(std::string_view piece) {
     line_ += line;
     if (!whole && line_.size() <= held_max) continue;
     std::string held = std::exchange(line_, std::string());
-    if (place_ == Place::kHeader) {
+    if (section_ == Section::kHeader) {
       ReadHeaderPiece(std::move(held));
     } else if (!whole || !ReadDelimiter(held)) {
       ReadText(held);
@@ -86,7 +86,7 @@ void MimeReader::ReadPiece(std::string_view piece) {
 void MimeReader::ReadText(std::string_view piece) {
   const bool whole = piece.ends_with("\r\n");
   line_start_ = whole;
-  if (place_ == Place::kBetween) return visitor_.OnBetween(piece);
+  if (section_ == Section::kBetween) return visitor_.OnBetween(piece);
   if (std::exchange(line_end_held_, false)) visitor_.OnLineEnd();
   if (whole) piece.remove_suffix(2);
   if (!piece.empty()) visitor_.OnText(piece);
@@ -110,16 +110,16 @@ bool MimeReader::ReadDelimiter(std::string_view line) {
     --level;
   }
   if (level == 0) return false;
-  if (place_ == Place::kHeader) {  // The part has no body.
+  if (section_ == Section::kHeader) {  // The part has no body.
     FlushField();
     visitor_.OnHeaderEnd(facts_);
-    place_ = Place::kBody;
+    section_ = Section::kBody;
   }
-  if (place_ == Place::kBody) visitor_.OnBodyEnd(false);
+  if (section_ == Section::kBody) visitor_.OnBodyEnd(false);
   if (std::exchange(line_end_held_, false)) visitor_.OnBetween("\r\n");
   visitor_.OnBetween(line);
   levels_.resize(closes ? level - 1 : level);
-  place_ = Place::kBetween;
+  section_ = Section::kBetween;
   line_start_ = true;
   if (!closes) BeginHeader(false);
   return true;
@@ -128,7 +128,7 @@ bool MimeReader::ReadDelimiter(std::string_view line) {
 // --- header sections ---
 
 void MimeReader::BeginHeader(bool of_message) {
-  place_ = Place::kHeader;
+  section_ = Section::kHeader;
   header_of_message_ = of_message;
   facts_ = PartFacts{};
   visitor_.OnHeader(of_message, levels_.size());
@@ -149,7 +149,7 @@ void MimeReader::ReadHeaderPiece(std::string line) {
   if (!goes_on && name_bytes == 0) {
     EndHeader(false);
     // A nested message whose header section is missing, too.
-    if (place_ == Place::kHeader) EndHeader(false);
+    if (section_ == Section::kHeader) EndHeader(false);
     // The empty line is missing before the first delimiter.
     if (!whole || !ReadDelimiter(line)) ReadText(line);
     return;
@@ -232,10 +232,10 @@ void MimeReader::EndHeader(bool empty_line) {
   line_start_ = true;
   line_end_held_ = false;
   if (facts_.shape == PartShape::kMessage) return BeginHeader(true);
-  place_ = Place::kBody;
+  section_ = Section::kBody;
   if (facts_.shape != PartShape::kMultipart) return;
   levels_.push_back({facts_.type.boundary, facts_.type.subtype == "digest"});
-  place_ = Place::kBetween;
+  section_ = Section::kBetween;
 }
 
 }  // namespace holdfast::smtp

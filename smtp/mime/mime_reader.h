@@ -81,7 +81,7 @@ class MimeReader {
   void Finish();
 
  private:
-  enum class Place { kHeader, kBody, kBetween };
+  enum class Section { kHeader, kBody, kBetween };
   struct Level {
     std::string boundary;
     bool digest = false;  // Its parts are messages unless they say otherwise (RFC 2046 5.1.5).
@@ -102,7 +102,7 @@ class MimeReader {
   ContentScanner line_ends_{BareLineEnds::kNormalise};
   std::string normal_;  // The current piece, with CRLF line ends.
   std::vector<Level> levels_;
-  Place place_ = Place::kHeader;
+  Section section_ = Section::kHeader;
   bool line_start_ = true;
   std::string line_;  // A header line or possible delimiter, buffered until it is complete.
   bool line_end_held_ = false;  // A body's line end, which may belong to a delimiter.

@@ -119,10 +119,10 @@ absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
       "invalid node `{}`: expected an id and a host name, such as 2=mail2.example.com", text);
   const size_t equals = text.find('=');
   if (equals == std::string_view::npos) return wrong;
-  NewNode place;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + equals, place.node_id);
-  if (error != std::errc() || end != text.data() + equals || place.node_id == 0 ||
-      place.node_id > UINT32_MAX) {
+  NewNode new_node;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + equals, new_node.node_id);
+  if (error != std::errc() || end != text.data() + equals || new_node.node_id == 0 ||
+      new_node.node_id > UINT32_MAX) {
     return wrong;
   }
   std::string_view host = text.substr(equals + 1);
@@ -130,22 +130,22 @@ absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
   if (host.starts_with('[') && bracket != std::string_view::npos) {
     if (bracket + 1 < host.size()) {
       if (host[bracket + 1] != ':') return wrong;
-      place.port = host.substr(bracket + 2);
+      new_node.port = host.substr(bracket + 2);
     }
     host = host.substr(1, bracket - 1);
   } else if (const size_t colon = host.find(':');
              colon != std::string_view::npos &&
              host.find(':', colon + 1) == std::string_view::npos) {
-    place.port = host.substr(colon + 1);
+    new_node.port = host.substr(colon + 1);
     host = host.substr(0, colon);
   }
   if (host.ends_with('.')) host.remove_suffix(1);
-  place.host = host;
+  new_node.host = host;
   const bool is_host = !host.empty() &&
                        host.find_first_of(" \t\r\n\"'@/\\=,;") == std::string::npos &&
-                       (host.find(':') == std::string_view::npos || IsIpAddress(place.host));
-  if (!is_host || !IsOwnPort(place.port)) return wrong;
-  return place;
+                       (host.find(':') == std::string_view::npos || IsIpAddress(new_node.host));
+  if (!is_host || !IsOwnPort(new_node.port)) return wrong;
+  return new_node;
 }
 
 absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector<NewNode>& fresh) {
