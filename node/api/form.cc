@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/characters.h"
 #include "base/text.h"
 #include "smtp/protocol/address.h"
 
@@ -19,11 +20,6 @@ constexpr size_t kNotFound = std::string_view::npos;
 
 absl::Status TooManyFormFields() {
   return MakeStatus(absl::StatusCode::kInvalidArgument, "has more than {} fields", kFormFieldsMax);
-}
-
-int HexDigitValue(char c) {
-  if (!absl::ascii_isxdigit(static_cast<unsigned char>(c))) return -1;
-  return c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10;
 }
 
 std::string FormDecoded(std::string_view text, char plus) {

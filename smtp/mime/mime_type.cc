@@ -8,8 +8,6 @@
 namespace holdfast::smtp {
 namespace {
 
-bool IsSpace(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
-
 std::string DecodePercent(std::string_view text) {
   std::string out;
   for (size_t i = 0; i < text.size(); ++i) {
@@ -37,7 +35,7 @@ class FieldReader {
     while (!rest_.empty()) {
       const char c = rest_.front();
       if (c == '(') ++depth;
-      if (depth == 0 && !IsSpace(c)) return;
+      if (depth == 0 && !IsBlankOrLineEnd(c)) return;
       if (c == ')') --depth;
       rest_.remove_prefix(c == '\\' && rest_.size() > 1 ? 2 : 1);
     }
@@ -54,7 +52,7 @@ class FieldReader {
   std::string Word(std::string_view ends) {
     SkipBlanks();
     size_t size = 0;
-    while (size < rest_.size() && !IsSpace(rest_[size]) &&
+    while (size < rest_.size() && !IsBlankOrLineEnd(rest_[size]) &&
            ends.find(rest_[size]) == std::string_view::npos) {
       ++size;
     }
@@ -123,7 +121,7 @@ MimeType ParseContentType(std::string_view value) {
     }
     type.boundary += part;
   }
-  while (!type.boundary.empty() && IsSpace(type.boundary.back())) type.boundary.pop_back();
+  while (!type.boundary.empty() && IsBlankOrLineEnd(type.boundary.back())) type.boundary.pop_back();
   return type;
 }
 

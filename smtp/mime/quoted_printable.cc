@@ -2,14 +2,12 @@
 
 #include <utility>
 
+#include "base/characters.h"
+
 namespace holdfast::smtp {
 namespace {
 
 constexpr size_t kEncodedLineColumnsMax = 76;
-
-bool IsHexDigit(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'F') || (c >= 'a' && c <= 'f');
-}
 
 bool IsPlain(char c) { return (c >= ' ' && c <= '~' && c != '=') || c == '\t'; }
 
@@ -98,7 +96,7 @@ void QuotedPrintableEncoder::Finish(std::string& out) {
 
 void QuotedPrintableMender::Text(std::string_view text, std::string& out) {
   for (const char c : text) {
-    if (!escape_.empty() && IsHexDigit(c)) {
+    if (!escape_.empty() && HexDigitValue(c) >= 0) {
       escape_ += c;
       if (escape_.size() < 3) continue;
       lines_.Put(std::exchange(escape_, std::string()), out);
