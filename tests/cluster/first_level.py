@@ -49,16 +49,14 @@ def an_older_directory_stays_where_it_is() -> str:
         node.program = "node/holdfastd"
         node.start()
         wait_levels(node, 1)
-        refused = node.cli("cluster", "raise-level", "--to", "3", "--reason", "a test", check=False)
-        cases.expect(refused.returncode == 1 and "feature level 3 is not released yet" in refused.stderr,
-                     f"raised to a level that is not released: {refused}")
         paused = node.cli("destination", "pause", "--next-hop", "[127.0.0.1]:2525", "--for", "1h", "--reason", "a test",
                           check=False)
         cases.expect("needs feature level 3" in paused.stderr, f"a pause that older builds would ignore: {paused}")
+        cases.expect("--unreleased" not in paused.stderr, f"a released level needs no flag: {paused}")
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
         node.program = OLD
         node.start()
-        return refused.stderr.strip()
+        return paused.stderr.strip()
 
 
 def nodes_of_one_build_begin_at_the_newest() -> str:

@@ -1,5 +1,5 @@
 """Three real nodes get a new build one after the other under load, one goes back to the old one, the cluster's feature
-level is raised, and from then on the old build stays out. At the end it is raised to the unreleased level.
+level is raised, and from then on the old build stays out. At the end it is raised to the newest level.
 
   tests/cluster/upgrade.py [--only NAME]
 """
@@ -20,9 +20,8 @@ import three_nodes  # noqa: E402
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
-TODAY = "node/holdfastd"  # It speaks level 3 as well, which is not released.
+TODAY = "node/holdfastd"  # It speaks level 3 as well.
 LEVELS = {OLD: 1, PREVIOUS: 2, TODAY: harness.NEWEST_LEVEL}
-NOT_RELEASED = "feature level 3 is not released yet"
 REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
 REFUSED_START = "this cluster is at feature level 2, and this build supports 1 to 1: install a build that supports it"
 READY_SECONDS = 60
@@ -122,10 +121,12 @@ def change_build(world, number, program, while_down=lambda: None):
 
 
 def start_upgraded(cluster, level=1):
-    """It began with the old build of that level and has the new one everywhere, so there is a level to raise."""
+    """It began with the old build of that level and has the new one everywhere."""
     for node in cluster.nodes:
-        node.program = {1: OLD, 2: PREVIOUS}[level]
+        node.program = {highest: program for program, highest in LEVELS.items()}[level]
     cluster.start()
+    if level == LEVELS[TODAY]:
+        return
     for node in cluster.nodes:
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
         node.program = TODAY
@@ -182,11 +183,11 @@ def the_level_is_raised_under_load(world):
     loads = three_nodes.Loads("raise", cluster.nodes)
     loads.wait_for(20)
     for node in cluster.nodes:
-        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 2, 20,
+        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 3, 20,
                          lambda node=node: f"possible with all nodes new: {cluster.status(node)['nodes']}")
-    cases.expect("all nodes support 2: `holdfast cluster raise-level`" in world.node(3).cli("cluster", "status").stdout,
+    cases.expect("all nodes support 3: `holdfast cluster raise-level`" in world.node(3).cli("cluster", "status").stdout,
                  "advice for people")
-    answer = json.loads(raised_by(world.node(2), "--output", "json").stdout)
+    answer = json.loads(raised_by(world.node(2), "--to", "2", "--output", "json").stdout)
     cases.expect_equal((answer["level"], answer["before"], answer["done"]), (2, 1, True), "level, before, done")
     cases.expect_equal((answer["queue_groups"], answer["queue_groups_there"]),
                        (cluster_module.QUEUE_GROUPS, cluster_module.QUEUE_GROUPS), "queue groups, and those there")
@@ -250,8 +251,8 @@ def the_old_build_does_not_join(world):
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
-def an_unreleased_level_needs_the_flag(world):
-    """At level 2 a node may still go back to the previous release, and the flag does not override that."""
+def a_plain_raise_goes_to_the_newest_level(world):
+    """At level 2 a node may still go back to the previous release, and --unreleased does not override that."""
     cluster, asked, node = world.cluster, world.node(1), world.node(3)
 
     def restart_with(program):
@@ -264,18 +265,14 @@ def an_unreleased_level_needs_the_flag(world):
     refuses(asked, "the cluster is at feature level 2 already", "--unreleased")
     refuses(asked, "supports feature levels 1 to 2: install a build that supports 3", "--to", "3", "--unreleased")
     restart_with(TODAY)
-    for more in ((), ("--to", "3")):
-        refuses(asked, NOT_RELEASED, *more)
-        refuses(asked, "add --unreleased", *more)
-    cases.expect("feature level 2\n" in asked.cli("cluster", "status").stdout, "an unreleased level is not advised")
-    loads = three_nodes.Loads("unreleased", cluster.nodes)
+    loads = three_nodes.Loads("newest", cluster.nodes)
     loads.wait_for(10)
-    answer = json.loads(raised_by(asked, "--unreleased", "--output", "json").stdout)
+    answer = json.loads(raised_by(asked, "--output", "json").stdout)
     cases.expect_equal((answer["level"], answer["before"], answer["done"]), (3, 2, True), "level, before, done")
     wait_level(cluster, 3)
     loads.wait_for(10)
     loads.stop()
-    result = world.settle(loads.acknowledged(), "unreleased")
+    result = world.settle(loads.acknowledged(), "newest")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     equal = cluster.compare_replicas()
     cases.expect_equal(node.terminate(), 0, "exit code of the stop")
@@ -292,10 +289,10 @@ def raised_in_time(cluster, leave, come_back, refusals):
     `refusals`: what a raise says that came too late."""
     asked = cluster.nodes[0]
     for _ in range(TRIES):
-        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == 2, 20,
-                         lambda: f"all nodes speak 2: {cluster.status(asked)}")
+        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == 3, 20,
+                         lambda: f"all nodes speak 3: {cluster.status(asked)}")
         leave()
-        run = raise_level(asked)
+        run = raise_level(asked, "--to", "2")
         if run.returncode == 0:
             return
         cases.expect(any(words in run.stderr for words in refusals), run.stdout + run.stderr)
@@ -395,7 +392,7 @@ def main():
             counter.run("the old build does not start any more", the_old_build_does_not_start, world)
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
-            counter.run("an unreleased level needs the flag", an_unreleased_level_needs_the_flag, world)
+            counter.run("a plain raise goes to the newest level", a_plain_raise_goes_to_the_newest_level, world)
             if counter.failed:
                 for node in cluster.nodes:
                     print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)

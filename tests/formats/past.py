@@ -185,7 +185,7 @@ def it_is_raised_to_level_2(world):
     node = cluster.nodes[0]
     refused = node.cli("user", "add", credentials.USER, check=False)
     cases.expect(refused.returncode == 1 and "needs feature level 2" in refused.stderr, f"{refused}")
-    upgrade.raised_by(node)
+    upgrade.raised_by(node, "--to", "2")
     upgrade.wait_level(cluster, 2)
     password, records = credentials.create(site, cluster)
     node.apply_policy(policy_extra=credentials.provider_route(site.provider.port))

@@ -173,7 +173,7 @@ def a_release_is_upgraded(fleet):
     expect_equal(drains(fleet), [0, 0, 0], "drains")
     with Load(fleet, "release") as load, smtp_source(fleet):
         fleet.operate(*command, "--no-lock", "--restart", restart + "{version}", says="done: 3 nodes restarted")
-        fleet.operate("cluster", "raise-level", "--unreleased", "--reason", "upgraded", says="level 3")
+        fleet.operate("cluster", "raise-level", "--reason", "upgraded", says="level 3")
         fleet.wait_healthy()
         fleet.operate(*RESTART, says="done: 3 nodes restarted")
     fleet.nodes[1].install(fleet.release / "node/holdfastd")
