@@ -97,11 +97,12 @@ class Fleet:
                 admin = f'tls {{ {own} authority_file: "admin-ca.pem" }}'
             peers = " ".join(f'peers {{ node_id: {other} address: "{host(other)}" }}' for other in {1, 2, 3} - {number})
             node.config.write_text(
-                f'node_id: {number} hostname: "{host(number)}" data_dir: "data" secrets_key_file: "secrets.key"\n'
+                f'node_id: {number} hostname: "{host(number)}" data_dir: "data"\n'
                 f'listeners {{ address: "0.0.0.0:{SMTP_PORT}" }} http_address: "0.0.0.0:{HTTP_PORT}"\n'
                 f'policy_file: "policy.textproto" storage {{ disk_reserve_bytes: {16 << 20} }} {node.options.overload}'
                 f'cluster {{ tls {{ {own} authority_file: "ca.pem" }} {peers} }}\n'
                 f'admin {{ tcp {{ address: "0.0.0.0:7027" {admin} }} }}\n'
+                + ("" if release else 'secrets_key_file: "secrets.key"\n')  # 0.1.0 lacks the field.
                 + ("store_only: true\n" if number in store_only else ""))
             node.spawn()
         self.wait_healthy()
