@@ -5,6 +5,7 @@ folder = released.programs("0.2.0")  # folder / "node/holdfastd", folder / "ops/
 They are built once, in 10 to 30 minutes, and kept below ${XDG_CACHE_HOME:-~/.cache}/holdfast-released.
 """
 
+import contextlib
 import dataclasses
 import io
 import os
@@ -13,35 +14,56 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
 
 
 @dataclasses.dataclass(frozen=True)
 class Release:
-    commit: str
+    commit: str  # Empty until the version changes again: until then, the working tree is the release.
     level: int  # The highest feature level that it supports.
     targets: tuple[str, ...]  # Of its programs, as Bazel labels in that commit.
 
 
 _NODE_AND_CLI = ("//node:holdfastd", "//ops/cli:holdfast")
+_WITH_SENDMAIL = (*_NODE_AND_CLI, "//ops/sendmail:sendmail", "//ops/sendmail:mail-keeper")
 # Oldest first.
 RELEASES = {
     "0.1.0": Release("764f26c2b4070e0dc8c24818c4c8564fd94d1b7f", 1, _NODE_AND_CLI),
-    "0.2.0": Release("7bf842f93a7561de7ff0372c50288abd97652aaa", 2,
-                     (*_NODE_AND_CLI, "//ops/sendmail:sendmail", "//ops/sendmail:mail-keeper")),
+    "0.2.0": Release("7bf842f93a7561de7ff0372c50288abd97652aaa", 2, _WITH_SENDMAIL),
+    "0.3.0": Release("", 3, _WITH_SENDMAIL),
 }
-NEWEST = list(RELEASES)[-1]
+# Those from which a cluster can be upgraded to the working tree.
+EARLIER = [name for name, release in RELEASES.items() if release.commit]
 
 
 class NotThere(Exception):
     """There is no way to the release from here; the text says what to do."""
 
 
-def unpack(release: str, folder: pathlib.Path, *paths: str) -> None:
-    """The release's sources, or only what is below `paths`, into `folder`."""
+def _is_working_tree(release: str) -> bool:
+    if release in EARLIER:
+        return False
+    if f'"{release}"' not in (ROOT / "node/common/version.h").read_text():
+        raise NotThere(f"the working tree is not version {release}: enter that release's commit in ops/lib/released.py")
+    return True
+
+
+@contextlib.contextmanager
+def sources(release: str) -> Iterator[pathlib.Path]:
+    """The root of the release's sources, for reading only."""
+    if _is_working_tree(release):
+        yield ROOT
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        _unpack(release, pathlib.Path(folder))
+        yield pathlib.Path(folder)
+
+
+def _unpack(release: str, folder: pathlib.Path) -> None:
     commit = RELEASES[release].commit
-    run = subprocess.run(["git", "archive", "--format=tar", commit, *paths], cwd=ROOT, capture_output=True, check=False)
+    run = subprocess.run(["git", "archive", "--format=tar", commit], cwd=ROOT, capture_output=True, check=False)
     if run.returncode != 0:
         raise NotThere(f"this clone lacks commit {commit[:7]}, of which {release} was made: get the whole history "
                        f"(git fetch --unshallow). Git says: {run.stderr.decode(errors='replace').strip()}")
@@ -51,6 +73,8 @@ def unpack(release: str, folder: pathlib.Path, *paths: str) -> None:
 
 def programs(release: str) -> pathlib.Path:
     """The folder that has them, as HOLDFAST_BIN wants it."""
+    if _is_working_tree(release):
+        return pathlib.Path(os.environ.get("HOLDFAST_BIN") or ROOT / "build/bin")
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "holdfast-released"
     place = cache / release
     if not place.is_dir():
@@ -64,7 +88,7 @@ def programs(release: str) -> pathlib.Path:
 def _build(release: str, folder: pathlib.Path) -> None:
     """As programs/ in `folder`. What else is there is of no use afterwards."""
     source = folder / "source"
-    unpack(release, source)
+    _unpack(release, source)
     print(f"== building release {release}: this takes up to half an hour, the first time only", flush=True)
     bazel = [os.environ.get("HOLDFAST_BAZEL", "bazel"), f"--output_base={folder}/base"]
     targets = RELEASES[release].targets

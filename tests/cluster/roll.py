@@ -192,7 +192,7 @@ def change_build(world, number, build):
 def raise_the_level(world, level):
     clients = world.clients()
     clients.wait_for(20)
-    flags = ["--unreleased"] if level > released.RELEASES[released.NEWEST].level else []
+    flags = ["--unreleased"] if level > max(release.level for release in released.RELEASES.values()) else []
     upgrade.raised_by(world.node(2), "--to", str(level), *flags)
     upgrade.wait_level(world.cluster, level)
     operate(world.node(1))
@@ -250,7 +250,7 @@ def run(counter, old):
 def main():
     parser = argparse.ArgumentParser(prog="ops/dev soak roll", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--release", choices=list(released.RELEASES), default=released.NEWEST,
+    parser.add_argument("--release", choices=list(released.RELEASES), default=released.EARLIER[-1],
                         help="the release to begin with; default: %(default)s")
     parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
                         help="has that release's programs, as build/bin does; default: they are built from the history "

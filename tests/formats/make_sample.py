@@ -16,6 +16,7 @@ import sample  # It also finds the modules of the next ones.
 import cases
 import credentials
 import harness
+import level_3
 import released
 import replay
 import side_files
@@ -60,7 +61,7 @@ class Maker:
 
     def send(self, state, recipients, body_bytes=300, sender=SENDER, left=None):
         identity = f"{state}-{self.sent}"
-        content = smtp_client.make_message(identity, sender, recipients[0], body_bytes)
+        content = sample.message(identity, sender, recipients[0], body_bytes)
         reply = replay.asyncio.run(self._send(self.node().smtp_port, content, sender, recipients))
         queue_id = QUEUED_AS.search(reply).group(1)
         self.remember(state, identity, queue_id, sender, left or recipients, content)
@@ -89,7 +90,7 @@ def apply_policy(cluster, sink_port, silent_port, comment, more="", in_doubt_wai
     node = cluster.nodes[0]
     options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink_port}", "silent.test": f"[127.0.0.1]:{silent_port}"},
                                   retry_waits=("1h",), expiry="5d", in_doubt_wait=in_doubt_wait,
-                                  policy_extra=more)
+                                  policy_extra=node.options.policy_extra + more)
     path = node.directory / "next.textproto"
     path.write_text(harness.policy_text(options))
     node.cli("policy", "apply", "--comment", comment, str(path))
@@ -120,11 +121,11 @@ def fill(maker, silent_port):
     cases.wait_until(sink.open_dots, 60, "an attempt past its dot")
     # The client has its 250 waiting and is never seen to go on.
     unread = replay.Offer(cluster.nodes[0], "unread-0", "defer@five.test")
-    cases.wait_until(lambda: len(queue_of(cluster)) > len(maker.messages) + 1, 60, lambda: queue_of(cluster))
     known = {message.queue_id for message in maker.messages}
     content = smtp_client.make_message("unread-0", replay.SENDER, "defer@five.test", replay.BODY_BYTES)
-    found = [entry["queue_id"] for entry in queue_of(cluster)
-             if entry["queue_id"] not in known and entry["sender"] == replay.SENDER]
+    found = cases.wait_until(lambda: [entry["queue_id"] for entry in queue_of(cluster)
+                                      if entry["queue_id"] not in known and entry["sender"] == replay.SENDER],
+                             60, lambda: queue_of(cluster))
     cases.expect_equal(len(found), 1, "the message whose client reads nothing")
     maker.remember("unread", "unread-0", found[0], replay.SENDER, ["defer@five.test"], content)
     cases.wait_until(lambda: "451" in maker.said(found[0]), 60, lambda: maker.said(found[0]))
@@ -170,8 +171,8 @@ def lasting(answer):
     return [lasting(one) for one in answer] if isinstance(answer, list) else answer
 
 
-def ask_for_records(maker):
-    questions = ["user list", "secret list", "dkim list", "audit list",
+def ask_for_records(maker, level):
+    questions = ["user list", "secret list", "dkim list", "audit list", *(level_3.QUESTIONS if level >= 3 else ()),
                  *(f"trace {queue_id}" for queue_id in maker.ended)]
     return {question: lasting(maker.cluster.nodes[0].cli_json(*question.split())) for question in questions}
 
@@ -196,7 +197,7 @@ def half_a_message(node):
     for line in (b"HELO half.test", b"MAIL FROM:<half@back.test>", b"RCPT TO:<user@one.test>", b"DATA"):
         client.sendall(line + b"\r\n")
         file.readline()
-    content = smtp_client.make_message("half", "half@back.test", "user@one.test", CHUNKED_BYTES)
+    content = sample.message("half", "half@back.test", "user@one.test", CHUNKED_BYTES)
     client.sendall(smtp_client.stuff(content))
     return client
 
@@ -210,21 +211,26 @@ def make(release, count):
         folder = pathlib.Path(name)
         options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
         options.node_extra += SMALL_HISTORY if level >= 2 else ""
+        options.policy_extra = level_3.POLICY if level >= 3 else ""
         states = sample.Sample(release, 0, count, [], [], [DEFERRING_SENDER], level)
-        with sample.make_cluster(count, options) as cluster:
+        with sample.make_cluster(count, options) as cluster, level_3.Receivers(defer_tries=1000) as receivers:
+            if level >= 3:
+                level_3.add_api(cluster.nodes[0])
             cluster.start()
             maker = Maker(cluster, sink)
             if level >= 2:
                 states.password, states.dkim_records = fill_level_2(maker, site)
                 if count == 1:
                     seal_history(maker)
+            if level >= 3:
+                states.level_3 = level_3.fill(cluster.nodes[0], receivers)
             kept_open = fill(maker, silent.getsockname()[1])
             apply_policy(cluster, sample.CLOSED_PORT, sample.CLOSED_PORT, "to a closed port",
                          credentials.provider_route(sample.CLOSED_PORT) if level >= 2 else "")
             history = cluster.nodes[0].cli_json("policy", "history")["versions"]
             states.messages, states.policies = maker.messages, [one.get("comment", "") for one in history]
             if level >= 2:
-                states.answers = ask_for_records(maker)
+                states.answers = ask_for_records(maker, level)
                 side_files.make_backup(cluster.nodes[0], site)
             states.made = time.time()
             for node in cluster.nodes:

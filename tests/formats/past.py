@@ -19,6 +19,7 @@ import cases
 import cluster as cluster_module
 import credentials
 import harness
+import level_3
 import make_sample
 import released
 import replay
@@ -41,21 +42,25 @@ class World:
     cluster: cluster_module.Cluster
     sink: sink_module.Sink
     site: credentials.Site
+    receivers: level_3.Receivers
 
 
 @contextlib.contextmanager
 def opened(name):
     old = sample.read(name)
     with sample.clock_at(old.made + LATER_SECONDS), credentials.site() as site, \
-            sink_module.Sink(sink_module.SinkOptions(defer_tries=0)) as sink:
+            sink_module.Sink(sink_module.SinkOptions(defer_tries=0)) as sink, level_3.Receivers(0) as receivers:
         sample.unpack(name, sample.FILES, site.files)
         site.publish(old.dkim_records)
-        with sample.make_cluster(old.nodes, site.options(policy_file=False)) as cluster:
+        options = site.options(policy_file=False, policy_extra=level_3.POLICY if old.level >= 3 else "")
+        with sample.make_cluster(old.nodes, options) as cluster:
             for number, node in enumerate(cluster.nodes, 1):
                 sample.unpack(name, f"node{number}", node.data)
+            if old.level >= 3:
+                level_3.add_api(cluster.nodes[0])
             cluster.start()
             cases.wait_until(cluster.all_led, 60, "groups have leaders")
-            yield World(old, cluster, sink, site)
+            yield World(old, cluster, sink, site, receivers)
 
 
 def everything_is_there(world):
@@ -160,14 +165,16 @@ def credentials_work(world):
 
 def the_backup_restores(world):
     old, site = world.old, world.site
-    with harness.Node(site.options(policy_file=False)) as node:
+    with harness.Node(world.cluster.options) as node:
         node.start()
         node.cli("restore", str(site.files / side_files.BACKUP))
         versions = node.cli_json("policy", "history")["versions"]
         cases.expect_equal([version.get("comment", "") for version in versions], old.policies, "policy history")
         expect_answers(node, {question: old.answers[question] for question in ("user list", "dkim list")})
         node.cli("destination", "resume", make_sample.PAUSED_DOMAIN)  # It fails where there is no pause.
-        node.apply_policy(policy_extra=credentials.provider_route(site.provider.port))
+        if old.level >= 3:
+            level_3.expect_restored(node, world.receivers)
+        node.apply_policy(policy_extra=node.options.policy_extra + credentials.provider_route(site.provider.port))
         credentials.expect_relayed(site, node, old.password, old.dkim_records, "restored")
 
 
@@ -197,6 +204,7 @@ def cases_for(old):
     level_2, single = old.level >= 2, old.nodes == 1
     return [case for case, applies in (
         (everything_is_there, True), (records_and_history_are_there, level_2), (a_client_comes_again, True),
+        *((case, old.level >= 3) for case in level_3.CASES),
         (all_of_it_is_delivered, True), (credentials_work, level_2), (the_backup_restores, level_2),
         (the_spool_is_delivered, level_2 and single), (the_bundle_makes_a_node, level_2 and single),
         (it_is_raised_to_level_2, not level_2)) if applies]
@@ -206,6 +214,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", help="part of a sample's name, such as 0.2.0-3")
     only = parser.parse_args().only or ""
+    sample.enter_network()
     counter = cases.Cases()
     for name in (f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES):
         if only not in name:

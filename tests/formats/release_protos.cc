@@ -62,6 +62,35 @@ const std::map<char, std::string>& RowNames() {
   return *names;
 }
 
+// The same for the rows that state version 3 added, with names relative to the package `holdfast`.
+// Null if the kind is unknown. Where a family has several types, one more byte of the key selects.
+const std::string* Level3RowName(std::string_view key) {
+  static const Names* const names = new Names{
+      {"A", ""},
+      {"B", "queue.rows.SharedContentRow"},
+      {"E", "queue.rows.MailingRow"},
+      {"F", "queue.rows.MailingStatsRow"},
+      {"G", "command.MailingState"},
+      {"J", "queue.rows.RedeliveryJobRow"},
+      {"K", "queue.rows.CopyRow"},
+      {"L", "queue.rows.BatchRow"},
+      {"O", "queue.rows.FailureRow"},
+      {"P", "queue.rows.MailingChangesRow"},
+      {"Y", "queue.rows.KeptTotalsRow"},
+      {"Z", "queue.rows.KeptDestinationRow"},
+      {"i", "command.Idempotency"},
+      {"j", ""},
+      {"p", "command.PendingSuppression"},
+      {"r", "command.WebhookCursor"},
+      {"s", "queue.rows.SubqueueRow"},
+      {"ss", "queue.rows.StreamRow"},
+      {"w", "queue.rows.SourceRow"},
+  };
+  auto found = key.size() > 2 ? names->find(std::string{key[0], key[2]}) : names->end();
+  if (found == names->end()) found = names->find(key.substr(0, 1));
+  return found == names->end() ? nullptr : &found->second;
+}
+
 // Other entries hold a membership change instead of a command.
 bool HasCommand(const Message& entry) {
   const FieldDescriptor* const type = entry.GetDescriptor()->FindFieldByName("type");
@@ -90,6 +119,12 @@ void ReleaseProtos::Look(std::string_view name, std::string_view bytes) {
 }
 
 void ReleaseProtos::InspectRow(std::string_view key, std::string_view value) {
+  const bool has_level_3 = pool_.FindMessageTypeByName("holdfast.queue.rows.CopyRow") != nullptr;
+  if (const std::string* name = has_level_3 ? Level3RowName(key) : nullptr) {
+    // Index rows are empty.
+    if (!name->empty() && !value.empty()) Look("holdfast." + *name, value.substr(1));
+    return;
+  }
   const auto found = RowNames().find(key.front());
   if (found == RowNames().end()) {
     ++unknown_[format("rows of kind {}", key.front())];

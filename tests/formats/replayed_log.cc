@@ -5,6 +5,7 @@
 
 #include "node/control/control_state.h"
 #include "node/control/control_tables.h"
+#include "node/tables/table_state.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/memory_tables.h"
@@ -23,6 +24,17 @@ std::vector<queue::BodyRef> BodiesOf(const raft::Entry& entry) {
   return bodies;
 }
 
+// As in the node, a table change reaches the audit log only if it took effect.
+void ApplyToControl(const command::Command& command, raft::LogIndex index,
+                    node::ControlTables& rows) {
+  if (command.has_change_tables()) {
+    node::TouchedTables touched;
+    node::TableState tables(rows, touched);
+    if (!tables.Apply(command.change_tables(), index).value_or(false)) return;
+  }
+  (void)node::ControlState(rows).Apply(command, static_cast<int64_t>(index));
+}
+
 }  // namespace
 
 void ReplayedLog::Add(GroupId group, const raft::Entry& entry) {
@@ -34,7 +46,6 @@ absl::StatusOr<ReplayedLog::Rows> ReplayedLog::RowsAt(GroupId group, raft::LogIn
   queue::MemoryTables queue_rows;
   const queue::QueueState state;
   node::MemoryControlTables control_rows;
-  node::ControlState control(control_rows);
   const auto log = logs_.find(group);
   for (raft::LogIndex index = 1; index <= last; ++index) {
     if (log == logs_.end() || !log->second.contains(index)) {
@@ -46,7 +57,7 @@ absl::StatusOr<ReplayedLog::Rows> ReplayedLog::RowsAt(GroupId group, raft::LogIn
     HOLDFAST_RETURN_IF_ERROR(command.status());
     // A refused command is refused on all replicas, and may have changed rows.
     if (group == kControlGroup) {
-      (void)control.Apply(*command, static_cast<int64_t>(index));
+      ApplyToControl(*command, index, control_rows);
     } else {
       (void)state.Apply(index, entry.term, *command, BodiesOf(entry), queue_rows);
     }

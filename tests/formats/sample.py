@@ -5,6 +5,7 @@ with what must still be there. Its policy routes all mail to a port on which not
 
 From feature level 2 on the archive also has the folder `files`: the secrets key and a backup, and for a single node a
 bundle and a `sendmail` spool (side_files.py). All keys and passwords in it were made for the sample.
+level_3.py adds the state of that level.
 """
 
 import contextlib
@@ -13,6 +14,7 @@ import json
 import os
 import pathlib
 import struct
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -28,12 +30,29 @@ sys.path.insert(0, str(FOLDER.parent / "interop"))
 
 import cluster  # noqa: E402
 import harness  # noqa: E402
+import netns  # noqa: E402
+import smtp_client  # noqa: E402
 
 # Discard: never used by a server of today, and below what the kernel hands out.
 CLOSED_PORT = 9
 CLUSTER_ID = "sample"
 SIZES = (1, 3)  # Numbers of nodes: each release has a sample of each.
 FILES = "files"
+UNTRUSTED = "192.0.2.9"  # A source address for clients, after enter_network().
+
+
+def enter_network() -> None:
+    """Restarts the program in a network namespace that has only loopback."""
+    if not netns.inside():
+        netns.enter(sys.argv)
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "address", "add", f"{UNTRUSTED}/32", "dev", "lo"], check=True)
+
+
+def message(identity: str, sender: str, recipient: str, body_bytes: int) -> bytes:
+    """A large body repeats one line, so that the archives stay small."""
+    line = b"This line makes the body of a sample message as large as needed.\r\n"
+    return smtp_client.make_message(identity, sender, recipient, 300) + line * ((body_bytes - 300) // len(line))
 
 
 class _Alone(cluster.Cluster):
@@ -84,6 +103,8 @@ class Sample:
     answers: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
     # The directory and the ports that the bundle names, by purpose. A test replaces them with its own.
     bundle_names: dict[str, str] = dataclasses.field(default_factory=dict)
+    # The keys, ids and answers that level_3.fill() returned.
+    level_3: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
 
 
 def write(name: str, sample: Sample, folder: pathlib.Path) -> None:

@@ -1,4 +1,4 @@
-"""Makes all samples of a release with that release's own programs.
+"""Makes all samples of a release, and the list of its interfaces, with that release's own programs.
 
   tests/formats/sample_release.py RELEASE
 
@@ -11,6 +11,7 @@ import os
 
 import sample  # It also finds the modules of the next ones.
 
+import interfaces
 import make_sample
 import released
 import wire
@@ -21,6 +22,8 @@ def main() -> None:
     parser.add_argument("release", choices=list(released.RELEASES))
     release = parser.parse_args().release
     os.environ["HOLDFAST_BIN"] = str(released.programs(release))
+    sample.enter_network()
+    interfaces.make(release)
     for nodes in sample.SIZES:
         make_sample.make(release, nodes)
     wire.make(release)

@@ -28,6 +28,7 @@ import cluster as cluster_module
 import credentials
 import dns_responder
 import harness
+import level_3
 import make_sample
 import next_hosts
 import proxy
@@ -37,17 +38,20 @@ import sink as sink_module
 import upgrade
 
 PARTS = ("messages", "protos", "rows")
-PROTOS = ("command", "peer", "peer_call", "queue_rows", "snapshot")
+PROTOS = ("command", "mailing_rows", "peer", "peer_call", "queue_rows", "snapshot")
 # Each recording must have them.
 COMMANDS = {"enqueue", "chunk", "intents", "outcomes", "warn", "hold", "release", "remove", "retry", "bounce",
             "reroute", "confirm", "set_policy", "add_node", "remove_node"}
 COMMANDS_OF_LEVEL_2 = {"raise_feature_level", "raise_state_version", "set_records", "audit"}
+COMMANDS_OF_LEVEL_3 = {"change_tables", "mailing", "feedback", "acknowledge_suppressions", "webhook_cursor"}
 # Fields of calls that an older node reads past, and why that is no harm.
 READ_PAST = {
     "holdfast.peer_call.DidYouSee: field 8": "groups whose leader is lost: who says nothing of them is waited for",
     "holdfast.peer_call.DidYouSee: field 9": "the answer, to those who asked",
     "holdfast.peer_call.Beat: field 42": "warnings for the overview of other nodes",
     "holdfast.peer_call.Beat: field 43": "failed SMTP AUTH at providers, for the same",
+    "holdfast.peer_call.Beat: field 171": "a store-only node: an older one follows `recovering`, which is set with it",
+    "holdfast.peer_call.Beat: field 172": "the port of the admin API, for `cluster status` of other nodes",
     "holdfast.peer_call.Fitness: field 9": "why a node cannot lead: an older one follows `recovering`",
     "holdfast.peer_call.Fitness: field 10": "broken links: the same",
     "holdfast.peer_call.Fitness: field 11": "last heartbeats: a node that sends none is not asked to forward",
@@ -60,11 +64,13 @@ READ_PAST = {
 }
 
 
-def fill(cluster, sink, site, level):
+def fill(cluster, sink, site, receivers, level):
     """Mail in every state, and what operators may do to it; the nodes are at rest then."""
     maker = make_sample.Maker(cluster, sink)
     if level >= 2:
         make_sample.fill_level_2(maker, site)
+    if level >= 3:
+        level_3.fill(cluster.nodes[0], receivers)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         unread, half = make_sample.fill(maker, silent.getsockname()[1])
         ids = collections.defaultdict(list)
@@ -143,10 +149,14 @@ def record(folder, level, start):
     with sink_module.Sink(sink_options) as sink, credentials.site() as site, proxy.Network(recorder.hear) as network:
         site.zone.update(zone)
         options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
-        with cluster_module.Cluster(3, options, via=network.via) as cluster:
+        options.policy_extra = level_3.POLICY if level >= 3 else ""
+        with cluster_module.Cluster(3, options, via=network.via) as cluster, \
+                level_3.Receivers(defer_tries=1000) as receivers:
+            if level >= 3:
+                level_3.add_api(cluster.nodes[0])
             start(cluster)
             upgrade.wait_level(cluster, level)
-            equal = fill(cluster, sink, site, level)
+            equal = fill(cluster, sink, site, receivers, level)
             groups = cluster.nodes[0].cli_json("cluster", "status", "--checksums")["groups"]
             for node in cluster.nodes:
                 node.kill()
@@ -163,7 +173,7 @@ def check(folder, level):
     cases.expect_equal((run.returncode, run.stderr), (0, ""), "exit code and complaints of wire_check")
     lines = [line.split(" ", 1) for line in run.stdout.splitlines()]
     heard = {text for kind, text in lines if kind == "command"}
-    wanted = COMMANDS | COMMANDS_OF_LEVEL_2 if level >= 2 else COMMANDS
+    wanted = set().union(*(COMMANDS, COMMANDS_OF_LEVEL_2, COMMANDS_OF_LEVEL_3)[:level])
     cases.expect(heard >= wanted, f"the recording lacks {wanted - heard}")
     return [text for kind, text in lines if kind == "unknown"]
 
@@ -191,11 +201,11 @@ def nothing_new_is_said(path, level):
 
 def make(release):
     """With the programs that HOLDFAST_BIN names."""
-    with tempfile.TemporaryDirectory() as name:
+    with tempfile.TemporaryDirectory() as name, released.sources(release) as root:
         folder = pathlib.Path(name)
-        released.unpack(release, folder, "proto")
-        subprocess.run(["protoc", "--proto_path=.", "--include_imports", "--descriptor_set_out=protos",
-                        *(f"proto/{proto}.proto" for proto in PROTOS)], cwd=folder, check=True)
+        files = [f"proto/{proto}.proto" for proto in PROTOS]
+        subprocess.run(["protoc", "--proto_path=.", "--include_imports", f"--descriptor_set_out={folder}/protos",
+                        *(file for file in files if (root / file).exists())], cwd=root, check=True)
         record(folder, released.RELEASES[release].level, cluster_module.Cluster.start)
         with tarfile.open(sample.FOLDER / f"{release}-wire.tar.xz", "w:xz") as archive:
             for part in PARTS:
@@ -206,6 +216,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only")
     counter = cases.Cases(parser.parse_args().only)
+    sample.enter_network()
     for name, release in released.RELEASES.items():
         path = sample.FOLDER / f"{name}-wire.tar.xz"
         counter.run(f"what {name} says is understood, and gives its rows", a_release_is_understood, path, release.level)
