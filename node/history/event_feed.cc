@@ -50,40 +50,40 @@ int64_t MicrosOf(const history::LoggedEvent& logged) {
 
 }  // namespace
 
-EventFeed::Places EventFeed::FromNow(const History& history) {
-  Places places;
-  for (const auto& [group, cover] : history.covers()) places[group] = {cover.reached() + 1, 0};
-  return places;
+EventFeed::Positions EventFeed::FromNow(const History& history) {
+  Positions positions;
+  for (const auto& [group, cover] : history.covers()) positions[group] = {cover.reached() + 1, 0};
+  return positions;
 }
 
-std::string EventFeed::CursorOf(const Places& places) {
+std::string EventFeed::CursorOf(const Positions& positions) {
   std::string cursor(kCursorBegin);
-  for (const auto& [group, place] : places) {
+  for (const auto& [group, position] : positions) {
     if (cursor.size() > kCursorBegin.size()) cursor += ',';
-    cursor += format("{}-{}-{}", group.value(), place.index, place.ordinal);
+    cursor += format("{}-{}-{}", group.value(), position.index, position.ordinal);
   }
   return cursor;
 }
 
-absl::StatusOr<EventFeed::Places> EventFeed::ReadCursor(std::string_view cursor) {
+absl::StatusOr<EventFeed::Positions> EventFeed::ReadCursor(std::string_view cursor) {
   const absl::Status wrong = absl::InvalidArgumentError(
       "invalid cursor: expected the `cursor` field of the last event that you received");
   if (!cursor.starts_with(kCursorBegin)) return wrong;
   cursor.remove_prefix(kCursorBegin.size());
-  Places places;
+  Positions positions;
   while (!cursor.empty()) {
     uint32_t group = 0;
-    Place place;
-    if (!places.empty() && !cursor.starts_with(',')) return wrong;
-    if (!places.empty()) cursor.remove_prefix(1);
+    Position position;
+    if (!positions.empty() && !cursor.starts_with(',')) return wrong;
+    if (!positions.empty()) cursor.remove_prefix(1);
     if (!TakeNumber(cursor, &group) || !cursor.starts_with('-')) return wrong;
     cursor.remove_prefix(1);
-    if (!TakeNumber(cursor, &place.index) || !cursor.starts_with('-')) return wrong;
+    if (!TakeNumber(cursor, &position.index) || !cursor.starts_with('-')) return wrong;
     cursor.remove_prefix(1);
-    const bool known = TakeNumber(cursor, &place.ordinal) && group > 0 && group <= kGroupsMax;
-    if (!known || !places.emplace(GroupId(group), place).second) return wrong;
+    const bool known = TakeNumber(cursor, &position.ordinal) && group > 0 && group <= kGroupsMax;
+    if (!known || !positions.emplace(GroupId(group), position).second) return wrong;
   }
-  return places;
+  return positions;
 }
 
 EventFeed::EventFeed(const History& history, absl::Time since)
@@ -102,17 +102,17 @@ void EventFeed::Miss(GroupId group, uint64_t last, absl::Time from, absl::Time t
   *missing.mutable_event() = Missing(format("{}-{}", group.value(), first), from, to);
 }
 
-bool EventFeed::WasDropped(uint64_t before, const Place& place) const {
+bool EventFeed::WasDropped(uint64_t before, const Position& position) const {
   // A consumer that starts at a time does not want earlier events.
-  if (since_ != absl::InfinitePast() && place == Place()) return false;
-  return place.ordinal == 0 ? before >= place.index : before > place.index;
+  if (since_ != absl::InfinitePast() && position == Position()) return false;
+  return position.ordinal == 0 ? before >= position.index : before > position.index;
 }
 
 absl::Status EventFeed::Read(GroupId group, const history::GroupCover& cover) {
   Group& reading = groups_[group];
-  Place& place = reading.read;
-  const history::Gap* const gap = GapWithin(place.index, cover.reached(), cover);
-  if (gap != nullptr && gap->first() <= place.index) {
+  Position& position = reading.read;
+  const history::Gap* const gap = GapWithin(position.index, cover.reached(), cover);
+  if (gap != nullptr && gap->first() <= position.index) {
     if (history_.IsLasting(group, *gap)) {
       Miss(group, gap->last(), absl::FromUnixMicros(gap->from_us()),
            absl::FromUnixMicros(gap->to_us()));
@@ -120,35 +120,35 @@ absl::Status EventFeed::Read(GroupId group, const history::GroupCover& cover) {
     return absl::OkStatus();
   }
   const uint64_t last = gap == nullptr ? cover.reached() : gap->first() - 1;
-  if (last < place.index) return absl::OkStatus();
+  if (last < position.index) return absl::OkStatus();
   bool found_any = false;
   const auto take = [&](history::LoggedEvent logged) {
-    if (!std::exchange(found_any, true) && WasDropped(logged.previous(), place)) {
+    if (!std::exchange(found_any, true) && WasDropped(logged.previous(), position)) {
       Miss(group, logged.previous(), absl::InfinitePast(), absl::FromUnixMicros(MicrosOf(logged)));
       return false;
     }
     if (logged.index() > last || reading.events.size() >= kReadAtOnce) return false;
-    const bool is_new = logged.index() > place.index || logged.ordinal() >= place.ordinal;
+    const bool is_new = logged.index() > position.index || logged.ordinal() >= position.ordinal;
     if (!is_new) return true;
-    place = {logged.index(), logged.ordinal() + 1};
+    position = {logged.index(), logged.ordinal() + 1};
     if (absl::FromUnixMicros(MicrosOf(logged)) >= since_) {
       reading.events.push_back(std::move(logged));
     }
     return true;
   };
-  HOLDFAST_RETURN_IF_ERROR(history_.store()->ReadLog(group, place.index, since_, take));
-  if (!found_any && cover.last_event() <= last && WasDropped(cover.last_event(), place)) {
+  HOLDFAST_RETURN_IF_ERROR(history_.store()->ReadLog(group, position.index, since_, take));
+  if (!found_any && cover.last_event() <= last && WasDropped(cover.last_event(), position)) {
     Miss(group, cover.last_event(), absl::InfinitePast(), absl::FromUnixMicros(cover.reached_us()));
   }
-  if (since_ != absl::InfinitePast() && reading.events.empty() && place.index <= last) {
-    place = {last + 1, 0};
+  if (since_ != absl::InfinitePast() && reading.events.empty() && position.index <= last) {
+    position = {last + 1, 0};
   }
   return absl::OkStatus();
 }
 
 absl::Status EventFeed::Fill(GroupId group, const history::GroupCover& cover) {
   Group& reading = groups_[group];
-  for (Place before = {0, 0}; reading.events.empty() && reading.read != before;) {
+  for (Position before = {0, 0}; reading.events.empty() && reading.read != before;) {
     before = reading.read;
     HOLDFAST_RETURN_IF_ERROR(Read(group, cover));
   }

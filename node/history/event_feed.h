@@ -30,48 +30,48 @@ class EventFeed {
   static constexpr size_t kReadAtOnce = 200;
 
   // The next position in a group's log.
-  struct Place {
+  struct Position {
     uint64_t index = 1;
     uint32_t ordinal = 0;
-    friend bool operator==(const Place&, const Place&) = default;
+    friend bool operator==(const Position&, const Position&) = default;
   };
-  using Places = std::map<GroupId, Place>;
+  using Positions = std::map<GroupId, Position>;
 
-  static Places FromNow(const History& history);
+  static Positions FromNow(const History& history);
   // kInvalidArgument: malformed cursor.
-  static absl::StatusOr<Places> ReadCursor(std::string_view cursor);
-  static std::string CursorOf(const Places& places);
+  static absl::StatusOr<Positions> ReadCursor(std::string_view cursor);
+  static std::string CursorOf(const Positions& positions);
 
   // With `since`, it continues a feed that began at that time.
-  EventFeed(const History& history, Places places, absl::Time since = absl::InfinitePast())
-      : history_(history), since_(since), next_(std::move(places)) {}
+  EventFeed(const History& history, Positions positions, absl::Time since = absl::InfinitePast())
+      : history_(history), since_(since), next_(std::move(positions)) {}
   // Reads all events since that time.
   EventFeed(const History& history, absl::Time since);
 
   // The next batch of events; empty if there are none for now.
   absl::StatusOr<std::vector<admin::MailEvent>> Next();
   // The position after all events that Next() has returned.
-  const Places& places() const { return next_; }
+  const Positions& positions() const { return next_; }
 
  private:
   struct Group {
-    Place read;  // The position after the last of `events`.
+    Position read;  // The position after the last of `events`.
     std::deque<history::LoggedEvent> events;
   };
 
   absl::Status Read(GroupId group, const history::GroupCover& cover);
   // Reads until the group has events in memory, or none are available.
   absl::Status Fill(GroupId group, const history::GroupCover& cover);
-  // Whether events from `place` on were pruned. `before` is the entry with events that precedes the
+  // Whether events from `position` on were pruned. `before` is the entry with events that precedes the
   // first remaining one.
-  bool WasDropped(uint64_t before, const Place& place) const;
+  bool WasDropped(uint64_t before, const Position& position) const;
   // Reports the entries up to `last` as missing, and continues after them.
   void Miss(GroupId group, uint64_t last, absl::Time from, absl::Time to);
 
   const History& history_;
   const absl::Time since_ = absl::InfinitePast();
   bool too_early_ = false;  // `since_` precedes the history; not yet reported.
-  Places next_;             // After the last event that was returned.
+  Positions next_;          // After the last event that was returned.
   std::map<GroupId, Group> groups_;
 };
 

@@ -23,7 +23,7 @@ constexpr absl::Duration kReaderCatchUpTimeout = absl::Seconds(1);
 
 struct PagePosition {
   absl::Time since = absl::InfinitePast();
-  EventFeed::Places places;
+  EventFeed::Positions places;
 };
 
 // A feed that began at a time still needs that time for groups that it has not reached.
@@ -42,7 +42,7 @@ absl::StatusOr<PagePosition> ReadPageCursor(const std::string& cursor) {
       text = plain.substr(end + 1);
     }
   }
-  absl::StatusOr<EventFeed::Places> places = EventFeed::ReadCursor(text);
+  absl::StatusOr<EventFeed::Positions> places = EventFeed::ReadCursor(text);
   if (!places.ok()) {
     return absl::InvalidArgumentError("invalid cursor: use the cursor of the previous page");
   }
@@ -69,7 +69,7 @@ absl::StatusOr<EventPage> ReadPage(EventFeed feed, absl::Time since, const Clock
       return page;
     }
   } while (page.more && clock.SinceBoot() < until);
-  page.cursor = PageCursor(since, EventFeed::CursorOf(feed.places()));
+  page.cursor = PageCursor(since, EventFeed::CursorOf(feed.positions()));
   return page;
 }
 

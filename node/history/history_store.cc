@@ -337,8 +337,8 @@ absl::Status HistoryStore::Find(const Term& term, std::string_view below, absl::
 
 absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::string& queue_id,
                                                                 size_t events_max) const {
-  using Place = std::tuple<int64_t, uint32_t, uint64_t, uint32_t>;
-  std::map<Place, admin::MailEvent> events;
+  using EventOrder = std::tuple<int64_t, uint32_t, uint64_t, uint32_t>;
+  std::map<EventOrder, admin::MailEvent> events;
   Message message;
   Ends ends;
   const auto take = [&](GroupId group, history::LoggedEvent logged) {
@@ -350,7 +350,7 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
       return;
     }
     event.set_id(EventId(group, logged.index(), logged.ordinal()));
-    const Place place{FeedbackOrder(event), group.value(), logged.index(), logged.ordinal()};
+    const EventOrder place{FeedbackOrder(event), group.value(), logged.index(), logged.ordinal()};
     events[place] = std::move(event);
   };
   for (const std::shared_ptr<const Segment>& segment : SegmentsSince(TimeOf(queue_id))) {

@@ -278,7 +278,7 @@ TEST_F(HistoryTest, APeerThatIsBehindDoesNotSayThatItHasNothing) {
 TEST_F(HistoryTest, AConsumerGoesOnAtAnotherNode) {
   const auto one = Start("one", alone_);
   const auto other = Start("other", alone_);
-  EventFeed all(*one, EventFeed::Places{{kMailGroup, {1, 0}}});
+  EventFeed all(*one, EventFeed::Positions{{kMailGroup, {1, 0}}});
   for (uint32_t id = 1; id <= 5; ++id) log_.Deliver(id);
   log_.GiveTo(*one, 1, log_.last());
   log_.GiveTo(*other, 1, log_.last());
@@ -306,7 +306,7 @@ TEST_F(HistoryTest, AConsumerHearsWhatIsMissing) {
   log_.Deliver(2);
   const auto history = Start("gap", alone_, 4);
   log_.GiveTo(*history, 5, log_.last());
-  EventFeed feed(*history, EventFeed::Places{{kMailGroup, {2, 0}}});
+  EventFeed feed(*history, EventFeed::Positions{{kMailGroup, {2, 0}}});
   const auto missing = feed.Next();
   ASSERT_TRUE(missing.ok());
   ASSERT_EQ(missing->size(), 1u);
@@ -364,7 +364,7 @@ TEST_F(HistoryTest, RefusesWhatIsNoCursor) {
        {"x", "1:3", "1:3-4", "1:3-4-5,3-4-5", "1:0-1-1", "1:3-4-5x", "1:,3-4-5"}) {
     EXPECT_FALSE(EventFeed::ReadCursor(text).ok()) << text;
   }
-  const EventFeed::Places places = {{GroupId(1), {7, 2}}, {GroupId(12), {1, 0}}};
+  const EventFeed::Positions places = {{GroupId(1), {7, 2}}, {GroupId(12), {1, 0}}};
   EXPECT_EQ(*EventFeed::ReadCursor(EventFeed::CursorOf(places)), places);
 }
 

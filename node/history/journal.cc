@@ -118,18 +118,18 @@ void Journal::Take(const JournalPiece& piece) {
 }
 
 void Journal::TakeRun(const history::RunPlace& run, uint64_t offset) {
-  std::vector<Place>& places = runs_[GroupId(run.group())];
-  const Place place{run.first(), run.last(), run.previous(), offset, run.bytes()};
-  auto at = places.end();
+  std::vector<RunLocation>& locations = runs_[GroupId(run.group())];
+  const RunLocation location{run.first(), run.last(), run.previous(), offset, run.bytes()};
+  auto at = locations.end();
   // A run that fills a gap belongs before later runs.
-  if (!places.empty() && places.back().last >= place.last) {
-    at = std::lower_bound(places.begin(), places.end(), place.last,
-                          [](const Place& one, uint64_t last) { return one.last < last; });
+  if (!locations.empty() && locations.back().last >= location.last) {
+    at = std::lower_bound(locations.begin(), locations.end(), location.last,
+                          [](const RunLocation& one, uint64_t last) { return one.last < last; });
   }
-  if (at != places.end() && at->last == place.last) {
-    *at = place;
+  if (at != locations.end() && at->last == location.last) {
+    *at = location;
   } else {
-    places.insert(at, place);
+    locations.insert(at, location);
   }
 }
 
@@ -153,19 +153,19 @@ absl::StatusOr<std::vector<IndexEntry>> Journal::Find(IndexEntry from, size_t ma
 }
 
 absl::StatusOr<std::optional<Segment::Run>> Journal::ReadRun(GroupId group, uint64_t index) const {
-  Place place;
+  RunLocation location;
   {
     MutexLock lock(mutex_);
-    const auto places = runs_.find(group);
-    if (places == runs_.end()) return std::nullopt;
+    const auto locations = runs_.find(group);
+    if (locations == runs_.end()) return std::nullopt;
     const auto at =
-        std::lower_bound(places->second.begin(), places->second.end(), index,
-                         [](const Place& one, uint64_t last) { return one.last < last; });
-    if (at == places->second.end()) return std::nullopt;
-    place = *at;
+        std::lower_bound(locations->second.begin(), locations->second.end(), index,
+                         [](const RunLocation& one, uint64_t last) { return one.last < last; });
+    if (at == locations->second.end()) return std::nullopt;
+    location = *at;
   }
-  std::optional<Run> run(Run{place.first, place.last, {}});
-  HOLDFAST_RETURN_IF_ERROR(ReadBytes(place.offset, place.bytes, &run->events));
+  std::optional<Run> run(Run{location.first, location.last, {}});
+  HOLDFAST_RETURN_IF_ERROR(ReadBytes(location.offset, location.bytes, &run->events));
   return run;
 }
 
@@ -178,10 +178,10 @@ history::GroupRange Journal::RangeOf(GroupId group) const {
   history::GroupRange range;
   range.set_group(group.value());
   MutexLock lock(mutex_);
-  const auto places = runs_.find(group);
-  if (places == runs_.end()) return range;
-  range.set_first(places->second.front().first);
-  range.set_last(places->second.back().last);
+  const auto locations = runs_.find(group);
+  if (locations == runs_.end()) return range;
+  range.set_first(locations->second.front().first);
+  range.set_last(locations->second.back().last);
   return range;
 }
 
@@ -203,7 +203,7 @@ history::SegmentFacts Journal::Facts(absl::Time ended) const {
   std::vector<GroupId> groups;
   {
     MutexLock lock(mutex_);
-    for (const auto& [group, places] : runs_) groups.push_back(group);
+    for (const auto& [group, locations] : runs_) groups.push_back(group);
   }
   for (const GroupId group : groups) *facts.add_groups() = RangeOf(group);
   return facts;
@@ -232,24 +232,24 @@ absl::Status Journal::VisitIndex(
 
 absl::Status Journal::VisitRuns(
     const std::function<absl::Status(GroupId, const Run&)>& visit) const {
-  std::map<GroupId, std::vector<Place>> runs;
+  std::map<GroupId, std::vector<RunLocation>> runs;
   {
     MutexLock lock(mutex_);
     runs = runs_;
   }
-  for (const auto& [group, places] : runs) {
+  for (const auto& [group, locations] : runs) {
     Run joined;
-    for (const Place& place : places) {
+    for (const RunLocation& location : locations) {
       const bool follows =
-          place.previous == joined.last && joined.events.size() < EventFrame::kRunBytes;
+          location.previous == joined.last && joined.events.size() < EventFrame::kRunBytes;
       if (!joined.events.empty() && !follows) {
         HOLDFAST_RETURN_IF_ERROR(visit(group, joined));
         joined = {};
       }
-      if (joined.events.empty()) joined.first = place.first;
-      joined.last = place.last;
+      if (joined.events.empty()) joined.first = location.first;
+      joined.last = location.last;
       std::string events;
-      HOLDFAST_RETURN_IF_ERROR(ReadBytes(place.offset, place.bytes, &events));
+      HOLDFAST_RETURN_IF_ERROR(ReadBytes(location.offset, location.bytes, &events));
       joined.events += events;
     }
     HOLDFAST_RETURN_IF_ERROR(visit(group, joined));

@@ -66,7 +66,7 @@ class Journal final : public Segment {
   absl::Status VisitRuns(const std::function<absl::Status(GroupId, const Run&)>& visit) const;
 
  private:
-  struct Place {
+  struct RunLocation {
     uint64_t first = 0;
     uint64_t last = 0;
     uint64_t previous = 0;
@@ -92,7 +92,7 @@ class Journal final : public Segment {
   uint64_t end_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Time begun_ ABSL_GUARDED_BY(mutex_) = absl::InfiniteFuture();
   std::string newest_id_ ABSL_GUARDED_BY(mutex_);
-  std::map<GroupId, std::vector<Place>> runs_ ABSL_GUARDED_BY(mutex_);  // By `last`.
+  std::map<GroupId, std::vector<RunLocation>> runs_ ABSL_GUARDED_BY(mutex_);  // By `last`.
   // The first `sorted_` entries are sorted; readers sort the rest.
   mutable std::vector<IndexEntry> index_ ABSL_GUARDED_BY(mutex_);
   mutable size_t sorted_ ABSL_GUARDED_BY(mutex_) = 0;

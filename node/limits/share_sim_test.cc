@@ -46,7 +46,7 @@ struct SimOptions {
 };
 
 // A message under way.
-struct Letter {
+struct SimMessage {
   absl::Duration arrives;
   size_t from = 0;
   size_t to = 0;
@@ -246,11 +246,11 @@ class Sim {
     return leads_nothing ? Presence::kGone : Presence::kSilent;
   }
 
-  void Send(Letter letter) {
+  void Send(SimMessage message) {
     if (random_.OneIn(options_.one_letter_lost_in)) return;
     const bool late = random_.OneIn(10);
-    letter.arrives = now_ + absl::Milliseconds(random_.Below(late ? 1500 : 100));
-    letters_.push_back(std::move(letter));
+    message.arrives = now_ + absl::Milliseconds(random_.Below(late ? 1500 : 100));
+    messages_.push_back(std::move(message));
   }
 
   void Exchange() {
@@ -269,45 +269,45 @@ class Sim {
           [&](const queue::LimitKey& name, const auto& limits, const auto& demand) {
             std::optional<ShareAsk> ask = node.holder->Ask(name, limits, demand);
             if (!ask || !leader_) return;
-            Letter letter;
-            letter.from = i;
-            letter.to = *leader_;
-            letter.boot = node.boot;
-            letter.sequence = ++node.sequence;
-            letter.asked = Now(node);
-            letter.ask = std::move(ask);
-            Send(std::move(letter));
+            SimMessage message;
+            message.from = i;
+            message.to = *leader_;
+            message.boot = node.boot;
+            message.sequence = ++node.sequence;
+            message.asked = Now(node);
+            message.ask = std::move(ask);
+            Send(std::move(message));
           });
     }
-    std::vector<Letter> arrived;
-    std::erase_if(letters_, [&](Letter& letter) {
-      if (letter.arrives > now_) return false;
-      if (Linked(letter.from, letter.to)) arrived.push_back(std::move(letter));
+    std::vector<SimMessage> arrived;
+    std::erase_if(messages_, [&](SimMessage& message) {
+      if (message.arrives > now_) return false;
+      if (Linked(message.from, message.to)) arrived.push_back(std::move(message));
       return true;
     });
-    for (Letter& letter : arrived) Deliver(std::move(letter));
+    for (SimMessage& message : arrived) Deliver(std::move(message));
   }
 
-  void Deliver(Letter letter) {
-    Node& to = nodes_[letter.to];
+  void Deliver(SimMessage message) {
+    Node& to = nodes_[message.to];
     if (!to.alive) return;
-    if (letter.grant) {
-      if (to.boot == letter.boot) to.holder->OnGrant(letter.asked, *letter.grant);
+    if (message.grant) {
+      if (to.boot == message.boot) to.holder->OnGrant(message.asked, *message.grant);
       return;
     }
-    to.heard[letter.from] = Now(to);
+    to.heard[message.from] = Now(to);
     if (to.coordinator == nullptr) return;
     std::vector<ShareVoter> voters;
     for (size_t i = 0; i < nodes_.size(); ++i) {
-      voters.push_back({NodeId{i + 1}, PresenceOf(letter.to, i)});
+      voters.push_back({NodeId{i + 1}, PresenceOf(message.to, i)});
     }
     to.coordinator->SetVoters(voters, Now(to));
-    const NodeId asker{letter.from + 1};
-    if (!to.coordinator->Begin(asker, letter.boot, letter.sequence)) return;
-    letter.grant = to.coordinator->OnAsk(asker, *letter.ask, limits_, Now(to));
-    letter.ask.reset();
-    std::swap(letter.from, letter.to);
-    if (letter.grant) Send(std::move(letter));
+    const NodeId asker{message.from + 1};
+    if (!to.coordinator->Begin(asker, message.boot, message.sequence)) return;
+    message.grant = to.coordinator->OnAsk(asker, *message.ask, limits_, Now(to));
+    message.ask.reset();
+    std::swap(message.from, message.to);
+    if (message.grant) Send(std::move(message));
   }
 
   void Attempt(size_t i) {
@@ -384,7 +384,7 @@ class Sim {
   absl::Duration now_;
   std::vector<Node> nodes_;
   std::set<std::pair<size_t, size_t>> cut_;
-  std::vector<Letter> letters_;
+  std::vector<SimMessage> messages_;
   std::optional<size_t> leader_;  // The newest.
   std::optional<absl::Duration> election_at_;
   uint64_t term_ = 0;

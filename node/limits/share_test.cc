@@ -25,9 +25,9 @@ queue::DestinationLimits Limits(uint32_t connections, uint32_t messages = 0) {
 }
 
 // A coordinator of three voters, past its first lifetime unless told otherwise, and what it says.
-class Desk {
+class ShareHarness {
  public:
-  explicit Desk(uint32_t limit, absl::Duration since = -absl::Hours(1))
+  explicit ShareHarness(uint32_t limit, absl::Duration since = -absl::Hours(1))
       : limits(Limits(limit)), coordinator(7, since, options) {
     coordinator.SetVoters({{kA}, {kB}, {kC}}, absl::ZeroDuration());
   }
@@ -67,15 +67,15 @@ class Desk {
 TEST(SharePriorityTest, BulkMailGetsWhatOtherMailLeavesAndATenthAtLeast) {
   for (const auto& [wanted, share, bulk_share] :
        {std::tuple(70.0, 70.0, 22.0), std::tuple(100.0, 75.0, 17.0), std::tuple(0.0, 8.0, 84.0)}) {
-    Desk desk(100);
-    desk.bulk[kA] = 100;
+    ShareHarness harness(100);
+    harness.bulk[kA] = 100;
     for (int round = 0; round < 4; ++round) {
-      desk.Ask(kA, 100);
-      desk.Ask(kB, wanted);
+      harness.Ask(kA, 100);
+      harness.Ask(kB, wanted);
     }
     // Eight are set aside for the third node, and each node has eight without asking.
-    EXPECT_EQ(desk.Ask(kB, wanted), share);
-    EXPECT_EQ(desk.Ask(kA, 100), bulk_share);
+    EXPECT_EQ(harness.Ask(kB, wanted), share);
+    EXPECT_EQ(harness.Ask(kA, 100), bulk_share);
   }
 }
 
@@ -98,194 +98,195 @@ TEST(ShareAmountsTest, EveryGroupCoordinatesSomething) {
 }
 
 TEST(ShareCoordinatorTest, WhoIsAloneGetsAllButWhatOthersUseWithoutAsking) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 50), 18);
-  EXPECT_EQ(desk.Ask(kA, 3), 3);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 50), 18);
+  EXPECT_EQ(harness.Ask(kA, 3), 3);
 }
 
 TEST(ShareCoordinatorTest, ASilentNodeKeepsItsFloorUnlessItLeadsNothing) {
-  Desk desk(20);
-  desk.coordinator.SetVoters({{kA}, {kB, Presence::kSilent}, {kC, Presence::kGone}}, desk.now);
-  EXPECT_EQ(desk.Ask(kA, 50), 13);
+  ShareHarness harness(20);
+  harness.coordinator.SetVoters({{kA}, {kB, Presence::kSilent}, {kC, Presence::kGone}},
+                                harness.now);
+  EXPECT_EQ(harness.Ask(kA, 50), 13);
   // Back, it may be using its floor still, and has not come to say so.
-  desk.coordinator.SetVoters({{kA}, {kB}, {kC}}, desk.now);
-  EXPECT_EQ(desk.Ask(kA, 50), 13);
-  EXPECT_EQ(desk.Ask(kB, 2), 2);
-  EXPECT_EQ(desk.Ask(kA, 50), 17);
+  harness.coordinator.SetVoters({{kA}, {kB}, {kC}}, harness.now);
+  EXPECT_EQ(harness.Ask(kA, 50), 13);
+  EXPECT_EQ(harness.Ask(kB, 2), 2);
+  EXPECT_EQ(harness.Ask(kA, 50), 17);
 }
 
 TEST(ShareCoordinatorTest, AShareTakenBackCountsUntilItsNodeSaysSo) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  EXPECT_EQ(desk.Ask(kA, 20), 10);  // 19 for two; it has not said that it keeps to that.
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  EXPECT_EQ(desk.Ask(kA, 20, 15), 10);  // It does, but has connections open.
-  EXPECT_EQ(desk.Ask(kB, 20), 4);
-  EXPECT_EQ(desk.Ask(kA, 20, 10), 10);
-  EXPECT_EQ(desk.Ask(kB, 20), 9);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  EXPECT_EQ(harness.Ask(kA, 20), 10);  // 19 for two; it has not said that it keeps to that.
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  EXPECT_EQ(harness.Ask(kA, 20, 15), 10);  // It does, but has connections open.
+  EXPECT_EQ(harness.Ask(kB, 20), 4);
+  EXPECT_EQ(harness.Ask(kA, 20, 10), 10);
+  EXPECT_EQ(harness.Ask(kB, 20), 9);
 }
 
 TEST(ShareCoordinatorTest, ALostAnswerCountsAsBoth) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.lost = true;
-  EXPECT_EQ(desk.Ask(kA, 20), 10);
-  EXPECT_EQ(desk.Ask(kA, 20), 10);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 1);  // Its connections may still be open.
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 13);  // It may have gone to its floor.
-  desk.coordinator.SetVoters({{kA, Presence::kGone}, {kB}, {kC}}, desk.now);
-  EXPECT_EQ(desk.Ask(kB, 20), 18);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.lost = true;
+  EXPECT_EQ(harness.Ask(kA, 20), 10);
+  EXPECT_EQ(harness.Ask(kA, 20), 10);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 1);  // Its connections may still be open.
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 13);  // It may have gone to its floor.
+  harness.coordinator.SetVoters({{kA, Presence::kGone}, {kB}, {kC}}, harness.now);
+  EXPECT_EQ(harness.Ask(kB, 20), 18);
 }
 
 // Cut off from its coordinator it opens no more than its floor, but ends nothing that it has begun.
 TEST(ShareCoordinatorTest, ConnectionsOutlastTheShareOfASilentNode) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
-  EXPECT_EQ(desk.Ask(kA, 20, 18), 18);
-  desk.coordinator.SetVoters({{kA, Presence::kSilent}, {kB}, {kC}}, desk.now);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 13);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
+  EXPECT_EQ(harness.Ask(kA, 20, 18), 18);
+  harness.coordinator.SetVoters({{kA, Presence::kSilent}, {kB}, {kC}}, harness.now);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 13);
 }
 
 // It is dead, or without a majority, and then its attempts end.
 TEST(ShareCoordinatorTest, ConnectionsOfANodeThatLeadsNothingEndSooner) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
-  desk.coordinator.SetVoters({{kA, Presence::kGone}, {kB}, {kC}}, desk.now);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += desk.options.notice;
-  EXPECT_EQ(desk.Ask(kB, 20), 18);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
+  harness.coordinator.SetVoters({{kA, Presence::kGone}, {kB}, {kC}}, harness.now);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += harness.options.notice;
+  EXPECT_EQ(harness.Ask(kB, 20), 18);
 }
 
 // One question came through after a long time. Before the next one it uses its floor, unless this
 // answer reaches it.
 TEST(ShareCoordinatorTest, WhoHasWaitedForLongMayGoToItsFloor) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  desk.waits = absl::Seconds(9);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  desk.waits = absl::Seconds(1);
-  EXPECT_EQ(desk.Ask(kB, 20), 13);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kB, 20), 17);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  harness.waits = absl::Seconds(9);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  harness.waits = absl::Seconds(1);
+  EXPECT_EQ(harness.Ask(kB, 20), 13);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kB, 20), 17);
 }
 
 // It is heard, but its questions, or the answers, don't arrive.
 TEST(ShareCoordinatorTest, WhoAsksInVainMayBeAtItsFloor) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  EXPECT_EQ(desk.Ask(kC, 1), 1);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kA, 20), 13);  // 6 for B, 1 for C, which wanted no more.
-  EXPECT_EQ(desk.Ask(kB, 1), 1);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  EXPECT_EQ(harness.Ask(kC, 1), 1);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kA, 20), 13);  // 6 for B, 1 for C, which wanted no more.
+  EXPECT_EQ(harness.Ask(kB, 1), 1);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
 }
 
 // Its beats come through long before its questions do.
 TEST(ShareCoordinatorTest, WhoWasSilentKeepsItsFloorUntilItAsks) {
-  Desk desk(20);
-  desk.coordinator.SetVoters({{kA}, {kB, Presence::kSilent}, {kC}}, desk.now);
-  desk.coordinator.SetVoters({{kA}, {kB}, {kC}}, desk.now);
-  desk.now += 2 * desk.options.notice;
-  EXPECT_EQ(desk.Ask(kA, 20), 13);
-  EXPECT_EQ(desk.Ask(kB, 1), 1);
-  EXPECT_EQ(desk.Ask(kA, 20), 18);
+  ShareHarness harness(20);
+  harness.coordinator.SetVoters({{kA}, {kB, Presence::kSilent}, {kC}}, harness.now);
+  harness.coordinator.SetVoters({{kA}, {kB}, {kC}}, harness.now);
+  harness.now += 2 * harness.options.notice;
+  EXPECT_EQ(harness.Ask(kA, 20), 13);
+  EXPECT_EQ(harness.Ask(kB, 1), 1);
+  EXPECT_EQ(harness.Ask(kA, 20), 18);
 }
 
 // Its questions come through, and no answer to them: between two of them it goes to its floor.
 TEST(ShareCoordinatorTest, WhoHearsNoAnswersMayGoToItsFloor) {
-  Desk desk(20);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kB, 20), 17);
-  desk.lost = true;
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  desk.now += desk.options.notice;
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  desk.lost = false;
-  EXPECT_EQ(desk.Ask(kB, 20), 13);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kB, 20), 17);
+  ShareHarness harness(20);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kB, 20), 17);
+  harness.lost = true;
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  harness.now += harness.options.notice;
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  harness.lost = false;
+  EXPECT_EQ(harness.Ask(kB, 20), 13);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kB, 20), 17);
 }
 
 TEST(ShareCoordinatorTest, ANewCoordinatorGrantsNothingNewForALifetime) {
-  Desk desk(20, absl::Seconds(998));
-  desk.Keeps(kA, 15);
-  EXPECT_EQ(desk.Ask(kA, 20), 15);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += absl::Seconds(3);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += absl::Seconds(2);
-  EXPECT_EQ(desk.Ask(kA, 20, 15), 10);
-  EXPECT_EQ(desk.Ask(kA, 20, 10), 10);
-  EXPECT_EQ(desk.Ask(kB, 20), 9);
+  ShareHarness harness(20, absl::Seconds(998));
+  harness.Keeps(kA, 15);
+  EXPECT_EQ(harness.Ask(kA, 20), 15);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += absl::Seconds(3);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += absl::Seconds(2);
+  EXPECT_EQ(harness.Ask(kA, 20, 15), 10);
+  EXPECT_EQ(harness.Ask(kA, 20, 10), 10);
+  EXPECT_EQ(harness.Ask(kB, 20), 9);
 }
 
 TEST(ShareCoordinatorTest, ANewCoordinatorNeedNotWaitOnceAllKeepToItsGrants) {
-  Desk desk(20, absl::Seconds(1000));
-  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(desk.Ask(node, 20), 1);
-  EXPECT_EQ(desk.Ask(kA, 20), 1);
-  EXPECT_EQ(desk.Ask(kB, 20), 1);  // C may still be given what an earlier one granted it.
-  EXPECT_EQ(desk.Ask(kC, 20), 6);
-  EXPECT_EQ(desk.Ask(kA, 20), 7);
+  ShareHarness harness(20, absl::Seconds(1000));
+  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(harness.Ask(node, 20), 1);
+  EXPECT_EQ(harness.Ask(kA, 20), 1);
+  EXPECT_EQ(harness.Ask(kB, 20), 1);  // C may still be given what an earlier one granted it.
+  EXPECT_EQ(harness.Ask(kC, 20), 6);
+  EXPECT_EQ(harness.Ask(kA, 20), 7);
 }
 
 // Nobody knows what a silent node was granted before, and what it has open.
 TEST(ShareCoordinatorTest, WithASilentNodeANewCoordinatorWaitsForLonger) {
-  Desk desk(20, absl::Seconds(1000));
-  desk.coordinator.SetVoters({{kA, Presence::kSilent}, {kB}, {kC}}, desk.now);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 1);
-  desk.now += desk.options.lifetime;
-  EXPECT_EQ(desk.Ask(kB, 20), 13);
+  ShareHarness harness(20, absl::Seconds(1000));
+  harness.coordinator.SetVoters({{kA, Presence::kSilent}, {kB}, {kC}}, harness.now);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 1);
+  harness.now += harness.options.lifetime;
+  EXPECT_EQ(harness.Ask(kB, 20), 13);
 }
 
 TEST(ShareCoordinatorTest, NobodyGetsMoreThanItWants) {
-  Desk desk(20);
-  desk.Ask(kA, 2);
-  desk.Ask(kB, 5);
-  EXPECT_EQ(desk.Ask(kC, 50), 13);
-  EXPECT_EQ(desk.Ask(kA, 2), 2);
-  EXPECT_EQ(desk.Ask(kB, 5), 5);
+  ShareHarness harness(20);
+  harness.Ask(kA, 2);
+  harness.Ask(kB, 5);
+  EXPECT_EQ(harness.Ask(kC, 50), 13);
+  EXPECT_EQ(harness.Ask(kA, 2), 2);
+  EXPECT_EQ(harness.Ask(kB, 5), 5);
 }
 
 TEST(ShareCoordinatorTest, TooFewForAllGoAround) {
-  Desk desk(1);
+  ShareHarness harness(1);
   std::set<NodeId> had;
   for (int second = 0; second < 120; ++second) {
     double granted = 0;
     for (const NodeId node : {kA, kB, kC}) {
-      if (const double one = desk.Ask(node, 3); one > 0) {
+      if (const double one = harness.Ask(node, 3); one > 0) {
         granted += one;
         had.insert(node);
       }
     }
     EXPECT_LE(granted, 1);
-    desk.now += absl::Seconds(1);
+    harness.now += absl::Seconds(1);
   }
   EXPECT_EQ(had.size(), 3u);
 }
 
 TEST(ShareCoordinatorTest, OldAsksAndLivesArePassedOver) {
-  Desk desk(20);
-  EXPECT_TRUE(desk.coordinator.Begin(kA, 5, 3));
-  EXPECT_FALSE(desk.coordinator.Begin(kA, 5, 3));
-  EXPECT_FALSE(desk.coordinator.Begin(kA, 5, 2));
-  EXPECT_TRUE(desk.coordinator.Begin(kA, 6, 1));
+  ShareHarness harness(20);
+  EXPECT_TRUE(harness.coordinator.Begin(kA, 5, 3));
+  EXPECT_FALSE(harness.coordinator.Begin(kA, 5, 3));
+  EXPECT_FALSE(harness.coordinator.Begin(kA, 5, 2));
+  EXPECT_TRUE(harness.coordinator.Begin(kA, 6, 1));
   const ShareAsk ask{kSharedKey, 0, 0, {1, 0}, {20, 0}, 0};
-  ASSERT_TRUE(desk.coordinator.OnAsk(kA, ask, desk.limits, desk.now));
-  EXPECT_TRUE(desk.coordinator.Begin(kA, 7, 1));
-  EXPECT_EQ(desk.Ask(kB, 20), 18);  // The former life's grant is void.
+  ASSERT_TRUE(harness.coordinator.OnAsk(kA, ask, harness.limits, harness.now));
+  EXPECT_TRUE(harness.coordinator.Begin(kA, 7, 1));
+  EXPECT_EQ(harness.Ask(kB, 20), 18);  // The former life's grant is void.
 }
 
 TEST(ShareCoordinatorTest, PlacesAreBoundedAndForgotten) {

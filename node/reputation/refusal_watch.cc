@@ -25,7 +25,7 @@ bool IsRefusal(Answer answer) {
 
 }  // namespace
 
-bool RefusalWatch::IsRefusal(const Place& place, bool of_everybody) const {
+bool RefusalWatch::IsRefusal(const TargetState& place, bool of_everybody) const {
   const std::deque<Said>& answers = place.answers;
   if (answers.size() < options_.answers_least) return false;
   const auto is_most = [&answers](auto is_counted) {
@@ -53,7 +53,7 @@ bool RefusalWatch::Count(Places& places, const std::string& name, const Said& sa
     if (!is_refusal || places.size() >= options_.places_max) return false;
     found = places.try_emplace(name).first;
   }
-  Place& place = found->second;
+  TargetState& place = found->second;
   if (place.refuses) {
     if (said.answer != Answer::kTaken) return false;
     places.erase(found);
@@ -82,7 +82,7 @@ void RefusalWatch::OnAnswer(const std::string& destination, const std::string& s
 
 void RefusalWatch::Assume(const std::string& destination, const std::string& sender) {
   Places& places = sender.empty() ? places_ : senders_;
-  Place& place = places[sender.empty() ? destination : PairOf(destination, sender)];
+  TargetState& place = places[sender.empty() ? destination : PairOf(destination, sender)];
   if (place.refuses) return;
   place.refuses = true;
   place.answers.clear();

@@ -49,15 +49,15 @@ class RefusalWatch {
     Answer answer = Answer::kOther;
     uint64_t sender = 0;  // A hash.
   };
-  struct Place {
+  struct TargetState {
     std::deque<Said> answers;  // Oldest first.
     bool refuses = false;
   };
-  using Places = std::map<std::string, Place, std::less<>>;
+  using Places = std::map<std::string, TargetState, std::less<>>;
 
   // Returns whether the block has just started or ended.
   bool Count(Places& places, const std::string& name, const Said& said, bool is_refusal);
-  bool IsRefusal(const Place& place, bool of_everybody) const;
+  bool IsRefusal(const TargetState& place, bool of_everybody) const;
 
   const RefusalWatchOptions options_;
   Places places_;

@@ -220,7 +220,8 @@ class HistoryService final : public admin::History::Service {
     if (!request.follow()) history.CatchUp(kCatchUpTimeout);
     std::optional<EventFeed> feed;
     if (!request.after().empty()) {
-      HOLDFAST_ASSIGN_OR_RETURN(EventFeed::Places places, EventFeed::ReadCursor(request.after()));
+      HOLDFAST_ASSIGN_OR_RETURN(EventFeed::Positions places,
+                                EventFeed::ReadCursor(request.after()));
       feed.emplace(history, std::move(places));
     } else if (request.has_since()) {
       feed.emplace(history, FromProto(request.since()));

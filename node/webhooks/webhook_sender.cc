@@ -115,7 +115,7 @@ class WebhookSender::Worker {
       const bool recovered = idle && cursor_.failing_since_us() != 0;
       const absl::Duration now = parts_.clock.SinceBoot();
       if (recovered || (skipped && now - committed >= kSkippedCommitInterval)) {
-        if (!Advance(EventFeed::CursorOf(feed.places()))) break;
+        if (!Advance(EventFeed::CursorOf(feed.positions()))) break;
         skipped = false;
         committed = now;
       }
@@ -128,7 +128,7 @@ class WebhookSender::Worker {
   absl::StatusOr<EventFeed> OpenFeed() const {
     const absl::Time since = TimeOfStamp(webhook_.since());
     if (cursor_.cursor().empty()) return EventFeed(*parts_.history, since);
-    HOLDFAST_ASSIGN_OR_RETURN(EventFeed::Places places, EventFeed::ReadCursor(cursor_.cursor()));
+    HOLDFAST_ASSIGN_OR_RETURN(EventFeed::Positions places, EventFeed::ReadCursor(cursor_.cursor()));
     return EventFeed(*parts_.history, std::move(places), since);
   }
 

@@ -7,10 +7,10 @@ namespace {
 class Changes {
  public:
   Changes(const RowLayers& layers, std::string_view from, std::string_view to) {
-    places_.reserve(layers.size());
+    cursors_.reserve(layers.size());
     for (const RowChanges::InOrder* layer : layers) {
       if (layer->empty()) continue;
-      places_.push_back(
+      cursors_.push_back(
           {layer->lower_bound(from), to.empty() ? layer->end() : layer->lower_bound(to)});
     }
     FindNext();
@@ -20,29 +20,29 @@ class Changes {
   const RowChange* next() const { return next_ == nullptr ? nullptr : &*next_->at; }
   void Pass() {
     const std::string_view passed = next()->key();
-    for (Place& place : places_) {
-      if (&place != next_ && place.at != place.end && place.at->key() == passed) ++place.at;
+    for (LayerCursor& cursor : cursors_) {
+      if (&cursor != next_ && cursor.at != cursor.end && cursor.at->key() == passed) ++cursor.at;
     }
     ++next_->at;
     FindNext();
   }
 
  private:
-  struct Place {
+  struct LayerCursor {
     RowChanges::InOrder::const_iterator at;
     RowChanges::InOrder::const_iterator end;
   };
 
   void FindNext() {
     next_ = nullptr;
-    for (Place& place : places_) {
-      if (place.at == place.end) continue;
-      if (next_ == nullptr || place.at->key() < next_->at->key()) next_ = &place;
+    for (LayerCursor& cursor : cursors_) {
+      if (cursor.at == cursor.end) continue;
+      if (next_ == nullptr || cursor.at->key() < next_->at->key()) next_ = &cursor;
     }
   }
 
-  std::vector<Place> places_;
-  Place* next_ = nullptr;
+  std::vector<LayerCursor> cursors_;
+  LayerCursor* next_ = nullptr;
 };
 
 // Passes rows to a visitor until the limit is exceeded or the visitor stops.

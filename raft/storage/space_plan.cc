@@ -12,7 +12,7 @@ constexpr double kSweptPerSecond = 2 << 20;
 constexpr double kSweptPerSecondWhenShort = 32 << 20;
 // Moving is expensive: it copies a live body for every one or few dead ones. It idles three times
 // as long as it works.
-constexpr int kRestsPerMove = 3;
+constexpr int kIdlePerMove = 3;
 // A move is worthwhile once dead blob bytes reach this fraction of the live ones.
 constexpr uint64_t kDeadPart = 7;
 constexpr uint64_t kDeadPartWhenShort = 50;
@@ -20,7 +20,7 @@ constexpr uint64_t kDeadPartWhenShort = 50;
 constexpr uint64_t kMovedPart = 16;
 constexpr uint64_t kMovedBytesMax = uint64_t{512} << 20;
 
-bool Rested(const SpaceView& view, const FamilySpace& family) {
+bool SweepIsDue(const SpaceView& view, const FamilySpace& family) {
   const double rate = view.is_short ? kSweptPerSecondWhenShort : kSweptPerSecond;
   const absl::Duration by_size = absl::Seconds(static_cast<double>(family.table_bytes) / rate);
   return family.since_sweep >= std::max(view.is_short ? kPauseWhenShort : kPause, by_size);
@@ -40,7 +40,8 @@ BlobSpace Sum(const std::vector<BlobSpace>& blobs) {
 
 bool SweepBodies(const SpaceView& view) {
   const FamilySpace& bodies = view.bodies;
-  if (bodies.ended == 0 || !Rested(view, bodies) || !Fits(view, bodies.table_bytes)) return false;
+  if (bodies.ended == 0 || !SweepIsDue(view, bodies) || !Fits(view, bodies.table_bytes))
+    return false;
   const BlobSpace all = Sum(view.blobs);
   const uint64_t row_bytes =
       (all.bytes - all.dead + bodies.table_bytes) / std::max<uint64_t>(bodies.rows, 1);
@@ -56,7 +57,7 @@ SpacePlan MoveBodies(const SpaceView& view) {
   const uint64_t part = (all.bytes - all.dead) / (view.is_short ? kDeadPartWhenShort : kDeadPart);
   const uint64_t least = view.is_short ? view.step_bytes / 4 : view.step_bytes;
   if (all.dead < std::max(part, least)) return {};
-  if (!view.is_short && view.since_move < kRestsPerMove * view.last_move) return {};
+  if (!view.is_short && view.since_move < kIdlePerMove * view.last_move) return {};
   const uint64_t room =
       view.free_bytes / 2 - std::min(view.free_bytes / 2, view.bodies.table_bytes);
   const uint64_t copied_max = std::min({all.bytes / kMovedPart, kMovedBytesMax, room});
@@ -73,7 +74,7 @@ SpacePlan MoveBodies(const SpaceView& view) {
 bool SweepRows(const SpaceView& view, const FamilySpace& rows) {
   if (!view.is_short && !view.is_quiet) return false;  // Ordinary compactions follow the writes.
   return rows.ended > 0 && rows.ended >= rows.rows / 8 && rows.table_bytes >= view.step_bytes / 4 &&
-         Rested(view, rows) && Fits(view, rows.table_bytes);
+         SweepIsDue(view, rows) && Fits(view, rows.table_bytes);
 }
 
 bool FlushAll(const SpaceView& view) {

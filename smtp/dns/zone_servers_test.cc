@@ -28,11 +28,11 @@ class ZoneServersTest : public ::testing::Test {
     }
     resolving_.AddName("news.shop.test");
     UnboundResolverOptions options;
-    options.forwarders = {Place(resolving_)};
+    options.forwarders = {EndpointOf(resolving_)};
     resolver_ = UnboundResolver::Create(io_.get_executor(), options).value();
   }
 
-  static Endpoint Place(const DnsServer& server) {
+  static Endpoint EndpointOf(const DnsServer& server) {
     return {*IpAddress::Parse("127.0.0.1"), server.port()};
   }
 
@@ -41,7 +41,7 @@ class ZoneServersTest : public ::testing::Test {
     UnboundZoneServersOptions options;
     options.timeout = absl::Seconds(1);
     options.endpoint_of = [this](const IpAddress& address) {
-      return Place(address.ToString() == "192.0.2.1" ? first_ : second_);
+      return EndpointOf(address.ToString() == "192.0.2.1" ? first_ : second_);
     };
     UnboundZoneServers servers(io_.get_executor(), *resolver_, options);
     std::string said;

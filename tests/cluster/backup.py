@@ -93,7 +93,7 @@ def send(node: harness.Node, password: str, recipient: str) -> None:
         client.sendmail(SENDER, [recipient], f"From: {SENDER}\r\nTo: {recipient}\r\nSubject: Hello\r\n\r\nHi.\r\n")
 
 
-def expect_whole_way(world: World, nodes: list[harness.Node], name: str) -> None:
+def expect_end_to_end(world: World, nodes: list[harness.Node], name: str) -> None:
     """A user logs in, the message is signed, and the provider takes it after a login of ours."""
     before = world.provider.logins()["accepted"]
     for number, node in enumerate(nodes):
@@ -135,7 +135,7 @@ def people_make_something(world: World) -> None:
                lambda: f"the key signs: {first.cli('dkim', 'list').stdout}", poll=0.3)
     wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.old.nodes), 10,
                "all nodes have the policy")
-    expect_whole_way(world, world.old.nodes, "before")
+    expect_end_to_end(world, world.old.nodes, "before")
 
 
 def a_backup_has_no_secret(world: World) -> str:
@@ -242,7 +242,7 @@ def all_is_as_it_was(world: World) -> str:
     expect_equal(history[-1][0], 1, "the oldest version")
     node.cli("destination", "resume", "closed.example")  # It would say if that were not paused.
     wait_until(lambda: all(one.status()["ready"] for one in world.new.nodes), 20, "all nodes take mail")
-    expect_whole_way(world, world.new.nodes, "after")
+    expect_end_to_end(world, world.new.nodes, "after")
     node.cli("policy", "rollback", "3")
     expect(node.cli("policy", "show").stdout.startswith("# 3 why"), "the policy after a rollback")
     said = refusal(node, "restore", str(world.backup))

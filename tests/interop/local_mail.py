@@ -37,7 +37,7 @@ CRON_TEXT = ("From: root (Cron Daemon)\nTo: root\nSubject: Cron <root@web1> {id}
              "Content-Type: text/plain; charset=UTF-8\nX-Cron-Env: <SHELL=/bin/sh>\n\nX-Holdfast-Id: {id}\n")
 
 
-class Keeper:
+class Spooler:
     """Without systemd: it makes its socket itself."""
 
     def __init__(self, folder: pathlib.Path, node_file: pathlib.Path) -> None:
@@ -69,7 +69,7 @@ class Keeper:
 class World:
     nodes: cluster_module.Cluster
     sink: sink_module.Sink
-    keeper: Keeper
+    keeper: Spooler
     folder: pathlib.Path
 
     def arrived(self, word: str) -> sink_module.Record:
@@ -330,7 +330,7 @@ def world() -> Iterator[World]:
         folder.chmod(0o755)
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
-            keeper = Keeper(folder, nodes.nodes[0].config)
+            keeper = Spooler(folder, nodes.nodes[0].config)
             keeper.start()
             try:
                 yield World(nodes, sink, keeper, folder)

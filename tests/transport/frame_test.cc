@@ -101,18 +101,18 @@ TEST(FrameTest, AnAuthorityNeedNotBeARoot) {
 }
 
 // A raw, unauthenticated connection to the port.
-class Stranger {
+class RawClient {
  public:
-  explicit Stranger(const GrpcTransport& to) : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
+  explicit RawClient(const GrpcTransport& to) : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_port = htons(to.bound_port());
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     EXPECT_EQ(connect(fd_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   }
-  ~Stranger() { close(fd_); }
-  Stranger(const Stranger&) = delete;
-  Stranger& operator=(const Stranger&) = delete;
+  ~RawClient() { close(fd_); }
+  RawClient(const RawClient&) = delete;
+  RawClient& operator=(const RawClient&) = delete;
 
   void Say(std::string_view bytes) {
     EXPECT_EQ(send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL),
@@ -152,20 +152,20 @@ class FramePortTest : public testing::Test {
 };
 
 TEST_F(FramePortTest, BytesThatAreNoPacketEndTheirConnectionAlone) {
-  Stranger stranger(*server_);
-  stranger.Say(kPlain);
-  stranger.Say(std::string_view("\0\0\0\3abc", 7));
-  const std::string heard = stranger.HearAll();
+  RawClient raw_client(*server_);
+  raw_client.Say(kPlain);
+  raw_client.Say(std::string_view("\0\0\0\3abc", 7));
+  const std::string heard = raw_client.HearAll();
   EXPECT_TRUE(heard.starts_with(kPlain));
   EXPECT_NE(heard.find("refused"), std::string::npos);
   ExpectServed();
 }
 
 TEST_F(FramePortTest, AFrameOverTheBoundIsNotAwaited) {
-  Stranger stranger(*server_);
-  stranger.Say(kPlain);
-  stranger.Say("\xFF\xFF\xFF\xFF");
-  EXPECT_TRUE(stranger.HearAll().starts_with(kPlain));
+  RawClient raw_client(*server_);
+  raw_client.Say(kPlain);
+  raw_client.Say("\xFF\xFF\xFF\xFF");
+  EXPECT_TRUE(raw_client.HearAll().starts_with(kPlain));
   ExpectServed();
 }
 
@@ -174,25 +174,25 @@ TEST_F(FramePortTest, OverloadIsNotTakenForAnOldNode) {
   GrpcTransportOptions options = LoopbackOptions(1, nullptr);
   options.server_threads_max = 2;  // The minimum for gRPC.
   const std::unique_ptr<GrpcTransport> full = StartTransport(options, peer);
-  Stranger served[2] = {Stranger(*full), Stranger(*full)};
-  for (Stranger& one : served) {
+  RawClient served[2] = {RawClient(*full), RawClient(*full)};
+  for (RawClient& one : served) {
     one.Say(kPlain);
     EXPECT_EQ(one.Hear(kPlain.size()), kPlain);
   }
-  Stranger stranger(*full);
-  stranger.Say(kPlain);
-  EXPECT_EQ(stranger.HearAll(), kPlain);
+  RawClient raw_client(*full);
+  raw_client.Say(kPlain);
+  EXPECT_EQ(raw_client.HearAll(), kPlain);
 }
 
 TEST_F(FramePortTest, HalfAPreambleIsClosed) {
-  Stranger stranger(*server_);
-  stranger.Say(kPlain.substr(0, 3));
-  EXPECT_EQ(stranger.HearAll(), "");
+  RawClient raw_client(*server_);
+  raw_client.Say(kPlain.substr(0, 3));
+  EXPECT_EQ(raw_client.HearAll(), "");
   ExpectServed();
 }
 
 TEST_F(FramePortTest, WhoSaysNothingKeepsNobodyWaiting) {
-  const Stranger silent(*server_);
+  const RawClient silent(*server_);
   ExpectServed();
 }
 
@@ -201,10 +201,10 @@ TEST_F(FramePortTest, AnIdWithoutACertificateIsRefusedByTls) {
   RecordingPeer peer;
   const std::unique_ptr<GrpcTransport> server =
       StartTransport(LoopbackOptions(1, &authority), peer);
-  Stranger stranger(*server);
-  stranger.Say("HF-TLS1\n");
-  stranger.Say("HF-TLS1\n");  // Not a TLS handshake.
-  EXPECT_TRUE(stranger.HearAll().starts_with("HF-TLS1\n"));
+  RawClient raw_client(*server);
+  raw_client.Say("HF-TLS1\n");
+  raw_client.Say("HF-TLS1\n");  // Not a TLS handshake.
+  EXPECT_TRUE(raw_client.HearAll().starts_with("HF-TLS1\n"));
   EXPECT_TRUE(peer.received().empty());
 }
 

@@ -15,7 +15,7 @@ constexpr std::string_view kOut = "Outbound connections.";
 constexpr std::string_view kOneCertificate =
     "a node has one key and one certificate file, so only the first of each is used";
 
-std::string Place(const std::string& ip, const std::string& port) {
+std::string ListenAddressText(const std::string& ip, const std::string& port) {
   return ip.find(':') == std::string::npos ? format("{}:{}", ip, port)
                                            : format("[{}]:{}", ip, port);
 }
@@ -121,7 +121,7 @@ class NodeWriter {
                                  "refuses all connections: set proxy_from to that address");
     }
     for (const std::string& ip : server.addresses) {
-      const std::string place = Place(ip, server.port);
+      const std::string place = ListenAddressText(ip, server.port);
       if (!written_.insert(place).second) continue;
       node_.Add(kListeners, format("listeners {{ address: {}{} }}", PostfixQuoted(place), fields),
                 server.at);

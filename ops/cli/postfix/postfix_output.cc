@@ -40,10 +40,10 @@ bool PostfixOutput::Part::IsEmpty() const {
                                     [](const Item& item) { return item.text.empty(); }));
 }
 
-void PostfixOutput::Page::Put(std::string_view more, const Place& place) {
+void PostfixOutput::Page::Put(std::string_view more, const LineOrigin& line_origin) {
   text += more;
   while (!more.empty()) {
-    places.emplace(line, place);
+    origins.emplace(line, line_origin);
     const size_t end = more.find('\n');
     if (end == std::string_view::npos) return;
     more.remove_prefix(end + 1);
@@ -74,16 +74,16 @@ void PostfixOutput::AddField(std::string_view subject, std::string_view message,
 }
 
 void PostfixOutput::WritePart(Part* part, Page* page) {
-  const Place place{part, nullptr};
+  const LineOrigin line_origin{part, nullptr};
   const bool has_lines = part->text.find('\n') != std::string::npos;
   // After a single line, or above several.
   if (has_lines && !part->from.name.empty()) {
     page->Put(format("# {}\n", Origin(part->from)), {});
   }
   const size_t last = part->items.empty() ? std::string::npos : part->text.rfind('\n');
-  page->Put(part->text.substr(0, last), place);
-  if (!has_lines) page->Put(format("  # {}", Origin(part->from)), place);
-  page->Put("\n", place);
+  page->Put(part->text.substr(0, last), line_origin);
+  if (!has_lines) page->Put(format("  # {}", Origin(part->from)), line_origin);
+  page->Put("\n", line_origin);
   for (Item& item : part->items) {
     if (item.text.empty()) continue;
     const std::string from =
@@ -91,7 +91,7 @@ void PostfixOutput::WritePart(Part* part, Page* page) {
     page->Put(format("  {}{}", item.text, from), {part, &item});
     page->Put("\n", {});
   }
-  if (last != std::string::npos) page->Put(part->text.substr(last + 1) + "\n", place);
+  if (last != std::string::npos) page->Put(part->text.substr(last + 1) + "\n", line_origin);
 }
 
 PostfixOutput::Page PostfixOutput::Write(std::string_view head) {
@@ -110,11 +110,11 @@ PostfixOutput::Page PostfixOutput::Write(std::string_view head) {
 }
 
 bool PostfixOutput::LeaveOut(const std::vector<node::ConfigProblem>& problems,
-                             const std::map<int, Place>& places, PostfixNotes* notes) {
+                             const std::map<int, LineOrigin>& origins, PostfixNotes* notes) {
   bool done = false;
   for (const node::ConfigProblem& problem : problems) {
-    const auto found = places.find(problem.line);
-    if (found == places.end()) continue;
+    const auto found = origins.find(problem.line);
+    if (found == origins.end()) continue;
     const auto [part, item] = found->second;
     if (part == nullptr) continue;
     std::string& text = item == nullptr ? part->text : item->text;
@@ -163,7 +163,7 @@ std::string PostfixOutput::Finish(std::string_view head, const Check& check, Pos
     }
     const std::vector<node::ConfigProblem> problems = check(page.text);
     if (problems.empty()) return std::move(page.text);
-    if (round < kRoundsMax && LeaveOut(problems, page.places, notes)) continue;
+    if (round < kRoundsMax && LeaveOut(problems, page.origins, notes)) continue;
     // A problem with the whole text, such as its size.
     for (const node::ConfigProblem& problem : problems) notes->NotPossible({}, problem.text);
     return std::move(page.text);

@@ -48,17 +48,17 @@ class PostfixOutput {
     std::vector<Item> items;
     bool IsEmpty() const;
   };
-  struct Place {  // The origin of an output line.
+  struct LineOrigin {  // The origin of an output line.
     Part* part;
     Item* item;
   };
 
-  // Text with the places of its lines.
+  // Text with the origins of its lines.
   struct Page {
     std::string text;
     int line = 1;  // The line being written.
-    std::map<int, Place> places;
-    void Put(std::string_view more, const Place& place);
+    std::map<int, LineOrigin> origins;
+    void Put(std::string_view more, const LineOrigin& line_origin);
   };
 
   // Shortens the text by that many bytes. False: nothing more can be dropped.
@@ -67,7 +67,7 @@ class PostfixOutput {
   static void WritePart(Part* part, Page* page);
   // False: nothing was left out.
   static bool LeaveOut(const std::vector<node::ConfigProblem>& problems,
-                       const std::map<int, Place>& places, PostfixNotes* notes);
+                       const std::map<int, LineOrigin>& origins, PostfixNotes* notes);
 
   std::vector<Part>& PartsOf(std::string_view subject);
 

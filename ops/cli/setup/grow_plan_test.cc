@@ -5,19 +5,19 @@
 namespace holdfast::cli {
 namespace {
 
-NewNode Place(std::string_view text) {
+NewNode ParsedNode(std::string_view text) {
   const absl::StatusOr<NewNode> place = ReadNewNode(text);
   EXPECT_TRUE(place.ok()) << place.status();
   return place.value_or(NewNode());
 }
 
 TEST(GrowPlanTest, ANodeIsReadAsPeopleWriteIt) {
-  EXPECT_EQ(Place("2=mail2.example.com").address(), "mail2.example.com:7026");
-  EXPECT_EQ(Place("2=mail2.example.com:7126").address(), "mail2.example.com:7126");
-  EXPECT_EQ(Place("3=[2001:db8::3]:7126").address(), "[2001:db8::3]:7126");
-  EXPECT_EQ(Place("3=[2001:db8::3]").address(), "[2001:db8::3]:7026");
-  EXPECT_EQ(Place("3=2001:db8::3").address(), "[2001:db8::3]:7026");
-  EXPECT_EQ(Place(" 2=Mail2.Example.com. ").address(), "mail2.example.com:7026");
+  EXPECT_EQ(ParsedNode("2=mail2.example.com").address(), "mail2.example.com:7026");
+  EXPECT_EQ(ParsedNode("2=mail2.example.com:7126").address(), "mail2.example.com:7126");
+  EXPECT_EQ(ParsedNode("3=[2001:db8::3]:7126").address(), "[2001:db8::3]:7126");
+  EXPECT_EQ(ParsedNode("3=[2001:db8::3]").address(), "[2001:db8::3]:7026");
+  EXPECT_EQ(ParsedNode("3=2001:db8::3").address(), "[2001:db8::3]:7026");
+  EXPECT_EQ(ParsedNode(" 2=Mail2.Example.com. ").address(), "mail2.example.com:7026");
   for (const char* const wrong :
        {"", "2", "=mail2", "0=mail2", "x=mail2", "2=", "2=a b", "2=a:", "2=a:0", "2=a:70000",
         "2=[::1]x", "2=a:b:c", "-1=a", "4294967296=a"}) {
@@ -26,7 +26,7 @@ TEST(GrowPlanTest, ANodeIsReadAsPeopleWriteIt) {
 }
 
 TEST(GrowPlanTest, AnEvenNumberOfNodesIsNoGain) {
-  const std::vector<NewNode> two = {Place("2=b.example"), Place("3=c.example")};
+  const std::vector<NewNode> two = {ParsedNode("2=b.example"), ParsedNode("3=c.example")};
   EXPECT_TRUE(CheckGrowth({1}, two).ok());
   EXPECT_TRUE(CheckGrowth({1, 4, 5}, two).ok());
   EXPECT_TRUE(CheckGrowth({1, 2}, {two[1]}).ok());
@@ -43,7 +43,7 @@ TEST(GrowPlanTest, WhatIsOfOneMachineAloneIsNotTakenOver) {
       "}\n"
       "listeners { address: \"127.0.0.1:2525\" } tls { certificate_file: \"c\" key_file: \"k\" }\n"
       "policy_file: \"p\" attempts { connections_max: 7 source_addresses: \"192.0.2.1\" }",
-      Place("2=b.example"), {Place("1=a.example")}, "/etc/holdfast");
+      ParsedNode("2=b.example"), {ParsedNode("1=a.example")}, "/etc/holdfast");
   ASSERT_TRUE(file.ok()) << file.status();
   for (const char* const there :
        {"node_id: 2", "hostname: \"b.example\"", "\"0.0.0.0:25\"", "\"127.0.0.1:2525\"",
@@ -55,7 +55,8 @@ TEST(GrowPlanTest, WhatIsOfOneMachineAloneIsNotTakenOver) {
     EXPECT_EQ(file->find(gone), std::string::npos) << gone << " in:\n" << *file;
   }
   EXPECT_FALSE(
-      NodeFileLike("node_id: 1", Place("2=192.0.2.2"), {Place("1=a.example")}, "/etc").ok());
+      NodeFileLike("node_id: 1", ParsedNode("2=192.0.2.2"), {ParsedNode("1=a.example")}, "/etc")
+          .ok());
 }
 
 TEST(GrowPlanTest, NoDoorIsBoundTwiceOrOpenedFurther) {
@@ -63,7 +64,7 @@ TEST(GrowPlanTest, NoDoorIsBoundTwiceOrOpenedFurther) {
       "listeners { address: \"127.0.0.1:25\" } listeners { address: \"192.0.2.1:25\" }\n"
       "listeners { address: \"192.0.2.2:25\" } listeners { address: \"[2001:db8::1]:25\" }\n"
       "listeners { address: \"127.0.0.1:2525\" } http_address: \"192.0.2.1:7080\"",
-      Place("2=b.example"), {Place("1=a.example")}, "/etc/holdfast");
+      ParsedNode("2=b.example"), {ParsedNode("1=a.example")}, "/etc/holdfast");
   ASSERT_TRUE(file.ok()) << file.status();
   size_t listeners = 0;
   for (size_t at = file->find("listeners"); at != std::string::npos;

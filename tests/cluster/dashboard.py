@@ -1,6 +1,6 @@
 """The dashboard of a real cluster: any node shows all nodes, and only authorized clients see mail addresses.
 
-  tests/cluster/first_screen.py [--only NAME] [--pictures FOLDER]
+  tests/cluster/dashboard.py [--only NAME] [--pictures FOLDER]
 """
 
 import argparse

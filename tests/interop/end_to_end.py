@@ -1,10 +1,10 @@
-"""The whole way of a company's mail: a program logs in at any of three nodes, the message is signed, and a provider
-that wants a login takes it.
+"""An application authenticates at any of three nodes, its message is signed with DKIM, and a provider that
+requires SMTP AUTH accepts it.
 
 Listeners, policy, commands and clients are the blocks of the guides, read from their pages. Only what a reader puts in
 differs: names, addresses, ports and folders. How machines become a cluster is tried by tests/guides/grow.py.
 
-  tests/interop/whole_way.py [--only NAME]
+  tests/interop/end_to_end.py [--only NAME]
 """
 
 import base64

@@ -1,7 +1,7 @@
-"""What an operator wants to know is one command, on every node, whoever leads: why does it wait, where would it go,
-what is in it, who changed that.
+"""The diagnostic commands work on every node, whichever leads: why mail waits, how it would be routed, what a message
+contains, and who changed what.
 
-  tests/cluster/looking.py [--only NAME]
+  tests/cluster/diagnostics.py [--only NAME]
 """
 
 import base64
