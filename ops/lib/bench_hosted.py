@@ -1,8 +1,8 @@
 """What large tables of hosted domains and recipients cost: load time, memory, and CPU time for each message.
 
-Two clusters take turns with the same mail from an untrusted client. One has a wildcard in relay_domains and no tables.
-The other hosts the domains, and finds each recipient in its domain's list. The CPU time is that of all nodes together,
-and includes delivery. The profile has `dsn: ALWAYS`, so that neither cluster evaluates SPF.
+Three clusters take turns with the same mail from an untrusted client. The first has a wildcard in relay_domains and no
+tables. The second hosts the domains, and the third also finds each recipient in its domain's list. The CPU time is that
+of all nodes together, and includes delivery. The profile has `dsn: ALWAYS`, so that no cluster evaluates SPF.
 """
 
 import argparse
@@ -19,6 +19,7 @@ from mail_run import DRAIN_SECONDS, Mail, offer
 from relays import Holdfast, to_sink
 
 UNTRUSTED = 'trusted_networks: "192.0.2.0/24"\n'
+PROFILE = 'domain_profiles { name: "bench" dsn: ALWAYS }'
 SETTLE_SECONDS = 10
 
 
@@ -32,15 +33,19 @@ def timed(relay: Holdfast, *arguments: str) -> float:
     return time.monotonic() - begin
 
 
-def load_tables(relay: Holdfast, domains: list[str], addresses: int, primary: str) -> None:
+def load_domains(relay: Holdfast, domains: list[str], primary: str) -> None:
+    file: pathlib.Path = relay.nodes[0].directory / "domains.txt"
+    file.write_text("".join(f"{domain}\n" for domain in domains))
+    seconds = timed(relay, "hosted", "load", str(file), "--primary", primary, "--profile", "bench")
+    print(f"hosted load, {len(domains):,} domains: {seconds:.1f} s", flush=True)
+
+
+def load_recipients(relay: Holdfast, domains: list[str], addresses: int) -> None:
     """The addresses are those that holdfast-bench sends to."""
     folder: pathlib.Path = relay.nodes[0].directory
-    (folder / "domains.txt").write_text("".join(f"{domain}\n" for domain in domains))
     with open(folder / "addresses.txt", "w", encoding="ascii") as file:
         file.writelines(f"u{number}.0@{domains[number % len(domains)]}\n" for number in range(addresses))
     print(f"before the load: {memory(relay)}", flush=True)
-    seconds = timed(relay, "hosted", "load", str(folder / "domains.txt"), "--primary", primary, "--profile", "bench")
-    print(f"hosted load, {len(domains):,} domains: {seconds:.1f} s", flush=True)
     for title in (f"{addresses:,} addresses", "the same file again"):
         seconds = timed(relay, "recipients", "load", str(folder / "addresses.txt"))
         print(f"recipients load, {title}: {seconds:.1f} s; {memory(relay)}", flush=True)
@@ -75,16 +80,19 @@ def run(options: argparse.Namespace, machine: str) -> int:
             base = to_sink(sink.port, options.connections_out)
             return Holdfast(options.nodes, dataclasses.replace(base, policy_extra=UNTRUSTED + policy))
 
-        with make('relay_domains { domain: ".hosted.test" }') as plain, \
-                make('domain_profiles { name: "bench" dsn: ALWAYS }') as hosted:
-            load_tables(hosted, domains, options.addresses, f"[127.0.0.1]:{sink.port}")
+        with make('relay_domains { domain: ".hosted.test" }') as plain, make(PROFILE) as hosted, \
+                make(PROFILE) as listed:
+            for relay in (hosted, listed):
+                load_domains(relay, domains, f"[127.0.0.1]:{sink.port}")
+            load_recipients(listed, domains, options.addresses)
             time.sleep(SETTLE_SECONDS)
+            relays = {"without tables": plain, "with domains": hosted, "with domains and recipients": listed}
             # The first round only warms up.
-            rounds = [[cpu_us(relay, sink, mail, domains) for relay in (plain, hosted)]
+            rounds = [{title: cpu_us(relay, sink, mail, domains) for title, relay in relays.items()}
                       for _ in range(options.runs + 1)][1:]
-            without = report("without tables", plain, [first for first, _ in rounds])
-            with_tables = report("with tables", hosted, [second for _, second in rounds])
-            print(f"difference: {100 * (with_tables / without - 1):+.1f} %")
+            none, some, full = (report(title, relay, [one[title] for one in rounds]) for title, relay in relays.items())
+            print(f"cost of the recipients: {100 * (full / some - 1):+.1f} %; "
+                  f"of domains and recipients: {100 * (full / none - 1):+.1f} %")
     return 0
 
 
