@@ -70,7 +70,7 @@ def steps(minutes: int, rounds: int) -> list[Step]:
         Step("kill -9 under load", ["ops/dev", "crash", str(rounds)]),
         Step("fail-over", ["ops/dev", "soak", "failover", "--minutes", str(minutes)]),
         Step("chaos", ["ops/dev", "chaos", "--minutes", str(minutes), "--mailing"]),
-        *(Step(f"upgrade of {name}", ["ops/dev", "soak", "roll", "--release", name]) for name in released.RELEASES),
+        *(Step(f"upgrade of {name}", ["ops/dev", "soak", "roll", "--release", name]) for name in released.EARLIER),
         Step("cluster upgrade", ["/usr/bin/python3", "tests/remote/rolling.py", "--release", "0.2.0"]),
         Step("distant sites", ["/usr/bin/python3", "tests/remote/sites.py", "--minutes", str(minutes)]),
         *floors,
