@@ -13,13 +13,13 @@ namespace {
 
 constexpr std::string_view kOther = "other";
 
-struct ProviderHop {
+struct ProviderDomain {
   std::string_view name;  // Also matches its subdomains.
   std::string_view provider;
 };
 
 // Based on the MX records of 2026.
-constexpr std::array kHosts = std::to_array<ProviderHop>({
+constexpr std::array kHosts = std::to_array<ProviderDomain>({
     {"google.com", "google"},
     {"googlemail.com", "google"},
     {"psmtp.com", "google"},
@@ -56,7 +56,7 @@ constexpr std::array kHosts = std::to_array<ProviderHop>({
     {"netease.com", "netease"},
 });
 
-constexpr std::array kDomains = std::to_array<ProviderHop>({
+constexpr std::array kDomains = std::to_array<ProviderDomain>({
     {"gmail.com", "google"},
     {"googlemail.com", "google"},
     {"outlook.com", "microsoft"},
@@ -100,8 +100,8 @@ bool IsAtOrBelow(std::string_view name, std::string_view place) {
 }
 
 template <size_t size>
-std::string_view Find(const std::array<ProviderHop, size>& places, std::string_view name) {
-  const auto found = std::find_if(places.begin(), places.end(), [name](const ProviderHop& one) {
+std::string_view Find(const std::array<ProviderDomain, size>& places, std::string_view name) {
+  const auto found = std::find_if(places.begin(), places.end(), [name](const ProviderDomain& one) {
     return IsAtOrBelow(name, one.name);
   });
   return found == places.end() ? kOther : found->provider;
