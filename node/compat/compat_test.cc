@@ -67,6 +67,15 @@ TEST(MailgunTest, TakesOptionsAndBccOutOfAFinishedMessage) {
   EXPECT_FALSE(read("X-Mailgun-Recipient-Variables: {}\n\n").ok());
 }
 
+TEST(MailgunTest, DecodesLongVariablesOfAFinishedMessage) {
+  std::string mime = "X-Mailgun-Variables: =?utf-8?Q?{\"a\":\"?=\r\n";
+  for (int i = 0; i < 300; ++i) mime += " =?utf-8?Q?=78?=\r\n";
+  mime += " =?utf-8?Q?\"}?=\r\nFrom: n@shop.example\r\n\r\n";
+  const auto mail = ReadMailgunForm({{"to", "a@p.example"}, {"message", mime}}, true);
+  ASSERT_TRUE(mail.ok()) << mail.status();
+  EXPECT_EQ(mail->metadata.at("a"), std::string(300, 'x'));
+}
+
 TEST(MailgunTest, TagsAndVariablesAreBounded) {
   std::string tags;
   for (int i = 0; i < 16; ++i) tags += "&o:tag=t";

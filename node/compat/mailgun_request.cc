@@ -241,9 +241,7 @@ class MailgunFormReader {
       if (field && IsOptionField(field->name)) {
         std::string value = MendUtf8(Trimmed(field->text));
         std::erase_if(value, [](char c) { return c == '\r' || c == '\n'; });
-        if (value.find("=?") != std::string::npos) {
-          value = smtp::SubjectText(format("Subject: {}\r\n", value));
-        }
+        if (value.find("=?") != std::string::npos) value = smtp::DecodeEncodedWords(value);
         HOLDFAST_RETURN_IF_ERROR(AddOptionField(field->name, value));
       } else if (!field || !smtp::EqualsIgnoreCase(field->name, "Bcc")) {
         kept += before.substr(0, before.size() - header.size());

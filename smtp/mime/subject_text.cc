@@ -69,7 +69,9 @@ std::optional<std::string> DecodeWord(std::string_view word) {
   return std::nullopt;
 }
 
-std::string DecodeWords(std::string_view text) {
+}  // namespace
+
+std::string DecodeEncodedWords(std::string_view text) {
   std::string out;
   bool after_word = false;  // Blanks between two encoded words don't count.
   while (!text.empty()) {
@@ -84,16 +86,14 @@ std::string DecodeWords(std::string_view text) {
     after_word = decoded.has_value();
     text.remove_prefix(end);
   }
-  return out;
+  // Multi-byte characters may be split between two words.
+  return MendUtf8(out);
 }
-
-}  // namespace
 
 std::string SubjectText(std::string_view header) {
   while (const std::optional<HeaderField> field = TakeField(header)) {
     if (!EqualsIgnoreCase(field->name, "Subject")) continue;
-    // Multi-byte characters may be split between two words.
-    return MendUtf8(DecodeWords(field->text.substr(0, kFieldBytesMax)));
+    return DecodeEncodedWords(field->text.substr(0, kFieldBytesMax));
   }
   return "";
 }

@@ -12,4 +12,7 @@ namespace holdfast::smtp {
 // `header`: whole fields, with LF or CRLF. Empty: it has no subject.
 std::string SubjectText(std::string_view header);
 
+// The same for the text of any unstructured field, of any length.
+std::string DecodeEncodedWords(std::string_view text);
+
 }  // namespace holdfast::smtp
