@@ -230,6 +230,11 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   AddNames("users", contents.users(), &table);
   AddNames("DKIM keys", contents.dkim_keys(), &table);
   AddNames("pauses", contents.pauses(), &table);
+  google::protobuf::RepeatedPtrField<std::string> revoked;
+  for (const admin::BackupRecord& record : backup.records()) {
+    if (record.kind() == "revoked") *revoked.Add() = Shown(record.name());
+  }
+  if (!revoked.empty()) AddNames("revoked certificates", revoked, &table);
   for (const admin::BackupTable& one : contents.tables()) {
     table.AddRow({"table rows", CountText(one.rows()), Shown(one.name())});
   }
