@@ -1,0 +1,84 @@
+"""Another program fills the disk of one node, then of all, during a mailing. Mounts file systems as space.py does."""
+
+import contextlib
+import os
+import shutil
+import sys
+
+import features
+
+import cases
+import space
+
+
+class World(features.World):
+    def _start_nodes(self, stack):
+        self._mounts = stack
+        super()._start_nodes(stack)
+
+    def add_api(self, node):
+        super().add_api(node)
+        self._mounts.enter_context(space.small_disk(node.data))
+        self._mounts.callback(lambda: node in self.running() and node.kill())
+
+
+@contextlib.contextmanager
+def filled(nodes, left=space.RESERVE_BYTES * 3 // 4):
+    try:
+        for node in nodes:
+            with open(node.data / "filler", "wb") as file, contextlib.suppress(OSError):
+                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - left)
+        cases.wait_until(lambda: not any(node.ready() for node in nodes), features.SECONDS, "the disks are full")
+        yield
+    finally:
+        for node in nodes:
+            (node.data / "filler").unlink()
+    cases.wait_until(lambda: all(node.ready() for node in nodes), features.SECONDS, "mail is accepted again")
+
+
+def fill(world, count):
+    running = features.Mailing(world, f"full{count}-", 600)
+    running.pause()
+    with filled(world.nodes[:count]):
+        with world.smtp(user=None) as client:
+            cases.expect_equal(client.mail("a@outside.test")[0], 452, "the reply to MAIL")
+        before = len(running.copies())
+        world.node.cli("mailing", "resume", running.id)
+        cases.wait_until(lambda: len(running.copies()) > before, features.SECONDS, "delivery continues", poll=0.2)
+        cases.wait_until(lambda: features.kept(world) == 0, features.SECONDS, "copies are evicted", poll=0.2)
+    result = running.finish()
+    features.receive(world)
+    features.redeliver(world, 1)
+    return result
+
+
+def fill_completely(world):
+    """The nodes are killed, and start without any free space."""
+    running = features.Mailing(world, "complete", 600)
+    with filled(world.nodes, left=0):
+        for node in world.nodes:
+            node.kill()
+        cases.expect(len(running.copies()) < 600, "the mailing ended too early")
+        for node in world.nodes:
+            node.spawn()
+        cases.wait_until(lambda: all("event=no_space" in node.log_text() for node in world.nodes), features.SECONDS,
+                         "the nodes wait for space")
+    world.node.wait_admin_service()
+    result = running.finish()
+    features.receive(world)
+    return result
+
+
+def main():
+    counter = cases.Cases()
+    with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=space.RESERVE_BYTES) as world:
+        features.configure(world)
+        features.receive(world)
+        counter.run("one full disk", fill, world, 1)
+        counter.run("three full disks", fill, world, 3)
+        counter.run("no space at all", fill_completely, world)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

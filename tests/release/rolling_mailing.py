@@ -1,0 +1,50 @@
+"""Mailings are submitted, expanded and delivered throughout `cluster restart`; each recipient gets one message."""
+
+import collections
+import json
+import sys
+import time
+
+import features
+
+import cases
+import fleet as fleets
+import mailing
+
+
+def mailings_during_a_rolling_restart(fleet):
+    people, ids, starts = [], [], fleet.starts()
+    fleet.folder = fleet.home
+    restart = fleet.spawn("--context", "ops1", "cluster", "restart", "--settle", "1")
+    fleet.stack.callback(restart.kill)
+    while restart.poll() is None:
+        due = time.monotonic() + 1
+        batch = mailing.addresses(f"person{len(ids)}-", 300)
+        command = mailing.arguments(fleet, mailing.list_of(batch), "news", "--no-wait")
+
+        def submitted():
+            """A repeated command resumes the mailing."""
+            runs = (node.cli("--output", "json", *command, check=False) for node in fleet.nodes.values())
+            return next((run.stdout for run in runs if run.returncode == 0), None)
+        ids.append(json.loads(cases.wait_until(submitted, features.SECONDS, "a mailing", poll=0.3))["mailing"]["id"])
+        people += batch
+        cases.wait_until(lambda: time.monotonic() >= due, features.SECONDS, "the next mailing is due")
+    cases.expect_equal(restart.returncode, 0, restart.stdout.read())
+    cases.expect(not starts.items() & fleet.starts().items(), "a node was not restarted")
+    for one in ids:
+        cases.wait_until(lambda: mailing.status(fleet.nodes[1], one)["state"] == "finished", features.SECONDS,
+                         lambda: str(mailing.status(fleet.nodes[1], one)), poll=0.3)
+        counts = mailing.status(fleet.nodes[1], one)["counts"]
+        cases.expect_equal((counts["accepted"], counts["delivered"]), (300, 300), "counters")
+    copies, wanted = mailing.copies(fleet, "person"), collections.Counter(people)
+    cases.expect_equal((wanted - copies, copies - wanted), ({}, {}), "lost and repeated")
+    return f"{len(ids)} mailings, {len(people)} recipients"
+
+
+def prepare(fleet, _):
+    fleet.form()
+    return [mailings_during_a_rolling_restart]
+
+
+if __name__ == "__main__":
+    sys.exit(fleets.main(__doc__, prepare))
