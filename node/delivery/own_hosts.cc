@@ -3,6 +3,7 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -54,7 +55,10 @@ OwnHostRegistry::OwnHostRegistry(const NodeSettings& settings, const Clock& cloc
 std::shared_ptr<const OwnHosts> OwnHostRegistry::Current() {
   const absl::Duration now = clock_.SinceBoot();
   MutexLock lock(mutex_);
-  if (current_ == nullptr || now - read_ >= kReadInterval) {
+  // A node that is starting may not know its peers at all.
+  const bool incomplete = members_read_.empty() || std::ranges::count(members_read_, "") > 0;
+  if (current_ == nullptr || now - read_ >= kReadInterval ||
+      (incomplete && members_() != members_read_)) {
     read_ = now;
     current_ = Read();
   }
@@ -100,7 +104,8 @@ std::shared_ptr<const OwnHosts> OwnHostRegistry::Read() {
       }
     }
   }
-  for (const std::string& member : members_()) own->Add(member);
+  members_read_ = members_();
+  for (const std::string& member : members_read_) own->Add(member);
   return own;
 }
 

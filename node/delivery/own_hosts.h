@@ -43,14 +43,14 @@ absl::StatusOr<std::vector<smtp::IpAddress>> InterfaceAddresses();
 class OwnHostRegistry {
  public:
   using Interfaces = std::function<absl::StatusOr<std::vector<smtp::IpAddress>>()>;
-  // Names and addresses of the other nodes, as far as they are known.
+  // Names and addresses of the other nodes; "" for a name that is not known yet.
   using Members = std::function<std::vector<std::string>()>;
   static constexpr absl::Duration kReadInterval = absl::Seconds(10);
 
   OwnHostRegistry(const NodeSettings& settings, const Clock& clock, Members members,
                   Interfaces interfaces = InterfaceAddresses);
 
-  // Never nullptr; at most kReadInterval old.
+  // Never nullptr; at most kReadInterval old. A name that was unknown counts as soon as it is known.
   std::shared_ptr<const OwnHosts> Current();
   // A status warning, or empty.
   std::string warning() const;
@@ -65,6 +65,7 @@ class OwnHostRegistry {
   const Interfaces interfaces_;
   mutable Mutex mutex_;
   std::shared_ptr<const OwnHosts> current_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::string> members_read_ ABSL_GUARDED_BY(mutex_);
   absl::Duration read_ ABSL_GUARDED_BY(mutex_);
   // As last read; kept when a later reading fails.
   std::vector<smtp::IpAddress> on_interfaces_ ABSL_GUARDED_BY(mutex_);

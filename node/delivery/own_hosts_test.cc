@@ -83,6 +83,15 @@ TEST_F(OwnHostsTest, OtherNodesCountAsOurselves) {
   EXPECT_EQ(book.Current()->addresses.count(Ip("10.0.0.1")), 1u);
 }
 
+TEST_F(OwnHostsTest, AnotherNodesNameCountsWithItsFirstHeartbeat) {
+  OwnHostRegistry registry = Registry();
+  EXPECT_THAT(registry.Current()->addresses, IsEmpty());
+  members_ = {"10.0.0.1", ""};
+  EXPECT_THAT(registry.Current()->addresses, ElementsAre(Ip("10.0.0.1")));
+  members_.back() = "mx1.example.com";
+  EXPECT_THAT(registry.Current()->names, ElementsAre("mx1.example.com", "mx2.example.com"));
+}
+
 TEST_F(OwnHostsTest, ThePolicysComeOnTopInThePlansOptions) {
   Listen("10.0.0.2");
   OwnHostRegistry book = Registry();

@@ -113,7 +113,7 @@ std::vector<std::string> PeerRoom::HostsOfOthers() const {
     const std::optional<raft::HostAndPort> address = raft::ReadHostAndPort(AddressOf(node));
     if (address) hosts.push_back(address->host);
     const std::optional<HeardBeat> beat = beats_.Of(node);
-    if (beat) hosts.push_back(beat->beat.hostname());
+    hosts.push_back(beat ? beat->beat.hostname() : "");
   }
   return hosts;
 }

@@ -94,7 +94,7 @@ class PeerRoom final : public Peers {
   // By the node file and what changed since, with this one; ascending.
   std::vector<NodeId> nodes() const override;
   std::string AddressOf(NodeId node) const;
-  // Names and IP addresses of the other nodes, as far as they are known.
+  // Names and IP addresses of the other nodes; "" for a name that is not known yet.
   std::vector<std::string> HostsOfOthers() const;
   // See FormingRecord. After Start().
   std::string incarnation() const;
