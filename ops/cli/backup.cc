@@ -186,6 +186,7 @@ admin::BackupContents ContentsOf(const admin::Backup& backup) {
     if (record.kind() == "user") contents.add_users(record.name());
     if (record.kind() == "dkim") contents.add_dkim_keys(record.name());
     if (record.kind() == "pause") contents.add_pauses(record.name());
+    if (record.kind() == "revoked") contents.add_revoked_certificates(record.name());
   }
   *contents.mutable_secrets_keys() = backup.secrets_keys();
   *contents.mutable_audit() = backup.audit();
@@ -230,11 +231,9 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   AddNames("users", contents.users(), &table);
   AddNames("DKIM keys", contents.dkim_keys(), &table);
   AddNames("pauses", contents.pauses(), &table);
-  google::protobuf::RepeatedPtrField<std::string> revoked;
-  for (const admin::BackupRecord& record : backup.records()) {
-    if (record.kind() == "revoked") *revoked.Add() = Shown(record.name());
+  if (!contents.revoked_certificates().empty()) {
+    AddNames("revoked certificates", contents.revoked_certificates(), &table);
   }
-  if (!revoked.empty()) AddNames("revoked certificates", revoked, &table);
   for (const admin::BackupTable& one : contents.tables()) {
     table.AddRow({"table rows", CountText(one.rows()), Shown(one.name())});
   }

@@ -61,6 +61,8 @@ def restore(world, _):
 def show_backup(world, _):
     shown = world.node.cli("backup", "show", str(world.folder / "backup")).stdout
     cases.expect("stolen" in shown, f"the revocation is not listed:\n{shown}")
+    listed = world.node.cli_json("backup", "show", str(world.folder / "backup"))["revoked_certificates"]
+    cases.expect_equal(["stolen" in name for name in listed], [True], "revocations in JSON")
 
 
 def main():
