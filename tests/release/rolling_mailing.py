@@ -1,4 +1,4 @@
-"""Mailings are submitted, expanded and delivered throughout `cluster restart`; each recipient gets one message."""
+"""Mailings are submitted, expanded and delivered throughout `cluster upgrade`; each recipient gets one message."""
 
 import collections
 import json
@@ -10,12 +10,13 @@ import features
 import cases
 import fleet as fleets
 import mailing
+import rolling
 
 
-def mailings_during_a_rolling_restart(fleet):
+def mailings_during_a_rolling_upgrade(fleet):
     people, ids, starts = [], [], fleet.starts()
     fleet.folder = fleet.home
-    restart = fleet.spawn("--context", "ops1", "cluster", "restart", "--settle", "1")
+    restart = fleet.spawn("--context", "ops1", *rolling.upgrade_command(fleet), "--all")
     fleet.stack.callback(restart.kill)
     while restart.poll() is None:
         due = time.monotonic() + 1
@@ -43,7 +44,8 @@ def mailings_during_a_rolling_restart(fleet):
 
 def prepare(fleet, _):
     fleet.form()
-    return [mailings_during_a_rolling_restart]
+    rolling.link_hosts(fleet)
+    return [mailings_during_a_rolling_upgrade]
 
 
 if __name__ == "__main__":

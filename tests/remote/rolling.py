@@ -27,6 +27,12 @@ def version(fleet):
     return fleet.run("version").strip()
 
 
+def link_hosts(fleet):
+    """Lets upgrade_command() reach each node's directory by its host name."""
+    for number, node in fleet.nodes.items():
+        (fleet.home / host(number)).symlink_to(node.directory)
+
+
 def upgrade_command(fleet):
     """Its installation is recorded in the file `installed`."""
     program = harness.find_binary("node/holdfastd")
@@ -185,8 +191,7 @@ def prepare(fleet, options):
     name = options.release
     fleet.release = name and (released.programs(name) if name in released.RELEASES else pathlib.Path(name).resolve())
     fleet.form(release=fleet.release)
-    for number, node in fleet.nodes.items():
-        (fleet.home / host(number)).symlink_to(node.directory)
+    link_hosts(fleet)
     if fleet.release:
         return (a_release_is_upgraded,)
     return (mistakes_stop_the_run_before_any_drain, an_interrupted_upgrade_resumes_and_excludes_a_second_operator,
