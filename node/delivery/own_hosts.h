@@ -50,7 +50,7 @@ class OwnHostRegistry {
   OwnHostRegistry(const NodeSettings& settings, const Clock& clock, Members members,
                   Interfaces interfaces = InterfaceAddresses);
 
-  // Never nullptr; at most kReadInterval old. A name that was unknown counts as soon as it is known.
+  // Never nullptr; at most kReadInterval old. A missing name counts as soon as it is known.
   std::shared_ptr<const OwnHosts> Current();
   // A status warning, or empty.
   std::string warning() const;

@@ -62,8 +62,8 @@ class EventFeed {
   absl::Status Read(GroupId group, const history::GroupCover& cover);
   // Reads until the group has events in memory, or none are available.
   absl::Status Fill(GroupId group, const history::GroupCover& cover);
-  // Whether events from `position` on were pruned. `before` is the entry with events that precedes the
-  // first remaining one.
+  // Whether events from `position` on were pruned. `before` is the entry with events that precedes
+  // the first remaining one.
   bool WasDropped(uint64_t before, const Position& position) const;
   // Reports the entries up to `last` as missing, and continues after them.
   void Miss(GroupId group, uint64_t last, absl::Time from, absl::Time to);

@@ -1,5 +1,5 @@
 // ops/cli/member_files.h
-// Writes the files that make a node a member of a cluster, for `cluster grow` and `cluster replace`.
+// Writes the files that make a node a cluster member, for `cluster grow` and `cluster replace`.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
 #pragma once
