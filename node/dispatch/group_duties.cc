@@ -578,6 +578,11 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
                                        *policy, random_.Next());
     std::move(again.notices.begin(), again.notices.end(), std::back_inserter(made.notices));
   }
+  if (made.outcome.in_doubt()) {
+    // The `attempt` line is written after the commit, and is lost if this node dies in between.
+    Log(LogLevel::kWarn, "outcome_unknown",
+        {{"group", group_.value()}, {"queue_id", found.key.queue_id.text()}});
+  }
   // What nobody knows the outcome of waits as the policy has it.
   const bool may_hurry = !made.outcome.in_doubt();
   const bool at_once = may_hurry && under_way_.AskedAgain(attempt_id);

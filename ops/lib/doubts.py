@@ -2,7 +2,8 @@
 
 A second copy of a message is allowed only where an attempt was in doubt: a node that settles such a unit
 says `event=in_doubt queue_id=...` before the unit can be sent again. Where the remote itself fell silent after the
-dot, the attempt's own line says `in doubt`. So at no time may there be more copies than one and the events until then.
+dot, the node logs `outcome_unknown` (since 0.3.0), and the attempt's own line says `in doubt`; these count as one.
+So at no time may there be more copies than one and the events until then.
 """
 
 import collections
@@ -35,8 +36,10 @@ class Doubts:
         self._recipients = collections.defaultdict(set)  # queue id -> recipients that a log names.
         self.groups = {}  # queue id -> group, of what was delivered, deferred or in doubt.
         events = collections.defaultdict(list)  # queue id -> times.
+        self._announced = set()  # Queue ids with an `outcome_unknown` whose `attempt` line has not followed yet.
         texts = list(texts)
         for text, true_time in zip(texts, true_times or [float] * len(texts)):
+            self._announced.clear()
             for line in text.splitlines():
                 if " queue_id=" in line:
                     self._read(fields(line), events, true_time)
@@ -58,7 +61,11 @@ class Doubts:
         if "group" in entry:
             self.groups.setdefault(queue_id, int(entry["group"]))
         silent = entry.get("event") == "attempt" and entry.get("reply", "").endswith(", in doubt")
-        if entry.get("event") == "in_doubt" or silent:
+        if entry.get("event") == "outcome_unknown":
+            self._announced.add(queue_id)
+        if silent and queue_id in self._announced:
+            self._announced.remove(queue_id)
+        elif entry.get("event") in ("in_doubt", "outcome_unknown") or silent:
             events[queue_id].append(true_time(seconds_of(entry["ts"])))
 
     def unexplained(self, repeated, epoch):

@@ -41,6 +41,9 @@ def a_silent_remote_explains_a_copy():
               'reply="delivered 0, deferred 1, failed 0, not sent 0, in doubt" attempt=1\n')
     doubts = Doubts([ACCEPTED, silent, silent.replace("Q1", "Q2").replace(", in doubt", "")])
     expect_equal(doubts.settled, {"m-1": [SETTLED]}, "settled")
+    unknown = "ts=2026-01-01T00:00:09.000Z level=warn event=outcome_unknown node=1 group=7 queue_id=Q1\n"
+    for log in (unknown, unknown + silent):
+        expect_equal(Doubts([ACCEPTED, log]).settled, {"m-1": [SETTLED]}, "one attempt")
 
 
 def messages_with_one_id_are_told_apart_by_recipient():

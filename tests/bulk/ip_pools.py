@@ -247,6 +247,8 @@ def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
     world.cluster.node(3).kill()
     world.strict.may_answer.set()
     world.wait(lambda: re.search(r"event=attempt .*in doubt", world.node.log_text()[since:]), "it is in doubt")
+    expect(re.search(r"event=outcome_unknown .*, in doubt", world.node.log_text()[since:], re.DOTALL),
+           "the node logs that before the outcome is committed")
     world.wait(lambda: "holdfast_pools_without_address 1" in str(world.node.http("/metrics")[1]), "the gauge")
     waiting = world.send(1, stream="receipts")
     queue_id = re.findall(rf"event=accepted .*?queue_id=(\w+).*{waiting[0]}", "".join(
