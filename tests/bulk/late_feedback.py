@@ -172,7 +172,7 @@ def follow_the_guide(world):
     expect_equal((post.path, post.headers["authorization"]), ("/webhooks/bounce", "Basic YXBpOnRva2Vu"), "the request")
     expect_equal((bounce["email"], bounce["type"], bounce["meta"]["campaign"]),
                  ("jane@people.example", "hard", "spring-sale"), "the bounce")
-    expect("spring-sale" in run("mailing list"), "the campaign is not listed")
+    cases.wait_until(lambda: "spring-sale" in run("mailing list"), reports.SECONDS, "the campaign is listed", poll=0.2)
     reports.wait_suppressed(world, "jane@people.example")
     lines = [line for line in run("suppression show").splitlines() if "reported by a DSN" in line]
     expect(any("jane@people.example" in line for line in lines), "`holdfast events` lacks the bounce")

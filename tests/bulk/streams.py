@@ -129,7 +129,8 @@ def campaign(world):
     with world.smtp() as client:
         client.sendmail(SENDER, "first@people.test", message("X-Holdfast-Campaign: May sale"))
     expect(b"X-Holdfast" not in world.wait_for("first@people.test")[0].content, "the field remained")
-    mailing = re.search(r"\bZ[0-9A-Z]{15}\b", world.node.cli("mailing", "list").stdout).group(0)
+    mailing = cases.wait_until(lambda: re.search(r"\bZ[0-9A-Z]{15}\b", world.node.cli("mailing", "list").stdout),
+                               SECONDS, "the campaign has reached its home group", poll=0.1).group(0)
     world.node.cli("mailing", "pause", mailing)
     paused = QUEUE_ID.search(swaks(world, "second@people.test", "X-Holdfast-Campaign: May sale")).group(1)
     wait_why(world, paused, f"the mailing {mailing} is paused")
