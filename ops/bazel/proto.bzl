@@ -9,13 +9,16 @@ def holdfast_proto(name, deps = [], grpc = False, visibility = None):
     """
     outs = [name + ".pb.h", name + ".pb.cc"]
     cmd = "protoc -I. --cpp_out=$(GENDIR) $(location " + name + ".proto)"
+
+    # The option with which our own methods declare their role.
+    access = ["access"] if native.package_name() == "proto" else []
     if grpc:
-        deps = deps + ["access"]  # The option with which methods declare their role.
+        deps = deps + access
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]
         cmd += " --grpc_out=$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
     native.genrule(
         name = name + "_gen",
-        srcs = depset([d + ".proto" for d in [name, "access"] + deps]).to_list(),
+        srcs = depset([d + ".proto" for d in [name] + access + deps]).to_list(),
         outs = outs,
         cmd = cmd,
     )

@@ -157,7 +157,10 @@ def run_lint():
         passed += subprocess.run(["/usr/bin/python3", check], cwd=ROOT, check=False).returncode == 0
     # For run_linters(), which can't use Bazel while that runs tests.
     prepared = subprocess.run(["ops/dev", "ide"], cwd=ROOT, check=False).returncode == 0
-    return passed, len(checks) - passed + (not prepared)
+    # Also the targets that no test depends on, such as benchmarks.
+    analyzed = subprocess.run([BAZEL, "build", "--config=opt", "--nobuild", "--noshow_progress", "//..."], cwd=ROOT,
+                              check=False).returncode == 0
+    return passed, len(checks) - passed + (not prepared) + (not analyzed)
 
 
 def run_linters(out):
