@@ -82,7 +82,7 @@ def check_metrics(cluster: cluster_module.Cluster) -> None:
                    lambda name=name, labels=labels: f"{name}: {total(nodes, name, *labels)}")
 
 
-def first_screen() -> None:
+def stuck_mail_and_tolerance() -> None:
     dead_end = f"[127.0.0.1]:{harness.free_port()}"
     with sink_module.Sink() as sink:
         sink.refuse(STUCK, "421 4.7.0 [TSS04] Messages from 192.0.2.1 temporarily deferred")
@@ -229,7 +229,7 @@ def history_has_the_rest_after_a_crash() -> None:
 
 
 CASES = (
-    ("each node names what is stuck, and the failure tolerance", first_screen),
+    ("each node names what is stuck, and the failure tolerance", stuck_mail_and_tolerance),
     ("an outage is reported by its next hop", an_outage_is_reported_by_its_next_hop),
     ("every node reports a refused login", every_node_reports_a_refused_login),
     ("the day goes on after a restart, also without history", day_survives_a_restart),
