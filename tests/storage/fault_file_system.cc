@@ -1,9 +1,11 @@
 #include "tests/storage/fault_file_system.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <string_view>
 #include <utility>
 
@@ -28,6 +30,12 @@ bool EndsWith(const std::string& path, const std::string& suffix) {
          path.compare(path.size() - suffix.size(), std::string::npos, suffix) == 0;
 }
 
+bool IsRocksDbThread() {
+  std::array<char, 16> name{};
+  HOLDFAST_CHECK(pthread_getname_np(pthread_self(), name.data(), name.size()) == 0);
+  return std::string_view(name.data()).starts_with("rocksdb:");
+}
+
 }  // namespace
 
 class FaultFile final : public rocksdb::FSWritableFileOwnerWrapper {
@@ -49,6 +57,11 @@ class FaultFile final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Sync(const IOOptions& options, IODebugContext* context) override {
     const uint64_t size = system_.SizeOf(path_);
     IOStatus fault = system_.Begin(path_, FaultKind::kSync);
+    // If a flush fails to sync a closed WAL file, RocksDB 7.8 aborts in a concurrent SyncWAL().
+    // A node has exited before that; a test has not. So the flush fails at its next operation.
+    if (!fault.ok() && system_.Crashed() && EndsWith(path_, ".log") && IsRocksDbThread()) {
+      return IOStatus::OK();
+    }
     if (!fault.ok()) return fault;
     if (system_.on_sync_ && !IsTextLog(path_)) system_.on_sync_();
     system_.WaitWhileHeld(path_);
@@ -105,6 +118,11 @@ void FaultFileSystem::WaitWhileHeld(const std::string& path) {
 bool FaultFileSystem::failed() const {
   MutexLock lock(mutex_);
   return failed_;
+}
+
+bool FaultFileSystem::Crashed() const {
+  MutexLock lock(mutex_);
+  return operations_ > crash_at_;
 }
 
 void FaultFileSystem::Heal() {

@@ -36,6 +36,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   uint64_t operations() const;
 
   // The operation with this number and all later ones fail. An append then writes its first half.
+  // A background sync of a WAL file then syncs nothing, but reports no error.
   void CrashAt(uint64_t operation);
   // The next operation of this kind on a file whose name ends in `suffix` fails; only that one.
   void FailOnce(FaultKind kind, const std::string& suffix);
@@ -70,6 +71,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   // OK, or the error that this operation has to fail with.
   rocksdb::IOStatus Begin(const std::string& path);
   rocksdb::IOStatus Begin(const std::string& path, FaultKind kind);
+  bool Crashed() const;
   void Appended(const std::string& path, uint64_t bytes);
   uint64_t SizeOf(const std::string& path);
   void Synced(const std::string& path, uint64_t size);
