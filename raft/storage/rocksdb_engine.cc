@@ -168,6 +168,7 @@ absl::Status OpenFailure(const rocksdb::Status& status, const std::string& direc
 }  // namespace
 
 void FailureLatch::Fail(const std::string& what) {
+  MutexLock lock(mutex_);
   if (failed_.exchange(true, std::memory_order_acq_rel)) return;
   // Whichever layer saw it: this is what the system calls ENOSPC.
   const bool full = what.find("No space left on device") != std::string::npos;
@@ -177,6 +178,12 @@ void FailureLatch::Fail(const std::string& what) {
   } else {
     DieOfEnvironment(text.c_str());
   }
+}
+
+bool FailureLatch::failed() const {
+  if (!failed_.load(std::memory_order_acquire)) return false;
+  MutexLock lock(mutex_);
+  return true;
 }
 
 Engine::~Engine() {

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "raft/storage/flush_ledger.h"
 #include "raft/storage/rocksdb_store.h"
@@ -23,6 +24,8 @@
 namespace holdfast::raft {
 
 // Remembers that the environment failed once; from then on nothing may be promised.
+// Both methods block while `fatal` runs. It ends or restarts the process, and a thread that went on
+// with the error could abort the process first, by an assertion in RocksDB.
 class FailureLatch {
  public:
   explicit FailureLatch(std::function<void(const std::string&, bool)> fatal)
@@ -30,10 +33,11 @@ class FailureLatch {
 
   // Calls `fatal` at the first failure only.
   void Fail(const std::string& what);
-  bool failed() const { return failed_.load(std::memory_order_acquire); }
+  bool failed() const;
 
  private:
   const std::function<void(const std::string&, bool)> fatal_;
+  mutable Mutex mutex_;  // Held while `fatal_` runs.
   std::atomic<bool> failed_{false};
 };
 

@@ -64,7 +64,7 @@ struct StoreOptions {
 
   // Called once, with words for people, at the first failed write, sync or flush, and whether it
   // failed for want of space. Must not return in production; empty means DieOfEnvironment(). Called
-  // on any thread.
+  // on any thread. Other writers wait for it, so it must not use the store.
   std::function<void(const std::string&, bool no_space)> fatal;
 
   // Tests put faulty files here. Null: the system's. Both outlive the store.

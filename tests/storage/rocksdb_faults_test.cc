@@ -338,6 +338,22 @@ TEST(RocksDbErrorTest, AFailedRowWriteIsFatalToo) {
   EXPECT_EQ(world.fatal_errors().size(), 1u);
 }
 
+// In a node the handler ends or restarts the process. A thread that went on could abort it first.
+TEST(RocksDbErrorTest, OtherThreadsWaitForTheFatalErrorHandler) {
+  RocksDbWorld world;
+  std::unique_ptr<Store> store;
+  std::future<bool> written;
+  world.options().fatal = [&](const std::string& /*what*/, bool /*no_space*/) {
+    written = std::async(std::launch::async, [&] { return Apply(*store, 1, true).ok(); });
+    EXPECT_EQ(written.wait_for(std::chrono::milliseconds(100)), std::future_status::timeout);
+  };
+  store = MakeStore(world);
+  ASSERT_TRUE(store->Write({Append(1, 1)}).ok());
+  world.files().FailOnce(FaultKind::kSync, ".log");
+  ASSERT_FALSE(store->Write({Append(2, 1)}).ok());
+  EXPECT_FALSE(written.get());
+}
+
 TEST(RocksDbErrorTest, AFailedFlushInTheBackgroundIsFatal) {
   RocksDbWorld world;
   world.options().body_memtable_bytes = 64 << 10;
