@@ -33,21 +33,13 @@ ClusterDuties::ClusterDuties(const Parts& parts, Options options)
 
 void ClusterDuties::Tick() {
   const std::vector<raft::GroupStatus> groups = parts_.groups.Statuses();
-  const bool any_led = std::ranges::any_of(groups, [this](const raft::GroupStatus& group) {
-    const bool by_other = group.leader != NodeId{} && group.leader != options_.self;
-    return group.group != kControlGroup && (by_other || parts_.leaders.Leads(group.group));
-  });
   for (const raft::GroupStatus& group : groups) {
-    // A transfer of all groups to this node is no loss of quorum, so the old leader stays listed.
-    // Without a quorum, these roles end after an election timeout.
-    const bool takes_over =
-        group.role == raft::Role::kCandidate || group.role == raft::Role::kLeader;
-    if (takes_over && !any_led) continue;
     // Mail goes where it can be taken now.
     const bool elsewhere = group.leader != options_.self && !group.lost_leader &&
                            !broken_links_.contains(group.leader);
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
   }
+  parts_.leaders.SetFallback(grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot()));
   parts_.room.Tick();
   if (!std::exchange(ticked_, true) && parts_.health.store_only()) parts_.queues.SetPassive(true);
   FollowPolicy(groups);

@@ -28,6 +28,7 @@
 #include "node/cluster/leader_placement.h"
 #include "node/cluster/members.h"
 #include "node/cluster/partial_failover.h"
+#include "node/cluster/transfer_grace.h"
 #include "node/common/guarded_clock.h"
 #include "node/common/node_metrics.h"
 #include "node/control/feature_level.h"
@@ -169,6 +170,7 @@ class ClusterDuties {
   absl::Duration next_beginning_;
   bool clock_off_ = false;
   const absl::Duration started_since_boot_ = parts_.clock.SinceBoot();
+  TransferGrace grace_;
   std::string cannot_lead_;
   std::map<NodeId, BrokenLink> broken_links_;  // At the last look.
   mutable Mutex mutex_;

@@ -38,6 +38,11 @@ class LeaderTable {
     }
   }
 
+  // The queue group that takes mail while none has a leader, because it expects one at once.
+  void SetFallback(std::optional<GroupId> group) {
+    fallback_.store(group ? group->value() : 0, std::memory_order_release);
+  }
+
   // Led here, or by another node that is known.
   bool HasLeader(GroupId group) const {
     return Leads(group) || (group.value() >= 1 && group.value() <= known_.size() &&
@@ -45,7 +50,7 @@ class LeaderTable {
   }
 
   // Groups in turn, so that messages spread evenly: of those led here, or else of those that
-  // somebody leads; nullopt when there is none. `in_company`: others are on their way. Then
+  // somebody leads, or else the fallback, if any. `in_company`: others are on their way. Then
   // kTogether go to one group before its turn is over: they share entries, syncs and frames there,
   // and again when they are delivered.
   std::optional<GroupId> Next(bool in_company = false) {
@@ -58,16 +63,17 @@ class LeaderTable {
       if (Leads(group)) return group;
       if (!elsewhere && known_[place].load(std::memory_order_acquire) != 0) elsewhere = group;
     }
-    return elsewhere;
+    const uint32_t fallback = fallback_.load(std::memory_order_acquire);
+    return elsewhere || fallback == 0 ? elsewhere : GroupId{fallback};
   }
 
-  // Some group can take mail, here or by way of another node.
+  // Some group can take mail, here or by way of another node, or as the fallback.
   bool AnyHasLeader() const {
     for (size_t place = 0; place < leads_.size(); ++place) {
       if (leads_[place].load(std::memory_order_acquire)) return true;
       if (known_[place].load(std::memory_order_acquire) != 0) return true;
     }
-    return false;
+    return fallback_.load(std::memory_order_acquire) != 0;
   }
 
   uint32_t queue_groups() const { return static_cast<uint32_t>(leads_.size()); }
@@ -77,6 +83,7 @@ class LeaderTable {
  private:
   std::vector<std::atomic<bool>> leads_;
   std::vector<std::atomic<uint64_t>> known_;
+  std::atomic<uint32_t> fallback_{0};  // 0: none.
   std::atomic<uint64_t> turn_{0};
 };
 

@@ -7,6 +7,7 @@ With --drop the firewall discards packets instead of rejecting them, which takes
 """
 
 import argparse
+import concurrent.futures
 import contextlib
 import itertools
 import pathlib
@@ -22,6 +23,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent.parent / 
 import bench_links  # noqa: E402
 import cases  # noqa: E402
 import chaos_world  # noqa: E402
+import delay_line  # noqa: E402
 import dns_responder  # noqa: E402
 import harness  # noqa: E402
 import netns  # noqa: E402
@@ -135,6 +137,47 @@ def a_node_without_port_25_hands_over(world):
     """With a single smarthost. Mail for short.test would expire at its first failure."""
     world.block_port(2, 25)
     return fails_over(world, ["user@one.test", "user@short.test"] * 6, f"no outbound path to {netns.HUB}:25")
+
+
+def drain_under_load(world, leaving):
+    """Drains and undrains a node. Returns the messages that the others accepted meanwhile."""
+    sent = []
+
+    def send(number):
+        while not drain.done():
+            sent.extend(world.send(number, ["user@one.test"]))
+
+    def probe(number):
+        """Only MAIL, because a client that waits for a commit can miss the election."""
+        node = world.cluster.node(number)
+        while not drain.done():
+            with smtplib.SMTP(node.options.address, node.smtp_port, "client.test", PATIENCE) as client:
+                client.ehlo()
+                code, reply = client.mail(bench_links.SENDER)
+            cases.expect_equal(code, 250, f"the reply {reply} of node {number}")
+
+    others = [number for number in bench_links.NUMBERS if number != leaving]
+    with concurrent.futures.ThreadPoolExecutor(5) as pool:
+        drain = pool.submit(world.cluster.node(leaving).cli, "node", "drain")
+        clients = [pool.submit(client, number) for client in (send, probe) for number in others]
+    world.cluster.node(leaving).cli("node", "undrain")
+    for task in (drain, *clients):
+        task.result()
+    cases.wait_until(lambda: all(world.cluster.status(node)["nodes"][leaving - 1]["state"] == "UP"
+                                 for node in world.cluster.nodes), PATIENCE, "all know of the undrain", poll=0.2)
+    return sent
+
+
+def mail_is_accepted_while_all_groups_move(world):
+    """Node 2 cannot lead, so a drain of node 1 or 3 leaves all groups without a leader for a round trip."""
+    world.block_port(2, 25)
+    sent = world.send(2, ["user@one.test"] * 12)
+    world.wait_leads_nothing(2)
+    with delay_line.between(world.cluster.links, bench_links.NUMBERS, 0.05):
+        for leaving in (1, 3) * 3:
+            sent += drain_under_load(world, leaving)
+    world.wait_delivered(sent)
+    return f"{len(sent)} messages"
 
 
 def a_node_without_a_resolver_hands_over(world):
@@ -267,6 +310,7 @@ def main():
         cluster.start()
         world = World(cluster, sink, zone, arguments.drop)
         for case in (a_receiver_that_is_down_for_all_moves_nothing, a_node_without_port_25_hands_over,
+                     mail_is_accepted_while_all_groups_move,
                      a_node_without_a_resolver_hands_over, a_node_without_the_secrets_key_hands_over,
                      all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another):
             world.repair()
