@@ -30,7 +30,7 @@ import unpacked
 from cases import CaseFailed, Cases, expect, expect_equal, wait_until
 
 SECONDS = common.SECONDS
-DOMAIN = "node1.test"  # That of the node whose file the keeper reads.
+DOMAIN = "node1.test"  # That of the node whose file the spooler reads.
 DOOR = "/run/holdfast-sendmail/socket"
 WEB = pwd.getpwnam("www-data")
 CRON_TEXT = ("From: root (Cron Daemon)\nTo: root\nSubject: Cron <root@web1> {id}\nMIME-Version: 1.0\n"
@@ -41,7 +41,7 @@ class Spooler:
     """Without systemd: it makes its socket itself."""
 
     def __init__(self, folder: pathlib.Path, node_file: pathlib.Path) -> None:
-        self.outbox, self.log, self.settings = folder / "outbox", folder / "keeper.log", folder / "sendmail.conf"
+        self.outbox, self.log, self.settings = folder / "outbox", folder / "spooler.log", folder / "sendmail.conf"
         self._node_file = node_file
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -69,14 +69,14 @@ class Spooler:
 class World:
     nodes: cluster_module.Cluster
     sink: sink_module.Sink
-    keeper: Spooler
+    spooler: Spooler
     folder: pathlib.Path
 
     def arrived(self, word: str) -> sink_module.Record:
         """The message with the word in it: once, and complete."""
         def found() -> list[sink_module.Record]:
             return [record for record in self.sink.records() if word.encode() in record.content and record.sender]
-        records = wait_until(found, SECONDS, lambda: f"{word}: {self.keeper.log.read_text()[-2000:]}")
+        records = wait_until(found, SECONDS, lambda: f"{word}: {self.spooler.log.read_text()[-2000:]}")
         expect_equal(len(records), 1, f"messages with {word}")
         return records[0]
 
@@ -178,7 +178,7 @@ def refusals_have_their_exit_codes(at: World) -> None:
     # The node's policy takes no more than that.
     said = run("/usr/sbin/sendmail", "-i", "big@shop.example", text="x" * 3_000_000, codes=(69,))
     expect("552" in said or "too" in said, said)
-    expect_equal(at.keeper.waiting(), [], "what waits")
+    expect_equal(at.spooler.waiting(), [], "what waits")
 
 
 def cron_is_told_of_a_refusal_by_mail(at: World) -> None:
@@ -200,18 +200,18 @@ def waits_while_the_node_is_down(at: World) -> None:
     node.kill()
     cron_way("while-down-1")
     run("/usr/sbin/sendmail", "-i", "jane@shop.example", text="while-down-2\n", user=WEB.pw_uid)
-    expect_equal(len(at.keeper.waiting()), 2, "what waits")
+    expect_equal(len(at.spooler.waiting()), 2, "what waits")
     expect("for the relay: 2" in run("mailq"), "root sees all")
     said = run("mailq", user=WEB.pw_uid, environment={"HOLDFAST_SOCKET": str(node.socket)})
     expect("for the relay: 1" in said and "jane@shop.example" in said and "root" in said.splitlines()[-1], said)
     # The machine crashes.
-    at.keeper.end(signal.SIGKILL)
-    at.keeper.start()
+    at.spooler.end(signal.SIGKILL)
+    at.spooler.start()
     node.spawn()
     cron_way("while-starting")
     for word in ("while-down-1", "while-down-2", "while-starting"):
         at.arrived(word)
-    wait_until(lambda: not at.keeper.waiting(), SECONDS, "the outbox is empty")
+    wait_until(lambda: not at.spooler.waiting(), SECONDS, "the outbox is empty")
     wait_until(node.ready, SECONDS, node.log_tail)
 
 
@@ -221,22 +221,22 @@ def waits_while_the_cluster_has_no_majority(at: World) -> None:
         node.kill()
     wait_until(lambda: at.nodes.nodes[0].http("/readyz")[0] != 200, SECONDS, "the node refuses mail")
     cron_way("no-majority")
-    expect_equal(len(at.keeper.waiting()), 1, "what waits")
+    expect_equal(len(at.spooler.waiting()), 1, "what waits")
     for node in at.nodes.nodes[1:]:
         node.start()
     at.arrived("no-majority")
-    wait_until(lambda: not at.keeper.waiting(), SECONDS, "the outbox is empty")
+    wait_until(lambda: not at.spooler.waiting(), SECONDS, "the outbox is empty")
 
 
 def gives_up_in_the_end(at: World) -> None:
     """Its sender hears of it as soon as a node is there."""
-    at.keeper.end()
-    at.keeper.start('node: "127.0.0.1:1"\n', "--expiry", "4")
+    at.spooler.end()
+    at.spooler.start('node: "127.0.0.1:1"\n', "--expiry", "4")
     run("/usr/sbin/sendmail", "-i", "-f", "late@example.org", "jane@shop.example", text="expired\n")
-    [message] = at.keeper.waiting()
-    wait_until(lambda: at.keeper.waiting() and not message.exists(), SECONDS, "a notice waits in its place")
-    at.keeper.end()
-    at.keeper.start()
+    [message] = at.spooler.waiting()
+    wait_until(lambda: at.spooler.waiting() and not message.exists(), SECONDS, "a notice waits in its place")
+    at.spooler.end()
+    at.spooler.start()
 
     def notices() -> list[sink_module.Record]:
         return [one for one in at.sink.records() if one.recipients == ("late@example.org",)]
@@ -246,37 +246,37 @@ def gives_up_in_the_end(at: World) -> None:
 
 
 def a_damaged_file_harms_no_other(at: World) -> None:
-    at.keeper.end()
-    at.keeper.start('node: "127.0.0.1:1"\n')  # Nobody is there.
+    at.spooler.end()
+    at.spooler.start('node: "127.0.0.1:1"\n')  # Nobody is there.
     cron_way("damaged-1")
     cron_way("damaged-2")
-    [damaged] = [path for path in at.keeper.outbox.glob("*.text") if b"damaged-1" in path.read_bytes()]
-    at.keeper.end()
+    [damaged] = [path for path in at.spooler.outbox.glob("*.text") if b"damaged-1" in path.read_bytes()]
+    at.spooler.end()
     damaged.write_bytes(damaged.read_bytes().replace(b"done", b"gone").replace(b"damaged-1", b"damaged-3"))
-    at.keeper.start()
+    at.spooler.start()
     at.arrived("damaged-2")
-    wait_until(lambda: not at.keeper.waiting(), SECONDS, "the outbox is empty")
-    expect((at.keeper.outbox / "damaged" / damaged.name).exists(), "it is put aside")
+    wait_until(lambda: not at.spooler.waiting(), SECONDS, "the outbox is empty")
+    expect((at.spooler.outbox / "damaged" / damaged.name).exists(), "it is put aside")
 
 
 def another_node_takes_it(at: World) -> None:
     """The settings name all three."""
-    at.keeper.end()
-    at.keeper.start("".join(f'node: "127.0.0.1:{node.smtp_port}"\r\n' for node in at.nodes.nodes))
+    at.spooler.end()
+    at.spooler.start("".join(f'node: "127.0.0.1:{node.smtp_port}"\r\n' for node in at.nodes.nodes))
     at.nodes.nodes[0].kill()
     cron_way("another-node")
     at.arrived("another-node")
-    expect_equal(at.keeper.waiting(), [], "what waits")
+    expect_equal(at.spooler.waiting(), [], "what waits")
     at.nodes.nodes[0].start()
 
 
 def a_mistake_in_the_settings_loses_nothing(at: World) -> None:
-    at.keeper.end()
-    at.keeper.start('relay: "127.0.0.1"\n')
+    at.spooler.end()
+    at.spooler.start('relay: "127.0.0.1"\n')
     cron_way("mistaken")
     expect("sendmail.conf:1:" in run("mailq"), "the reason")
-    at.keeper.end()
-    at.keeper.start()
+    at.spooler.end()
+    at.spooler.start()
     at.arrived("mistaken")
 
 
@@ -330,12 +330,12 @@ def world() -> Iterator[World]:
         folder.chmod(0o755)
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
-            keeper = Spooler(folder, nodes.nodes[0].config)
-            keeper.start()
+            spooler = Spooler(folder, nodes.nodes[0].config)
+            spooler.start()
             try:
-                yield World(nodes, sink, keeper, folder)
+                yield World(nodes, sink, spooler, folder)
             finally:
-                keeper.end()
+                spooler.end()
 
 
 PROGRAMS = (cron_itself, php, mutt, mail, git_send_email, unattended_upgrades, smtp_on_standard_streams)
