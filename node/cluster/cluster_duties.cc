@@ -50,6 +50,7 @@ void ClusterDuties::Tick() {
   if (parts_.room.alone()) return;
   FollowNodes(groups);
   const LeaderFaults faults = FindFaults(groups, now);
+  RequestRetries(groups, faults, now);
   if (draining() || clock_off_ || parts_.health.store_only() || !parts_.policy.known()) {
     // Again: the first try may have failed, and others may hand a group to this node before they
     // hear that it leaves.
@@ -107,6 +108,16 @@ bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
     const std::optional<HeardBeat> heard = HeardLately(reporter);
     return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
   });
+}
+
+void ClusterDuties::RequestRetries(const std::vector<raft::GroupStatus>& groups,
+                                   const LeaderFaults& faults, absl::Duration now) {
+  MutexLock lock(mutex_);
+  for (const GroupId group : failover_.NoteDeparted(groups, faults, now)) {
+    placement_.OnMoved(group, now);
+    parts_.queues.outbound().OnHandedOver(group);
+    parts_.room.BeatSoon();
+  }
 }
 
 bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,

@@ -125,6 +125,9 @@ class ClusterDuties {
                                    absl::Duration now);
   // Another node that is heard says that its link with `node` is broken.
   bool IsReportedUnreachable(NodeId node) const;
+  // Asks the leaders of PartialFailover::NoteDeparted()'s groups to retry, by the next heartbeat.
+  void RequestRetries(const std::vector<raft::GroupStatus>& groups, const LeaderFaults& faults,
+                      absl::Duration now);
   // True: a group was handed over.
   bool FailOver(const std::vector<raft::GroupStatus>& groups, const LeaderFaults& faults,
                 absl::Duration now);

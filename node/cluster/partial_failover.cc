@@ -47,6 +47,17 @@ std::vector<FailoverMove> PartialFailover::Next(const std::vector<raft::GroupSta
   return moves;
 }
 
+std::vector<GroupId> PartialFailover::NoteDeparted(const std::vector<raft::GroupStatus>& groups,
+                                                   const LeaderFaults& faults, absl::Duration now) {
+  std::vector<GroupId> departed;
+  for (const raft::GroupStatus& group : groups) {
+    if (group.leading || !faults.outbound.better_for.contains(group.group)) continue;
+    undelivered_at_[group.group] = now;
+    departed.push_back(group.group);
+  }
+  return departed;
+}
+
 bool PartialFailover::WantsRetry(GroupId group, absl::Duration now) const {
   const auto found = undelivered_at_.find(group);
   return found != undelivered_at_.end() && now - found->second < absl::Minutes(1);

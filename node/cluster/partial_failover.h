@@ -53,6 +53,11 @@ class PartialFailover {
                                  const LeaderFaults& faults, const Choose& choose,
                                  absl::Duration now);
 
+  // The groups that have mail for a next hop that only other nodes reach, but left this node for
+  // another reason before that was known. They count as transferred at `now`.
+  std::vector<GroupId> NoteDeparted(const std::vector<raft::GroupStatus>& groups,
+                                    const LeaderFaults& faults, absl::Duration now);
+
   // Whether the group was transferred within the last minute with mail that this node could not
   // deliver, so that its new leader should retry at once.
   bool WantsRetry(GroupId group, absl::Duration now) const;

@@ -78,5 +78,13 @@ TEST_F(PartialFailoverTest, ABrokenLinkCountsWhenItLastsAndRaftAgrees) {
   EXPECT_FALSE(failover_.WantsRetry(GroupId{1}, now_));
 }
 
+TEST_F(PartialFailoverTest, AGroupThatLeftBeforeTheFaultWasFoundIsRetriedToo) {
+  EXPECT_TRUE(failover_.NoteDeparted(groups_, faults_, now_).empty());
+  faults_.outbound = {"", {NodeId{3}}, {{GroupId{2}, {NodeId{3}}}, {GroupId{3}, {NodeId{3}}}}};
+  EXPECT_EQ(failover_.NoteDeparted(groups_, faults_, now_), std::vector<GroupId>{GroupId{3}});
+  EXPECT_TRUE(failover_.WantsRetry(GroupId{3}, now_));
+  EXPECT_FALSE(failover_.WantsRetry(GroupId{2}, now_));
+}
+
 }  // namespace
 }  // namespace holdfast::node

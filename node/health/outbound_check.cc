@@ -242,6 +242,12 @@ OutboundState OutboundCheck::State() const {
     state.lost_path = format("no outbound path to {}, which node {} reaches: {}", name,
                              entry.reached_by.begin()->value(), entry.why);
   }
+  if (state.lost_path.empty()) return state;
+  // Once the path is lost, the remaining failures are not examined one by one.
+  for (const auto& [name, entry] : failing_) {
+    if (entry.finding != Finding::kNone) continue;
+    for (const GroupId group : entry.groups) state.better_for.try_emplace(group, state.better);
+  }
   return state;
 }
 

@@ -61,6 +61,15 @@ TEST_F(OutboundCheckTest, FindsALostPathAndWhoIsBetter) {
   EXPECT_FALSE(MayExpire());
 }
 
+TEST_F(OutboundCheckTest, ALostPathAlsoNamesTheGroupsOfUnexaminedFailures) {
+  Fail();
+  RunFor(absl::Seconds(4));
+  Fail("other:25", 7);
+  EXPECT_EQ(check_.State().better_for[GroupId{7}], (std::set<NodeId>{NodeId{2}, NodeId{3}}));
+  check_.OnHandedOver(GroupId{7});
+  EXPECT_FALSE(check_.State().better_for.contains(GroupId{7}));
+}
+
 TEST_F(OutboundCheckTest, DoesNotWaitForAProbeWhosePacketsAreDropped) {
   answers_.erase(1);
   Fail();

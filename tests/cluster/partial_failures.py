@@ -11,6 +11,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import pathlib
+import re
 import shutil
 import smtplib
 import subprocess
@@ -123,6 +124,9 @@ def fails_over(world, recipients, reason):
     since = len(world.cluster.node(2).log_text())
     sent = world.send(2, recipients)
     failed = world.wait_logged(2, "event=deferred", since)
+    # One group leaves for another reason before node 2 has found its fault.
+    group = re.search(r"event=deferred node=2 group=(\d+)", world.cluster.node(2).log_text()[since:])[1]
+    world.cluster.transfer(int(group), 1)
     moved = world.wait_leads_nothing(2)
     world.wait_delivered(sent)
     delivered = time.monotonic()
@@ -310,9 +314,9 @@ def main():
         cluster.start()
         world = World(cluster, sink, zone, arguments.drop)
         for case in (a_receiver_that_is_down_for_all_moves_nothing, a_node_without_port_25_hands_over,
-                     mail_is_accepted_while_all_groups_move,
                      a_node_without_a_resolver_hands_over, a_node_without_the_secrets_key_hands_over,
-                     all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another):
+                     all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another,
+                     mail_is_accepted_while_all_groups_move):
             world.repair()
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
