@@ -32,6 +32,7 @@ import bench_suppression
 import bench_wear
 import cases
 import harness
+import netns
 import survive
 
 BAZEL = os.environ.get("HOLDFAST_BAZEL", "bazel")
@@ -163,7 +164,8 @@ def make_parser() -> argparse.ArgumentParser:
 def run(name: str, options: argparse.Namespace) -> int:
     measurement = MEASUREMENTS[name]
     try:
-        if not os.environ.get("HOLDFAST_BIN"):
+        # netns.enter() restarts this script after the build, where it cannot reach the Bazel server.
+        if not os.environ.get("HOLDFAST_BIN") and not netns.inside():
             subprocess.run([BAZEL, "build", "--config=opt", *measurement.targets], cwd=harness.ROOT, check=True)
         return int(measurement.module.run(options, machine()))
     except (cases.CaseFailed, FileNotFoundError, subprocess.SubprocessError) as error:
