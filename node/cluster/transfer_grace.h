@@ -2,7 +2,7 @@
 // TransferGrace tells a leadership transfer from a loss of quorum. If all queue groups move at
 // once, none has a leader for a round trip, and mail should wait for the new one. A transfer raises
 // the term; a node without a quorum keeps its term, because its pre-votes fail.
-// Threads: thread-compatible. No clock: the caller passes the time.
+// Threads: thread-compatible. Pure; times are Clock::SinceBoot(). Keeps no reference to arguments.
 #pragma once
 
 #include <absl/time/time.h>
