@@ -103,12 +103,12 @@ def _order(state):
     return _call(state, "POST", "/v1/messages", ORDER, **{"Idempotency-Key": "order-1"})
 
 
-def _unsubscribe(node, name, link):
+def unsubscribe(node, name, link):
     _request("POST", link, "List-Unsubscribe=One-Click", {"Content-Type": "application/x-www-form-urlencoded"})
-    _wait_suppressed(node, name)
+    wait_suppressed(node, name)
 
 
-def _wait_suppressed(node, name):
+def wait_suppressed(node, name):
     cases.wait_until(lambda: f"{name}@people.test" in node.cli("suppression", "export").stdout, SECONDS,
                      f"{name} is suppressed", poll=0.2)
 
@@ -124,13 +124,13 @@ def _wait_counts(state, mailing, **wanted):
                      lambda: f"{wanted}: {counts()}", poll=0.2)
 
 
-def _connect(node):
+def connect(node):
     return smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS, (sample.UNTRUSTED, 0))
 
 
 def _send_hosted(node, name):
     """The body is large enough to be stored compressed."""
-    with _connect(node) as client:
+    with connect(node) as client:
         client.sendmail(SENDER, f"{name}@{HOSTED}", sample.message(name, SENDER, f"{name}@{HOSTED}", 50_000))
 
 
@@ -154,8 +154,8 @@ def _fill_mailings(node, receivers, state):
     node.cli("mailing", "pause", state["paused"], "--reason", "a sample")
     state["link"], link = (re.search(rb"/unsubscribe/[^>]+", receivers.mail_for(f"{name}@people.test"))[0].decode()
                            for name in ("reader", "gone"))
-    _unsubscribe(node, "gone", link)
-    _wait_suppressed(node, "reject")
+    unsubscribe(node, "gone", link)
+    wait_suppressed(node, "reject")
     state["draft"] = _call(state, "POST", "/v1/mailings", TEMPLATE | {"draft": True})["mailing"]["id"]
     _call(state, "PUT", f"/v1/mailings/{state['draft']}/batches/0", _batch("drafted", *SUPPRESSED))
 
@@ -175,7 +175,7 @@ def fill(node, receivers):
 
 
 def _expect_lists(node, receivers, alias, target):
-    with _connect(node) as client:
+    with connect(node) as client:
         client.ehlo()
         client.mail(SENDER)
         expect_equal(client.rcpt(f"unlisted@{HOSTED}")[0], 550, "the reply for an unlisted recipient")
@@ -187,7 +187,7 @@ def expect_restored(node, receivers):
     """The node was restored from the sample's backup."""
     _expect_lists(node, receivers, "sales", "cleo")
     for name in SUPPRESSED:
-        _wait_suppressed(node, name)
+        wait_suppressed(node, name)
 
 
 def the_hosted_domain_gets_waiting_and_new_mail(world):
@@ -234,7 +234,7 @@ def the_mailings_finish_without_suppressed_recipients(world):
 
 
 def the_unsubscribe_link_works(world):
-    _unsubscribe(world.cluster.nodes[0], "reader", world.old.level_3["link"])
+    unsubscribe(world.cluster.nodes[0], "reader", world.old.level_3["link"])
 
 
 CASES = (the_hosted_domain_gets_waiting_and_new_mail, kept_mail_is_redelivered, a_repeated_request_gets_the_old_answer,

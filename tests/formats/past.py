@@ -18,6 +18,7 @@ import account
 import cases
 import cluster as cluster_module
 import credentials
+import delivery_state
 import harness
 import level_3
 import make_sample
@@ -224,6 +225,11 @@ def main():
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
+    for name in (f"{name}-delivery" for name, release in released.RELEASES.items() if release.level >= 3):
+        if only in name:
+            with delivery_state.opened(name, LATER_SECONDS) as world:
+                for case in delivery_state.CASES:
+                    counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
     return counter.finish()
 
 

@@ -3,7 +3,7 @@
   tests/formats/sample_release.py RELEASE
 
 Add the release to ops/lib/released.py first. If its feature level stores or sends something new, add that to
-make_sample.py, and a check of it to past.py. Samples that are committed are never made again.
+make_sample.py, and a check of it to past.py. Samples that exist are not made again.
 """
 
 import argparse
@@ -11,6 +11,7 @@ import os
 
 import sample  # It also finds the modules of the next ones.
 
+import delivery_state
 import interfaces
 import make_sample
 import released
@@ -23,10 +24,19 @@ def main() -> None:
     release = parser.parse_args().release
     os.environ["HOLDFAST_BIN"] = str(released.programs(release))
     sample.enter_network()
-    interfaces.make(release)
+
+    def missing(suffix: str) -> bool:
+        return not (sample.FOLDER / f"{release}-{suffix}").exists()
+
+    if missing("interfaces.txt"):
+        interfaces.make(release)
     for nodes in sample.SIZES:
-        make_sample.make(release, nodes)
-    wire.make(release)
+        if missing(f"{nodes}.json"):
+            make_sample.make(release, nodes)
+    if missing("wire.tar.xz"):
+        wire.make(release)
+    if missing("delivery.json") and released.RELEASES[release].level >= 3:
+        delivery_state.make(release)
     for path in sorted(sample.FOLDER.glob(f"{release}-*")):
         print(f"{path.name}: {path.stat().st_size} bytes")
 
