@@ -7,7 +7,7 @@
 
 #include "node/config/config_reader.h"
 #include "node/config/settings.h"
-#include "node/control/feature_level.h"
+#include "node/replication/control/feature_level.h"
 
 namespace holdfast::node {
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/delivery/attempt_edges.h"
-#include "node/services/dkim_service.h"
-#include "node/services/domain_service.h"
+#include "node/admin/services/dkim_service.h"
+#include "node/admin/services/domain_service.h"
+#include "node/outbound/delivery/attempt_edges.h"
 
 namespace holdfast::node {
 namespace {

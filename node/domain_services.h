@@ -17,13 +17,13 @@
 #include "node/common/https_client.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
-#include "node/control/policy.h"
-#include "node/dkim/dkim_watch.h"
-#include "node/domains/domain_watch.h"
-#include "node/domains/outbound_identities.h"
-#include "node/peers/peers.h"
-#include "node/records/record_store.h"
-#include "node/tls/certificates.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/peers/peers.h"
+#include "node/replication/records/record_store.h"
+#include "node/security/dkim/dkim_watch.h"
+#include "node/security/domains/domain_watch.h"
+#include "node/security/domains/outbound_identities.h"
+#include "node/security/tls/certificates.h"
 
 namespace grpc {
 class Service;

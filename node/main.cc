@@ -8,7 +8,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/process.h"
 #include "node/daemon.h"
-#include "node/store/recover.h"
+#include "node/runtime/store/recover.h"
 
 namespace {
 

@@ -9,18 +9,18 @@
 
 #include "base/log.h"
 #include "base/random.h"
-#include "node/admin/peer_findings.h"
+#include "node/admin/core/peer_findings.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/process.h"
 #include "node/config/seed_policy.h"
-#include "node/delivery/attempt_edges.h"
 #include "node/node_impl.h"
 #include "node/open_files.h"
-#include "node/peers/peer_links.h"
-#include "node/records/stored_secret.h"
-#include "node/relay/node_options.h"
-#include "node/store/amnesia.h"
-#include "node/store/free_space.h"
+#include "node/outbound/delivery/attempt_edges.h"
+#include "node/replication/peers/peer_links.h"
+#include "node/replication/records/stored_secret.h"
+#include "node/runtime/relay/node_options.h"
+#include "node/runtime/store/amnesia.h"
+#include "node/runtime/store/free_space.h"
 
 namespace holdfast::node {
 namespace {

@@ -24,7 +24,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/config/settings.h"
-#include "node/control/feature_level.h"
+#include "node/replication/control/feature_level.h"
 
 namespace holdfast::node {
 

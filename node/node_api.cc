@@ -3,12 +3,12 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/api_server/api_server.h"
-#include "node/api_server/api_service.h"
+#include "node/admin/services/api_key_service.h"
+#include "node/http/api_server/api_server.h"
+#include "node/http/api_server/api_service.h"
 #include "node/node_impl.h"
 #include "node/open_files.h"
-#include "node/relay/node_options.h"
-#include "node/services/api_key_service.h"
+#include "node/runtime/relay/node_options.h"
 
 namespace holdfast::node {
 

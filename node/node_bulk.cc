@@ -1,14 +1,14 @@
 // The parts of a running node that bulk senders use: the HTTP API, mailings, feedback and webhooks.
-#include "node/api_server/api_service.h"
-#include "node/compat/provider_routes.h"
+#include "node/admin/services/feedback_services.h"
+#include "node/admin/services/pool_service.h"
+#include "node/admin/services/suppression_service.h"
+#include "node/http/api_server/api_service.h"
+#include "node/http/compat/provider_routes.h"
 #include "node/node_impl.h"
-#include "node/services/feedback_services.h"
-#include "node/services/pool_service.h"
-#include "node/services/suppression_service.h"
-#include "node/suppression/send_check.h"
-#include "node/suppression/suppression_frontend.h"
-#include "node/suppression/suppression_routes.h"
-#include "node/suppression/unsubscribe_routes.h"
+#include "node/outbound/suppression/send_check.h"
+#include "node/outbound/suppression/suppression_frontend.h"
+#include "node/outbound/suppression/suppression_routes.h"
+#include "node/outbound/suppression/unsubscribe_routes.h"
 
 namespace holdfast::node {
 

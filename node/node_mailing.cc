@@ -1,10 +1,10 @@
 // The mailings of a running node.
-#include "node/api_server/api_service.h"
-#include "node/mailing/mailing_parts.h"
-#include "node/mailing/mailing_routes.h"
-#include "node/mailing/mailings.h"
+#include "node/admin/services/mailing_service.h"
+#include "node/bulk/mailing/mailing_parts.h"
+#include "node/bulk/mailing/mailing_routes.h"
+#include "node/bulk/mailing/mailings.h"
+#include "node/http/api_server/api_service.h"
 #include "node/node_impl.h"
-#include "node/services/mailing_service.h"
 
 namespace holdfast::node {
 

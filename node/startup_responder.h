@@ -13,10 +13,10 @@
 #include <memory>
 #include <string>
 
-#include "node/admin/early_admin.h"
+#include "node/admin/core/early_admin.h"
 #include "node/common/alarm.h"
-#include "node/health/node_health.h"
-#include "node/store/free_space.h"
+#include "node/inbound/health/node_health.h"
+#include "node/runtime/store/free_space.h"
 #include "smtp/server/listener.h"
 
 namespace holdfast::node {

@@ -3,7 +3,7 @@
 A directory has one library (holdfast_cc_package) and one test binary (holdfast_cc_package_test). Both find their
 files by glob. docs/design/build-and-tests.md has the reasons.
 
-`--define per_file=node/delivery` compiles that directory file by file, and `--define per_file=all` every directory.
+`--define per_file=node/outbound/delivery` compiles that directory file by file, and `--define per_file=all` every directory.
 """
 
 _WARNINGS = [

@@ -106,7 +106,7 @@ MEASUREMENTS = {
                         {"nodes": 1, "runs": 3, "seconds": 5},
                         ("//tests/bench:raft_host_bench", "//tests/bench:etcd_bench")),
     "store": Measurement(bench_store, "bytes written to disk for each byte of body: log, flushes, compactions",
-                         {"runs": 3}, ("//tests/storage:bytes_written_test",)),
+                         {"runs": 3}, ("//tests/raft/storage:bytes_written_test",)),
 }
 WITHOUT_A_NAME = ("raft", "store", "queue", "relay")
 

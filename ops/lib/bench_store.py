@@ -1,7 +1,7 @@
 """`ops/dev bench store`: bytes that the store writes for each byte of body that it takes.
 
 Log (WAL), flushes and compactions, as RocksDB counts them, with production's sizes divided by 64: memtables, files and the
-bytes that live at one time. The same program is a test with the two bounds (//tests/storage:bytes_written_test).
+bytes that live at one time. The same program is a test with the two bounds (//tests/raft/storage:bytes_written_test).
 """
 
 import re
@@ -17,7 +17,7 @@ LINE = re.compile(r"body ([0-9.]+) MB: WAL ([0-9.]+), flush ([0-9.]+), compactio
 
 
 def one_run(case):
-    output = subprocess.run([harness.find_binary("tests/storage/bytes_written_test"), f"--gtest_filter=*{case}"],
+    output = subprocess.run([harness.find_binary("tests/raft/storage/bytes_written_test"), f"--gtest_filter=*{case}"],
                             capture_output=True, text=True, timeout=600, check=False).stdout
     lines = LINE.findall(output)
     if not lines:

@@ -1,6 +1,6 @@
 """Runs a real holdfastd from outside: configuration, start, readiness, signals, questions.
 
-Used by the demo and by the tests below tests/cluster and tests/interop. Everything lives in a temporary
+Used by the demo and by the tests below tests/e2e/cluster and tests/e2e/interop. Everything lives in a temporary
 directory with a short path (a Unix socket's name has at most 107 characters), every port comes from the
 kernel, and nothing here listens or connects beyond loopback.
 """

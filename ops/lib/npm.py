@@ -1,4 +1,4 @@
-"""Programs from the npm registry: those of tests/npm, which `ops/dev setup` installs in the cache."""
+"""Programs from the npm registry: those of tests/e2e/npm, which `ops/dev setup` installs in the cache."""
 
 import hashlib
 import os
@@ -6,7 +6,7 @@ import pathlib
 
 import unpacked
 
-LOCK_FILE = pathlib.Path(__file__).absolute().parent.parent.parent / "tests/npm/package-lock.json"
+LOCK_FILE = pathlib.Path(__file__).absolute().parent.parent.parent / "tests/e2e/npm/package-lock.json"
 
 
 def modules() -> pathlib.Path:

@@ -11,4 +11,7 @@ PATH=$PATH:/usr/sbin:/sbin
 export PATH
 script=$1
 shift
+case $script in
+  */backup_mx/* | */lmtp.py) export PYTHONPATH="$PWD/tests/e2e/interop:$PWD/tests/e2e/backup_mx" ;;
+esac
 exec /usr/bin/python3 "$script" "$@"

@@ -184,11 +184,11 @@ def run_counted(*command):
 
 
 def run_oracle(folder):
-    build = subprocess.run([BAZEL, "build", "--config=opt", "--noshow_progress", "//tests/raft:oracle"], cwd=ROOT,
+    build = subprocess.run([BAZEL, "build", "--config=opt", "--noshow_progress", "//tests/raft/core:oracle"], cwd=ROOT,
                            check=False)
     if build.returncode != 0:
         return 0, 1
-    return run_counted("build/bin/tests/raft/oracle", "--scripts", folder)
+    return run_counted("build/bin/tests/raft/core/oracle", "--scripts", folder)
 
 
 def fuzz_targets():

@@ -172,13 +172,13 @@ holdfast_cc_library(
 def missing_dependencies_are_written_in_order() -> None:
     text = add_dep(RULES, "one", "//base:status")
     text = add_dep(text, "one", ":zero")
-    for dep in ("//base", "//base:status", "//node/limits:place", "//base/inner:place", ":three"):
+    for dep in ("//base", "//base:status", "//node/outbound/limits:place", "//base/inner:place", ":three"):
         text = add_dep(text, "two", dep)
     lists = [part.split("]")[0].split() for part in text.split("deps = [")[1:]]
     expect_equal(lists[0], ['":zero",', '"//base:status",'], "a list that wasn't there")
     expect_equal([label.strip('",') for label in lists[1]],
                  [":one", ":three", "//base", "//base:status", "//base:text", "//base/inner:place",
-                  "//node/limits:place"], "a sorted list")
+                  "//node/outbound/limits:place"], "a sorted list")
     expect_equal(add_dep(RULES, "three", ":one"), None, "no such rule")
 
 

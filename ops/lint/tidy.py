@@ -111,9 +111,9 @@ def check_format(paths, report):
 
 
 def check_named_tests(report):
-    """Each name in the last column of tests/raft/README.md is a test, a story, or a bug that can be put back."""
-    table = "tests/raft/README.md"
-    known = {pathlib.PurePath(story).stem for story in tracked("tests/raft/data/*.txt")}
+    """Each name in the last column of tests/raft/core/README.md is a test, a story, or a bug that can be put back."""
+    table = "tests/raft/core/README.md"
+    known = {pathlib.PurePath(story).stem for story in tracked("tests/raft/core/data/*.txt")}
     for path in tracked("*_test.cc", "tests/*.cc", "raft/core/raft_options.h"):
         text = (ROOT / path).read_text()
         known.update(re.findall(r"^TEST(?:_F|_P)?\(\w+,\s*(\w+)\)", text, re.M))

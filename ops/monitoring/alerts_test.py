@@ -311,7 +311,7 @@ def runbooks_are_there() -> str:
 
 
 def metrics_exist() -> str:
-    """Those of the rules and of the board are in the list, which tests/cluster/alerts.py holds against real nodes."""
+    """Those of the rules and of the board are in the list, which tests/e2e/cluster/alerts.py holds against real nodes."""
     known = (ROOT / "docs/metrics.md").read_text()
     used = set()
     for name in ("alerts.yml", "grafana.json"):

@@ -11,7 +11,7 @@ namespace {
 using command::ChangeMailing;
 using command::MailingState;
 
-// node/mailing names a mailing's owner "user:NAME".
+// node/bulk/mailing names a mailing's owner "user:NAME".
 bool IsOperatorActor(std::string_view actor) {
   return !actor.empty() && actor != kQueueActor && !actor.starts_with("user:");
 }

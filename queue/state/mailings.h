@@ -9,8 +9,9 @@
 //   ChangeCommand()    with START, to HomeGroup(), once all batches are committed
 //
 // The definition's envelope must name a stream.
-// Each command may be repeated. The leaders do the rest (node/expansion): they copy the state from
-// the home group, expand batches into messages with one recipient each, and end what is cancelled.
+// Each command may be repeated. The leaders do the rest (node/bulk/expansion): they copy the state
+// from the home group, expand batches into messages with one recipient each, and end what is
+// cancelled.
 //
 // A campaign is mail that was submitted message by message with the same Envelope.mailing. It has
 // counters and a state, but no template, batches or end. Its first message in a group creates it.

@@ -2,7 +2,7 @@
 // Pending suppressions are changes that a queue group owes the suppression table, which is in the
 // control group. Apply cannot write another group's rows, so the command that records a bounce, a
 // complaint or an unsubscribe also writes a pending row. The group's leader copies these rows to
-// the table and then removes them (node/suppression/pending_forwarder.h).
+// the table and then removes them (node/outbound/suppression/pending_forwarder.h).
 //
 //   p  queue id, cause, address hash      command::PendingSuppression; from state version 3 on
 //

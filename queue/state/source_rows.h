@@ -4,7 +4,7 @@
 //   w  address, receiver                             SourceRow
 //
 // Apply only counts. Every node has all groups, so a leader adds up their rows to learn what the
-// cluster has sent (node/pools/source_usage.h).
+// cluster has sent (node/outbound/pools/source_usage.h).
 // Threads: any; pure.
 // Limits:  each new row deletes up to two that were unused for kSourceRowLifetime.
 #pragma once

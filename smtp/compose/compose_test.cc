@@ -1,4 +1,4 @@
-// tests/bulk/templates.py compares the renderer with the specification and with other programs.
+// tests/e2e/bulk/templates.py compares the renderer with the specification and with other programs.
 #include <absl/strings/escaping.h>
 #include <gtest/gtest.h>
 

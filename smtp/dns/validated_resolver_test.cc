@@ -1,4 +1,4 @@
-// Name servers that deliver no signatures; tests/interop/dane.py has some that do.
+// Name servers that deliver no signatures; tests/e2e/interop/dane.py has some that do.
 #include "smtp/dns/validated_resolver.h"
 
 #include <gtest/gtest.h>

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/text.h"
-#include "node/history/history_store.h"
+#include "node/runtime/history/history_store.h"
 #include "queue/state/queue_types.h"
 
 namespace holdfast::node {

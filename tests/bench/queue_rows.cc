@@ -19,7 +19,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "node/groups/group_tables.h"
+#include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/queue_state.h"

@@ -10,7 +10,7 @@
 #include <sstream>
 
 #include "base/status.h"
-#include "node/admin/admin_service.h"
+#include "node/admin/core/admin_service.h"
 #include "node/common/version.h"
 #include "ops/cli/cli.h"
 #include "tests/testing/admin/fake_admin_backend.h"

@@ -3,9 +3,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/control/control_state.h"
-#include "node/control/control_tables.h"
-#include "node/tables/table_state.h"
+#include "node/replication/control/control_state.h"
+#include "node/replication/control/control_tables.h"
+#include "node/replication/tables/table_state.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/memory_tables.h"

@@ -25,8 +25,8 @@ from collections.abc import Iterator
 
 FOLDER = pathlib.Path(__file__).absolute().parent
 sys.path.insert(0, str(FOLDER.parent.parent / "ops" / "lib"))
-sys.path.insert(0, str(FOLDER.parent / "cluster"))
-sys.path.insert(0, str(FOLDER.parent / "interop"))
+sys.path.insert(0, str(FOLDER.parent / "e2e/cluster"))
+sys.path.insert(0, str(FOLDER.parent / "e2e/interop"))
 
 import cluster  # noqa: E402
 import harness  # noqa: E402

@@ -20,8 +20,8 @@
 
 #include "base/status.h"
 #include "base/text.h"
-#include "node/cluster/state_checksum.h"
-#include "node/peers/peer_calls.h"
+#include "node/replication/peers/peer_calls.h"
+#include "node/runtime/cluster/state_checksum.h"
 #include "proto/command.pb.h"
 #include "proto/peer.pb.h"
 #include "queue/state/command_codec.h"

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "base/check.h"
-#include "node/api/json.h"
-#include "node/api/json_writer.h"
-#include "node/api_server/message_request.h"
+#include "node/http/api_server/message_request.h"
+#include "node/inbound/api/json.h"
+#include "node/inbound/api/json_writer.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace holdfast::node;

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "node/history/search_terms.h"
+#include "node/runtime/history/search_terms.h"
 #include "ops/cli/formats/complaint.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

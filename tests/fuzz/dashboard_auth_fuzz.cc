@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/config/config_reader.h"
-#include "node/http/dashboard_auth.h"
+#include "node/http/monitor/dashboard_auth.h"
 
 namespace holdfast::node {
 namespace {

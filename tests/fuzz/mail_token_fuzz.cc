@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "node/suppression/token.h"
+#include "node/outbound/suppression/token.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "node/peers/forming.h"
-#include "node/peers/peer_calls.h"
+#include "node/replication/peers/forming.h"
+#include "node/replication/peers/peer_calls.h"
 
 namespace holdfast::node {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/check.h"
-#include "node/api/form.h"
-#include "node/compat/mailgun_request.h"
-#include "node/compat/sendgrid_request.h"
+#include "node/http/compat/mailgun_request.h"
+#include "node/http/compat/sendgrid_request.h"
+#include "node/inbound/api/form.h"
 
 namespace holdfast::node {
 namespace {

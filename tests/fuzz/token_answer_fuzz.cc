@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "node/outbound_auth/token_request.h"
+#include "node/security/outbound_auth/token_request.h"
 
 namespace holdfast::node {
 namespace {

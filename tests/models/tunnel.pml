@@ -1,4 +1,4 @@
-/* The final dot through a tunnel (node/pools/tunnel_client.h, tunnel_server.h).
+/* The final dot through a tunnel (node/outbound/pools/tunnel_client.h, tunnel_server.h).
  *
  * One unit is attempted twice at most. Each attempt has a tunnel of its own through a holder to the
  * receiver. A call may be refused, lost, delayed without bound, or lose its answer. The holder may

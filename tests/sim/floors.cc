@@ -1,5 +1,5 @@
 #include "base/text.h"
-#include "tests/raft/group_sim.h"
+#include "tests/raft/core/group_sim.h"
 #include "tests/sim/floor.h"
 #include "tests/sim/host_sim.h"
 #include "tests/sim/node_sim.h"

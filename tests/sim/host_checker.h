@@ -31,9 +31,9 @@
 #include <vector>
 
 #include "raft/host/group_host.h"
+#include "tests/raft/storage/sim_disk.h"
 #include "tests/sim/config_history.h"
 #include "tests/sim/sim_machine.h"
-#include "tests/storage/sim_disk.h"
 
 namespace holdfast::raft_test {
 

@@ -1,8 +1,8 @@
 // tests/sim/host_members.h
 // HostMembers lets nodes join, be replaced and leave while everything else goes wrong too: it is
 // the operator, who may wish what the product's verbs would take, and the duty of each leader,
-// which the product decides (node/cluster/members.h). The list of wishes is the control group's: a
-// node knows as much of it as it has applied of that group.
+// which the product decides (node/runtime/cluster/members.h). The list of wishes is the control
+// group's: a node knows as much of it as it has applied of that group.
 //
 // A node that no group has any more is switched off after a while.
 // Threads: one. Lifetime: outlives the nodes.
@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/cluster/members.h"
+#include "node/runtime/cluster/members.h"
 #include "tests/sim/host_node.h"
 #include "tests/sim/members_look.h"
 

@@ -19,11 +19,11 @@
 #include "base/random.h"
 #include "raft/host/group_host.h"
 #include "raft/transport/transport.h"
+#include "tests/raft/storage/sim_store.h"
 #include "tests/sim/host_checker.h"
 #include "tests/sim/sim_context.h"
 #include "tests/sim/sim_loop.h"
 #include "tests/sim/sim_machine.h"
-#include "tests/storage/sim_store.h"
 
 namespace holdfast::raft_test {
 

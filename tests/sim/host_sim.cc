@@ -5,7 +5,7 @@
 #include <set>
 
 #include "base/text.h"
-#include "tests/raft/apart.h"
+#include "tests/raft/core/apart.h"
 
 namespace holdfast::raft_test {
 namespace {

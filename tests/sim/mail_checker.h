@@ -40,7 +40,7 @@
 #include "queue/state/memory_tables.h"
 #include "queue/state/queue_state.h"
 #include "raft/host/state_machine.h"
-#include "tests/storage/sim_disk.h"
+#include "tests/raft/storage/sim_disk.h"
 
 namespace holdfast::raft_test {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/control/pauses.h"
-#include "node/hosted/hosted_tables.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/replication/control/pauses.h"
 #include "proto/record.pb.h"
 #include "smtp/protocol/address.h"
 

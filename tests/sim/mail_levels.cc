@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "node/cluster/level_choice.h"
+#include "node/runtime/cluster/level_choice.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::raft_test {

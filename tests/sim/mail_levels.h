@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "node/common/node_mutation.h"
-#include "node/control/feature_level.h"
+#include "node/replication/control/feature_level.h"
 #include "tests/sim/mail_checker.h"
 #include "tests/sim/mail_node.h"
 

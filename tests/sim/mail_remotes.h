@@ -94,7 +94,8 @@ class MailRemotes {
   void Forget(NodeId node);
 
   // Told after each new connection, with how many are open at the destination. Those of
-  // probes (node/delivery/connect_probe.h) do not count, because limits do not apply to them.
+  // probes (node/outbound/delivery/connect_probe.h) do not count, because limits do not apply to
+  // them.
   void OnConnect(std::function<void(uint64_t open)> callback) { on_connect_ = std::move(callback); }
   uint64_t connections() const { return connections_; }
   uint64_t taken() const { return taken_; }

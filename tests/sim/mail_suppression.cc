@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "node/groups/group_tables.h"
-#include "node/suppression/send_check.h"
-#include "node/suppression/suppressions.h"
+#include "node/outbound/suppression/send_check.h"
+#include "node/outbound/suppression/suppressions.h"
+#include "node/replication/groups/group_tables.h"
 #include "queue/state/pending_suppressions.h"
 
 namespace holdfast::raft_test {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/tables/table_rows.h"
-#include "node/tables/table_state.h"
+#include "node/replication/tables/table_rows.h"
+#include "node/replication/tables/table_state.h"
 
 namespace holdfast::raft_test {
 namespace {

@@ -22,7 +22,7 @@
 #include <string>
 #include <vector>
 
-#include "node/tables/table_store.h"
+#include "node/replication/tables/table_store.h"
 #include "proto/command.pb.h"
 #include "tests/sim/mail_node.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "node/cluster/members.h"
+#include "node/runtime/cluster/members.h"
 #include "tests/sim/host_node.h"
 
 namespace holdfast::raft_test {

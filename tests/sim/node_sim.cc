@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "smtp/stream/timer.h"
-#include "tests/raft/apart.h"
+#include "tests/raft/core/apart.h"
 
 namespace holdfast::raft_test {
 namespace {

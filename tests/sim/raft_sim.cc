@@ -32,7 +32,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "tests/raft/apart.h"
+#include "tests/raft/core/apart.h"
 #include "tests/sim/floor.h"
 #include "tests/sim/partial_failure.h"
 

@@ -1,5 +1,5 @@
 // The import grants no more than Postfix did, weakens no TLS level, and reports each difference.
-// tests/interop/postfix_differential.py checks the same against a running Postfix.
+// tests/e2e/interop/postfix_differential.py checks the same against a running Postfix.
 #include "ops/cli/postfix/postfix_import.h"
 
 #include <gtest/gtest.h>

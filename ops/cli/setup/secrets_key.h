@@ -1,5 +1,6 @@
 // ops/cli/setup/secrets_key.h
-// The file with the keys that encrypt the cluster's secrets (node/records/secret_keys.h reads it):
+// The file with the keys that encrypt the cluster's secrets (node/replication/records/secret_keys.h
+// reads it):
 // one key per line, in 64 hexadecimal digits. The first key encrypts new secrets.
 // Threads: any. Errors: as WriteNewFile().
 #pragma once

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "node/config/config_reader.h"
-#include "node/control/policy.h"
+#include "node/replication/control/policy.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace holdfast::node;

@@ -11,9 +11,9 @@
 #include <set>
 
 #include "base/text.h"
-#include "node/expansion/mailing_duties.h"
-#include "node/groups/fake_groups.h"
-#include "node/groups/group_tables.h"
+#include "node/bulk/expansion/mailing_duties.h"
+#include "node/replication/groups/fake_groups.h"
+#include "node/replication/groups/group_tables.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/mailing_status.h"
 #include "queue/state/memory_tables.h"

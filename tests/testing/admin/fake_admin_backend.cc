@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/config/config_reader.h"
-#include "node/control/policy.h"
+#include "node/replication/control/policy.h"
 
 namespace holdfast::testing {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "node/admin/admin_backend.h"
+#include "node/admin/core/admin_backend.h"
 #include "proto/admin.pb.h"
 
 namespace holdfast::testing {

@@ -1,0 +1,95 @@
+#include "node/admin/core/admin_call.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/clock.h"
+#include "base/status.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_socket_listener.h"
+#include "node/admin/core/utf8_sanitizer.h"
+#include "node/common/guarded_clock.h"
+
+namespace holdfast::node {
+namespace {
+
+// Maps our codes to gRPC's. kInternal and all codes not listed here indicate a bug.
+grpc::StatusCode GrpcCode(absl::StatusCode code) {
+  switch (code) {
+    case absl::StatusCode::kOk:
+      return grpc::StatusCode::OK;
+    case absl::StatusCode::kInvalidArgument:
+      return grpc::StatusCode::INVALID_ARGUMENT;
+    case absl::StatusCode::kNotFound:
+      return grpc::StatusCode::NOT_FOUND;
+    case absl::StatusCode::kAlreadyExists:
+      return grpc::StatusCode::ALREADY_EXISTS;
+    case absl::StatusCode::kPermissionDenied:
+      return grpc::StatusCode::PERMISSION_DENIED;
+    case absl::StatusCode::kResourceExhausted:
+      return grpc::StatusCode::RESOURCE_EXHAUSTED;
+    case absl::StatusCode::kFailedPrecondition:
+      return grpc::StatusCode::FAILED_PRECONDITION;
+    case absl::StatusCode::kAborted:
+      return grpc::StatusCode::ABORTED;
+    case absl::StatusCode::kUnavailable:
+      return grpc::StatusCode::UNAVAILABLE;
+    case absl::StatusCode::kDeadlineExceeded:
+      return grpc::StatusCode::DEADLINE_EXCEEDED;
+    case absl::StatusCode::kUnimplemented:
+      return grpc::StatusCode::UNIMPLEMENTED;
+    case absl::StatusCode::kDataLoss:
+      return grpc::StatusCode::DATA_LOSS;
+    case absl::StatusCode::kCancelled:
+      return grpc::StatusCode::CANCELLED;
+    default:
+      return grpc::StatusCode::INTERNAL;
+  }
+}
+
+}  // namespace
+
+grpc::Status ToGrpc(const absl::Status& status) {
+  if (status.ok()) return grpc::Status::OK;
+  return grpc::Status(GrpcCode(status.code()), std::string(Message(status)));
+}
+
+grpc::Status Answer(const absl::Status& status, google::protobuf::Message* response) {
+  SanitizeStrings(response);
+  return ToGrpc(status);
+}
+
+namespace {
+
+std::string_view View(const grpc::string_ref& text) { return {text.data(), text.size()}; }
+
+// Over TCP, the certificate identifies the caller. On the Unix socket the caller states a name,
+// because root may act for anybody; AdminCall::uid records the calling process's user.
+std::string ActorOf(const grpc::ServerContext& context) {
+  const auto auth = context.auth_context();
+  if (auth != nullptr && auth->IsPeerAuthenticated()) {
+    const auto names = auth->FindPropertyValues("x509_common_name");
+    return "tls:" + CleanActor(names.empty() ? "unnamed" : View(names.front()));
+  }
+  const auto said = context.client_metadata().find("holdfast-actor");
+  return "local:" +
+         CleanActor(said == context.client_metadata().end() ? "unnamed" : View(said->second));
+}
+
+}  // namespace
+
+AdminCall CallOf(const grpc::ServerContext& context) {
+  const absl::Time now = ProcessClock().Now();
+  AdminCall call;
+  call.actor = ActorOf(context);
+  call.uid = UserOfPeer(context.peer());
+  const auto deadline = context.deadline();
+  // gRPC's deadline is on the system clock, which may have jumped.
+  const absl::Duration left = absl::FromChrono(deadline) - ProcessClock().system().Now();
+  call.deadline = now + (deadline == std::chrono::system_clock::time_point::max()
+                             ? kAdminCallTimeoutDefault
+                             : std::min(left, kAdminCallTimeoutMax));
+  return call;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,27 @@
+// node/admin/core/admin_tcp.h
+// The TCP port of the admin API: mutual TLS, and the authorization of each call.
+// Threads: `authorize` is called on gRPC's threads and must not block.
+// Errors:  kInvalidArgument: a TLS file cannot be read.
+#pragma once
+
+#include <functional>
+#include <string_view>
+
+#include "base/status.h"
+#include "node/admin/core/access_rules.h"
+#include "node/config/settings.h"
+
+namespace grpc {
+class ServerBuilder;
+}
+
+namespace holdfast::node {
+
+using CallAuthorizer = std::function<absl::Status(const AdminCaller&, std::string_view path)>;
+
+// `authorize` is asked before a call is dispatched, and again for each message of a response
+// stream, so that a revocation ends open streams. `port` is set when the server starts.
+absl::Status AddAdminTcpPort(const AdminTcpSettings& settings, const CallAuthorizer& authorize,
+                             grpc::ServerBuilder& builder, int* port);
+
+}  // namespace holdfast::node

@@ -1,0 +1,168 @@
+// NodeBackend's policy operations.
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "base/text.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/core/node_backend.h"
+#include "node/config/config_reader.h"
+#include "node/inbound/streams/streams.h"
+#include "node/replication/control/hosted_domains.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "proto/admin.pb.h"
+#include "proto/command.pb.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::chrono::milliseconds kLevelCheckInterval(20);
+constexpr absl::Duration kLevelWaitMax = absl::Seconds(5);
+
+void AddProblems(const std::vector<ConfigProblem>& problems,
+                 google::protobuf::RepeatedPtrField<admin::PolicyProblem>* out) {
+  for (const ConfigProblem& problem : problems) {
+    admin::PolicyProblem& one = *out->Add();
+    one.set_line(static_cast<uint32_t>(problem.line));
+    one.set_column(static_cast<uint32_t>(problem.column));
+    one.set_text(problem.text);
+  }
+}
+
+void FillVersion(const PolicyVersionRow& row, admin::PolicyVersion* out) {
+  out->set_version(row.version);
+  SetTimestamp(absl::FromUnixMicros(row.stamped_us), out->mutable_applied());
+  out->set_actor(row.actor);
+  out->set_comment(row.comment);
+}
+
+// Adds a new policy's problems to `response`, and returns its text in the form to replicate.
+template <typename Response>
+std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const std::string& text,
+                  bool is_earlier, Response* response) {
+  FileText plain = PlainConfigText(text);
+  AddProblems(plain.problems, response->mutable_problems());
+  if (!plain.problems.empty()) return "";
+  const absl::Time until = std::min(call.deadline, parts.clock.Now() + kLevelWaitMax);
+  while (true) {
+    PolicyReadOptions options;
+    options.beyond_loopback = parts.beyond_loopback;
+    options.proxies_at_open_doors = parts.proxies_at_open_doors;
+    options.feature_level = parts.cluster.feature_level();
+    options.secrets.emplace();
+    const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
+    for (const RecordRow& row : records->All("secret")) options.secrets->insert(row.name);
+    options.is_earlier = is_earlier;
+    options.now = parts.clock.Now();
+    const auto policy = ReadPolicy(plain.text, options);
+    // A node that has just started or joined does not know the cluster's feature level yet.
+    if (!policy.ok() && !parts.policy.known() && parts.clock.Now() < until) {
+      std::this_thread::sleep_for(kLevelCheckInterval);
+      continue;
+    }
+    AddProblems(policy.problems, response->mutable_problems());
+    if (policy.ok()) {
+      AddProblems(HostedConflicts(policy.settings, *parts.policy.Current()->hosted_domains()),
+                  response->mutable_problems());
+      const absl::Status removed =
+          CheckRemovedStreams(parts.groups, parts.policy.Current()->settings(), policy.settings);
+      if (!removed.ok()) response->add_problems()->set_text(std::string(Message(removed)));
+    }
+    AddProblems(policy.warnings, response->mutable_warnings());
+    return std::move(plain.text);
+  }
+}
+
+}  // namespace
+
+absl::Status NodeBackend::PolicyCheck(const AdminCall& call,
+                                      const admin::PolicyCheckRequest& request,
+                                      admin::PolicyCheckResponse* response) {
+  (void)Check(parts_, call, request.policy_text(), /*is_earlier=*/false, response);
+  return absl::OkStatus();
+}
+
+absl::Status NodeBackend::PolicyDiff(const AdminCall& call, const admin::PolicyDiffRequest& request,
+                                     admin::PolicyDiffResponse* response) {
+  const auto text_of = [this](uint64_t version) -> absl::StatusOr<std::string> {
+    if (version == 0) return std::string();
+    const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(version);
+    if (!row) return MakeStatus(absl::StatusCode::kNotFound, "no policy version {}", version);
+    return row->text;
+  };
+  const uint64_t from =
+      request.from_version() == 0 ? parts_.control.PolicyVersion() : request.from_version();
+  response->set_from_version(from);
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string from_text, text_of(from));
+  std::string to_text = request.policy_text();
+  std::string to_name = "given";
+  if (to_text.empty() && request.to_version() != 0) {
+    HOLDFAST_ASSIGN_OR_RETURN(to_text, text_of(request.to_version()));
+    to_name = format("version {}", request.to_version());
+  }
+  // Stored versions are not validated.
+  if (!request.policy_text().empty()) {
+    to_text = Check(parts_, call, to_text, /*is_earlier=*/false, response);
+  }
+  response->set_diff(node::PolicyDiff(from_text, format("version {}", from), to_text, to_name));
+  return absl::OkStatus();
+}
+
+absl::Status NodeBackend::PolicyApply(const AdminCall& call,
+                                      const admin::PolicyApplyRequest& request,
+                                      admin::PolicyApplyResponse* response) {
+  const std::string text = Check(parts_, call, request.policy_text(), request.earlier(), response);
+  if (response->problems_size() > 0) return absl::OkStatus();
+  const uint64_t current = parts_.control.PolicyVersion();
+  const uint64_t expected = request.expected_version() == 0 ? current : request.expected_version();
+  if (current != 0 && expected == current) {
+    const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(current);
+    if (row && CanonicalPolicyText(row->text) == CanonicalPolicyText(text)) {
+      response->set_version(current);
+      response->set_unchanged(true);
+      return absl::OkStatus();
+    }
+  }
+  HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  command::Command command;
+  command::SetPolicy& set = *command.mutable_set_policy();
+  set.set_expected_version(expected);
+  set.set_policy_text(text);
+  set.set_actor(ActorOf(call));
+  set.set_comment(request.comment());
+  set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
+  const raft::ProposeResult result = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,
+                                                    {std::move(bytes), {}}, call.deadline);
+  if (!result.status.ok()) return result.status;
+  response->set_version(expected + 1);
+  return absl::OkStatus();
+}
+
+absl::Status NodeBackend::PolicyShow(const AdminCall& /*call*/,
+                                     const admin::PolicyShowRequest& request,
+                                     admin::PolicyShowResponse* response) {
+  const uint64_t version =
+      request.version() == 0 ? parts_.control.PolicyVersion() : request.version();
+  response->mutable_version()->set_version(version);
+  if (version == 0) return absl::OkStatus();
+  const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(version);
+  if (!row) return MakeStatus(absl::StatusCode::kNotFound, "no policy version {}", version);
+  FillVersion(*row, response->mutable_version());
+  response->set_policy_text(row->text);
+  return absl::OkStatus();
+}
+
+absl::Status NodeBackend::PolicyHistory(const AdminCall& /*call*/,
+                                        const admin::PolicyHistoryRequest& request,
+                                        admin::PolicyHistoryResponse* response) {
+  const uint32_t versions_max = request.versions_max() == 0 ? 20 : request.versions_max();
+  for (const PolicyVersionRow& row : parts_.control.PolicyHistory(versions_max)) {
+    FillVersion(row, response->add_versions());
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace holdfast::node

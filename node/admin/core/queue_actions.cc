@@ -1,0 +1,266 @@
+// The part of NodeBackend that changes queued mail.
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "node/admin/core/action_run.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/core/audit_note.h"
+#include "node/admin/core/next_hop_names.h"
+#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_position.h"
+#include "node/outbound/bounce/backscatter.h"
+#include "node/outbound/bounce/notice_writer.h"
+#include "node/replication/groups/group_tables.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/groups/waiter.h"
+#include "node/runtime/dispatch/keep_stamp.h"
+#include "proto/admin.pb.h"
+#include "queue/queue_view.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kMessagesPerActionMax = 1000;
+constexpr size_t kActionRowsMax = 20'000;
+// Longer than an election.
+constexpr absl::Duration kFreshForVerbsMax = absl::Seconds(5);
+// For an action's later calls: the first has already waited in full.
+constexpr absl::Duration kFreshForPagesMax = absl::Milliseconds(300);
+
+// False if the message is already in the target state, or the action does not apply to it.
+bool Changes(QueueAction action, const queue::MessageView& message) {
+  if (action == QueueAction::kHold || action == QueueAction::kRetry) return !message.row.held();
+  return action != QueueAction::kRelease || message.row.held();
+}
+
+}  // namespace
+
+absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
+                                         const admin::QueueActionRequest& request,
+                                         QueueAction action, std::vector<FoundMessage>* chosen,
+                                         admin::QueueActionResponse* response) const {
+  HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.cursor()));
+  const queue::QueueFilter filter = FilterOf(request.filter());
+  // If this page starts inside a group, that group was up to date for the previous page.
+  std::vector<LateGroup> late =
+      WaitFresh(call, position.token.empty() ? position.group : position.group + 1,
+                request.cursor().empty() ? kFreshForVerbsMax : kFreshForPagesMax);
+  const AttemptMakers makers = Makers();
+  while (position.group <= parts_.queues.size() && chosen->size() < kMessagesPerActionMax) {
+    const GroupId group{position.group};
+    if (!late.empty() && late.front().group == group) {
+      TellLate(late.front(), response->mutable_late_groups());
+      late.erase(late.begin());
+      ++position.group;
+      continue;
+    }
+    const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(group);
+    HOLDFAST_ASSIGN_OR_RETURN(
+        queue::QueuePage page,
+        queue::ListMessages(GroupReader(*state), filter, parts_.clock.Now(),
+                            kMessagesPerActionMax - chosen->size(), position.token, kActionRowsMax,
+                            makers.Runs(group)));
+    KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages);
+    for (queue::MessageView& view : page.messages) {
+      if (Changes(action, view)) chosen->push_back({group, std::move(view)});
+    }
+    position.token = page.next_page_token;
+    if (position.token.empty()) ++position.group;
+  }
+  if (position.group <= parts_.queues.size()) response->set_next_cursor(position.ToString());
+  return absl::OkStatus();
+}
+
+command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCall& call,
+                                      const std::string& reason,
+                                      std::vector<raft::Body>* bodies) const {
+  const absl::Time now = parts_.clock.Now();
+  command::Bounce bounce;
+  bounce.set_queue_id(message.view.queue_id.ToString());
+  bounce.set_reason(reason);
+  bounce.set_actor(call.actor);
+  bounce.set_stamped_us(absl::ToUnixMicros(now));
+  std::vector<NoticeFact> facts;
+  for (const queue::UnitView& unit : message.view.units) {
+    for (const queue::rows::RecipientRow& recipient : unit.row.recipients()) {
+      if (recipient.end() != queue::rows::RecipientRow::OPEN) continue;
+      NoticeFact fact;
+      fact.recipient = recipient.recipient();
+      bounce.add_recipients(recipient.recipient());
+      fact.verdict = queue::Verdict::kOperator;
+      fact.enhanced = "5.7.0";  // The code that apply records.
+      fact.text = reason;
+      if (unit.row.last_ended_us() != 0) {
+        fact.last_attempt = absl::FromUnixMicros(unit.row.last_ended_us());
+      }
+      facts.push_back(std::move(fact));
+    }
+  }
+  const NoticeWriter writer(parts_.store, message.group, parts_.hostname, parts_.next_queue_id);
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
+  StampKeepPeriods(message.view.row.envelope(), *policy, &bounce);
+  for (MadeNotice& made : writer.Make(message.view, facts, *policy, now)) {
+    command::Enqueue& enqueue = *bounce.add_notices()->mutable_enqueue();
+    enqueue = made.enqueue;
+    enqueue.set_first_body_ordinal(static_cast<uint32_t>(bodies->size()));
+    bodies->push_back(made.body);
+  }
+  return bounce;
+}
+
+std::string NodeBackend::ActionCommand(QueueAction action, const FoundMessage& message,
+                                       const AdminCall& call,
+                                       const admin::QueueActionRequest& request,
+                                       std::vector<raft::Body>* bodies) const {
+  const std::string& reason = request.reason();
+  const std::string id = message.view.queue_id.ToString();
+  const absl::Time now = parts_.clock.Now();
+  const int64_t stamped_us = absl::ToUnixMicros(now);
+  const auto fill = [&](auto* verb) {
+    verb->add_queue_ids(id);
+    verb->set_actor(call.actor);
+    verb->set_stamped_us(stamped_us);
+    if constexpr (requires { verb->set_reason(reason); }) verb->set_reason(reason);
+  };
+  command::Command command;
+  switch (action) {
+    case QueueAction::kRetry:
+      fill(command.mutable_retry());
+      break;
+    case QueueAction::kHold:
+      fill(command.mutable_hold());
+      break;
+    case QueueAction::kRelease:
+      fill(command.mutable_release());
+      break;
+    case QueueAction::kRemove:
+      fill(command.mutable_remove());
+      break;
+    case QueueAction::kReroute:
+      fill(command.mutable_reroute());
+      command.mutable_reroute()->set_destination(request.to_destination());
+      break;
+    case QueueAction::kBounce:
+      *command.mutable_bounce() = BounceOf(message, call, reason, bodies);
+      break;
+  }
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
+  return *std::move(bytes);
+}
+
+absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
+                                   const admin::QueueActionRequest& asked,
+                                   admin::QueueActionResponse* response) {
+  admin::QueueActionRequest request = asked;
+  ActionRun run = ActionRun::Take(request.mutable_cursor());
+  if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  std::vector<FoundMessage> chosen;
+  HOLDFAST_RETURN_IF_ERROR(Choose(call, action, request, &chosen, response));
+  if (request.dry_run()) {
+    for (const FoundMessage& one : chosen) Count(one, response);
+    return absl::OkStatus();
+  }
+  // The steps above may have taken seconds, so check the clock again.
+  HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  const bool changes = std::any_of(chosen.begin(), chosen.end(),
+                                   [action](const auto& one) { return Changes(action, one.view); });
+  AuditNote note{call.Audited(), format("queue {}", NameOf(action)), request.reason(), "", {}};
+  if (changes && parts_.cluster.feature_level() >= kAuditNotesLevel) {
+    if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
+    note.begun = absl::FromUnixMicros(run.begun_us);
+    note.detail = run.Detail(ChoiceText(request), chosen.size());
+    const absl::Status noted = WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
+    if (!noted.ok()) {
+      // The record may have been written despite the error.
+      note.detail = run.messages == 0 ? "" : run.Detail(ChoiceText(request), 0);
+      (void)WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
+      return Annotate(noted, "nothing was changed, because the audit log cannot be written");
+    }
+  }
+  uint64_t unsure = 0;
+  const absl::Status unknown = CarryOut(call, action, request, chosen, response, &unsure);
+  run.messages += response->messages_touched();
+  run.recipients += response->recipients_touched();
+  if (note.begun != absl::Time()) {
+    // Another caller may have changed them first.
+    const bool done_nothing = run.messages == 0 && unsure == 0;
+    note.detail = done_nothing ? "" : run.Detail(ChoiceText(request), unsure);
+    // If this fails, the record keeps its "up to" estimate.
+    (void)WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
+  }
+  if (!response->next_cursor().empty()) {
+    response->set_next_cursor(run.ToCursor(response->next_cursor()));
+  }
+  // If some outcomes are unknown, the caller repeats the call.
+  return unknown;
+}
+
+absl::Status NodeBackend::Choose(const AdminCall& call, QueueAction action,
+                                 const admin::QueueActionRequest& request,
+                                 std::vector<FoundMessage>* chosen,
+                                 admin::QueueActionResponse* response) const {
+  if (request.queue_ids().empty()) return ChooseByFilter(call, request, action, chosen, response);
+  std::optional<std::vector<LateGroup>> late;
+  for (const std::string& id : request.queue_ids()) {
+    absl::StatusOr<FoundMessage> found = Find(call, id, &late);
+    if (found.ok()) {
+      chosen->push_back(*std::move(found));
+      continue;
+    }
+    admin::QueueRefusal& refusal = *response->add_refused();
+    refusal.set_queue_id(id);
+    refusal.set_reason(std::string(Message(found.status())));
+  }
+  return absl::OkStatus();
+}
+
+void NodeBackend::Count(const FoundMessage& message, admin::QueueActionResponse* response) {
+  response->set_messages_touched(response->messages_touched() + 1);
+  response->set_recipients_touched(response->recipients_touched() + message.view.recipients_open);
+  response->add_queue_ids(message.view.queue_id.ToString());
+}
+
+absl::Status NodeBackend::CarryOut(const AdminCall& call, QueueAction action,
+                                   const admin::QueueActionRequest& request,
+                                   const std::vector<FoundMessage>& chosen,
+                                   admin::QueueActionResponse* response, uint64_t* unsure) const {
+  // One command per message, so that the result is exact. The log batches them into few syncs.
+  auto waiter = std::make_shared<Waiter>(chosen.size());
+  for (size_t i = 0; i < chosen.size(); ++i) {
+    raft::Proposal proposal;
+    proposal.command = ActionCommand(action, chosen[i], call, request, &proposal.bodies);
+    parts_.groups.Propose(
+        chosen[i].group, std::move(proposal),
+        [waiter, i](const raft::ProposeResult& result) { waiter->Set(i, result); });
+  }
+  const std::vector<raft::ProposeResult> results = waiter->Wait(call.deadline - parts_.clock.Now());
+  for (size_t i = 0; i < results.size(); ++i) {
+    WaitApplied(parts_.groups, parts_.clock, chosen[i].group, results[i].index, call.deadline);
+  }
+  absl::Status unknown;
+  for (size_t i = 0; i < chosen.size(); ++i) {
+    const absl::Status& status = results[i].status;
+    if (status.ok()) {
+      Count(chosen[i], response);
+    } else if (results[i].index == 0) {
+      unknown = status;
+      if (absl::IsDeadlineExceeded(status)) ++*unsure;
+    } else if (!request.queue_ids().empty()) {
+      // Explain only for explicit ids. A filter selects just the messages that can be changed.
+      admin::QueueRefusal& refusal = *response->add_refused();
+      refusal.set_queue_id(chosen[i].view.queue_id.ToString());
+      refusal.set_reason(std::string(Message(status)));
+    }
+  }
+  return unknown;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,39 @@
+// node/admin/explain/wait_text.h
+// Describes what delays mail for a destination: "waits for the rate limit of a.test until ...".
+// Threads: values and pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "queue/schedule/attempt_permits.h"
+#include "queue/schedule/limit_key.h"
+
+namespace holdfast::node {
+
+struct WaitText {
+  // "waits for next hop smtp.test:587 until 2027-01-15T08:01:00Z: 451 4.4.1 refused". Empty if
+  // nothing delays it.
+  std::string text;
+  // The same for a table column: "next hop smtp.test:587: 451 4.4.1 refused".
+  std::string waits_for;
+  // When attempts resume, if that is known. Rounded up to a whole second.
+  std::optional<absl::Time> until;
+
+  // Whether this delays mail beyond `due`.
+  bool HoldsUp(absl::Time due, absl::Time now) const {
+    return !text.empty() && (until ? due < *until : due <= now);
+  }
+};
+
+// By destination; those without a delay are omitted.
+using Waits = std::map<std::string, WaitText, std::less<>>;
+
+// `now` and `since_boot` are the same moment by both clocks.
+WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl::Time now,
+                absl::Duration since_boot);
+
+}  // namespace holdfast::node

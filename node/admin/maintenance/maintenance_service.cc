@@ -1,0 +1,222 @@
+#include "node/admin/maintenance/maintenance_service.h"
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/strip.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <thread>
+#include <tuple>
+#include <utility>
+
+#include "base/log.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/audit_note.h"
+#include "node/admin/maintenance/installed_program.h"
+#include "node/admin/maintenance/restart_lock.h"
+#include "node/common/cluster_health.h"
+#include "node/config/config_reader.h"
+#include "proto/maintenance.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kRestartLockName = "restart";
+// From the check of the cluster until the other nodes see this one draining.
+constexpr uint32_t kDrainLockSeconds = 20;
+// Leadership transfers make a group look leaderless for a moment.
+constexpr absl::Duration kHealthPatience = absl::Seconds(5);
+constexpr std::chrono::milliseconds kMaintenancePoll(50);
+
+absl::StatusOr<std::string> ContentOf(const std::string& path, FileText file) {
+  if (file.problems.empty()) return std::move(file.text);
+  return absl::FailedPreconditionError(file.problems.front().ToString(path));
+}
+
+auto MembershipOf(const NodeSettings& node) {
+  return std::tie(node.node_id, node.data_dir, node.timing.tick, node.timing.heartbeat,
+                  node.timing.election_min);
+}
+
+class MaintenanceService final : public admin::Maintenance::Service {
+ public:
+  explicit MaintenanceService(MaintenanceParts parts) : parts_(std::move(parts)) {}
+
+  grpc::Status RestartLock(grpc::ServerContext* context, const admin::RestartLockRequest* request,
+                           admin::RestartLockResponse* response) override {
+    return Answer(Lock(CallOf(*context), *request, response), response);
+  }
+  grpc::Status RestartCheck(grpc::ServerContext*, const admin::RestartCheckRequest* request,
+                            admin::RestartCheckResponse*) override {
+    return ToGrpc(request->supervisor_only() ? CheckSupervised() : WouldStart(request->version()));
+  }
+  grpc::Status NodeRestart(grpc::ServerContext* context, const admin::NodeRestartRequest* request,
+                           admin::NodeRestartResponse*) override {
+    return ToGrpc(Restart(CallOf(*context), *request));
+  }
+  grpc::Status NodeFiles(grpc::ServerContext* context, const admin::NodeFilesRequest*,
+                         admin::NodeFilesResponse* response) override {
+    return Answer(ReadFiles(CallOf(*context), response), response);
+  }
+
+ private:
+  absl::Status TryLock(const AdminCall& call, const admin::RestartLockRequest& request,
+                       admin::RestartLockResponse* response) {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const RecordRow* const row = records->Find(kLockKind, kRestartLockName);
+    admin::RestartLockState stored;
+    // A damaged record counts as a free lock.
+    if (row != nullptr && !stored.ParseFromString(RecordStore::OpenPart(*row))) stored.Clear();
+    HOLDFAST_ASSIGN_OR_RETURN(*response,
+                              DecideRestartLock(stored, request, call.actor, parts_.clock.Now()));
+    const std::string state = response->lock().SerializeAsString();
+    response->mutable_lock()->clear_token();
+    if (!response->granted()) return absl::OkStatus();
+    return parts_.records.Change({{std::string(kLockKind), std::string(kRestartLockName),
+                                   row == nullptr ? 0 : row->version, false, state, ""}},
+                                 {call.Audited(), "restart lock", "", ""}, call.deadline);
+  }
+
+  absl::Status Lock(const AdminCall& call, const admin::RestartLockRequest& request,
+                    admin::RestartLockResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRestartLockLevel));
+    const absl::Time until = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
+    while (true) {
+      // kAborted: this node has not applied the latest change of the record yet.
+      absl::Status status = TryLock(call, request, response);
+      if (!absl::IsAborted(status) || parts_.clock.Now() >= until) return status;
+      std::this_thread::sleep_for(kMaintenancePoll);
+    }
+  }
+
+  absl::Status HoldLock(const AdminCall& call, const std::string& token) {
+    if (!parts_.level.Speaks(kRestartLockLevel)) return absl::OkStatus();
+    admin::RestartLockRequest request;
+    request.set_token(token);
+    request.set_seconds(kDrainLockSeconds);
+    admin::RestartLockResponse response;
+    HOLDFAST_RETURN_IF_ERROR(Lock(call, request, &response));
+    if (response.granted()) return absl::OkStatus();
+    return MakeStatus(absl::StatusCode::kFailedPrecondition, "{} holds the restart lock",
+                      response.lock().actor());
+  }
+
+  absl::Status WouldStart(const std::string& version) const {
+    HOLDFAST_RETURN_IF_ERROR(CheckSupervised());
+    HOLDFAST_RETURN_IF_ERROR(
+        CheckInstalledProgram(version, parts_.config_file, parts_.level.agreed()));
+    if (parts_.config_file.empty()) return absl::OkStatus();
+    // A file with fields of a later version cannot be compared.
+    const auto next =
+        ReadNodeConfig(ReadConfigFile(parts_.config_file).text, {.check_files = false});
+    if (!next.ok() || MembershipOf(next.settings) == MembershipOf(parts_.settings)) {
+      return absl::OkStatus();
+    }
+    return absl::FailedPreconditionError(
+        "the node file changes node_id, data_dir or a Raft timer, so the node could not rejoin");
+  }
+
+  // A removed node's certificate still administers until it is revoked, as in earlier releases. It
+  // must not obtain a secrets key that was rotated since.
+  absl::Status CheckNotRemoved(const AdminCall& call) const {
+    absl::string_view name = call.actor;
+    uint64_t id = 0;
+    if (!absl::ConsumePrefix(&name, "tls:node_") || !absl::SimpleAtoi(name, &id)) {
+      return absl::OkStatus();
+    }
+    admin::ClusterStatusResponse cluster;
+    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+    if (id >= cluster.next_node_id() ||
+        std::ranges::count(cluster.nodes(), id, &admin::ClusterNode::node_id) > 0) {
+      return absl::OkStatus();
+    }
+    return absl::PermissionDeniedError(format("permission denied: node {} is not a member", id));
+  }
+
+  absl::Status CheckOthers() const {
+    const absl::Duration until = parts_.clock.SinceBoot() + kHealthPatience;
+    while (true) {
+      admin::ClusterStatusResponse cluster;
+      HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+      std::string problem = ClusterProblem(cluster, cluster.node_id());
+      if (problem.empty()) problem = WhyIndispensable(cluster, cluster.node_id());
+      if (problem.empty()) return absl::OkStatus();
+      if (parts_.clock.SinceBoot() >= until) return absl::FailedPreconditionError(problem);
+      std::this_thread::sleep_for(kMaintenancePoll);
+    }
+  }
+
+  absl::Status Drain(const AdminCall& call, uint32_t deadline_seconds) {
+    admin::NodeDrainRequest request;
+    request.set_deadline_seconds(deadline_seconds);
+    admin::NodeDrainResponse left;
+    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Drain(request, call.deadline, &left));
+    if (left.done()) return CheckOthers();  // A node may have failed during the drain.
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "the node was not idle at the deadline (groups led: {}, attempts: {}, "
+                      "sessions: {}); allow more time with --deadline",
+                      left.groups_led(), left.attempts_running(), left.sessions());
+  }
+
+  absl::Status Audit(const AdminCall& call, const std::string& verb, const std::string& reason) {
+    if (!parts_.level.Speaks(kAuditNotesLevel)) return absl::OkStatus();
+    return WriteAudit(parts_.groups, parts_.clock,
+                      {call.Audited(), verb, reason,
+                       format("node {}", parts_.settings.node_id.value()), parts_.clock.Now()},
+                      call.deadline);
+  }
+
+  absl::Status Restart(const AdminCall& call, const admin::NodeRestartRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    if (request.node_id() != parts_.settings.node_id.value()) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument, "this is node {}, not node {}",
+                        parts_.settings.node_id.value(), request.node_id());
+    }
+    HOLDFAST_RETURN_IF_ERROR(WouldStart(request.version()));
+    HOLDFAST_RETURN_IF_ERROR(HoldLock(call, request.token()));
+    HOLDFAST_RETURN_IF_ERROR(CheckOthers());
+    absl::Status status = Drain(call, request.deadline_seconds());
+    // Its commit also shows that the cluster still has a quorum.
+    if (status.ok()) status = Audit(call, "node restart", request.reason());
+    if (!status.ok()) {
+      (void)parts_.cluster.Undrain();  // Fails only if the node is stopping anyway.
+      return status;
+    }
+    Log(LogLevel::kInfo, "restart_requested", {{"actor", call.actor}});
+    parts_.restart();
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadFiles(const AdminCall& call, admin::NodeFilesResponse* files) {
+    const std::string& config = parts_.config_file;
+    if (config.empty()) return absl::FailedPreconditionError("this node has no node file");
+    HOLDFAST_RETURN_IF_ERROR(CheckNotRemoved(call));
+    HOLDFAST_RETURN_IF_ERROR(Audit(call, "node files", ""));
+    HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_node_file(),
+                              ContentOf(config, ReadConfigFile(config)));
+    std::error_code error;
+    files->set_directory(std::filesystem::absolute(config, error).parent_path().lexically_normal());
+    const std::string& key = parts_.settings.secrets_key_file;
+    if (std::filesystem::exists(key, error)) {
+      HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_secrets_key(), ContentOf(key, ReadWholeFile(key)));
+    }
+    const std::optional<AdminTcpSettings>& tcp = parts_.settings.admin.tcp;
+    if (!tcp || tcp->admin_authority_file.empty()) return absl::OkStatus();
+    const std::string& authority = tcp->admin_authority_file;
+    HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_admin_authority(),
+                              ContentOf(authority, ReadWholeFile(authority)));
+    return absl::OkStatus();
+  }
+
+  const MaintenanceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts) {
+  return std::make_unique<MaintenanceService>(std::move(parts));
+}
+
+}  // namespace holdfast::node

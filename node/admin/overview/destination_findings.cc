@@ -1,0 +1,308 @@
+#include "node/admin/overview/destination_findings.h"
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "base/text.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/explain/known_answers.h"
+#include "node/admin/overview/overview_text.h"
+#include "smtp/protocol/reply_meaning.h"
+
+namespace holdfast::node {
+namespace {
+
+// This many recipients matter on a relay of any size.
+constexpr uint64_t kMany = 10;
+constexpr absl::Duration kLong = absl::Minutes(15);
+// Greylisting has ended by then, also with long retry intervals.
+constexpr absl::Duration kVeryLong = absl::Hours(1);
+constexpr size_t kConcernsMax = 10;
+
+// kNextHop: the concern about its next hop covers it.
+enum class Trouble { kNone, kStuck, kSlow, kRefuses, kNextHop };
+
+struct DestinationVerdict {
+  Trouble trouble = Trouble::kNone;
+  admin::Mood mood = admin::WELL;
+};
+
+// A next hop that fails for several destinations.
+struct Outage {
+  const Deferral* cause = nullptr;  // The last deferral there.
+  absl::Time last_final = absl::InfinitePast();
+  uint64_t destinations = 0;
+  uint64_t failed = 0;  // Destinations that were attempted; the others wait for the backoff.
+  uint64_t recipients = 0;
+  absl::Time oldest = absl::InfiniteFuture();
+
+  bool unreachable() const { return cause->kind == Deferral::Kind::kUnreachable; }
+  admin::Mood mood() const { return recipients >= kMany ? admin::TROUBLE : admin::ATTENTION; }
+};
+using Outages = std::map<std::string_view, Outage>;
+
+// Fewer recipients than this do not matter on this relay.
+uint64_t FewOf(const std::vector<DestinationFacts>& all) {
+  uint64_t handled = 0;
+  for (const DestinationFacts& one : all) {
+    handled += uint64_t{one.hour.delivered} + one.hour.deferred + one.hour.bounced;
+  }
+  return std::clamp<uint64_t>(handled / 100, 1, kMany);
+}
+
+bool IsGreylisting(const Deferral& deferral) {
+  return !deferral.text.empty() &&
+         smtp::LookUpStoredReply(deferral.text).cause == smtp::ReplyCause::kGreylisting;
+}
+
+bool AwaitsDelivery(const DestinationFacts& one, absl::Time now) {
+  return one.waiting > 0 && !one.all_held && one.paused_until <= now;
+}
+
+bool IsPartOf(const Outage& outage, const DestinationFacts& one, absl::Time now) {
+  if (outage.cause == nullptr || !AwaitsDelivery(one, now) || one.login_refused) return false;
+  if (one.primary_is_down) return false;
+  return outage.unreachable() || one.deferral.text.empty() ||
+         one.deferral.text == outage.cause->text;
+}
+
+Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl::Time now) {
+  Outages outages;
+  for (const DestinationFacts& one : all) {
+    if (one.next_hop.empty()) continue;
+    Outage& outage = outages[one.next_hop];
+    outage.last_final = std::max(outage.last_final, one.last_final);
+    if (one.deferral.text.empty()) continue;
+    if (outage.cause == nullptr || one.deferral.at > outage.cause->at) outage.cause = &one.deferral;
+  }
+  for (const DestinationFacts& one : all) {
+    const auto found = outages.find(one.next_hop);
+    if (found == outages.end() || !IsPartOf(found->second, one, now)) continue;
+    Outage& outage = found->second;
+    ++outage.destinations;
+    outage.failed += !one.deferral.text.empty();
+    outage.recipients += one.waiting;
+    outage.oldest = std::min(outage.oldest, one.oldest);
+  }
+  std::erase_if(outages, [few](const auto& entry) {
+    const Outage& outage = entry.second;
+    if (outage.destinations < 2 || outage.cause->at <= outage.last_final) return true;
+    if (outage.unreachable()) return outage.recipients < few;
+    return outage.failed < 2 || outage.recipients < kMany || IsGreylisting(*outage.cause);
+  });
+  return outages;
+}
+
+DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time now) {
+  // Pauses, primaries and refused logins have concerns of their own.
+  if (one.paused_until > now || one.primary_is_down) return {Trouble::kNone, admin::ATTENTION};
+  const bool waits = AwaitsDelivery(one, now);
+  if (waits && one.login_refused) return {Trouble::kNone, admin::TROUBLE};
+  const MailCounts& hour = one.hour;
+  const absl::Duration age = now - std::min(one.oldest, now);
+  // After a restart only the age may be known.
+  const bool failed =
+      !one.deferral.text.empty() || hour.deferred > 0 || !one.held_up.empty() || age >= kLong;
+  if (waits && failed && hour.delivered == 0 &&
+      (age >= kVeryLong || !IsGreylisting(one.deferral))) {
+    const bool many = one.waiting >= kMany;
+    if (many && age >= kLong) return {Trouble::kStuck, admin::TROUBLE};
+    if (many || (age >= kLong && one.waiting >= few)) return {Trouble::kStuck, admin::ATTENTION};
+  }
+  if (hour.bounced >= kMany && hour.bounced > hour.delivered / 4) {
+    return {Trouble::kRefuses, hour.delivered == 0 ? admin::TROUBLE : admin::ATTENTION};
+  }
+  // More than an hour's mail is queued.
+  if (waits && age >= kVeryLong && one.waiting >= kMany && one.waiting > hour.delivered) {
+    return {Trouble::kSlow, admin::ATTENTION};
+  }
+  // A host that gives no reply is not healthy, however little mail waits for it.
+  if (waits && one.deferral.kind != Deferral::Kind::kReply && one.deferral.at > one.last_final) {
+    return {one.waiting >= kMany ? Trouble::kStuck : Trouble::kNone, admin::ATTENTION};
+  }
+  return {};
+}
+
+struct Judged {
+  const DestinationFacts* facts;
+  DestinationVerdict verdict;
+  const Outage* outage = nullptr;  // With Trouble::kNextHop.
+
+  bool has_concern() const { return verdict.trouble != Trouble::kNone && outage == nullptr; }
+  bool operator<(const Judged& other) const {
+    const auto weight = [](const Judged& one) {
+      const MailCounts& hour = one.facts->hour;
+      return std::tuple(one.verdict.mood, one.has_concern(), one.facts->waiting, hour.bounced,
+                        hour.deferred, hour.delivered);
+    };
+    const auto own = weight(*this);
+    const auto others = weight(other);
+    return own == others ? facts->name < other.facts->name : own > others;
+  }
+};
+
+// Only the first `sorted` are in order; there may be very many.
+std::vector<Judged> JudgeAll(const std::vector<DestinationFacts>& all, const Outages& outages,
+                             absl::Time now, size_t sorted) {
+  const uint64_t few = FewOf(all);
+  std::vector<Judged> judged;
+  judged.reserve(all.size());
+  for (const DestinationFacts& one : all) {
+    const auto found = outages.find(one.next_hop);
+    if (found != outages.end() && IsPartOf(found->second, one, now)) {
+      judged.push_back({&one, {Trouble::kNextHop, found->second.mood()}, &found->second});
+    } else {
+      judged.push_back({&one, Judge(one, few, now)});
+    }
+  }
+  const auto end = judged.begin() + static_cast<ptrdiff_t>(std::min(sorted, judged.size()));
+  std::partial_sort(judged.begin(), end, judged.end());
+  return judged;
+}
+
+// A deferral explains queued mail, and a bounce explains bounces.
+const std::string& CauseOf(const Judged& one) {
+  const DestinationFacts& facts = *one.facts;
+  if (one.outage != nullptr) return one.outage->cause->text;
+  if (one.verdict.trouble == Trouble::kRefuses) return facts.bounce;
+  if (facts.waiting == 0) return facts.bounce.empty() ? facts.deferral.text : facts.bounce;
+  return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
+}
+
+std::string AdviceFor(const std::string& reply) {
+  const KnownAnswer* const known = MeaningOf(reply);
+  if (known == nullptr) return "";
+  if (smtp::LookUpStoredReply(reply).cause == smtp::ReplyCause::kGreylisting) {
+    return "Greylisting normally ends within minutes. Contact the destination's postmaster.";
+  }
+  if (known->meaning.empty()) return Sentence(known->advice);
+  return format("{} {}", Sentence(known->meaning), Sentence(known->advice));
+}
+
+std::string WhatIsWrong(const Judged& one, absl::Time now) {
+  const DestinationFacts& facts = *one.facts;
+  std::string text = FormatQueued(facts.waiting);
+  if (one.verdict.trouble == Trouble::kRefuses) {
+    text = format("{} of {} bounced in the last hour", facts.hour.bounced,
+                  FormatCount(uint64_t{facts.hour.bounced} + facts.hour.delivered, "recipient"));
+  } else if (facts.oldest <= now) {
+    text += format(", the oldest for {}", FormatAge(now - facts.oldest));
+  }
+  const std::string& cause = CauseOf(one);
+  return cause.empty() ? text : format("{}: {}", text, cause);
+}
+
+void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewResponse* response) {
+  admin::Concern& concern = *response->add_concerns();
+  concern.set_mood(one.verdict.mood);
+  concern.set_subject(one.facts->name);
+  concern.set_text(WhatIsWrong(one, now));
+  concern.set_advice(AdviceFor(CauseOf(one)));
+  concern.set_command(format("holdfast explain {}", one.facts->name));
+  const bool waits = one.verdict.trouble != Trouble::kRefuses && one.facts->oldest <= now;
+  if (waits) SetTimestamp(one.facts->oldest, concern.mutable_since());
+}
+
+void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Time now,
+                      admin::OverviewResponse* response) {
+  admin::Concern& concern = *response->add_concerns();
+  concern.set_mood(outage.mood());
+  concern.set_subject(std::string(next_hop));
+  concern.set_text(format("next hop {}: {} in {}: {}",
+                          outage.unreachable() ? "is unreachable" : "defers mail",
+                          FormatCount(outage.recipients, "recipient"),
+                          FormatCount(outage.destinations, "domain"), outage.cause->text));
+  concern.set_advice(outage.unreachable()
+                         ? "Check the host and the network path to it. Mail is retried "
+                           "automatically; to retry at once:"
+                         : AdviceFor(outage.cause->text));
+  const bool needs_quotes = next_hop.starts_with('[');
+  concern.set_command(format("holdfast queue {0} --next-hop {1}{2}{1}",
+                             outage.unreachable() ? "retry" : "list", needs_quotes ? "'" : "",
+                             next_hop));
+  if (outage.oldest <= now) SetTimestamp(outage.oldest, concern.mutable_since());
+}
+
+void AddConcerns(const std::vector<Judged>& all, const Outages& outages, absl::Time now,
+                 admin::OverviewResponse* response) {
+  std::vector<const Outages::value_type*> largest;
+  for (const auto& outage : outages) largest.push_back(&outage);
+  std::stable_sort(largest.begin(), largest.end(), [](const auto* one, const auto* other) {
+    return one->second.recipients > other->second.recipients;
+  });
+  size_t added = 0;
+  uint64_t more = 0;
+  uint64_t more_waiting = 0;
+  for (const auto* const outage : largest) {
+    if (added++ < kConcernsMax) {
+      AddOutageConcern(outage->first, outage->second, now, response);
+    } else {
+      more += outage->second.destinations;
+      more_waiting += outage->second.recipients;
+    }
+  }
+  for (const Judged& one : all) {
+    if (!one.has_concern()) continue;
+    if (added++ < kConcernsMax) {
+      AddDestinationConcern(one, now, response);
+    } else {
+      ++more;
+      more_waiting += one.facts->waiting;
+    }
+  }
+  if (more == 0) return;
+  admin::Concern& concern = *response->add_concerns();
+  concern.set_mood(admin::ATTENTION);
+  concern.set_subject(FormatCount(more, "more destination"));
+  concern.set_text(FormatQueued(more_waiting));
+  concern.set_command("holdfast queue summary");
+}
+
+void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
+  const DestinationFacts& facts = *one.facts;
+  look->set_destination(facts.name);
+  look->set_mood(one.verdict.mood);
+  look->set_waiting(facts.waiting);
+  if (facts.waiting > 0 && facts.oldest <= now) {
+    SetTimestamp(facts.oldest, look->mutable_oldest());
+  }
+  look->set_delivered(facts.hour.delivered);
+  look->set_deferred(facts.hour.deferred);
+  look->set_bounced(facts.hour.bounced);
+  look->set_last_answer(CauseOf(one));
+  if (const KnownAnswer* const known = MeaningOf(CauseOf(one))) {
+    look->set_meaning(std::string(known->meaning));
+  }
+  if (facts.paused_until <= now) return;
+  SetTimestamp(facts.paused_until, look->mutable_paused_until());
+  look->set_pause_reason(facts.pause_reason);
+}
+
+}  // namespace
+
+std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
+                                      size_t max) {
+  std::vector<size_t> indexes;
+  for (const Judged& one : JudgeAll(all, {}, now, max)) {
+    if (indexes.size() == max) break;
+    indexes.push_back(static_cast<size_t>(one.facts - all.data()));
+  }
+  return indexes;
+}
+
+void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
+                           size_t destinations_max, admin::OverviewResponse* response) {
+  const Outages outages = FindOutages(all, FewOf(all), now);
+  const std::vector<Judged> judged =
+      JudgeAll(all, outages, now, std::max(destinations_max, kConcernsMax));
+  AddConcerns(judged, outages, now, response);
+  for (const Judged& one : judged) {
+    if (static_cast<size_t>(response->destinations_size()) >= destinations_max) return;
+    Fill(one, now, response->add_destinations());
+  }
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,45 @@
+// node/admin/overview/destination_findings.h
+// Decides which destinations and next hops need attention. Greylisting does not, nor does one dead
+// domain among thousands that work; on a relay with ten messages a day, one stuck message does.
+// A failing next hop is reported once, instead of each destination behind it.
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "node/admin/core/deferral.h"
+#include "node/admin/overview/rolling_counts.h"
+#include "proto/overview.pb.h"
+
+namespace holdfast::node {
+
+struct DestinationFacts {
+  std::string name;
+  uint64_t waiting = 0;                          // Queued recipients.
+  bool all_held = false;                         // Operators hold all of them.
+  absl::Time oldest = absl::InfiniteFuture();    // Ignores held messages.
+  MailCounts hour;                               // Within the last hour.
+  Deferral deferral;                             // The last one.
+  std::string bounce;                            // The most common reply of the hour's bounces.
+  absl::Time last_final = absl::InfinitePast();  // The last delivery or rejection.
+  std::string next_hop;                          // See NextHopName(); may be empty.
+  std::string held_up;                           // See WaitText::waits_for.
+  bool login_refused = false;                    // `held_up` says why; reported separately.
+  bool primary_is_down = false;                  // Of a hosted domain; reported separately.
+  absl::Time paused_until = absl::InfinitePast();
+  std::string pause_reason;
+};
+
+// Adds the concerns, and at most `destinations_max` destinations, those with problems first.
+void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
+                           size_t destinations_max, admin::OverviewResponse* response);
+
+// Indexes in `all` of the destinations that would be listed first.
+std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
+                                      size_t max);
+
+}  // namespace holdfast::node

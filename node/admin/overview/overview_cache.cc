@@ -1,0 +1,207 @@
+#include "node/admin/overview/overview_cache.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/log.h"
+#include "node/admin/core/admin_views.h"
+#include "node/http/monitor/admin_json.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kDestinationsDefault = 20;
+constexpr absl::Duration kViewFor = absl::Seconds(1);
+// A view stays valid for this multiple of the time that it took to make, which bounds CPU use.
+constexpr int kViewForFactor = 20;
+constexpr absl::Duration kViewForMax = absl::Minutes(1);
+// The dashboard polls, so views are made in advance for this long after a request.
+constexpr absl::Duration kAsksAgainWithin = absl::Seconds(15);
+// An older view is not served.
+constexpr absl::Duration kTooOld = absl::Seconds(10);
+// The same for metrics, which are scraped continuously.
+constexpr absl::Duration kSamplesFor = absl::Seconds(10);
+constexpr int kSamplesForFactor = 50;
+constexpr absl::Duration kSamplesForMax = absl::Minutes(5);
+// Destinations that get their own counters because of their traffic in the last hour.
+constexpr size_t kBusyMax = 50;
+constexpr absl::Duration kSaveInterval = absl::Minutes(1);
+constexpr absl::Duration kLookInterval = absl::Milliseconds(500);
+
+void Shorten(uint32_t destinations_max, admin::OverviewResponse* response) {
+  auto& all = *response->mutable_destinations();
+  const auto left = static_cast<int>(destinations_max);
+  if (all.size() > left) all.DeleteSubrange(left, all.size() - left);
+}
+
+}  // namespace
+
+OverviewCache::OverviewCache(const Parts& parts)
+    : parts_(parts),
+      clock_(parts.maker.clock),
+      maker_(parts.maker),
+      view_for_(kViewFor),
+      samples_for_(kSamplesFor),
+      thread_([this] { Run(); }) {
+  pthread_setname_np(thread_.native_handle(), "hf-overview");
+}
+
+OverviewCache::~OverviewCache() { Stop(); }
+
+void OverviewCache::Stop() {
+  {
+    MutexLock lock(mutex_);
+    stopping_ = true;
+    changed_.NotifyAll();
+  }
+  if (thread_.joinable()) thread_.join();
+}
+
+bool OverviewCache::IsDue(absl::Duration now) const {
+  const bool is_old = view_ == nullptr || now - view_->taken >= view_for_;
+  return is_old && (wanted_ || now - asked_ < kAsksAgainWithin);
+}
+
+bool OverviewCache::SamplesAreDue(absl::Duration now) const {
+  return now - scraped_ < kScrapesAgainWithin && now - sampled_ >= samples_for_;
+}
+
+OverviewCache::Due OverviewCache::Await(absl::Duration until) {
+  MutexLock lock(mutex_);
+  const absl::Duration now = clock_.SinceBoot();
+  if (now - asked_ < kAsksAgainWithin) until = now;
+  if (now - scraped_ < kScrapesAgainWithin) until = std::min(until, sampled_ + samples_for_);
+  const absl::Duration wait = std::max(until - now, kLookInterval);
+  if (!stopping_ && !IsDue(now) && !SamplesAreDue(now)) {
+    changed_.WaitFor(mutex_, absl::ToChronoMilliseconds(wait));
+  }
+  const absl::Duration then = clock_.SinceBoot();
+  return {IsDue(then), SamplesAreDue(then), stopping_};
+}
+
+void OverviewCache::Run() {
+  absl::Duration next_save = clock_.SinceBoot() + kSaveInterval;
+  // The first sample is repeated until it has every node, for at most one interval.
+  bool sampled_all = maker_.NoteTraffic();
+  parts_.figures.Recall(parts_.history);
+  while (true) {
+    const Due due = Await(sampled_all ? next_save : clock_.SinceBoot());
+    if (due.stop) return;
+    if (!sampled_all) sampled_all = maker_.NoteTraffic();
+    if (due.view || due.samples) Make(due);
+    if (clock_.SinceBoot() < next_save) continue;
+    next_save = clock_.SinceBoot() + kSaveInterval;
+    sampled_all = true;
+    maker_.NoteTraffic();
+    CountApart(nullptr);
+    parts_.figures.Save();
+  }
+}
+
+void OverviewCache::Make(const Due& due) {
+  const absl::Duration begun = clock_.SinceBoot();
+  const absl::StatusOr<QueueByDestination> queue = maker_.SummarizeQueue();
+  std::shared_ptr<const QueueSamples> samples;
+  if (due.samples && queue.ok()) {
+    CountApart(&*queue);
+    samples = std::make_shared<const QueueSamples>(MakeSamples(*queue));
+  }
+  std::shared_ptr<const View> view = due.view ? MakeView(queue) : nullptr;
+  const absl::Duration cost = clock_.SinceBoot() - begun;
+  MutexLock lock(mutex_);
+  if (due.samples) {
+    samples_ = std::move(samples);
+    sampled_ = begun;
+    samples_for_ = std::clamp(cost * kSamplesForFactor, kSamplesFor, kSamplesForMax);
+  }
+  if (view == nullptr) return;
+  view_ = std::move(view);
+  view_for_ = std::clamp(cost * kViewForFactor, kViewFor, kViewForMax);
+  wanted_ = false;
+  changed_.NotifyAll();
+}
+
+void OverviewCache::CountApart(const QueueByDestination* queue) {
+  std::vector<std::string> large;
+  if (queue != nullptr) large = LargestOf(*queue, QueueSamples::kDestinationsMax);
+  const std::vector<std::string> busy = parts_.figures.Ask(
+      [now = clock_.Now()](const MailFigures& one) { return one.Busiest(kBusyMax, now); });
+  large.insert(large.end(), busy.begin(), busy.end());
+  parts_.figures.CountApart(large);
+}
+
+QueueSamples OverviewCache::MakeSamples(const QueueByDestination& queue) const {
+  std::unordered_map<std::string, std::string> hosts;
+  for (DestinationFigures& one : parts_.figures.Ask(
+           [now = clock_.Now()](const MailFigures& all) { return all.Destinations(now); })) {
+    if (!one.host.empty()) hosts.emplace(std::move(one.destination), std::move(one.host));
+  }
+  return SamplesOf(queue, hosts);
+}
+
+std::shared_ptr<const OverviewCache::View> OverviewCache::MakeView(
+    const absl::StatusOr<QueueByDestination>& queue) {
+  auto view = std::make_shared<View>();
+  view->taken = clock_.SinceBoot();
+  using Made = absl::StatusOr<admin::OverviewResponse>;
+  Made made = queue.ok() ? maker_.Make(*queue) : Made(queue.status());
+  view->status = made.status();
+  if (!made.ok()) {
+    Log(LogLevel::kWarn, "no_overview", {{"reason", Message(made.status())}});
+    return view;
+  }
+  view->response = *std::move(made);
+  if (parts_.add_mailings) parts_.add_mailings(&view->response);
+  admin::OverviewResponse shown = view->response;
+  Shorten(kDestinationsDefault, &shown);
+  view->json = AdminJson(shown);
+  return view;
+}
+
+absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destinations_max,
+                                                            absl::Duration timeout) {
+  const absl::Duration asked = clock_.SinceBoot();
+  std::shared_ptr<const View> view;
+  {
+    MutexLock lock(mutex_);
+    while (!stopping_ && (view_ == nullptr || asked - view_->taken > view_for_)) {
+      // Notify only once, or waiting callers would wake each other forever.
+      if (!std::exchange(wanted_, true)) changed_.NotifyAll();
+      const absl::Duration left = asked + timeout - clock_.SinceBoot();
+      if (left <= absl::ZeroDuration()) break;
+      changed_.WaitFor(mutex_, absl::ToChronoMilliseconds(left) + std::chrono::milliseconds(1));
+    }
+    view = view_;
+  }
+  if (view == nullptr || asked - view->taken > kViewForMax) {
+    return absl::DeadlineExceededError("the node is busy or shutting down; try again");
+  }
+  HOLDFAST_RETURN_IF_ERROR(view->status);
+  admin::OverviewResponse response = view->response;
+  Shorten(destinations_max == 0 ? kDestinationsDefault : destinations_max, &response);
+  return response;
+}
+
+std::string OverviewCache::NothingYet() const {
+  admin::OverviewResponse response;
+  SetTimestamp(clock_.Now(), response.mutable_at());
+  response.set_headline("The queue is being read.");
+  return AdminJson(response);
+}
+
+std::string OverviewCache::Json() {
+  const absl::Duration now = clock_.SinceBoot();
+  std::shared_ptr<const View> view;
+  {
+    MutexLock lock(mutex_);
+    asked_ = now;
+    if (IsDue(now)) changed_.NotifyAll();
+    if (view_ != nullptr && now - view_->taken <= std::max(view_for_ * 2, kTooOld)) view = view_;
+  }
+  return view == nullptr || view->json.empty() ? NothingYet() : view->json;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,162 @@
+#include "node/admin/services/api_key_service.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/inbound/api/api_keys.h"
+#include "node/security/auth/users.h"
+#include "proto/users.grpc.pb.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kApiKeysLevel = 3;
+constexpr size_t kKeyCommentBytesMax = 256;
+
+absl::StatusOr<record::User> OwnerOfKeys(const RecordSnapshot& records, const std::string& text) {
+  std::optional<record::User> user = FindUser(records, UserName(text));
+  if (user) return *std::move(user);
+  return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
+                    smtp::Printable(text, 128));
+}
+
+absl::StatusOr<std::set<std::string>> ScopesOf(const admin::ApiKeyAddRequest& request) {
+  std::set<std::string> scopes;
+  for (const std::string& text : request.scopes()) {
+    const std::string scope = smtp::ToLowerAscii(Trimmed(text));
+    if (!IsScopeName(scope)) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "unknown scope `{}`: expected send, events or suppressions",
+                        smtp::Printable(text, 64));
+    }
+    scopes.insert(scope);
+  }
+  if (scopes.empty()) scopes.emplace(ScopeName(ApiScope::kSend));
+  return scopes;
+}
+
+class ApiKeyService final : public admin::ApiKeys::Service {
+ public:
+  explicit ApiKeyService(const ApiKeyServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status ApiKeyAdd(grpc::ServerContext* context, const admin::ApiKeyAddRequest* request,
+                         admin::ApiKeyAddResponse* response) override {
+    return Answer(Add(CallOf(*context), *request, response), response);
+  }
+  grpc::Status ApiKeyList(grpc::ServerContext*, const admin::ApiKeyListRequest* request,
+                          admin::ApiKeyListResponse* response) override {
+    return Answer(List(*request, response), response);
+  }
+  grpc::Status ApiKeyRemove(grpc::ServerContext* context, const admin::ApiKeyRemoveRequest* request,
+                            admin::ApiKeyRemoveResponse*) override {
+    return ToGrpc(Remove(CallOf(*context), *request));
+  }
+
+ private:
+  absl::Status Add(const AdminCall& call, const admin::ApiKeyAddRequest& request,
+                   admin::ApiKeyAddResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kApiKeysLevel));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::string& comment = request.comment();
+    if (comment.size() > kKeyCommentBytesMax || !CheckReason(comment, /*required=*/false).ok()) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "a comment must be one line of at most {} bytes", kKeyCommentBytesMax);
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(const std::set<std::string> scopes, ScopesOf(request));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    HOLDFAST_ASSIGN_OR_RETURN(const record::User user, OwnerOfKeys(*records, request.user()));
+    const std::string name = UserName(request.user());
+    if (ApiKeyRemovals(*records, name).size() >= kApiKeysPerUserMax) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "user `{}` has {} keys, which is the limit; remove one first", name,
+                        kApiKeysPerUserMax);
+    }
+    const NewApiKey made = GenerateApiKey();
+    record::ApiKey key;
+    key.set_user(name);
+    key.set_user_added_us(user.added_us());
+    key.set_sha256(made.sha256);
+    for (const std::string& scope : scopes) key.add_scopes(scope);
+    key.set_comment(comment);
+    key.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
+    const RecordEdit edit{std::string(kApiKeyKind), made.id, 0, false, key.SerializeAsString(), ""};
+    HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
+        {edit}, {call.Audited(), "user key add", request.reason(), format("{} {}", name, made.id)},
+        call.deadline));
+    response->set_id(made.id);
+    response->set_key(made.key);
+    return absl::OkStatus();
+  }
+
+  absl::Status List(const admin::ApiKeyListRequest& request,
+                    admin::ApiKeyListResponse* response) const {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::string& user = request.user();
+    if (!user.empty()) HOLDFAST_RETURN_IF_ERROR(OwnerOfKeys(*records, user).status());
+    for (const RecordRow& row : records->All(kApiKeyKind)) {
+      const record::ApiKey key = ApiKeyOf(row);
+      if (!user.empty() && key.user() != UserName(user)) continue;
+      admin::ApiKey& shown = *response->add_keys();
+      shown.set_id(row.name);
+      shown.set_user(key.user());
+      *shown.mutable_scopes() = key.scopes();
+      shown.set_comment(key.comment());
+      SetTimestamp(absl::FromUnixMicros(key.added_us()), shown.mutable_added());
+      shown.set_actor(RecordStore::AuthorOf(row).actor);
+    }
+    const auto order = [](const admin::ApiKey* key) {
+      return std::make_tuple(std::string_view(key->user()), key->added().seconds(),
+                             key->added().nanos());
+    };
+    auto& keys = *response->mutable_keys();
+    std::sort(
+        keys.pointer_begin(), keys.pointer_end(),
+        [&order](const admin::ApiKey* a, const admin::ApiKey* b) { return order(a) < order(b); });
+    return absl::OkStatus();
+  }
+
+  absl::Status Remove(const AdminCall& call, const admin::ApiKeyRemoveRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::string name = UserName(request.user());
+    for (const RecordEdit& edit : ApiKeyRemovals(*parts_.records.Current(), name)) {
+      if (edit.name != request.id()) continue;
+      return parts_.records.Change(
+          {edit},
+          {call.Audited(), "user key remove", request.reason(), format("{} {}", name, edit.name)},
+          call.deadline);
+    }
+    // The id is not repeated, because it may be a whole key.
+    return MakeStatus(absl::StatusCode::kNotFound,
+                      "user `{}` has no key with this id; see `holdfast user key list`",
+                      smtp::Printable(request.user(), 128));
+  }
+
+  const ApiKeyServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeApiKeyService(const ApiKeyServiceParts& parts) {
+  return std::make_unique<ApiKeyService>(parts);
+}
+
+std::vector<RecordEdit> ApiKeyRemovals(const RecordSnapshot& records, std::string_view user) {
+  std::vector<RecordEdit> edits;
+  for (const RecordRow& row : records.All(kApiKeyKind)) {
+    if (ApiKeyOf(row).user() != user) continue;
+    edits.push_back({row.kind, row.name, row.version, /*remove=*/true, "", ""});
+  }
+  return edits;
+}
+
+}  // namespace holdfast::node

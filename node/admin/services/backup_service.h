@@ -1,0 +1,45 @@
+// node/admin/services/backup_service.h
+// The admin service that backs up and restores policy, users, keys, secrets and tables
+// (proto/backup.proto). restore_plan.h and table_backup.h define the changes.
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
+// Errors:   an interrupted restore can be repeated on any node, and continues where it stopped.
+// Limits:   one restore at a time, of at most 256 MiB plus the tables, which are streamed.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "node/admin/core/node_backend.h"
+#include "node/inbound/health/node_health.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/control/records.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/records/secret_keys.h"
+#include "node/replication/tables/table_store.h"
+#include "node/runtime/cluster/control_machine.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct BackupServiceParts {
+  NodeBackend& backend;
+  const ControlMachine& control;
+  const PolicyHolder& policy;
+  const RecordHolder& records;
+  SecretKeys& keys;
+  Groups& groups;
+  const FeatureLevel& level;
+  const NodeHealth& health;
+  const Clock& clock;
+  FreshRows fresh;
+  TableStore& tables;
+};
+
+std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);
+
+}  // namespace holdfast::node

@@ -1,0 +1,79 @@
+#include "node/admin/services/block_service.h"
+
+#include <optional>
+#include <string>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/config/network_hint.h"
+#include "node/security/auth/users.h"
+#include "proto/users.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+class BlockService final : public admin::LoginBlocks::Service {
+ public:
+  explicit BlockService(const BlockServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status BlockList(grpc::ServerContext*, const admin::BlockListRequest*,
+                         admin::BlockListResponse* response) override {
+    List(response);
+    return Answer(absl::OkStatus(), response);
+  }
+  grpc::Status BlockClear(grpc::ServerContext* context, const admin::BlockClearRequest* request,
+                          admin::BlockClearResponse* response) override {
+    return Answer(Clear(CallOf(*context), *request, response), response);
+  }
+
+ private:
+  void List(admin::BlockListResponse* response) const {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    for (const AuthThrottle::Block& block : parts_.guard.Blocks(parts_.clock.Now())) {
+      const RecordRow* const user = records->Find(kUserKind, block.user);
+      // A new password lifts the block.
+      if (user != nullptr && user->version != block.version) continue;
+      admin::LoginBlock& shown = *response->add_blocks();
+      shown.set_network(block.network);
+      if (!block.user.empty()) shown.set_user(user == nullptr ? "" : block.user);
+      shown.set_failures(block.failures);
+      SetTimestamp(block.failed, shown.mutable_last_failure());
+      SetTimestamp(block.until, shown.mutable_until());
+    }
+  }
+
+  absl::Status Clear(const AdminCall& call, const admin::BlockClearRequest& request,
+                     admin::BlockClearResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    std::optional<Network> network;
+    if (!request.network().empty()) {
+      network = Network::Parse(request.network());
+      if (!network) {
+        return MakeStatus(
+            absl::StatusCode::kInvalidArgument,
+            "invalid network `{}`: expected 192.0.2.1, 192.0.2.0/24 or 2001:db8::/64{}",
+            std::string_view(request.network()).substr(0, 100), NetworkHint(request.network()));
+      }
+    }
+    response->set_cleared(static_cast<uint32_t>(parts_.guard.Clear(network, parts_.clock.Now())));
+    Log(LogLevel::kInfo, "login_blocks_cleared",
+        {{"network", network ? network->ToString() : "all"},
+         {"blocks", response->cleared()},
+         {"actor", call.actor},
+         {"reason", request.reason()}});
+    return absl::OkStatus();
+  }
+
+  const BlockServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeBlockService(const BlockServiceParts& parts) {
+  return std::make_unique<BlockService>(parts);
+}
+
+}  // namespace holdfast::node

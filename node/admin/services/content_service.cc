@@ -1,0 +1,72 @@
+#include "node/admin/services/content_service.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/audit_note.h"
+#include "proto/looks.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+// Far below the admin socket's message limit.
+constexpr size_t kPieceBytes = 256 << 10;
+
+class ContentService final : public admin::Looks::Service {
+ public:
+  explicit ContentService(const ContentServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status QueueCat(grpc::ServerContext* context, const admin::QueueCatRequest* request,
+                        grpc::ServerWriter<admin::QueueCatPart>* writer) override {
+    return ToGrpc(Cat(CallOf(*context), *request, *writer));
+  }
+
+ private:
+  absl::Status Cat(const AdminCall& call, admin::QueueCatRequest request,
+                   grpc::ServerWriter<admin::QueueCatPart>& writer) const {
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kAuditNotesLevel));
+    HOLDFAST_RETURN_IF_ERROR(CheckQueueId(request.mutable_queue_id()));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    std::vector<LateGroup> late;
+    HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
+                              parts_.backend.FindFresh(call, request.queue_id(), &late));
+    const AuditNote note{call.Audited(), "queue cat", request.reason(),
+                         format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
+                         parts_.clock.Now()};
+    HOLDFAST_RETURN_IF_ERROR(
+        Annotate(WriteAudit(parts_.groups, parts_.clock, note, call.deadline),
+                 "the message is not shown, because the audit log cannot be written"));
+    admin::QueueCatPart part;
+    part.set_queue_id(request.queue_id());
+    HOLDFAST_ASSIGN_OR_RETURN(const uint64_t size, parts_.mail.Size(found, call.deadline));
+    part.set_message_bytes(size);
+    bool heard = writer.Write(part);
+    const auto send = [&](std::string_view bytes) {
+      for (part.Clear(); !bytes.empty() && heard; bytes.remove_prefix(part.content().size())) {
+        part.set_content(std::string(bytes.substr(0, kPieceBytes)));
+        heard = writer.Write(part);
+      }
+      return heard;
+    };
+    if (request.body()) return parts_.mail.Read(found, call.deadline, send);
+    std::string header;
+    HOLDFAST_RETURN_IF_ERROR(parts_.mail.ReadHeader(found, call.deadline, &header));
+    (void)send(header);
+    return absl::OkStatus();
+  }
+
+  const ContentServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeContentService(const ContentServiceParts& parts) {
+  return std::make_unique<ContentService>(parts);
+}
+
+}  // namespace holdfast::node

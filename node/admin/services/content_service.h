@@ -1,0 +1,31 @@
+// node/admin/services/content_service.h
+// The admin service that shows message content (proto/looks.proto). A request that cannot be
+// recorded in the audit log is refused.
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "node/admin/core/node_backend.h"
+#include "node/admin/services/stored_mail.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/groups/groups.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct ContentServiceParts {
+  const NodeBackend& backend;
+  StoredMail mail;
+  Groups& groups;
+  const FeatureLevel& level;
+  const Clock& clock;
+};
+
+std::unique_ptr<grpc::Service> MakeContentService(const ContentServiceParts& parts);
+
+}  // namespace holdfast::node

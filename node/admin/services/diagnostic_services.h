@@ -1,0 +1,47 @@
+// node/admin/services/diagnostic_services.h
+// The diagnostic services: routes and delays, message content, history and the audit log.
+// Threads, lifetime: as those of the services; what Parts refers to outlives them.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/context.h"
+#include "node/admin/core/node_backend.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/peers/peer_room.h"
+#include "node/runtime/history/history.h"
+#include "node/runtime/relay/relay.h"
+#include "node/security/dkim/dkim_keys.h"
+#include "raft/host/group_host.h"
+#include "raft/storage/store.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct DiagnosticParts {
+  NodeBackend& backend;
+  Relay& relay;
+  raft::GroupHost& host;
+  const raft::Store& store;
+  PeerRoom& room;
+  Context& apply;
+  Context& questions;  // See explain_service.h.
+  const PolicyHolder& policy;
+  const FeatureLevel& level;
+  DkimKeys& dkim;
+  const RecordHolder& records;
+  const Clock& clock;
+  NodeId node;
+  History* history = nullptr;  // Null: it is switched off.
+};
+
+void AddDiagnosticServices(const DiagnosticParts& parts,
+                           std::vector<std::unique_ptr<grpc::Service>>* services);
+
+}  // namespace holdfast::node

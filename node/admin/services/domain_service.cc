@@ -1,0 +1,108 @@
+#include "node/admin/services/domain_service.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/security/dkim/dkim_publish.h"
+#include "node/security/dkim/dkim_records.h"
+#include "node/security/domains/domain_signer.h"
+#include "proto/domains.grpc.pb.h"
+#include "smtp/dkim/dkim_key.h"
+
+namespace holdfast::node {
+namespace {
+
+// When all sender domains are checked; a page takes a few seconds.
+constexpr size_t kPerPage = 50;
+
+std::string ZoneValue(const DnsRecord& record) {
+  if (record.type == "TXT") return smtp::DkimZoneText(record.value);
+  return record.type == "CNAME" || record.type == "PTR" ? record.value + "." : record.value;
+}
+
+void Fill(const Finding& finding, admin::DomainFinding* out) {
+  out->set_verdict(std::string(ToString(finding.verdict)));
+  out->set_subject(finding.subject);
+  out->set_text(finding.text);
+  for (const DnsRecord& record : finding.publish) {
+    admin::DomainRecord& one = *out->add_publish();
+    one.set_name(record.name);
+    one.set_type(record.type);
+    one.set_value(record.value);
+    one.set_zone_value(ZoneValue(record));
+    one.set_replaces(record.replaces);
+  }
+}
+
+class DomainService final : public admin::Domains::Service {
+ public:
+  explicit DomainService(const DomainServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status DomainCheck(grpc::ServerContext* context, const admin::DomainCheckRequest* request,
+                           admin::DomainCheckResponse* response) override {
+    return Answer(Check(CallOf(*context), *request, response), response);
+  }
+
+ private:
+  // DkimWatch's last result may be an hour old, and the operator may have published a record since.
+  void InspectKeys(const std::vector<std::string>& domains, const AdminCall& call) const {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    std::vector<std::string> signers;
+    for (const std::string& domain : domains) {
+      const std::string signer = SignerOf(*records, domain);
+      const bool has_keys = !DomainsOf(DkimKeysOf(*records, signer)).empty();
+      const bool is_new = std::find(signers.begin(), signers.end(), signer) == signers.end();
+      if (has_keys && is_new) signers.push_back(signer);
+    }
+    // If the result cannot be stored, the previous one is used.
+    if (!signers.empty()) (void)parts_.dkim.Look(signers, call.actor, call.deadline);
+  }
+
+  absl::Status Check(const AdminCall& call, const admin::DomainCheckRequest& request,
+                     admin::DomainCheckResponse* response) const {
+    std::vector<std::string> domains;
+    if (request.domains_size() > static_cast<int>(DomainWatch::kDomainsMax)) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument, "at most {} domains in one call",
+                        DomainWatch::kDomainsMax);
+    }
+    for (const std::string& text : request.domains()) {
+      HOLDFAST_ASSIGN_OR_RETURN(std::string domain, CleanDomain(text));
+      const bool is_new = std::find(domains.begin(), domains.end(), domain) == domains.end();
+      if (is_new) domains.push_back(std::move(domain));
+    }
+    if (domains.empty()) {
+      domains = parts_.watch.Sending();
+      std::erase_if(domains, [&](const std::string& one) { return one <= request.after(); });
+      if (domains.size() > kPerPage) {
+        domains.resize(kPerPage);
+        response->set_next(domains.back());
+      }
+    } else {
+      InspectKeys(domains, call);
+    }
+    if (domains.empty()) return absl::OkStatus();
+    HOLDFAST_ASSIGN_OR_RETURN(const DomainReports reports, parts_.watch.Check(domains, call.actor));
+    for (const DomainReport& report : reports.domains) {
+      admin::DomainReport& one = *response->add_domains();
+      one.set_domain(report.domain);
+      one.set_verdict(std::string(ToString(WorstOf(report.findings))));
+      for (const Finding& finding : report.findings) Fill(finding, one.add_findings());
+    }
+    for (const Finding& finding : reports.nodes) Fill(finding, response->add_nodes());
+    return absl::OkStatus();
+  }
+
+  const DomainServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeDomainService(const DomainServiceParts& parts) {
+  return std::make_unique<DomainService>(parts);
+}
+
+}  // namespace holdfast::node

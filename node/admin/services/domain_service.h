@@ -1,0 +1,27 @@
+// node/admin/services/domain_service.h
+// The admin service that checks the DNS records of sender domains (proto/domains.proto).
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
+// Limits:   DomainWatch::kDomainsMax in one call.
+#pragma once
+
+#include <memory>
+
+#include "node/replication/records/record_store.h"
+#include "node/security/dkim/dkim_watch.h"
+#include "node/security/domains/domain_watch.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct DomainServiceParts {
+  RecordStore& records;
+  DkimWatch& dkim;
+  DomainWatch& watch;
+};
+
+std::unique_ptr<grpc::Service> MakeDomainService(const DomainServiceParts& parts);
+
+}  // namespace holdfast::node

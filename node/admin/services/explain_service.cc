@@ -1,0 +1,270 @@
+#include "node/admin/services/explain_service.h"
+
+#include <algorithm>
+#include <functional>
+#include <future>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/queue_position.h"
+#include "node/admin/explain/route_question.h"
+#include "node/outbound/delivery/mail_trust.h"
+#include "proto/explain.grpc.pb.h"
+#include "queue/state/subqueue_rows.h"
+#include "smtp/dkim/dkim_header.h"
+
+namespace holdfast::node {
+namespace {
+
+// The timeout of a request between nodes.
+constexpr absl::Duration kPeerAnswerMax = absl::Seconds(5);
+constexpr uint32_t kMessagesLookedAt = 200;
+
+std::string TimeText(const google::protobuf::Timestamp& time) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(time.seconds()),
+                          absl::UTCTimeZone());
+}
+
+std::string DomainOf(const std::string& sender) {
+  const std::string domain = sender.substr(std::min(sender.rfind('@') + 1, sender.size()));
+  const auto key = ReadDestination(domain);
+  return domain.empty() || !key.ok() ? "" : *key;
+}
+
+// A delay of the message itself, regardless of its destination; empty if there is none.
+std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& view, absl::Time now,
+                    std::string* advice) {
+  switch (entry.state()) {
+    case admin::HELD:
+      *advice = format("run `holdfast queue release {}` to deliver it", entry.queue_id());
+      return format("held: {}", entry.held_reason());
+    case admin::IN_DOUBT:
+      *advice = "no action needed; the policy's in_doubt setting resolves it";
+      return format("in doubt: {}", entry.state_reason());
+    default:
+      break;
+  }
+  if (view.mailing_pauses.empty() || view.mailing_pauses.back().until <= now) return "";
+  const std::string& mailing = view.row.envelope().mailing();
+  *advice = format("run `holdfast mailing resume {}` to deliver it", mailing);
+  return format("the mailing {} is paused", mailing);
+}
+
+class ExplainService final : public admin::Explain::Service {
+ public:
+  explicit ExplainService(const ExplainServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status ExplainRecipient(grpc::ServerContext* context, const admin::ExplainRequest* request,
+                                admin::ExplainResponse* response) override {
+    return Answer(Recipient(CallOf(*context), *request, response), response);
+  }
+  grpc::Status QueueWhy(grpc::ServerContext* context, const admin::WhyRequest* request,
+                        admin::WhyResponse* response) override {
+    return Answer(Why(CallOf(*context), *request, response), response);
+  }
+
+  using Reply = std::function<void(absl::StatusOr<peer_call::Answer>)>;
+  // Serves a forwarded request about a message whose group this node leads.
+  void OnPeer(peer_call::Request request, Reply reply) const;
+
+ private:
+  absl::Status WhyHere(const AdminCall& call, const admin::WhyRequest& request,
+                       admin::WhyResponse* response) const;
+  absl::Status Recipient(const AdminCall& call, const admin::ExplainRequest& request,
+                         admin::ExplainResponse* response) const;
+  absl::Status Why(const AdminCall& call, admin::WhyRequest request,
+                   admin::WhyResponse* response) const;
+  absl::Status AskLeader(NodeId leader, const AdminCall& call, const admin::WhyRequest& request,
+                         admin::WhyResponse* response) const;
+  // Adds the queued mail and the last reply for the same recipient or destination.
+  absl::Status AddQueueLines(const AdminCall& call, const ExplainQuestion& question,
+                             admin::ExplainResponse* response) const;
+
+  const ExplainServiceParts parts_;
+};
+
+absl::Status ExplainService::AddQueueLines(const AdminCall& call, const ExplainQuestion& question,
+                                           admin::ExplainResponse* response) const {
+  for (const bool by_recipient : {true, false}) {
+    if (by_recipient && question.recipient.empty()) continue;
+    admin::QueueListRequest list;
+    list.set_page_size(kMessagesLookedAt);
+    if (by_recipient) {
+      list.mutable_filter()->set_recipient(question.recipient);
+    } else {
+      list.mutable_filter()->set_destination(question.destination);
+    }
+    admin::QueueListResponse waiting;
+    HOLDFAST_RETURN_IF_ERROR(parts_.backend.QueueList(call, list, &waiting));
+    if (waiting.messages().empty()) continue;
+    const auto latest = std::max_element(
+        waiting.messages().begin(), waiting.messages().end(), [](const auto& a, const auto& b) {
+          return std::pair(!a.last_status().empty(), a.accepted().seconds()) <
+                 std::pair(!b.last_status().empty(), b.accepted().seconds());
+        });
+    AddLine("queue",
+            format("{}{} for {} in the queue", waiting.messages_size(),
+                   waiting.next_page_token().empty() ? "" : " or more",
+                   by_recipient ? question.recipient : question.destination),
+            format("`holdfast queue why {}`", latest->queue_id()), response);
+    AddLastAnswer(latest->last_status(), response);
+    break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ExplainService::Recipient(const AdminCall& call, const admin::ExplainRequest& request,
+                                       admin::ExplainResponse* response) const {
+  ExplainQuestion question;
+  HOLDFAST_ASSIGN_OR_RETURN(question.destination, ReadDestination(request.recipient()));
+  HOLDFAST_ASSIGN_OR_RETURN(question.sender, ReadSender(request.sender()));
+  if (request.recipient().find('@') != std::string::npos) question.recipient = request.recipient();
+  if (question.sender) question.from_domain = DomainOf(*question.sender);
+  question.user = request.user();
+  question.connect = request.connect();
+  WaitText wait;
+  HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, response, &wait));
+  HOLDFAST_RETURN_IF_ERROR(AddQueueLines(call, question, response));
+  const bool suppressed =
+      std::any_of(response->lines().begin(), response->lines().end(),
+                  [](const auto& line) { return line.topic() == "suppressed"; });
+  response->set_free(wait.text.empty() && !suppressed);
+  if (response->free()) AddLine("now", "mail would be attempted at once", "", response);
+  return absl::OkStatus();
+}
+
+absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequest& request,
+                                     admin::WhyResponse* response) const {
+  std::vector<LateGroup> late;
+  HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
+                            parts_.backend.FindFresh(call, request.queue_id(), &late));
+  TellLate(late, response->mutable_late_groups());
+  response->set_queue_id(request.queue_id());
+  admin::QueueShowRequest show;
+  show.set_queue_id(request.queue_id());
+  admin::QueueShowResponse shown;
+  HOLDFAST_RETURN_IF_ERROR(parts_.backend.QueueShow(call, show, &shown));
+  const command::Envelope& envelope = found.view.row.envelope();
+  std::string header;
+  const absl::Status read = parts_.mail.ReadHeader(found, call.deadline, &header);
+  smtp::DkimHeader fields;
+  (void)fields.Feed(header);
+  std::string advice;
+  const std::string own = OwnWait(shown.message(), found.view, parts_.clock.Now(), &advice);
+  std::set<std::string> told;
+  for (const admin::RecipientStatus& recipient : shown.recipients()) {
+    const bool open = recipient.outcome() == "open" || recipient.outcome() == "in doubt";
+    if (!open || !told.insert(recipient.destination()).second) continue;
+    admin::ExplainResponse& one = *response->add_destinations();
+    ExplainQuestion question;
+    question.destination = recipient.destination();
+    question.recipient = recipient.address();
+    question.sender = envelope.sender();
+    question.user = envelope.auth_user();
+    question.subqueue = queue::SubqueueOf(envelope);
+    question.from_domain = smtp::FromDomain(fields.fields());
+    question.vouched = MailTrustOf(envelope);
+    WaitText wait;
+    HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, &one, &wait));
+    if (!read.ok()) AddLine("content", std::string(Message(read)), "", &one);
+    AddLastAnswer(recipient.last_status(), &one);
+    if (!own.empty()) {
+      AddLine("now", own, advice, &one);
+    } else if (!shown.message().state_reason().empty() && wait.text.empty()) {
+      AddLine("now", shown.message().state_reason(), "", &one);
+    } else if (recipient.has_next_attempt()) {
+      const absl::Time next = absl::FromUnixSeconds(recipient.next_attempt().seconds());
+      const std::string attempt = format("attempt {}", recipient.attempts() + 1);
+      AddLine("now",
+              next <= parts_.clock.Now()
+                  ? format("{} {}", attempt, wait.text.empty() ? "is due" : wait.text)
+                  : format("{} at {}", attempt, TimeText(recipient.next_attempt())),
+              next <= parts_.clock.Now()
+                  ? ""
+                  : format("run `holdfast queue retry {}` to retry it now", request.queue_id()),
+              &one);
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ExplainService::AskLeader(NodeId leader, const AdminCall& call,
+                                       const admin::WhyRequest& request,
+                                       admin::WhyResponse* response) const {
+  peer_call::Request question;
+  question.mutable_explain()->set_question(request.SerializeAsString());
+  auto promise = std::make_shared<std::promise<absl::StatusOr<peer_call::Answer>>>();
+  std::future<absl::StatusOr<peer_call::Answer>> answered = promise->get_future();
+  const absl::Duration timeout = std::min(kPeerAnswerMax, (call.deadline - parts_.clock.Now()) / 2);
+  parts_.peers.Call(leader, std::move(question), timeout,
+                    [promise](absl::StatusOr<peer_call::Answer> answer) {
+                      promise->set_value(std::move(answer));
+                    });
+  const absl::StatusOr<peer_call::Answer> answer = answered.get();
+  HOLDFAST_RETURN_IF_ERROR(answer.status());
+  if (response->ParseFromString(answer->explain().answer())) return absl::OkStatus();
+  return absl::InternalError("its response cannot be parsed");
+}
+
+absl::Status ExplainService::Why(const AdminCall& call, admin::WhyRequest request,
+                                 admin::WhyResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckQueueId(request.mutable_queue_id()));
+  std::vector<LateGroup> late;
+  HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
+                            parts_.backend.FindFresh(call, request.queue_id(), &late));
+  const KnownLeader leader = parts_.groups.LeaderOf(found.group);
+  if (leader.here || leader.node == NodeId{}) return WhyHere(call, request, response);
+  const absl::Status asked = AskLeader(leader.node, call, request, response);
+  if (asked.ok()) return asked;
+  // Fall back to what this node knows.
+  response->Clear();
+  HOLDFAST_RETURN_IF_ERROR(WhyHere(call, request, response));
+  for (admin::ExplainResponse& one : *response->mutable_destinations()) {
+    AddLine("note",
+            format("node {} leads its group and may know more, but could not be queried: {}",
+                   leader.node.value(), Message(asked)),
+            "", &one);
+  }
+  return absl::OkStatus();
+}
+
+void ExplainService::OnPeer(peer_call::Request request, Reply reply) const {
+  AdminCall call;
+  call.deadline = parts_.clock.Now() + kPeerAnswerMax;
+  const bool taken = parts_.context.TryPost([this, call, request = std::move(request), reply] {
+    admin::WhyRequest question;
+    if (!question.ParseFromString(request.explain().question())) {
+      return reply(absl::InvalidArgumentError("malformed explain request"));
+    }
+    // It may have been queued behind other requests.
+    if (parts_.clock.Now() >= call.deadline)
+      return reply(absl::UnavailableError("the request timed out in the queue"));
+    admin::WhyResponse response;
+    const absl::Status status = WhyHere(call, question, &response);
+    if (!status.ok()) return reply(status);
+    peer_call::Answer answer;
+    answer.mutable_explain()->set_answer(response.SerializeAsString());
+    reply(std::move(answer));
+  });
+  if (!taken) reply(absl::UnavailableError("too many concurrent explain requests"));
+}
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeExplainService(const ExplainServiceParts& parts,
+                                                  PeerGate& gate) {
+  auto service = std::make_unique<ExplainService>(parts);
+  gate.Serve(peer_call::Request::kExplain,
+             [explainer = service.get()](NodeId, peer_call::Request request, auto reply) {
+               explainer->OnPeer(std::move(request), std::move(reply));
+             });
+  return service;
+}
+
+}  // namespace holdfast::node

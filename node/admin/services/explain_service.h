@@ -1,0 +1,39 @@
+// node/admin/services/explain_service.h
+// The admin service that explains routes and delays (proto/explain.proto). Only the leader of a
+// message's group knows why it waits, so other nodes forward the request to it.
+// Threads:  called on gRPC's threads, which wait here; requests of peers run on `context`.
+// Lifetime: everything in Parts outlives it. `context` is stopped before the groups are, and the
+//           gate's transport before this ends.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "base/context.h"
+#include "node/admin/core/node_backend.h"
+#include "node/admin/services/route_explainer.h"
+#include "node/admin/services/stored_mail.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/peers/peer_gate.h"
+#include "node/replication/peers/peers.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct ExplainServiceParts {
+  NodeBackend& backend;
+  RouteExplainer explainer;
+  StoredMail mail;
+  Groups& groups;
+  Peers& peers;
+  Context& context;
+  const Clock& clock;
+};
+
+// Also serves requests of peers.
+std::unique_ptr<grpc::Service> MakeExplainService(const ExplainServiceParts& parts, PeerGate& gate);
+
+}  // namespace holdfast::node

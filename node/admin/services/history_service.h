@@ -1,0 +1,28 @@
+// node/admin/services/history_service.h
+// The admin service for message history and events (proto/history.proto).
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything given outlives it.
+// Limits:   kFollowersMax concurrent event streams, because each occupies a thread. A trace
+//           examines kCandidatesMax messages and then returns a page token.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/runtime/history/history.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct HistoryServiceParts {
+  History* history = nullptr;  // Null: it is switched off here.
+  FreshRows fresh;
+  uint32_t queue_groups = 0;
+};
+
+std::unique_ptr<grpc::Service> MakeHistoryService(HistoryServiceParts parts);
+
+}  // namespace holdfast::node

@@ -1,0 +1,490 @@
+#include "node/admin/services/kept_service.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "base/mutex.h"
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/core/audit_note.h"
+#include "node/backup_mx/hosted/recipient_resolver.h"
+#include "node/backup_mx/kept/redelivery.h"
+#include "node/backup_mx/outage/outage_status.h"
+#include "node/replication/groups/group_tables.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "proto/hosted.pb.h"
+#include "proto/kept.grpc.pb.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kKeptFreshWait = absl::Seconds(2);
+constexpr absl::Duration kKeptWorkPerCall = absl::Seconds(5);
+constexpr absl::Duration kJobIdleMax = absl::Seconds(30);
+constexpr size_t kExportPieceBytes = 256 << 10;  // Far below the admin socket's message limit.
+
+// The committed rows of one group on this node.
+struct KeptRows {
+  KeptRows(const Groups& groups, GroupId group) : state(groups.Rows(group)), reader(*state) {}
+  const std::unique_ptr<raft::StateReader> state;
+  const GroupReader reader;
+};
+
+absl::StatusOr<KeptReach> ReachOf(const Groups& groups, const std::vector<GroupId>& ids,
+                                  const MailSelection& selection) {
+  KeptReach reach;
+  for (const GroupId group : ids) {
+    HOLDFAST_RETURN_IF_ERROR(AddReach(KeptRows(groups, group).reader, selection, &reach));
+  }
+  return reach;
+}
+
+class KeptService final : public admin::Kept::Service, public HostedStateSource {
+ public:
+  explicit KeptService(const KeptServiceParts& parts)
+      : parts_(parts),
+        groups_(parts.relay.groups()),
+        mail_({parts.host, parts.store, groups_, parts.clock,
+               UnsubscribeUrlsOf(parts.relay.queues(), parts.state.policy)}) {
+    for (uint32_t group = 1; group <= parts.relay.queues().size(); ++group)
+      ids_.emplace_back(group);
+    AddMetrics(parts.state.registry);
+    parts.state.hosted_hooks.AddStateSource(this);
+  }
+
+  grpc::Status KeptShow(grpc::ServerContext*, const admin::KeptShowRequest* request,
+                        admin::KeptShowResponse* response) override {
+    return Answer(Show(*request, response), response);
+  }
+  grpc::Status RedeliverBegin(grpc::ServerContext* context,
+                              const admin::RedeliverBeginRequest* request,
+                              admin::RedeliverBeginResponse* response) override {
+    return Answer(Begin(CallOf(*context), *request, response), response);
+  }
+  grpc::Status RedeliverStep(grpc::ServerContext* context,
+                             const admin::RedeliverStepRequest* request,
+                             admin::RedeliveryJob* response) override {
+    return Answer(Step(CallOf(*context), request->job(), response), response);
+  }
+  grpc::Status RedeliverList(grpc::ServerContext*, const admin::RedeliverListRequest*,
+                             admin::RedeliverListResponse* response) override {
+    return Answer(List(response), response);
+  }
+  grpc::Status KeptPurge(grpc::ServerContext* context, const admin::KeptPurgeRequest* request,
+                         admin::KeptPurgeResponse* response) override {
+    return Answer(Purge(CallOf(*context), *request, response), response);
+  }
+  grpc::Status QueueExport(grpc::ServerContext* context, const admin::QueueExportRequest* request,
+                           grpc::ServerWriter<admin::QueueExportPart>* writer) override {
+    return ToGrpc(Export(CallOf(*context), *request, *writer));
+  }
+
+  void Describe(const HostedDomain& domain, absl::Time /*deadline*/,
+                admin::HostedDomainState* state, std::vector<std::string>* notes) override {
+    MailSelection selection;
+    selection.domains = {domain.name};
+    const absl::StatusOr<KeptReach> reach = ReachOf(groups_, ids_, selection);
+    if (!reach.ok()) {
+      return notes->push_back(format("Kept copies cannot be read: {}", Message(reach.status())));
+    }
+    state->set_kept_messages(reach->copies);
+    state->set_kept_bytes(reach->bytes);
+    if (!reach->oldest_us) return;
+    // Copies of failed mail may be older than the last dropped copy of delivered mail.
+    SetTimestamp(absl::FromUnixMicros(std::max(*reach->oldest_us, reach->dropped_us + 1'000'000)),
+                 state->mutable_kept_since());
+  }
+
+ private:
+  using TakePage = std::function<absl::Status(GroupId, const MailPage&)>;
+
+  void AddMetrics(MetricRegistry& registry) const {
+    const auto read = [&groups = groups_, ids = ids_](uint64_t KeptReach::*figure) {
+      return [&groups, ids, figure] {
+        return static_cast<double>(ReachOf(groups, ids, {}).value_or(KeptReach()).*figure);
+      };
+    };
+    registry.AddGaugeFunction("holdfast_kept_copies",
+                              "Kept copies of delivered and failed mail, one for each recipient.",
+                              read(&KeptReach::copies));
+    registry.AddGaugeFunction("holdfast_kept_bytes", "Content of the kept copies, on each node.",
+                              read(&KeptReach::bytes));
+    registry.AddCounterFunction(
+        "holdfast_kept_evicted_bytes_total",
+        "Kept copies that the cluster evicted early because a node's disk was almost full.",
+        read(&KeptReach::evicted_bytes));
+  }
+
+  // An answer from old rows would silently leave mail out.
+  absl::Status AwaitRows() const {
+    HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kKeptStateVersion));
+    const std::vector<LateGroup> late = parts_.fresh.Wait(ids_, kKeptFreshWait);
+    if (late.empty()) return absl::OkStatus();
+    return MakeStatus(absl::StatusCode::kUnavailable,
+                      "queue group {} is not available on this node ({}); try again",
+                      late.front().group.value(), late.front().reason);
+  }
+
+  absl::Status Audit(const AdminCall& call, const AuditNote& note) const {
+    return Annotate(WriteAudit(groups_, parts_.clock, note, call.deadline),
+                    "nothing was done, because the audit log cannot be written");
+  }
+
+  // `harmless`: a verdict that means that the command's work was done before.
+  absl::Status Propose(const AdminCall& call, GroupId group, command::Command command,
+                       absl::StatusCode harmless) const {
+    HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
+    const raft::ProposeResult result =
+        ProposeAndWait(groups_, parts_.clock, group, {std::move(bytes), {}}, call.deadline);
+    if (result.index != raft::LogIndex{}) {
+      return result.status.code() == harmless ? absl::OkStatus() : result.status;
+    }
+    if (absl::IsInvalidArgument(result.status) || absl::IsDeadlineExceeded(result.status)) {
+      return result.status;
+    }
+    return MakeStatus(absl::StatusCode::kUnavailable, "queue group {} is not available ({})",
+                      group.value(), Message(result.status));
+  }
+
+  // Visits pages from `token` on, at least one, until `until`. Returns the next token; empty: all
+  // were visited. A token is the group's position in `ids_`, followed by its cursor.
+  absl::StatusOr<std::string> ForEachPage(const MailSelection& selection, std::string_view token,
+                                          absl::Time until, const TakePage& take) const {
+    size_t position = token.empty() ? 0 : static_cast<unsigned char>(token.front());
+    std::string cursor(token.substr(token.empty() ? 0 : 1));
+    if (position >= ids_.size()) return absl::InvalidArgumentError("invalid page token");
+    while (true) {
+      const GroupId group = ids_[position];
+      HOLDFAST_ASSIGN_OR_RETURN(const MailPage page,
+                                SelectMail(KeptRows(groups_, group).reader, selection, cursor));
+      HOLDFAST_RETURN_IF_ERROR(take(group, page));
+      cursor = page.cursor;
+      if (page.done && ++position == ids_.size()) return std::string();
+      if (parts_.clock.Now() >= until) return format("{}{}", static_cast<char>(position), cursor);
+    }
+  }
+
+  absl::Time WorkUntil(const AdminCall& call) const {
+    const absl::Time now = parts_.clock.Now();
+    return now + std::min(kKeptWorkPerCall, (call.deadline - now) / 2);
+  }
+
+  absl::Status Show(const admin::KeptShowRequest& request, admin::KeptShowResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const MailSelection selection,
+        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
+    HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, selection));
+    response->set_copies(reach.copies);
+    response->set_bytes(reach.bytes);
+    response->set_evicted_bytes(reach.evicted_bytes);
+    if (reach.oldest_us) {
+      SetTimestamp(absl::FromUnixMicros(*reach.oldest_us), response->mutable_oldest());
+    }
+    if (reach.dropped_us > 0) {
+      SetTimestamp(absl::FromUnixMicros(reach.dropped_us), response->mutable_dropped_until());
+    }
+    return absl::OkStatus();
+  }
+
+  admin::RedeliveryJob JobOf(const AdminCall& call,
+                             const admin::RedeliverBeginRequest& request) const {
+    admin::RedeliveryJob job;
+    *job.mutable_selection() = request.selection();
+    job.set_to(request.to());
+    job.set_actor(call.Audited());
+    job.set_reason(request.reason());
+    SetTimestamp(parts_.clock.Now(), job.mutable_begun());
+    // Mail that is delivered from now on reaches the restored primary anyway.
+    const admin::KeptSelection& asked = request.selection();
+    if (!asked.has_until() || asked.until().seconds() > job.begun().seconds()) {
+      *job.mutable_selection()->mutable_until() = job.begun();
+    }
+    return job;
+  }
+
+  // Refuses names that are probably mistyped. A domain that was removed may still have copies.
+  absl::Status CheckNames(const RedeliveryPlan& plan, const PolicySnapshot& policy) const {
+    for (const std::string& name : plan.selection.domains) {
+      if (policy.Hosted(name) != nullptr || plan.selection.kind == MailSelection::Kind::kWaiting) {
+        continue;
+      }
+      MailSelection one;
+      one.domains = {name};
+      HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, one));
+      if (reach.copies > 0) continue;
+      return MakeStatus(absl::StatusCode::kNotFound,
+                        "{} is not a hosted domain and has no kept copies; see `holdfast hosted "
+                        "list`",
+                        name);
+    }
+    const std::optional<smtp::Path> to =
+        plan.to ? smtp::ParseMailbox(plan.to->address(), smtp::PathRules()).path : std::nullopt;
+    if (!to) return absl::OkStatus();
+    HOLDFAST_ASSIGN_OR_RETURN(const bool refused,
+                              IsRefusedByList(*to, policy, parts_.relay.tables().reader()));
+    if (!refused) return absl::OkStatus();
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "--to {} is not in the recipient list of its domain; name a mailbox and not "
+                      "an alias, or run `holdfast recipients add` first",
+                      to->mailbox());
+  }
+
+  absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
+                     admin::RedeliverBeginResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
+    admin::RedeliveryJob job = JobOf(call, request);
+    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, PlanRedelivery(job, *policy));
+    HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
+    HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, plan.selection));
+    response->set_incomplete(WhyIncomplete(plan.selection, reach, *policy));
+    if (!response->incomplete().empty() && !request.partial()) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "the kept copies do not reach back to --since: {}. Add --partial to "
+                        "redeliver the copies that exist",
+                        response->incomplete());
+    }
+    if (request.dry_run()) return Count(call, plan, request.page_token(), response);
+    job.set_job(parts_.relay.submit().NextQueueId());
+    const std::string detail = format("job {}: {}{}{}", job.job(), SelectionText(job.selection()),
+                                      job.to().empty() ? "" : " --to ", job.to());
+    HOLDFAST_RETURN_IF_ERROR(
+        Audit(call, {call.Audited(), "redeliver", request.reason(), detail, parts_.clock.Now()}));
+    command::Command command;
+    command::BeginRedelivery& begin = *command.mutable_kept_copies()->mutable_begin();
+    begin.set_job(job.job());
+    begin.set_description(job.SerializeAsString());
+    // The first group lists the jobs, so it comes last.
+    for (auto group = ids_.rbegin(); group != ids_.rend(); ++group) {
+      HOLDFAST_RETURN_IF_ERROR(
+          Annotate(Propose(call, *group, command, absl::StatusCode::kAlreadyExists),
+                   "nothing was queued; repeat the command"));
+    }
+    response->set_job(job.job());
+    return absl::OkStatus();
+  }
+
+  absl::Status Count(const AdminCall& call, const RedeliveryPlan& plan, const std::string& token,
+                     admin::RedeliverBeginResponse* response) const {
+    const auto count = [&](GroupId, const MailPage& page) {
+      for (const SelectedMail& mail : page.mail) {
+        const command::Envelope& envelope = mail.content.envelope();
+        response->set_messages(response->messages() + 1);
+        response->set_recipients(response->recipients() +
+                                 (plan.to ? 1 : static_cast<uint64_t>(envelope.recipients_size())));
+        response->set_bytes(response->bytes() + envelope.content_bytes());
+      }
+      return absl::OkStatus();
+    };
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_next_page_token(),
+                              ForEachPage(plan.selection, token, WorkUntil(call), count));
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<admin::RedeliveryJob> ReadJob(const queue::QueueId& id) const {
+    admin::RedeliveryJob job;
+    uint64_t messages = 0;
+    bool done = true;
+    for (const GroupId group : ids_) {
+      const auto row = queue::ReadRedeliveryJob(KeptRows(groups_, group).reader, id);
+      if (absl::IsNotFound(row.status())) {
+        return MakeStatus(absl::StatusCode::kNotFound,
+                          "there is no job {}; `holdfast kept jobs` lists the last {}", id.text(),
+                          queue::kRedeliveryJobsMax);
+      }
+      HOLDFAST_RETURN_IF_ERROR(row.status());
+      if (group == ids_.front() && !job.ParseFromString(row->description())) {
+        return absl::DataLossError("the job's description is unreadable");
+      }
+      messages += row->messages();
+      done = done && row->done();
+    }
+    job.set_messages(messages);
+    job.set_done(done);
+    return job;
+  }
+
+  // Restarts the connection ramp of the job's primaries, when it begins or is resumed here.
+  absl::Status StartSlowly(const AdminCall& call, const RedeliveryPlan& plan,
+                           const PolicySnapshot& policy) {
+    {
+      MutexLock lock(mutex_);
+      const auto found = last_steps_.find(plan.job);
+      if (found != last_steps_.end() && parts_.clock.Now() - found->second < kJobIdleMax) {
+        found->second = parts_.clock.Now();
+        return absl::OkStatus();
+      }
+    }
+    std::set<std::string> primaries;
+    for (const std::string& name :
+         plan.to ? std::vector{plan.to->destination()} : plan.selection.domains) {
+      const HostedDomain* const domain = policy.Hosted(name);
+      if (domain == nullptr || !primaries.insert(domain->primary).second) continue;
+      HOLDFAST_RETURN_IF_ERROR(
+          RestartRamp(parts_.relay.tables(), *domain, parts_.clock.Now(), call.deadline));
+    }
+    MutexLock lock(mutex_);
+    if (last_steps_.size() == queue::kRedeliveryJobsMax) last_steps_.erase(last_steps_.begin());
+    last_steps_[plan.job] = parts_.clock.Now();
+    return absl::OkStatus();
+  }
+
+  absl::Status Step(const AdminCall& call, const std::string& typed, admin::RedeliveryJob* job) {
+    const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(typed);
+    if (!id) return absl::InvalidArgumentError("invalid job; `holdfast kept jobs` lists the jobs");
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
+    HOLDFAST_ASSIGN_OR_RETURN(*job, ReadJob(*id));
+    if (job->done()) return absl::OkStatus();
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
+    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, PlanRedelivery(*job, *policy));
+    HOLDFAST_RETURN_IF_ERROR(StartSlowly(call, plan, *policy));
+    const absl::Time until = WorkUntil(call);
+    const auto next_queue_id = [this] { return parts_.relay.submit().NextQueueId(); };
+    for (const GroupId group : ids_) {
+      HOLDFAST_ASSIGN_OR_RETURN(std::optional<command::Command> command,
+                                NextRedelivery(KeptRows(groups_, group).reader, plan, *policy,
+                                               parts_.clock.Now(), next_queue_id));
+      if (!command) continue;
+      HOLDFAST_RETURN_IF_ERROR(
+          Propose(call, group, *std::move(command), absl::StatusCode::kAlreadyExists));
+      if (parts_.clock.Now() >= until) break;
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(*job, ReadJob(*id));
+    if (job->done()) {
+      Log(LogLevel::kInfo, "redelivery_queued",
+          {{"job", job->job()}, {"messages", job->messages()}});
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status List(admin::RedeliverListResponse* response) const {
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    const std::vector<queue::QueueId> ids =
+        queue::ListRedeliveryJobs(KeptRows(groups_, ids_.front()).reader);
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+      absl::StatusOr<admin::RedeliveryJob> job = ReadJob(*id);
+      if (absl::IsNotFound(job.status())) continue;  // Another group has forgotten it.
+      HOLDFAST_RETURN_IF_ERROR(job.status());
+      *response->add_jobs() = *std::move(job);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Purge(const AdminCall& call, const admin::KeptPurgeRequest& request,
+                     admin::KeptPurgeResponse* response) const {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/!request.dry_run()));
+    if (request.selection().waiting()) {
+      return absl::InvalidArgumentError("waiting mail is removed with `holdfast queue remove`");
+    }
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_ASSIGN_OR_RETURN(
+        MailSelection selection,
+        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
+    if (!request.selection().failed()) selection.kind = MailSelection::Kind::kKept;
+    AuditNote note{call.Audited(), "kept purge", request.reason(),
+                   SelectionText(request.selection()), parts_.clock.Now()};
+    if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(Audit(call, note));
+    const auto drop = [&](GroupId group, const MailPage& page) {
+      std::vector<queue::CopyKey> copies;
+      for (const SelectedMail& mail : page.mail) {
+        for (const command::Recipient& recipient : mail.content.envelope().recipients()) {
+          copies.emplace_back(mail.source).address = recipient.address();
+        }
+      }
+      response->set_copies(response->copies() + copies.size());
+      if (request.dry_run() || copies.empty()) return absl::OkStatus();
+      return Propose(call, group, queue::DropCommand(command::DropCopies::PURGED, copies),
+                     absl::StatusCode::kNotFound);
+    };
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_next_page_token(),
+                              ForEachPage(selection, request.page_token(), WorkUntil(call), drop));
+    if (request.dry_run()) return absl::OkStatus();
+    note.detail = format("{}: {} copies", note.detail, response->copies());
+    Audit(call, note).IgnoreError();  // The record exists already, without the count.
+    return absl::OkStatus();
+  }
+
+  absl::Status Export(const AdminCall& call, const admin::QueueExportRequest& request,
+                      grpc::ServerWriter<admin::QueueExportPart>& writer) const {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    if (request.selection().recipient().empty()) {
+      return absl::InvalidArgumentError("an export needs a recipient");
+    }
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_ASSIGN_OR_RETURN(
+        MailSelection selection,
+        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
+    HOLDFAST_RETURN_IF_ERROR(Audit(call, {call.Audited(), "queue export", request.reason(),
+                                          SelectionText(request.selection()), parts_.clock.Now()}));
+    selection.with_mailings = true;
+    std::set<std::string> sent;
+    // Waiting mail comes first, so that a message that is delivered meanwhile is found as a copy.
+    for (const auto kind : {MailSelection::Kind::kWaiting, MailSelection::Kind::kKept}) {
+      selection.kind = kind;
+      const auto send = [&](GroupId group, const MailPage& page) {
+        for (const SelectedMail& mail : page.mail) {
+          if (!sent.insert(mail.content.queue_id()).second) continue;
+          if (Send(call, group, mail, kind == MailSelection::Kind::kWaiting, writer)) continue;
+          return absl::CancelledError("the client has gone");
+        }
+        return absl::OkStatus();
+      };
+      HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
+                                ForEachPage(selection, "", call.deadline, send));
+      if (rest.empty()) continue;
+      return absl::DeadlineExceededError(
+          "the export took too long; divide it with --since and --until");
+    }
+    return absl::OkStatus();
+  }
+
+  // False: the client has gone. Nothing of the envelope is sent.
+  bool Send(const AdminCall& call, GroupId group, const SelectedMail& mail, bool waiting,
+            grpc::ServerWriter<admin::QueueExportPart>& writer) const {
+    admin::QueueExportPart part;
+    part.set_queue_id(mail.content.queue_id());
+    // If the size is unknown, Read() fails as well and says why.
+    part.set_message_bytes(mail_.Size(group, mail.content, call.deadline).value_or(0));
+    SetTimestamp(absl::FromUnixMicros(mail.content.accepted_us()), part.mutable_accepted());
+    part.set_waiting(waiting);
+    bool heard = writer.Write(part);
+    const absl::Status read =
+        mail_.Read(group, mail.content, call.deadline, [&](std::string_view bytes) {
+          for (part.Clear(); !bytes.empty() && heard; bytes.remove_prefix(part.content().size())) {
+            part.set_content(std::string(bytes.substr(0, kExportPieceBytes)));
+            heard = writer.Write(part);
+          }
+          return heard;
+        });
+    if (read.ok() || !heard) return heard;
+    part.Clear();
+    part.set_unreadable(std::string(Message(read)));
+    return writer.Write(part);
+  }
+
+  const KeptServiceParts parts_;
+  Groups& groups_;
+  const StoredMail mail_;
+  std::vector<GroupId> ids_;  // Of the queue groups.
+  Mutex mutex_;
+  std::map<queue::QueueId, absl::Time> last_steps_ ABSL_GUARDED_BY(mutex_);  // By job.
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeKeptService(const KeptServiceParts& parts) {
+  return std::make_unique<KeptService>(parts);
+}
+
+}  // namespace holdfast::node

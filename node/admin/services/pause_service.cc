@@ -1,0 +1,265 @@
+#include "node/admin/services/pause_service.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/config/config_values.h"
+#include "node/config/primary.h"
+#include "node/config/written_names.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/replication/control/hosted_domains.h"
+#include "node/replication/control/pauses.h"
+#include "node/security/auth/users.h"
+#include "proto/pauses.grpc.pb.h"
+#include "proto/record.pb.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/ip_address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kLongest = absl::Hours(30 * 24);
+constexpr size_t kExpiredDeletesMax = 100;
+constexpr size_t kEndedAtOnce = 100;
+// Older builds ignore the pause of a next hop with a port, and would go on delivering.
+constexpr uint32_t kPortPausesLevel = 3;
+
+// The record's name, and the open part of its value.
+using NewPauseRecord = std::pair<std::string, std::string>;
+
+absl::StatusOr<std::string> ReadPauseTarget(const std::string& written, bool is_hop) {
+  std::string text(Trimmed(written));
+  // With a port, it names one server on a host: "mail.example:2525", "[192.0.2.1]:2525".
+  if (const auto server = PrimaryAddress::Parse(text);
+      is_hop && server.ok() && server->port != 25) {
+    return HostPortName(server->host, server->port);
+  }
+  if (is_hop) {  // Route syntax: "[smtp.example]", "[192.0.2.1]".
+    if (std::optional<std::string> address = AddressOfLiteral(text)) text = *std::move(address);
+    if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
+  }
+  if (text == "*") return text;
+  if (const auto address = smtp::IpAddress::Parse(text); is_hop && address) {
+    return address->ToString();
+  }
+  const bool below = text.starts_with('.');
+  const std::optional<std::string> key =
+      WrittenDomain(std::string_view(text).substr(below ? 1 : 0));
+  if (!key || (below && key->starts_with('['))) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "invalid {1} `{0}`: expected big.example, or .big.example for its subdomains",
+                      std::string_view(text).substr(0, 255), is_hop ? "next hop" : "destination");
+  }
+  return (below ? "." : "") + *key;
+}
+
+absl::StatusOr<PausedMail> ReadMail(const admin::PausedPlace& asked) {
+  PausedMail mail;
+  const bool has_place = asked.place_case() != admin::PausedPlace::PLACE_NOT_SET;
+  const bool is_hop = asked.place_case() == admin::PausedPlace::kNextHop;
+  const bool has_mailer = !asked.sender().empty() || !asked.user().empty();
+  if (!has_place && !has_mailer) {
+    return absl::InvalidArgumentError("specify a destination, a next hop, a sender or a user");
+  }
+  if (has_mailer && (is_hop || (!asked.sender().empty() && !asked.user().empty()))) {
+    return absl::InvalidArgumentError("a sender or a user can be combined only with a destination");
+  }
+  if (has_place) {
+    mail.kind = is_hop ? PausedKind::kNextHop : PausedKind::kDestination;
+    HOLDFAST_ASSIGN_OR_RETURN(
+        mail.place, ReadPauseTarget(is_hop ? asked.next_hop() : asked.destination(), is_hop));
+  }
+  if (!asked.sender().empty()) {
+    const std::optional<std::string> key =
+        asked.sender() == "<>" ? asked.sender() : WrittenSender(asked.sender());
+    if (!key) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "invalid sender `{}`: expected news@example.com, @example.com for a whole "
+                        "domain, or \"<>\" for the null sender",
+                        std::string_view(asked.sender()).substr(0, 255));
+    }
+    mail.sender = *key;
+  }
+  if (!asked.user().empty()) {
+    mail.user = UserName(asked.user());
+    if (mail.user.empty()) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid user name `{}`",
+                        std::string_view(asked.user()).substr(0, 255));
+    }
+  }
+  return mail;
+}
+
+record::Pause Stored(const RecordRow* row) {
+  record::Pause pause;
+  if (row != nullptr) (void)pause.ParseFromString(RecordStore::OpenPart(*row));
+  return pause;
+}
+
+class PauseService final : public admin::Pauses::Service {
+ public:
+  PauseService(RecordStore& records, const FeatureLevel& level, const PolicyHolder& policy,
+               const Clock& clock)
+      : records_(records), level_(level), policy_(policy), clock_(clock) {}
+
+  grpc::Status PauseBegin(grpc::ServerContext* context, const admin::PauseBeginRequest* request,
+                          admin::PauseBeginResponse* response) override {
+    return Answer(Begin(CallOf(*context), *request, response), response);
+  }
+  grpc::Status PauseEnd(grpc::ServerContext* context, const admin::PauseEndRequest* request,
+                        admin::PauseEndResponse*) override {
+    return ToGrpc(End(CallOf(*context), *request));
+  }
+
+ private:
+  absl::Status Begin(const AdminCall& call, const admin::PauseBeginRequest& request,
+                     admin::PauseBeginResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
+    if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
+      HOLDFAST_RETURN_IF_ERROR(level_.Needs(kPortPausesLevel));
+    }
+    const std::optional<absl::Duration> duration = ParseDuration(request.duration());
+    if (!duration || *duration < absl::Seconds(1) || *duration > kLongest) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "invalid duration `{}`: expected 1s to 30d, such as 4h or 1h30m",
+                        std::string_view(request.duration()).substr(0, 100));
+    }
+    const absl::Time now = clock_.Now();
+    const std::shared_ptr<const RecordSnapshot> records = records_.Current();
+    const std::string name = mail.RecordName();
+    if (!mail.user.empty() && records->Find(kUserKind, mail.user) == nullptr) {
+      return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
+                        mail.user);
+    }
+    const RecordRow* const row = records->Find(kPauseKind, name);
+    if (row == nullptr && records->All(kPauseKind).size() >= kPausesMax) {
+      return MakeStatus(
+          absl::StatusCode::kResourceExhausted,
+          "the limit of {} pauses is reached; use one pause for .big.example, or for all mail",
+          kPausesMax);
+    }
+    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records);
+    const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
+    SetTimestamp(now + *duration, response->mutable_until());
+    return Change(*records, {{name, NewPause(former, now, *duration, request.reason())}}, call,
+                  {call.Audited(), "destination pause", request.reason(),
+                   format("{} for {}", name, DurationText(*duration))});
+  }
+
+  absl::Status End(const AdminCall& call, const admin::PauseEndRequest& request) {
+    HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = records_.Current();
+    const std::string name = mail.RecordName();
+    std::vector<std::string> ended = {name};
+    if (mail.kind == PausedKind::kDestination && mail.is_everybodys()) {
+      AddAutomaticPauses(mail.place, &ended);
+    }
+    if (mail.is_everybodys()) AddPrimaryPauses(mail, &ended);
+    std::erase_if(ended, [&](const std::string& one) {
+      const record::Pause pause = Stored(records->Find(kPauseKind, one));
+      return absl::FromUnixMicros(pause.until_us()) <= clock_.Now();
+    });
+    if (ended.empty()) return NotPaused(*records, mail);
+    std::vector<NewPauseRecord> changes;
+    for (const std::string& one : ended) {
+      record::Pause pause = Stored(records->Find(kPauseKind, one));
+      pause.set_until_us(absl::ToUnixMicros(clock_.Now()));
+      changes.emplace_back(one, pause.SerializeAsString());
+    }
+    return Change(*records, changes, call,
+                  {call.Audited(), "destination resume", request.reason(), name});
+  }
+
+  absl::Status NotPaused(const RecordSnapshot& records, const PausedMail& mail) const {
+    const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+    const HostedDomain* const domain = policy->Hosted(mail.place);
+    if (domain != nullptr && mail.kind == PausedKind::kDestination) {
+      const PausedMail primary{PausedKind::kNextHop,
+                               HostPortName(domain->route->host, domain->route->port)};
+      const record::Pause pause = Stored(records.Find(kPauseKind, primary.RecordName()));
+      if (absl::FromUnixMicros(pause.until_us()) > clock_.Now()) {
+        return MakeStatus(absl::StatusCode::kNotFound,
+                          "{} is not paused, but its primary is; run: holdfast destination resume "
+                          "--next-hop '{}'",
+                          mail.Text(), primary.place);
+      }
+    }
+    return MakeStatus(absl::StatusCode::kNotFound,
+                      "{} is not paused; `holdfast destination list` shows the pauses",
+                      mail.Text());
+  }
+
+  // Adds the automatic pauses of single senders at this destination.
+  void AddAutomaticPauses(const std::string& destination, std::vector<std::string>* names) const {
+    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
+    if (pauses == nullptr) return;
+    for (const Pause& pause : pauses->all()) {
+      const bool is_there = pause.mail.place == destination && !pause.mail.is_everybodys();
+      if (is_there && pause.actor == kPausedByNode && names->size() < kEndedAtOnce) {
+        names->push_back(pause.mail.RecordName());
+      }
+    }
+  }
+
+  // Adds the automatic pauses of primaries on this host, so that its name alone resumes them.
+  void AddPrimaryPauses(const PausedMail& asked, std::vector<std::string>* names) const {
+    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
+    if (pauses == nullptr) return;
+    for (const Pause& pause : pauses->all()) {
+      if (pause.mail.kind != PausedKind::kNextHop || pause.actor != kPausedByNode) continue;
+      const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(pause.mail.place);
+      const bool is_there =
+          pause.mail.place == asked.place || (server.ok() && server->host == asked.place);
+      const std::string name = pause.mail.RecordName();
+      if (is_there && name != asked.RecordName() && names->size() < kEndedAtOnce) {
+        names->push_back(name);
+      }
+    }
+  }
+
+  // Also deletes pauses that ended long ago.
+  absl::Status Change(const RecordSnapshot& records, const std::vector<NewPauseRecord>& pauses,
+                      const AdminCall& call, const ChangeNote& note) {
+    std::vector<RecordEdit> edits;
+    std::set<std::string> changed;
+    for (const auto& [name, pause] : pauses) {
+      const RecordRow* const row = records.Find(kPauseKind, name);
+      edits.push_back(
+          {std::string(kPauseKind), name, row == nullptr ? 0 : row->version, false, pause, ""});
+      changed.insert(name);
+    }
+    for (const RecordRow& other : records.All(kPauseKind)) {
+      if (edits.size() > pauses.size() + kExpiredDeletesMax) break;
+      if (changed.contains(other.name) ||
+          PauseCounts(absl::FromUnixMicros(Stored(&other).until_us()), clock_.Now())) {
+        continue;
+      }
+      edits.push_back({std::string(kPauseKind), other.name, other.version, true, "", ""});
+    }
+    return records_.Change(edits, note, call.deadline);
+  }
+
+  RecordStore& records_;
+  const FeatureLevel& level_;
+  const PolicyHolder& policy_;
+  const Clock& clock_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
+                                                const PolicyHolder& policy, const Clock& clock) {
+  return std::make_unique<PauseService>(records, level, policy, clock);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,31 @@
+// node/admin/services/pool_service.h
+// The admin socket's service for IP pools (proto/pools.proto).
+// Threads:  called on gRPC's threads. Lifetime: everything in Parts outlives it.
+#pragma once
+
+#include <memory>
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast {
+class Clock;
+}
+
+namespace holdfast::node {
+
+class Groups;
+class PolicyHolder;
+class QueueGroups;
+
+struct PoolServiceParts {
+  QueueGroups& queues;
+  const Groups& groups;
+  const PolicyHolder& policy;
+  const Clock& clock;
+};
+
+std::unique_ptr<grpc::Service> MakePoolService(const PoolServiceParts& parts);
+
+}  // namespace holdfast::node

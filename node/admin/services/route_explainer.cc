@@ -1,0 +1,260 @@
+#include "node/admin/services/route_explainer.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <future>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/admin/explain/known_answers.h"
+#include "node/common/ask_context.h"
+#include "node/config/config_values.h"
+#include "node/config/stream_settings.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/replication/control/hosted_domains.h"
+#include "node/security/domains/domain_signer.h"
+#include "queue/schedule/limit_key.h"
+#include "queue/schedule/route_lookup.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kLimitsWaitMax = absl::Seconds(2);
+
+struct LimitUsage {
+  std::string name;
+  uint32_t connections = 0;
+  queue::DestinationLimits limits;
+};
+
+struct Limits {
+  std::vector<LimitUsage> places;  // The destination, then the next hop if it is known.
+  WaitText wait;
+  queue::PermitWait::Why why = queue::PermitWait::Why::kNothing;
+  std::string waits_at;
+  bool waits_for_stream = false;
+};
+
+// Runs on the apply context. `mailer` is null for any sender.
+Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::string& destination,
+              const queue::Originator* mailer, const Clock& clock) {
+  Limits found;
+  const RouteSettings& route = mailer == nullptr ? policy.RouteFor(destination)
+                                                 : policy.RouteFor(destination, mailer->sender);
+  const ShareExchange::Waiting waiting = shares.WaitOf(destination, mailer);
+  found.wait = TextOf(waiting.key, waiting.wait, clock.Now(), clock.SinceBoot());
+  found.why = waiting.wait.why;
+  found.waits_at = std::string(waiting.key.name());
+  found.waits_for_stream = waiting.key.is_stream();
+  const queue::LimitKey own = queue::LimitKey::Destination(destination);
+  found.places.push_back(
+      {destination, shares.permits().in_use(own), LimitsOf(policy, destination)});
+  if (const auto next_hop = shares.next_hops().For(policy, route, destination)) {
+    found.places.push_back({format("next hop {}", next_hop->key.name()),
+                            shares.permits().in_use(next_hop->key), next_hop->limits});
+  }
+  return found;
+}
+
+std::string UseText(const LimitUsage& use) {
+  std::string text = format("{}: {} of {} connections in use on this node", use.name,
+                            use.connections, use.limits.concurrency_max);
+  if (use.limits.rate_messages != 0) {
+    text += format(", {} messages in {}", use.limits.rate_messages,
+                   absl::FormatDuration(use.limits.rate_period));
+  }
+  return text;
+}
+
+std::string AdviceFor(const Limits& found) {
+  using Why = queue::PermitWait::Why;
+  if (found.waits_for_stream && found.why == Why::kRate) {
+    return format("the limit is message_rate of the stream {} in the policy", found.waits_at);
+  }
+  if (found.waits_for_stream && found.why == Why::kBackoff) {
+    return "`holdfast pool list` shows the source addresses and their limits";
+  }
+  switch (found.why) {
+    case Why::kPaused:
+      return format("run `holdfast destination resume` to end the pause of {}", found.waits_at);
+    case Why::kRate:
+      return "the limit is message_rate in the policy";
+    case Why::kConnections:
+      return "the limit is connections_max in the policy";
+    case Why::kBackoff:
+    case Why::kProbe:
+      return "it is retried automatically; `holdfast explain --try` tests the connection now";
+    case Why::kNothing:
+      break;
+  }
+  return "";
+}
+
+std::string StreamText(const PolicySnapshot& policy, const queue::Subqueue& subqueue) {
+  if (subqueue.is_default()) return "";
+  std::string text = format("{}, {}", subqueue.stream,
+                            subqueue.bulk ? "bulk: other mail goes first" : "transactional");
+  const StreamSettings* const stream = FindStream(policy.settings(), subqueue.stream);
+  if (stream != nullptr && stream->message_rate) {
+    text += format("; {} messages in {}", stream->message_rate->count,
+                   DurationText(stream->message_rate->per));
+  }
+  if (!subqueue.mailing.empty()) text += format("; mailing {}", subqueue.mailing);
+  return text;
+}
+
+std::string RouteText(const RouteProbeReport& report, const PolicySnapshot& policy,
+                      const RouteSettings& route, std::string_view destination) {
+  if (const HostedDomain* const hosted = policy.Hosted(destination)) {
+    return format("{}; hosted domain with the primary {} and the profile {}", report.route,
+                  hosted->primary, hosted->profile->name);
+  }
+  return format("{}; policy {}{}", report.route, policy.version(),
+                route.line == 0 ? ", which has no route for it" : format(", line {}", route.line));
+}
+
+}  // namespace
+
+void AddLine(std::string topic, std::string text, std::string advice,
+             admin::ExplainResponse* response) {
+  if (text.empty()) return;
+  admin::ExplainLine& line = *response->add_lines();
+  line.set_topic(std::move(topic));
+  line.set_text(std::move(text));
+  line.set_advice(std::move(advice));
+}
+
+void AddLastAnswer(const std::string& answer, admin::ExplainResponse* response) {
+  const KnownAnswer* const known = MeaningOf(answer);
+  if (known == nullptr) return AddLine("last answer", answer, "", response);
+  const std::string see = known->source.empty() ? "" : format(" ({})", known->source);
+  AddLine("last answer",
+          known->meaning.empty() ? answer : format("{}. Reply: {}", known->meaning, answer),
+          format("{}{}", known->advice, see), response);
+}
+
+absl::StatusOr<RouteProbeReport> RouteExplainer::Probe(RouteProbeTask task,
+                                                       absl::Time deadline) const {
+  auto promise = std::make_shared<std::promise<RouteProbeReport>>();
+  std::future<RouteProbeReport> answer = promise->get_future();
+  parts_.queues.Probe(std::move(task), [promise](RouteProbeReport report) {
+    promise->set_value(std::move(report));
+  });
+  const absl::Duration left = deadline - parts_.clock.Now();
+  if (answer.wait_for(absl::ToChronoMilliseconds(left)) != std::future_status::ready) {
+    return absl::DeadlineExceededError("the route test timed out; increase --timeout");
+  }
+  return answer.get();
+}
+
+void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
+                                      admin::ExplainResponse* response) const {
+  const std::string& domain = question.from_domain;
+  if (question.vouched == MailTrust::kNobody) {
+    return AddLine("DKIM", "not signed: an untrusted client sent it to a relay domain", "",
+                   response);
+  }
+  if (domain.empty()) return;
+  const auto keys = parts_.dkim.For(domain, parts_.policy.Current()->settings().also_sign_as);
+  if (!keys.ok()) {
+    return AddLine("DKIM", format("waits for the key of {}: {}", domain, Message(keys.status())),
+                   "", response);
+  }
+  if (keys->empty()) {
+    if (const auto waiting = FindWaitingKey(*parts_.records.Current(), domain)) {
+      return AddLine("DKIM",
+                     format("not signed: key {} of {} waits for its DNS record", waiting->selector,
+                            waiting->domain),
+                     format("`holdfast dkim check {}` shows what to publish", waiting->domain),
+                     response);
+    }
+    return AddLine("DKIM", format("not signed: {} has no active DKIM key", domain),
+                   format("run `holdfast dkim add {}` to create one", domain), response);
+  }
+  std::vector<std::string> names;
+  for (const std::shared_ptr<const DkimSigningKey>& key : *keys) {
+    names.push_back(format("{}, selector {}", key->name.domain, key->name.selector));
+  }
+  AddLine("DKIM", format("signed for {}", fmt::join(names, "; and for ")), "", response);
+}
+
+absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
+                                           const ExplainQuestion& question, absl::Time deadline,
+                                           admin::ExplainResponse* response, WaitText* wait) const {
+  std::optional<queue::Originator> mailer;
+  if (question.sender || !question.user.empty()) {
+    mailer = {question.sender.value_or(""), question.user, question.subqueue};
+  }
+  // It holds its own reference to the policy, because it may run after this call has timed out.
+  const std::optional<Limits> found = Ask(
+      parts_.apply, std::min(kLimitsWaitMax, deadline - parts_.clock.Now()),
+      [&queues = parts_.queues, &clock = parts_.clock, current = parts_.policy.Current(),
+       destination = question.destination, mailer = std::move(mailer)] {
+        return LookUp(queues.shares(), *current, destination, mailer ? &*mailer : nullptr, clock);
+      });
+  if (!found) return absl::UnavailableError("the node is busy");
+  std::vector<std::string> uses;
+  for (const LimitUsage& use : found->places) uses.push_back(UseText(use));
+  AddLine("stream", StreamText(policy, question.subqueue), "", response);
+  AddLine("limits", format("{}", fmt::join(uses, "; ")), "", response);
+  if (const std::string* const why = policy.Suppressed(question.recipient)) {
+    AddLine("suppressed", format("the recipient is suppressed: {}", *why),
+            "see `suppressions` in the policy", response);
+  }
+  *wait = found->wait;
+  AddLine("waits", wait->text, AdviceFor(*found), response);
+  return absl::OkStatus();
+}
+
+absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time deadline,
+                                     admin::ExplainResponse* response, WaitText* wait) const {
+  RouteProbeTask task;
+  task.destination = question.destination;
+  task.sender = question.sender;
+  task.policy = parts_.policy.Current();
+  task.connect = question.connect;
+  const std::shared_ptr<const PolicySnapshot> policy = task.policy;
+  const RouteSettings& route = task.Route();
+  HOLDFAST_ASSIGN_OR_RETURN(const RouteProbeReport report, Probe(std::move(task), deadline));
+  response->set_node_id(parts_.node.value());
+  response->set_destination(question.destination);
+  AddLine("route", RouteText(report, *policy, route, question.destination), "", response);
+  if (!report.hosts.empty()) {
+    AddLine("hosts", format("{}", fmt::join(report.hosts, "; ")), "", response);
+  } else if (!report.steps.empty()) {
+    AddLine("hosts", report.steps.back().what, "", response);
+  }
+  AddLine("TLS", report.tls.empty() ? DescribeTls(route) : report.tls, "", response);
+  AddLine("MTA-STS", report.their_policy, "", response);
+  if (route.login) {
+    AddLine("login",
+            format("as {}, with {}", route.login->user,
+                   route.login->oauth ? "a token" : "the secret " + route.login->password_secret),
+            "", response);
+  }
+  AddLine("from", report.from, "", response);
+  AddSignatureLine(question, response);
+  if (question.connect) {
+    for (const RouteProbeStep& step : report.steps) {
+      admin::ConnectStep& one = *response->add_steps();
+      one.set_ok(step.ok);
+      one.set_what(step.what);
+    }
+    response->set_connect_ok(report.ok);
+  }
+  HOLDFAST_RETURN_IF_ERROR(AddLimitLines(*policy, question, deadline, response, wait));
+  // There are hosts, but the probe would connect to none: DANE or MTA-STS excludes them all.
+  if (wait->text.empty() && !report.hosts.empty() && report.from.empty()) {
+    wait->waits_for = format("a host that may receive it: {}", report.steps.back().what);
+    wait->text = format("waits for {}", wait->waits_for);
+    AddLine("waits", wait->text,
+            "contact their postmaster; `tls_exceptions` in the policy allows delivery meanwhile",
+            response);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,180 @@
+#include "node/admin/services/secret_service.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "base/utf8.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/core/warnings.h"
+#include "node/config/config_values.h"
+#include "node/security/outbound_auth/login_name.h"
+#include "proto/record.pb.h"
+#include "proto/secrets.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+// Records that are re-encrypted in one log entry.
+constexpr size_t kRenewedAtOnce = 100;
+
+// PEM certificates and keys, and JSON key files, have several lines. A password has one, so a
+// longer file is probably the wrong file.
+bool HasLines(const std::string& value) {
+  const size_t begin = value.find_first_not_of(" \t\r\n");
+  return begin != std::string::npos &&
+         (value[begin] == '{' || value.find("-----BEGIN ") != std::string::npos);
+}
+
+absl::Status CheckValue(const std::string& value) {
+  if (value.empty()) return absl::InvalidArgumentError("the value is empty");
+  const bool has_lines = HasLines(value);
+  if (!IsUtf8(value) || std::any_of(value.begin(), value.end(), [has_lines](char c) {
+        if (has_lines && (c == '\n' || c == '\r' || c == '\t')) return false;
+        return static_cast<unsigned char>(c) < ' ' || c == 0x7f;
+      })) {
+    return absl::InvalidArgumentError(
+        "the value must be a single line of UTF-8 text, PEM or JSON, with nothing else in its "
+        "file");
+  }
+  return absl::OkStatus();
+}
+
+std::vector<std::string> UsesOf(const PolicySettings& policy, const std::string& name) {
+  std::vector<std::string> uses;
+  for (const auto& [key, route] : policy.routes) {
+    const std::vector<std::string> names = SecretsOf(route);
+    if (std::find(names.begin(), names.end(), name) != names.end()) uses.push_back("route " + key);
+  }
+  if (policy.page_login && policy.page_login->password_secret == name) {
+    uses.emplace_back("page_login");
+  }
+  return uses;
+}
+
+class SecretService final : public admin::Secrets::Service {
+ public:
+  explicit SecretService(const SecretServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status SecretSet(grpc::ServerContext* context, const admin::SecretSetRequest* request,
+                         admin::SecretSetResponse* response) override {
+    return Answer(Set(CallOf(*context), *request, response), response);
+  }
+  grpc::Status SecretList(grpc::ServerContext*, const admin::SecretListRequest*,
+                          admin::SecretListResponse* response) override {
+    List(response);
+    return Answer(absl::OkStatus(), response);
+  }
+  grpc::Status SecretRemove(grpc::ServerContext* context, const admin::SecretRemoveRequest* request,
+                            admin::SecretRemoveResponse*) override {
+    return ToGrpc(Remove(CallOf(*context), *request));
+  }
+  grpc::Status SecretRenew(grpc::ServerContext* context, const admin::SecretRenewRequest* request,
+                           admin::SecretRenewResponse* response) override {
+    return Answer(Renew(CallOf(*context), *request, response), response);
+  }
+
+ private:
+  absl::Status Set(const AdminCall& call, const admin::SecretSetRequest& request,
+                   admin::SecretSetResponse* response) {
+    if (!IsPlainName(request.name())) {
+      return absl::InvalidArgumentError(
+          "invalid secret name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
+    }
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    HOLDFAST_RETURN_IF_ERROR(CheckValue(request.value()));
+    record::Secret open;
+    if (request.has_expires()) {
+      const absl::Time expires = absl::FromUnixSeconds(request.expires().seconds());
+      if (expires <= parts_.clock.Now()) {
+        return absl::InvalidArgumentError("the expiry date is in the past");
+      }
+      open.set_expires_us(absl::ToUnixMicros(expires));
+    }
+    RecordEdit edit = parts_.records.EditOf(kSecretKind, request.name());
+    edit.open = open.SerializeAsString();
+    edit.secret = request.value();
+    response->set_replaced(edit.expected_version != 0);
+    return parts_.records.Change({std::move(edit)},
+                                 {call.Audited(), "secret set", request.reason(), request.name()},
+                                 call.deadline);
+  }
+
+  void List(admin::SecretListResponse* response) const {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    for (const RecordRow& row : records->All(kSecretKind)) {
+      admin::Secret& secret = *response->add_secrets();
+      secret.set_name(row.name);
+      const RecordAuthor author = RecordStore::AuthorOf(row);
+      secret.set_actor(author.actor);
+      SetTimestamp(author.changed, secret.mutable_set());
+      const absl::Time expires = SecretEnds(row);
+      if (expires != absl::InfiniteFuture()) SetTimestamp(expires, secret.mutable_expires());
+      for (std::string& use : UsesOf(policy->settings(), row.name)) {
+        secret.add_used_by(std::move(use));
+      }
+      const absl::Status opened = parts_.records.Secret(row).status();
+      if (!opened.ok()) secret.set_problem(std::string(Message(opened)));
+    }
+  }
+
+  absl::Status Remove(const AdminCall& call, const admin::SecretRemoveRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    RecordEdit edit = parts_.records.EditOf(kSecretKind, request.name());
+    if (edit.expected_version == 0) {
+      return MakeStatus(absl::StatusCode::kNotFound, "no secret `{}`", request.name());
+    }
+    const auto uses = UsesOf(parts_.policy.Current()->settings(), request.name());
+    if (!uses.empty() && !request.force()) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "the policy uses this secret ({}): change the policy first, or use --force",
+                        uses.front());
+    }
+    edit.remove = true;
+    return parts_.records.Change(
+        {std::move(edit)}, {call.Audited(), "secret remove", request.reason(), request.name()},
+        call.deadline);
+  }
+
+  absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest& request,
+                     admin::SecretRenewResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    std::vector<RecordEdit> edits;
+    const auto change = [&]() -> absl::Status {
+      if (edits.empty()) return absl::OkStatus();
+      HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
+          edits,
+          {call.Audited(), "secret renew", request.reason(), format("records: {}", edits.size())},
+          call.deadline));
+      response->set_renewed(response->renewed() + static_cast<uint32_t>(edits.size()));
+      edits.clear();
+      return absl::OkStatus();
+    };
+    for (const RecordRow& row : records->All()) {
+      if (!RecordStore::HasSecret(row)) continue;
+      RecordEdit edit{row.kind, row.name, row.version, false, RecordStore::OpenPart(row), ""};
+      HOLDFAST_ASSIGN_OR_RETURN(edit.secret, parts_.records.Secret(row));
+      edit.with_newest_key = true;
+      edit.author = RecordStore::AuthorOf(row);
+      edits.push_back(std::move(edit));
+      if (edits.size() == kRenewedAtOnce) HOLDFAST_RETURN_IF_ERROR(change());
+    }
+    return change();
+  }
+
+  const SecretServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeSecretService(const SecretServiceParts& parts) {
+  return std::make_unique<SecretService>(parts);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,235 @@
+#include "node/admin/services/suppression_service.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/config/stream_settings.h"
+#include "node/outbound/suppression/suppression_frontend.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/records/record_store.h"
+#include "node/replication/tables/table_store.h"
+#include "node/security/auth/users.h"
+#include "proto/suppression.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr int kSuppressionProblemsMax = 100;
+// With the longest rows, a page stays below gRPC's limit for a message.
+constexpr size_t kSuppressionPageRows = 3000;
+
+absl::StatusOr<SuppressionReason> ReadSuppressionReason(const std::string& name) {
+  if (name.empty()) return SuppressionReason::kManual;
+  if (const auto reason = ParseSuppressionReason(name)) return *reason;
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "unknown reason `{}`: expected manual, unknown_recipient, mailbox_full, "
+                    "complaint or unsubscribe",
+                    name.substr(0, 100));
+}
+
+absl::StatusOr<absl::Time> ReadSuppressionTime(const google::protobuf::Timestamp& time) {
+  constexpr int64_t kLastSecond = 253'402'300'799;  // The end of the year 9999.
+  if (time.seconds() <= 0 || time.seconds() > kLastSecond) {
+    return absl::InvalidArgumentError("a time is not between the years 1970 and 9999");
+  }
+  return absl::FromUnixSeconds(time.seconds()) + absl::Microseconds(time.nanos() / 1000);
+}
+
+// User names are stored in lower case.
+absl::StatusOr<std::string> ReadSuppressionOwner(const std::string& owner) {
+  if (owner.empty() || owner == kEverybody) return owner;
+  std::string name = UserName(owner);
+  if (!name.empty()) return name;
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid user name `{}`",
+                    owner.substr(0, 100));
+}
+
+absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& entry) {
+  Suppression row;
+  if (!entry.address().empty() || entry.hash().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(row, SuppressionFor(entry.address(), "", "", row.reason));
+  } else if (const std::optional<std::string> hash = ParseHashText(entry.hash())) {
+    row.address_hash = *hash;
+  } else {
+    return absl::InvalidArgumentError("the hash must have 24 hexadecimal digits");
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(row.owner, ReadSuppressionOwner(entry.owner()));
+  HOLDFAST_ASSIGN_OR_RETURN(row.reason, ReadSuppressionReason(entry.reason()));
+  if (entry.has_since()) {
+    HOLDFAST_ASSIGN_OR_RETURN(row.since, ReadSuppressionTime(entry.since()));
+  }
+  if (entry.has_until()) {
+    HOLDFAST_ASSIGN_OR_RETURN(row.until, ReadSuppressionTime(entry.until()));
+  }
+  row.stream = entry.stream();
+  row.note = entry.note();
+  row.forgotten = entry.forgotten();
+  HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
+  return row;
+}
+
+void ShowSuppression(const Suppression& row, admin::SuppressionEntry* entry) {
+  entry->set_address(row.address);
+  entry->set_hash(HashText(row.address_hash));
+  entry->set_owner(row.owner);
+  entry->set_stream(row.stream);
+  entry->set_reason(std::string(ToString(row.reason)));
+  SetTimestamp(row.since, entry->mutable_since());
+  if (row.until != absl::InfiniteFuture()) SetTimestamp(row.until, entry->mutable_until());
+  entry->set_note(row.note);
+  if (row.removed) SetTimestamp(*row.removed, entry->mutable_removed());
+  entry->set_forgotten(row.forgotten);
+}
+
+absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::SuppressionSelection& asked) {
+  SuppressionFilter filter;
+  if (const std::optional<std::string> hash = ParseHashText(asked.address())) {
+    filter.address_hash = *hash;
+  } else if (!asked.address().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(const Suppression row,
+                              SuppressionFor(asked.address(), "", "", SuppressionReason::kManual));
+    filter.address_hash = row.address_hash;
+  }
+  if (asked.has_owner()) {
+    HOLDFAST_ASSIGN_OR_RETURN(filter.owner, ReadSuppressionOwner(asked.owner()));
+  }
+  if (asked.has_stream()) filter.stream = asked.stream();
+  if (!asked.reason().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(filter.reason, ReadSuppressionReason(asked.reason()));
+  }
+  return filter;
+}
+
+class SuppressionService final : public admin::SuppressionTable::Service {
+ public:
+  SuppressionService(SuppressionFrontend& frontend, const FeatureLevel& level)
+      : frontend_(frontend), table_(frontend.suppressions()), level_(level) {}
+
+  grpc::Status SuppressionAdd(grpc::ServerContext* context,
+                              const admin::SuppressionAddRequest* request,
+                              admin::SuppressionAddResponse* response) override {
+    return Answer(Add(CallOf(*context), *request, response), response);
+  }
+  grpc::Status SuppressionRemove(grpc::ServerContext* context,
+                                 const admin::SuppressionRemoveRequest* request,
+                                 admin::SuppressionRemoveResponse* response) override {
+    return Answer(Remove(CallOf(*context), *request, response), response);
+  }
+  grpc::Status SuppressionList(grpc::ServerContext*, const admin::SuppressionListRequest* request,
+                               admin::SuppressionListResponse* response) override {
+    return Answer(List(*request, response), response);
+  }
+  grpc::Status SuppressionRotateKey(grpc::ServerContext* context,
+                                    const admin::SuppressionRotateKeyRequest*,
+                                    admin::SuppressionRotateKeyResponse*) override {
+    if (const absl::Status level = level_.Needs(kTablesLevel); !level.ok()) return ToGrpc(level);
+    const AdminCall call = CallOf(*context);
+    return ToGrpc(frontend_.AddKey({call.Audited(), "suppression rotate-key", "", "a new key"},
+                                   call.deadline));
+  }
+
+ private:
+  // A misspelt name would suppress nothing. Dated rows come from an export, and may outlive both.
+  absl::Status CheckScope(const Suppression& row, const PolicySettings& policy,
+                          const RecordSnapshot& records) const {
+    if (row.since != absl::UnixEpoch()) return absl::OkStatus();
+    if (!row.stream.empty() && FindStream(policy, row.stream) == nullptr) {
+      return MakeStatus(absl::StatusCode::kNotFound, "the policy has no stream `{}`", row.stream);
+    }
+    if (row.owner.empty() || row.owner == kEverybody ||
+        records.Find(kUserKind, row.owner) != nullptr) {
+      return absl::OkStatus();
+    }
+    return MakeStatus(absl::StatusCode::kNotFound,
+                      "there is no user `{}`; `holdfast user list` shows the users", row.owner);
+  }
+
+  absl::Status Add(const AdminCall& call, const admin::SuppressionAddRequest& request,
+                   admin::SuppressionAddResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
+    const std::shared_ptr<const PolicySnapshot> policy = frontend_.parts().policy.Current();
+    const std::shared_ptr<const RecordSnapshot> records = frontend_.parts().records.Current();
+    std::vector<Suppression> rows;
+    for (int i = 0; i < request.entries_size(); ++i) {
+      absl::StatusOr<Suppression> row = ReadSuppressionEntry(request.entries(i));
+      if (row.ok()) {
+        HOLDFAST_RETURN_IF_ERROR(CheckScope(*row, policy->settings(), *records));
+        rows.push_back(*std::move(row));
+        continue;
+      }
+      response->set_invalid(response->invalid() + 1);
+      if (response->problems_size() == kSuppressionProblemsMax) continue;
+      admin::SuppressionAddResponse::Problem& problem = *response->add_problems();
+      problem.set_index(static_cast<uint32_t>(i));
+      problem.set_text(std::string(Message(row.status())));
+    }
+    if (rows.empty() || (response->invalid() > 0 && !request.skip_invalid())) {
+      return absl::OkStatus();
+    }
+    std::optional<TableAudit> audit;
+    if (request.source().empty()) {
+      audit = {call.Audited(), "suppression add", "",
+               rows.size() == 1 ? format("hash {}", HashText(rows.front().address_hash))
+                                : format("{} addresses", rows.size())};
+    } else if (!request.continued()) {
+      audit = {call.Audited(), "suppression import", "", request.source().substr(0, 500)};
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(const Suppressions::Counts counts,
+                              table_.Add(rows, audit, call.deadline));
+    response->set_added(counts.added);
+    response->set_existed(counts.existed);
+    response->set_removed_later(counts.removed_later);
+    return absl::OkStatus();
+  }
+
+  absl::Status Remove(const AdminCall& call, const admin::SuppressionRemoveRequest& request,
+                      admin::SuppressionRemoveResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    HOLDFAST_ASSIGN_OR_RETURN(const SuppressionFilter filter,
+                              ReadSuppressionFilter(request.selection()));
+    if (request.keep_suppressed() && !request.forget()) {
+      return absl::InvalidArgumentError("keep_suppressed needs forget");
+    }
+    const TableAudit audit{call.Audited(),
+                           request.keep_suppressed() ? "suppression forget" : "suppression remove",
+                           request.reason(), format("hash {}", HashText(filter.address_hash))};
+    HOLDFAST_ASSIGN_OR_RETURN(const size_t rows,
+                              request.keep_suppressed()
+                                  ? table_.Forget(filter, audit, call.deadline)
+                                  : table_.Remove(filter, request.forget(), audit, call.deadline));
+    response->set_rows(rows);
+    return absl::OkStatus();
+  }
+
+  absl::Status List(const admin::SuppressionListRequest& request,
+                    admin::SuppressionListResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
+    HOLDFAST_ASSIGN_OR_RETURN(SuppressionFilter filter, ReadSuppressionFilter(request.selection()));
+    filter.inactive = request.inactive();
+    HOLDFAST_ASSIGN_OR_RETURN(const SuppressionPage page,
+                              table_.List(filter, request.page_token(), kSuppressionPageRows));
+    for (const Suppression& row : page.rows) ShowSuppression(row, response->add_entries());
+    response->set_next_page_token(page.next.value_or(""));
+    return absl::OkStatus();
+  }
+
+  SuppressionFrontend& frontend_;
+  Suppressions& table_;
+  const FeatureLevel& level_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeSuppressionService(SuppressionFrontend& frontend,
+                                                      const FeatureLevel& level) {
+  return std::make_unique<SuppressionService>(frontend, level);
+}
+
+}  // namespace holdfast::node

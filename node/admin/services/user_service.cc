@@ -1,0 +1,398 @@
+#include "node/admin/services/user_service.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_views.h"
+#include "node/admin/services/api_key_service.h"
+#include "node/config/config_values.h"
+#include "node/config/network_hint.h"
+#include "node/config/written_names.h"
+#include "node/security/auth/logins.h"
+#include "node/security/auth/password.h"
+#include "node/security/auth/user_keys.h"
+#include "node/security/auth/users.h"
+#include "proto/record.pb.h"
+#include "proto/users.grpc.pb.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr int kSendersMax = 1000;
+constexpr int kNetworksMax = 100;
+constexpr size_t kContactBytesMax = 256;
+constexpr uint64_t kKeepOldSecondsMax = uint64_t{90} * 24 * 3600;
+constexpr size_t kSaltsBytes = 32;
+constexpr std::string_view kNoLimit = "none";
+constexpr uint64_t kSendBytesMax = uint64_t{2} << 30;  // As in the policy.
+
+template <typename... Args>
+absl::Status Invalid(fmt::format_string<Args...> text, Args&&... args) {
+  return MakeStatus(absl::StatusCode::kInvalidArgument, text, std::forward<Args>(args)...);
+}
+
+absl::StatusOr<std::string> NameOf(const std::string& text) {
+  std::string name = UserName(text);
+  if (!name.empty()) return name;
+  return absl::InvalidArgumentError(
+      "invalid user name: expected 1 to 128 of the characters a-z 0-9 - _ . + @");
+}
+
+absl::Status TakeSenders(const admin::UserRights& rights, record::User* user) {
+  if (rights.senders().empty()) return absl::OkStatus();
+  if (rights.senders_size() > kSendersMax)
+    return Invalid("a user can have at most {} senders", kSendersMax);
+  user->clear_senders();
+  for (const std::string& text : rights.senders()) {
+    const std::optional<std::string> key = WrittenSender(text);
+    if (!key) {
+      return Invalid(
+          "invalid sender `{}`: expected anna@shop.example, or @shop.example for a whole domain",
+          text);
+    }
+    user->add_senders(*key);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status TakeNetworks(const admin::UserRights& rights, record::User* user) {
+  if (rights.networks().empty()) return absl::OkStatus();
+  if (rights.networks_size() > kNetworksMax)
+    return Invalid("a user can have at most {} networks", kNetworksMax);
+  user->clear_networks();
+  for (const std::string& written : rights.networks()) {
+    const std::string text(Trimmed(written));
+    const std::optional<Network> network = Network::Parse(text);
+    if (!network) {
+      return Invalid("invalid network `{}`: expected 10.1.0.0/16, 2001:db8::/32 or one address{}",
+                     text, NetworkHint(text));
+    }
+    user->add_networks(text);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status TakeLimits(const admin::UserRights& rights, record::User* user) {
+  const std::string limit_text(absl::StripAsciiWhitespace(rights.limit()));
+  if (smtp::EqualsIgnoreCase(limit_text, kNoLimit)) {
+    user->clear_recipients_max();
+    user->clear_recipients_per_us();
+  } else if (!limit_text.empty()) {
+    const std::optional<RateLimit> limit = ParseSendLimit(limit_text);
+    if (!limit) return Invalid("{}", NoSendLimit(limit_text));
+    user->set_recipients_max(limit->count);
+    user->set_recipients_per_us(absl::ToInt64Microseconds(limit->per));
+  }
+  if (rights.has_message_bytes_max()) {
+    const uint64_t bytes_max = rights.message_bytes_max();
+    if (bytes_max > 0 && (bytes_max < kSendBytesMin || bytes_max > kSendBytesMax)) {
+      return Invalid(
+          "invalid message size limit: expected {} bytes to 2 GiB, or 0 for the policy's limit",
+          kSendBytesMin);
+    }
+    user->set_message_bytes_max(rights.message_bytes_max());
+  }
+  if (rights.has_connections_max()) {
+    if (rights.connections_max() > kSendConnectionsMax) {
+      return Invalid("invalid connection limit: expected at most {}, or 0 for no limit",
+                     kSendConnectionsMax);
+    }
+    user->set_connections_max(rights.connections_max());
+  }
+  return absl::OkStatus();
+}
+
+// Copies the fields that are set.
+absl::Status TakeRights(const admin::UserRights& rights, record::User* user) {
+  HOLDFAST_RETURN_IF_ERROR(TakeSenders(rights, user));
+  HOLDFAST_RETURN_IF_ERROR(TakeNetworks(rights, user));
+  HOLDFAST_RETURN_IF_ERROR(TakeLimits(rights, user));
+  if (rights.contact().empty()) return absl::OkStatus();
+  if (rights.contact().size() > kContactBytesMax || !CheckReason(rights.contact(), false).ok()) {
+    return Invalid("a contact must be one line of text of at most {} bytes", kContactBytesMax);
+  }
+  user->set_contact(rights.contact());
+  return absl::OkStatus();
+}
+
+void FillLimits(const SendLimits& limits, admin::UserRights* rights) {
+  if (limits.recipients) {
+    rights->set_limit(
+        format("{}/{}", limits.recipients->count, DurationText(limits.recipients->per)));
+  }
+  if (limits.message_bytes_max > 0) rights->set_message_bytes_max(limits.message_bytes_max);
+  if (limits.connections_max > 0) rights->set_connections_max(limits.connections_max);
+}
+
+void FillRights(const record::User& user, admin::UserRights* rights) {
+  FillLimits(LimitsOf(user), rights);
+  *rights->mutable_senders() = user.senders();
+  *rights->mutable_networks() = user.networks();
+  rights->set_contact(user.contact());
+}
+
+// A decrypted user record, ready to be written back.
+struct OpenUser {
+  RecordEdit edit;
+  record::User user;
+  record::UserKeys keys;
+};
+
+// Each successful login resets the throttle for its network, so an attacker there gets many
+// guesses.
+absl::Status CheckLength(const std::string& password) {
+  constexpr auto kCharactersMin = 8;
+  const auto characters = std::count_if(password.begin(), password.end(), [](char c) {
+    return (static_cast<unsigned char>(c) & 0xC0) != 0x80;  // Skip UTF-8 continuation bytes.
+  });
+  if (characters >= kCharactersMin) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "the password is too short: use {} characters or more", kCharactersMin);
+}
+
+class UserService final : public admin::Users::Service {
+ public:
+  explicit UserService(const UserServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status UserAdd(grpc::ServerContext* context, const admin::UserAddRequest* request,
+                       admin::UserAddResponse*) override {
+    return ToGrpc(Add(CallOf(*context), *request));
+  }
+  grpc::Status UserChange(grpc::ServerContext* context, const admin::UserChangeRequest* request,
+                          admin::UserChangeResponse* response) override {
+    return Answer(Change(CallOf(*context), *request, response), response);
+  }
+  grpc::Status UserPassword(grpc::ServerContext* context, const admin::UserPasswordRequest* request,
+                            admin::UserPasswordResponse*) override {
+    return ToGrpc(ChangePassword(CallOf(*context), *request));
+  }
+  grpc::Status UserList(grpc::ServerContext*, const admin::UserListRequest* request,
+                        admin::UserListResponse* response) override {
+    return Answer(List(*request, response), response);
+  }
+  grpc::Status UserRemove(grpc::ServerContext* context, const admin::UserRemoveRequest* request,
+                          admin::UserRemoveResponse*) override {
+    return ToGrpc(Remove(CallOf(*context), *request));
+  }
+  grpc::Status UserStop(grpc::ServerContext* context, const admin::UserStopRequest* request,
+                        admin::UserStopResponse*) override {
+    return ToGrpc(SetStopped(CallOf(*context), request->name(), true, request->reason()));
+  }
+  grpc::Status UserStart(grpc::ServerContext* context, const admin::UserStartRequest* request,
+                         admin::UserStartResponse*) override {
+    return ToGrpc(SetStopped(CallOf(*context), request->name(), false, request->reason()));
+  }
+
+ private:
+  absl::StatusOr<OpenUser> Open(const std::string& text) const;
+  absl::Status Write(const AdminCall& call, OpenUser open, std::string_view verb,
+                     const std::string& reason, std::vector<RecordEdit> others = {});
+
+  absl::Status Add(const AdminCall& call, const admin::UserAddRequest& request);
+  absl::Status Change(const AdminCall& call, const admin::UserChangeRequest& request,
+                      admin::UserChangeResponse* response);
+  absl::Status ChangePassword(const AdminCall& call, const admin::UserPasswordRequest& request);
+  absl::Status List(const admin::UserListRequest& request, admin::UserListResponse* response) const;
+  void FillUse(const SenderIdentity& sender, admin::User* shown) const;
+  void ListClients(admin::UserListResponse* response) const;
+  absl::Status Remove(const AdminCall& call, const admin::UserRemoveRequest& request);
+  absl::Status SetStopped(const AdminCall& call, const std::string& text, bool stopped,
+                          const std::string& reason);
+
+  const UserServiceParts parts_;
+};
+
+absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(text));
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const RecordRow* const row = records->Find(kUserKind, name);
+  const std::optional<record::User> user = FindUser(*records, name);
+  if (row == nullptr || !user) {
+    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
+  }
+  OpenUser open;
+  open.edit = {std::string(kUserKind), name, row->version, false, "", ""};
+  open.user = *user;
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string secret, parts_.records.Secret(*row));
+  if (!open.keys.ParseFromString(secret)) return absl::DataLossError("the user's keys are damaged");
+  return open;
+}
+
+absl::Status UserService::Write(const AdminCall& call, OpenUser open, std::string_view verb,
+                                const std::string& reason, std::vector<RecordEdit> others) {
+  const std::string name = open.edit.name;
+  open.edit.open = open.user.SerializeAsString();
+  open.edit.secret = open.keys.SerializeAsString();
+  others.push_back(std::move(open.edit));
+  return parts_.records.Change(others, {call.Audited(), std::string(verb), reason, name},
+                               call.deadline);
+}
+
+absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest& request) {
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
+  OpenUser open;
+  open.edit = parts_.records.EditOf(kUserKind, name);
+  if (open.edit.expected_version != 0) {
+    return MakeStatus(absl::StatusCode::kAlreadyExists,
+                      "user `{0}` already exists; use `holdfast user change {0}` for its "
+                      "permissions, or `holdfast user passwd {0}` for its password",
+                      name);
+  }
+  HOLDFAST_RETURN_IF_ERROR(TakeRights(request.rights(), &open.user));
+  HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
+  HOLDFAST_RETURN_IF_ERROR(
+      SetPassword(request.password(), parts_.clock.Now(), absl::ZeroDuration(), &open.keys));
+  open.user.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
+  std::vector<RecordEdit> others;
+  RecordEdit salts = parts_.records.EditOf(kSaltsKind, kSaltsName);
+  if (salts.expected_version == 0) {
+    salts.secret = RandomBytes(kSaltsBytes);
+    others.push_back(std::move(salts));
+  }
+  return Write(call, std::move(open), "user add", request.reason(), std::move(others));
+}
+
+absl::Status UserService::Change(const AdminCall& call, const admin::UserChangeRequest& request,
+                                 admin::UserChangeResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
+  const admin::UserRights& rights = request.rights();
+  if (rights.ByteSizeLong() == 0 && !request.any_sender() && !request.any_network()) {
+    return absl::InvalidArgumentError(
+        "nothing to change: give senders, networks, limits or a contact");
+  }
+  if ((request.any_sender() && !rights.senders().empty()) ||
+      (request.any_network() && !rights.networks().empty())) {
+    return absl::InvalidArgumentError(
+        "cannot both allow any sender or network and list specific ones");
+  }
+  if (request.any_sender()) open.user.clear_senders();
+  if (request.any_network()) open.user.clear_networks();
+  HOLDFAST_RETURN_IF_ERROR(TakeRights(rights, &open.user));
+  FillRights(open.user, response->mutable_rights());
+  return Write(call, std::move(open), "user change", request.reason());
+}
+
+absl::Status UserService::ChangePassword(const AdminCall& call,
+                                         const admin::UserPasswordRequest& request) {
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  if (request.keep_old_seconds() > kKeepOldSecondsMax) {
+    return absl::InvalidArgumentError("old passwords can be kept for at most 90 days");
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
+  HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
+  HOLDFAST_RETURN_IF_ERROR(
+      SetPassword(request.password(), parts_.clock.Now(),
+                  absl::Seconds(static_cast<int64_t>(request.keep_old_seconds())), &open.keys));
+  return Write(call, std::move(open), "user passwd", request.reason());
+}
+
+void UserService::FillUse(const SenderIdentity& sender, admin::User* shown) const {
+  const SenderRateLimiter::Use use = parts_.rates.UseOf(sender);
+  shown->set_recipients_used(use.recipients);
+  shown->set_connections_open(use.connections);
+}
+
+void UserService::ListClients(admin::UserListResponse* response) const {
+  for (const ClientSettings& client : parts_.policy.Current()->settings().clients) {
+    if (client.limits == SendLimits()) continue;
+    admin::User& shown = *response->add_clients();
+    shown.set_name(client.name);
+    for (const std::string& sender : client.senders) shown.mutable_rights()->add_senders(sender);
+    for (const Network& network : client.networks) {
+      shown.mutable_rights()->add_networks(network.ToString());
+    }
+    FillLimits(client.limits, shown.mutable_rights());
+    FillUse(IdentityOf(client), &shown);
+  }
+}
+
+absl::Status UserService::List(const admin::UserListRequest& request,
+                               admin::UserListResponse* response) const {
+  std::string only;
+  if (!request.name().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(only, NameOf(request.name()));
+  }
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  for (const RecordRow& row : records->All(kUserKind)) {
+    if (!only.empty() && row.name != only) continue;
+    const record::User user = FindUser(*records, row.name).value_or(record::User());
+    admin::User& shown = *response->add_users();
+    shown.set_name(row.name);
+    FillRights(user, shown.mutable_rights());
+    FillUse(IdentityOf(row.name, user), &shown);
+    SetTimestamp(absl::FromUnixMicros(user.added_us()), shown.mutable_added());
+    const RecordAuthor author = RecordStore::AuthorOf(row);
+    SetTimestamp(author.changed, shown.mutable_changed());
+    shown.set_actor(author.actor);
+    if (user.stopped()) {
+      shown.set_stopped(true);
+      shown.set_stopped_reason(user.stopped_reason());
+      SetTimestamp(absl::FromUnixMicros(user.stopped_us()), shown.mutable_stopped_at());
+    }
+    const absl::StatusOr<std::string> secret = parts_.records.Secret(row);
+    record::UserKeys keys;
+    if (!secret.ok()) {
+      shown.set_problem(std::string(Message(secret.status())));
+    } else if (keys.ParseFromString(*secret)) {
+      DropEndedPasswords(parts_.clock.Now(), &keys);
+      int64_t ends_us = 0;
+      for (const record::PasswordKeys& one : keys.passwords()) {
+        ends_us = std::max(ends_us, one.ends_us());
+        if (one.ends_us() != 0) continue;
+        SetTimestamp(absl::FromUnixMicros(one.set_us()), shown.mutable_password_set());
+      }
+      if (ends_us != 0) {
+        SetTimestamp(absl::FromUnixMicros(ends_us), shown.mutable_old_password_ends());
+      }
+    }
+  }
+  if (only.empty()) ListClients(response);
+  if (!only.empty() && response->users().empty()) {
+    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", only);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveRequest& request) {
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
+  RecordEdit edit = parts_.records.EditOf(kUserKind, name);
+  if (edit.expected_version == 0) {
+    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
+  }
+  edit.remove = true;
+  std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.records.Current(), name);
+  edits.push_back(std::move(edit));
+  return parts_.records.Change(edits, {call.Audited(), "user remove", request.reason(), name},
+                               call.deadline);
+}
+
+absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped,
+                                     const std::string& reason) {
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(reason, /*required=*/stopped));
+  HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(text));
+  open.user.set_stopped(stopped);
+  open.user.set_stopped_by_itself(false);
+  open.user.set_stopped_reason(stopped ? reason : "");
+  open.user.set_stopped_us(stopped ? absl::ToUnixMicros(parts_.clock.Now()) : 0);
+  return Write(call, std::move(open), stopped ? "user stop" : "user start", reason);
+}
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeUserService(const UserServiceParts& parts) {
+  return std::make_unique<UserService>(parts);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,29 @@
+// node/admin/services/user_service.h
+// The admin socket's service for users (proto/users.proto).
+// Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
+// Limits:   1,000 senders and 100 networks for a user.
+#pragma once
+
+#include <memory>
+
+#include "base/clock.h"
+#include "node/inbound/quota/sender_rate_limiter.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/records/record_store.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct UserServiceParts {
+  RecordStore& records;
+  const PolicyHolder& policy;
+  const SenderRateLimiter& rates;
+  const Clock& clock;
+};
+
+std::unique_ptr<grpc::Service> MakeUserService(const UserServiceParts& parts);
+
+}  // namespace holdfast::node

@@ -1,0 +1,33 @@
+// node/admin/services/webhook_service.h
+// The admin service for webhooks (proto/webhook.proto). Only operators reach it, so a user of the
+// API cannot make a node connect to an address of its choice.
+// Threads: called on gRPC's threads, which wait here. Lifetime: everything given outlives it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "base/clock.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/records/record_store.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace holdfast::node {
+
+struct WebhookServiceParts {
+  RecordStore& records;
+  Groups& groups;
+  const PolicyHolder& policy;
+  const FeatureLevel& level;
+  const Clock& clock;
+  uint32_t queue_groups = 0;
+};
+
+std::unique_ptr<grpc::Service> MakeWebhookService(const WebhookServiceParts& parts);
+
+}  // namespace holdfast::node

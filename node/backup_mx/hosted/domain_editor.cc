@@ -1,0 +1,190 @@
+#include "node/backup_mx/hosted/domain_editor.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/config/network_address.h"
+#include "node/config/primary.h"
+#include "node/config/written_names.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kProfilesNamedMax = 20;
+
+absl::StatusOr<std::string> ReadContact(std::string_view written, const std::string& domain) {
+  if (written.empty()) return std::string();
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const std::optional<smtp::Path> path = smtp::ParseMailbox(written, rules).path;
+  const std::optional<std::string> contact = path ? smtp::AsciiMailbox(*path) : std::nullopt;
+  if (!contact) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "invalid contact `{}`: expected an email address with an ASCII local part",
+                      written.substr(0, 255));
+  }
+  if (path->domain_key == domain) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "the contact {} is in the hosted domain itself, so an outage warning could "
+                      "not be delivered; use an address in another domain",
+                      *contact);
+  }
+  return *contact;
+}
+
+absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain& given,
+                                                       const PolicySnapshot& policy) {
+  HOLDFAST_ASSIGN_OR_RETURN(std::string name, HostedDomainName(given.domain()));
+  HOLDFAST_ASSIGN_OR_RETURN(const PrimaryAddress primary, PrimaryAddress::Parse(given.primary()));
+  HostedSettings settings;
+  settings.primary = primary.ToString();
+  settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
+  HOLDFAST_ASSIGN_OR_RETURN(settings.contact, ReadContact(Trimmed(given.contact()), name));
+  if (const auto& profiles = policy.settings().domain_profiles->by_name;
+      !profiles.contains(settings.profile_name)) {
+    std::vector<std::string_view> names;
+    for (const auto& [known, profile] : profiles) {
+      if (names.size() < kProfilesNamedMax) names.push_back(known);
+    }
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{} cannot be hosted: the policy has no profile `{}` in domain_profiles; add "
+                      "it, or use one of: {}{}",
+                      name, settings.profile_name.substr(0, 64),
+                      format("{}", fmt::join(names, ", ")),
+                      names.size() < profiles.size() ? ", ..." : "");
+  }
+  if (const auto why = PolicyConflict(policy.settings(), name, settings.profile_name)) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{} cannot be hosted: {}; change the policy first", name, *why);
+  }
+  return HostedDomains::Change(std::move(name), std::move(settings));
+}
+
+absl::Status CheckDomainCount(const PolicySnapshot& policy, size_t added) {
+  if (policy.hosted_domains()->size() + added <= kHostedDomainsMax) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kResourceExhausted, "a cluster hosts at most {} domains",
+                    kHostedDomainsMax);
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> HostedDomainName(std::string_view written) {
+  std::optional<std::string> name = WrittenDomain(written);
+  if (name && !name->starts_with('[') && !ParseIpAddress(*name)) return *std::move(name);
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "invalid domain `{}`: expected a name such as customer.example",
+                    written.substr(0, 255));
+}
+
+absl::StatusOr<const HostedDomain*> FindHostedDomain(const PolicySnapshot& policy,
+                                                     std::string_view written) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, HostedDomainName(written));
+  if (const HostedDomain* const domain = policy.Hosted(name)) return domain;
+  return MakeStatus(absl::StatusCode::kNotFound,
+                    "{} is not a hosted domain; see `holdfast hosted list` and `hosted add`", name);
+}
+
+absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddRequest& request,
+                               admin::HostedChangeResponse* response) {
+  const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+  HOLDFAST_ASSIGN_OR_RETURN(const HostedDomains::Change change,
+                            ReadHostedDomain(request.domain(), *policy));
+  const HostedSettings& settings = *change.second;
+  const HostedDomain* const before = policy->Hosted(change.first);
+  if (before == nullptr) {
+    HOLDFAST_RETURN_IF_ERROR(CheckDomainCount(*policy, 1));
+    response->set_added(1);
+  } else if (settings == static_cast<const HostedSettings&>(*before)) {
+    response->set_unchanged(1);
+    return absl::OkStatus();
+  } else if (request.replace()) {
+    response->set_changed(1);
+  } else {
+    return MakeStatus(absl::StatusCode::kAlreadyExists,
+                      "{} is already hosted with other settings; use --replace to change them",
+                      change.first);
+  }
+  return Write(call, *policy, {change},
+               {call.actor, "hosted add", call.reason,
+                format("{}: primary {}, profile {}, contact {}", change.first, settings.primary,
+                       settings.profile_name, settings.contact.empty() ? "-" : settings.contact)});
+}
+
+absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadRequest& request,
+                                admin::HostedChangeResponse* response) {
+  const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+  std::vector<HostedDomains::Change> changes;
+  std::set<std::string> names;
+  uint32_t added = 0;
+  for (int i = 0; i < request.domains_size(); ++i) {
+    absl::StatusOr<HostedDomains::Change> change = ReadHostedDomain(request.domains(i), *policy);
+    if (change.ok() && !names.insert(change->first).second) {
+      change = absl::InvalidArgumentError(format("{} is given twice; keep one", change->first));
+    }
+    if (!change.ok()) {
+      AddHostedProblem(response, request.domains(i).domain(), Message(change.status()),
+                       static_cast<uint32_t>(i));
+      continue;
+    }
+    const HostedSettings* const before = policy->Hosted(change->first);
+    if (before == nullptr) ++added;
+    if (before == nullptr || *before != *change->second) changes.push_back(*std::move(change));
+  }
+  if (response->problem_count() > 0) return absl::OkStatus();
+  HOLDFAST_RETURN_IF_ERROR(CheckDomainCount(*policy, added));
+  response->set_added(added);
+  response->set_changed(static_cast<uint32_t>(changes.size()) - added);
+  response->set_unchanged(static_cast<uint32_t>(names.size() - changes.size()));
+  if (request.dry_run()) return absl::OkStatus();
+  return Write(
+      call, *policy, changes,
+      {call.actor, "hosted load", call.reason,
+       format("{} domains: {} added, {} changed", names.size(), added, response->changed())});
+}
+
+absl::Status DomainEditor::Remove(const HostedCall& call, const std::vector<std::string>& names) {
+  constexpr size_t kNamesAuditedMax = 5;
+  std::vector<HostedDomains::Change> changes;
+  for (const std::string& name : names) changes.emplace_back(name, std::nullopt);
+  const size_t shown = std::min(names.size(), kNamesAuditedMax);
+  std::string detail = format("{}", fmt::join(names.data(), names.data() + shown, ", "));
+  if (shown < names.size()) detail += format(" and {} more", names.size() - shown);
+  return Write(call, *policy_.Current(), changes,
+               {call.actor, "hosted remove", call.reason, std::move(detail)});
+}
+
+absl::Status DomainEditor::Write(const HostedCall& call, const PolicySnapshot& policy,
+                                 const std::vector<HostedDomains::Change>& changes,
+                                 TableAudit audit) {
+  TableBatch batch;
+  batch.SetAudit(std::move(audit));
+  for (const HostedDomains::Change& change : changes) {
+    const auto& [name, settings] = change;
+    const bool is_new = policy.Hosted(name) == nullptr;
+    if (settings) {
+      if (is_new) batch.Expect(kHostedDomainsTable, "", name, 0);
+      batch.Put(kHostedDomainsTable, "", name, EncodeHostedSettings(*settings));
+    } else {
+      batch.Delete(kHostedDomainsTable, "", name);
+    }
+    // A load that ran during an earlier removal of the domain may have left a list.
+    if (!settings || is_new) {
+      batch.Drop(kRecipientsTable, name);
+      batch.Drop(kAliasesTable, name);
+    }
+    if (batch.full() || &change == &changes.back()) {
+      HOLDFAST_RETURN_IF_ERROR(
+          tables_.WriteAndWait(std::exchange(batch, TableBatch()), call.deadline));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace holdfast::node

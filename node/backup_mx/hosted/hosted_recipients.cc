@@ -1,0 +1,166 @@
+#include "node/backup_mx/hosted/hosted_recipients.h"
+
+#include <utility>
+
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/hosted/recipient_resolver.h"
+#include "node/common/await_callback.h"
+
+namespace holdfast::node {
+namespace {
+
+class HostedRecipientCheck final : public smtp::SessionCheck {
+ public:
+  explicit HostedRecipientCheck(HostedRecipients& recipients) : recipients_(recipients) {}
+
+  bool Wants(const smtp::CheckQuestion& question) override {
+    return recipients_.Concerns(question);
+  }
+
+  boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
+    auto start = [this, &question](auto done) {
+      recipients_.Decide({question.rcpt.recipient, question.trusted}, std::move(done));
+    };
+    RecipientDecision decision = co_await AwaitCallback<RecipientDecision>(start);
+    if (!decision.hosted) co_return;
+    question.relay_denied = false;
+    question.reply = std::move(decision.refusal);
+    question.targets = std::move(decision.targets);
+    question.decided_by = std::move(decision.decided_by);
+  }
+
+ private:
+  HostedRecipients& recipients_;
+};
+
+// The client learns no details: they may name other addresses.
+RecipientDecision DeferredDecision(const absl::Status& why, std::string decided_by) {
+  RecipientDecision decision;
+  decision.refusal = smtp::Reply(451, {4, 3, 0}, "Recipient lookup failed; try again later");
+  decision.decided_by = std::move(decided_by);
+  decision.steps.push_back(format("The lookup failed: {}.", Message(why)));
+  return decision;
+}
+
+std::optional<smtp::Reply> QuotaRefusal(const DomainQuota* quota, const PolicySnapshot& policy,
+                                        const std::vector<smtp::Path>& targets) {
+  if (quota == nullptr) return std::nullopt;
+  for (const smtp::Path& target : targets) {
+    std::optional<smtp::Reply> refusal = quota->CheckQuota(*policy.Hosted(target.domain_key));
+    if (refusal) return refusal;
+  }
+  return std::nullopt;
+}
+
+void AskVerifier(RecipientVerifier* verifier, UnknownRecipient recipient,
+                 RecipientDecision decision, HostedRecipients::Done done) {
+  if (verifier == nullptr) {
+    return done(DeferredDecision(absl::UnavailableError("this node is starting"), "verification"));
+  }
+  verifier->Verify(std::move(recipient), [decision = std::move(decision), done = std::move(done)](
+                                             RecipientVerdict verdict) mutable {
+    decision.refusal = std::move(verdict.refusal);
+    decision.decided_by = std::move(verdict.decided_by);
+    decision.steps.insert(decision.steps.end(), verdict.steps.begin(), verdict.steps.end());
+    done(std::move(decision));
+  });
+}
+
+// Whether `address` still leads to the question that the verifier was asked.
+bool IsStillUnknown(const HostedRecipients::Parts& parts, const smtp::Path& address,
+                    const UnknownRecipient& asked) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+  if (policy->Hosted(asked.domain->name) != asked.domain) return false;
+  const absl::StatusOr<Resolution> found =
+      ResolveRecipient(address, *policy, StoredLists(parts.tables.reader()));
+  return found.ok() && found->unlisted &&
+         found->targets.front().mailbox() == asked.address.mailbox();
+}
+
+}  // namespace
+
+std::unique_ptr<smtp::SessionCheck> HostedRecipients::Open(
+    const smtp::ClientFacts& /*client*/, bool trusted,
+    const boost::asio::any_io_executor& /*executor*/) {
+  if (!parts_.level.Speaks(kTablesLevel)) return nullptr;
+  // An untrusted client needs the check even now: the first domain may be added at any time.
+  if (trusted && parts_.policy.Current()->hosted_domains()->empty()) return nullptr;
+  return std::make_unique<HostedRecipientCheck>(*this);
+}
+
+bool HostedRecipients::Concerns(const smtp::CheckQuestion& question) const {
+  if (question.stage != smtp::CheckStage::kRcpt || question.redirected) return false;
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (policy->Hosted(question.rcpt.recipient.domain_key) != nullptr) return true;
+  // The domain may be hosted without this node knowing it yet.
+  return question.relay_denied &&
+         (!policy->hosted_domains()->empty() || !parts_.tables.CheckCurrent().ok());
+}
+
+void HostedRecipients::Decide(RecipientQuery query, Done done) {
+  Read(std::move(query), std::move(done), /*current=*/false);
+}
+
+void HostedRecipients::Read(RecipientQuery query, Done done, bool current) {
+  auto job = [this, query = std::move(query), done = std::move(done),
+              current](const absl::Status& status) mutable {
+    if (!status.ok()) return done(DeferredDecision(status, "recipient tables"));
+    Judge(std::move(query), std::move(done), current);
+  };
+  if (current) return parts_.tables.ReadCurrent(std::move(job));
+  parts_.tables.Read(std::move(job));
+}
+
+void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  RecipientDecision decision;
+  if (policy->Hosted(query.address.domain_key) == nullptr) {
+    if (!current) return Read(std::move(query), std::move(done), /*current=*/true);
+    decision.hosted = false;
+    return done(std::move(decision));
+  }
+  absl::StatusOr<Resolution> found =
+      ResolveRecipient(query.address, *policy, StoredLists(parts_.tables.reader()),
+                       query.explain ? &decision.steps : nullptr);
+  if (!found.ok()) return done(DeferredDecision(found.status(), "alias"));
+  const smtp::Path& first = found->targets.front();
+  const HostedDomain* const domain = policy->Hosted(first.domain_key);
+  const bool unknown = found->unlisted && !query.trusted;
+  const bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
+  if (unknown && !asks && found->has_list) {
+    if (!current) return Read(std::move(query), std::move(done), /*current=*/true);
+    decision.refusal = smtp::Reply(550, {5, 1, 1}, "No such user here");
+    decision.decided_by = "recipient list";
+    return done(std::move(decision));
+  }
+  decision.refusal = QuotaRefusal(parts_.hooks.quota(), *policy, found->targets);
+  if (decision.refusal) {
+    decision.decided_by = "quota";
+    return done(std::move(decision));
+  }
+  decision.decided_by = found->aliased                         ? "alias"
+                        : smtp::IsPostmaster(first.local_part) ? "postmaster"
+                        : found->unlisted                      ? "hosted domain"
+                                                               : "recipient list";
+  if (found->aliased) decision.targets = found->targets;
+  if (!asks) return done(std::move(decision));
+  const UnknownRecipient asked{policy, domain, first, query.explain};
+  if (!current && !query.explain) {
+    // The primary does not know aliases, and this node may not know the newest. The verifier is
+    // asked again only if the question has changed, or if its own rows may have been old.
+    done = [this, query, asked, recent = parts_.tables.CheckCurrent().ok(),
+            answer = std::move(done)](RecipientDecision verified) {
+      if (!verified.refusal || !verified.refusal->permanent()) return answer(std::move(verified));
+      if (!recent) return Read(query, answer, /*current=*/true);
+      parts_.tables.ReadCurrent([this, query, asked, answer, verified](const absl::Status& status) {
+        if (!status.ok()) return answer(DeferredDecision(status, "recipient tables"));
+        if (IsStillUnknown(parts_, query.address, asked)) return answer(verified);
+        Judge(query, answer, /*current=*/true);
+      });
+    };
+  }
+  AskVerifier(parts_.hooks.verifier(), asked, std::move(decision), std::move(done));
+}
+
+}  // namespace holdfast::node

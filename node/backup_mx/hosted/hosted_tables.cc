@@ -1,0 +1,111 @@
+#include "node/backup_mx/hosted/hosted_tables.h"
+
+#include <algorithm>
+#include <future>
+#include <memory>
+
+#include "proto/hosted.pb.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/address_extension.h"
+
+namespace holdfast::node {
+namespace {
+
+void PublishHostedDomains(const TableUpdate& update, PolicyHolder& holder) {
+  const std::shared_ptr<const PolicySnapshot> policy = holder.Current();
+  const HostedDomains& before = *policy->hosted_domains();
+  std::vector<HostedDomains::Change> changes;
+  if (update.reset || !update.cleared_lists.empty()) {
+    for (const HostedDomain* domain : before.Sorted()) {
+      changes.emplace_back(domain->name, std::nullopt);
+    }
+  }
+  for (const TableUpdate::Row& row : update.rows) {
+    HostedDomains::Change& change = changes.emplace_back(row.key, std::nullopt);
+    if (row.value) change.second = DecodeHostedSettings(*row.value);
+  }
+  if (changes.empty()) return;
+  holder.Publish(std::make_shared<const PolicySnapshot>(policy->version(), policy->settings(),
+                                                        policy->pauses(),
+                                                        before.With(changes, policy->settings())));
+}
+
+}  // namespace
+
+std::string ListKey(std::string_view local_part) {
+  return smtp::ToLowerAscii(smtp::UnquoteLocalPart(local_part));
+}
+
+std::string LocalPartOfKey(std::string_view key) {
+  if (key.find_first_of(" \"(),:;<>@[\\]") == std::string_view::npos) return std::string(key);
+  std::string quoted = "\"";
+  for (const char c : key) {
+    if (c == '"' || c == '\\') quoted += '\\';
+    quoted += c;
+  }
+  quoted += '"';
+  return quoted;
+}
+
+std::string EncodeHostedSettings(const HostedSettings& settings) {
+  admin::HostedDomain row;
+  row.set_primary(settings.primary);
+  row.set_profile(settings.profile_name);
+  row.set_contact(settings.contact);
+  return row.SerializeAsString();
+}
+
+HostedSettings DecodeHostedSettings(const std::string& value) {
+  admin::HostedDomain row;
+  // A restored row comes from a file. Without a primary, the domain's mail waits until an operator
+  // replaces the row; a CHECK would stop every node, at every start.
+  if (!row.ParseFromString(value)) return {"", std::string(kDefaultProfile), ""};
+  return {row.primary(), row.profile(), row.contact()};
+}
+
+std::vector<std::string> AliasTargets(std::string_view value) {
+  std::vector<std::string> targets;
+  for (size_t begin = 0; begin < value.size();) {
+    const size_t end = std::min(value.find('\n', begin), value.size());
+    targets.emplace_back(value.substr(begin, end - begin));
+    begin = end + 1;
+  }
+  return targets;
+}
+
+ListLookup StoredLists(const TableReader& reader) {
+  return [&reader](std::string_view table, std::string_view domain,
+                   std::string_view key) -> absl::StatusOr<ListEntry> {
+    HOLDFAST_ASSIGN_OR_RETURN(TableLookup found, reader.Find(table, domain, key));
+    ListEntry entry;
+    entry.has_list = found.list.has_value();
+    if (found.row) entry.value = std::move(found.row->value);
+    return entry;
+  };
+}
+
+absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_view domain,
+                                       std::string_view local_part, std::string_view delimiter) {
+  const std::string key = ListKey(local_part);
+  HOLDFAST_ASSIGN_OR_RETURN(TableLookup found, reader.Find(kRecipientsTable, domain, key));
+  const std::string_view base = smtp::WithoutExtension(key, delimiter);
+  if (found.list && !found.row && base != key) {
+    HOLDFAST_ASSIGN_OR_RETURN(found, reader.Find(kRecipientsTable, domain, base));
+  }
+  return found.row.has_value();
+}
+
+TableWatch CacheHostedDomains(TableStore& tables, PolicyHolder& policy) {
+  return tables.Watch(kHostedDomainsTable, [&policy](const TableUpdate& update) {
+    PublishHostedDomains(update, policy);
+  });
+}
+
+absl::Status WaitForCurrentTables(TableStore& tables) {
+  auto current = std::make_shared<std::promise<absl::Status>>();
+  std::future<absl::Status> result = current->get_future();
+  tables.ReadCurrent([current](const absl::Status& status) { current->set_value(status); });
+  return result.get();
+}
+
+}  // namespace holdfast::node

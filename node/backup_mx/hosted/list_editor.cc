@@ -1,0 +1,386 @@
+#include "node/backup_mx/hosted/list_editor.h"
+
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/hosted/recipient_resolver.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr int kEditedAddressesMax = 1000;
+constexpr int kListedChangesMax = 100;
+// Stands for any address that only a catch-all matches.
+constexpr std::string_view kAnyLocalPart = "any0address";
+
+std::optional<smtp::Path> ParseListedAddress(std::string_view text) {
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  return smtp::ParseMailbox(text, rules).path;
+}
+
+absl::StatusOr<std::string> ReadListKey(std::string_view local_part) {
+  const std::optional<smtp::Path> path = ParseListedAddress(format("{}@x.example", local_part));
+  const std::string key = path && path->local_part == local_part ? ListKey(local_part) : "";
+  if (key == "*") {
+    return absl::InvalidArgumentError(
+        "`*` is not a wildcard; load the entry `@domain` to match every address");
+  }
+  if (!key.empty() && key != kCatchAllKey) return key;
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "`{}` is not a valid local part; expected the text before the @",
+                    local_part.substr(0, 255));
+}
+
+absl::StatusOr<std::string> ReadAliasTarget(const admin::RecipientAlias& alias,
+                                            std::string_view target, std::string_view domain) {
+  if (target.starts_with('@')) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string name, HostedDomainName(target.substr(1)));
+    if (alias.local_part().empty() && alias.targets_size() == 1 && name != domain) {
+      return format("@{}", name);
+    }
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "@{} is valid only as the single target of another domain's catch-all", name);
+  }
+  const std::optional<smtp::Path> path = ParseListedAddress(target);
+  // Mail that arrives without SMTPUTF8 could not be sent to a local part beyond ASCII.
+  if (path && smtp::IsAscii(path->local_part) && !target.starts_with('|') &&
+      !target.starts_with('/')) {
+    return format("{}@{}", path->local_part, path->domain_key);
+  }
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "invalid alias target `{}`: expected an address with an ASCII local part in a "
+                    "hosted domain; pipes and files are not supported",
+                    target.substr(0, 255));
+}
+
+absl::StatusOr<std::pair<std::string, std::string>> ReadAlias(const admin::RecipientAlias& alias,
+                                                              std::string_view domain) {
+  std::string key(kCatchAllKey);
+  if (!alias.local_part().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(key, ReadListKey(alias.local_part()));
+  }
+  std::string value;
+  for (const std::string& written : alias.targets()) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string target, ReadAliasTarget(alias, written, domain));
+    if (!value.empty()) value += '\n';
+    value += target;
+  }
+  if (value.empty() || value.size() > kTableValueBytesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "the alias {}@{} must have 1 to {} targets", alias.local_part(), domain,
+                      kAliasTargetsMax);
+  }
+  return std::pair(std::move(key), std::move(value));
+}
+
+// Why a change needs --force: it looks like the result of a truncated file.
+std::optional<std::string> ShrinkWarning(const std::string& domain, uint64_t before,
+                                         uint64_t after) {
+  constexpr uint64_t kLossIgnoredMax = 10;
+  if (after >= before) return std::nullopt;
+  const uint64_t loss = before - after;
+  if (after > 0 && (loss <= kLossIgnoredMax || loss * 5 <= before)) return std::nullopt;
+  return format(
+      "the list of {} would shrink from {} to {} entries; use --force if this is intended", domain,
+      before, after);
+}
+
+// The first target that would get 550 as a recipient, so that the primary will probably refuse it.
+absl::StatusOr<std::optional<std::string>> FindUnlistedTarget(const Resolution& resolution,
+                                                              const PolicySnapshot& policy,
+                                                              const TableReader& reader) {
+  // The target of a domain alias is checked at RCPT.
+  if (resolution.unlisted) return std::nullopt;
+  for (const smtp::Path& target : resolution.targets) {
+    HOLDFAST_ASSIGN_OR_RETURN(const bool refused, IsRefusedByList(target, policy, reader));
+    if (refused) return target.mailbox();
+  }
+  return std::nullopt;
+}
+
+// Adds one domain to the totals. `changed` may be true without additions and removals.
+void CountListChange(const admin::RecipientListChange& change, bool changed,
+                     admin::RecipientsChangeResponse* response) {
+  response->set_domains(response->domains() + 1);
+  response->set_entries(response->entries() + change.entries_before() + change.added() -
+                        change.removed());
+  if (!changed) return;
+  response->set_domains_changed(response->domains_changed() + 1);
+  response->set_added(response->added() + change.added());
+  response->set_removed(response->removed() + change.removed());
+  if (response->changes_size() < kListedChangesMax) *response->add_changes() = change;
+}
+
+// The keys of the request's addresses, by domain.
+std::map<std::string, std::set<std::string>> ReadEditedAddresses(
+    const PolicySnapshot& policy, const admin::RecipientsEditRequest& request,
+    admin::RecipientsChangeResponse* response) {
+  std::map<std::string, std::set<std::string>> keys;
+  for (int i = 0; i < request.addresses_size(); ++i) {
+    const std::string_view text = Trimmed(request.addresses(i));
+    const auto index = static_cast<uint32_t>(i);
+    const std::optional<smtp::Path> path = ParseListedAddress(text);
+    if (!path) {
+      AddHostedProblem(response, "",
+                       format("`{}` is not a valid email address", text.substr(0, 255)), index);
+    } else if (const auto key = ReadListKey(path->local_part); !key.ok()) {
+      AddHostedProblem(response, path->domain, Message(key.status()), index);
+    } else if (const auto domain = FindHostedDomain(policy, path->domain_key); !domain.ok()) {
+      AddHostedProblem(response, path->domain, Message(domain.status()), index);
+    } else {
+      keys[path->domain_key].insert(ListKey(path->local_part));
+    }
+  }
+  return keys;
+}
+
+// Puts the edits of one domain's list into `batch`.
+absl::StatusOr<admin::RecipientListChange> EditList(const TableReader& reader,
+                                                    const std::string& domain,
+                                                    const std::set<std::string>& keys, bool add,
+                                                    TableBatch* batch) {
+  admin::RecipientListChange change;
+  change.set_domain(domain);
+  for (const std::string& key : keys) {
+    HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, reader.Find(kRecipientsTable, domain, key));
+    change.set_entries_before(found.list ? found.list->rows : 0);
+    change.set_first_list(add && !found.list);
+    if (add && !found.row) {
+      batch->Put(kRecipientsTable, domain, key, "");
+      change.set_added(change.added() + 1);
+    } else if (!add && found.row) {
+      batch->Delete(kRecipientsTable, domain, key);
+      change.set_removed(change.removed() + 1);
+    }
+  }
+  return change;
+}
+
+}  // namespace
+
+ListLoad::ListLoad(TableStore& tables, std::shared_ptr<const PolicySnapshot> policy,
+                   HostedCall call, const admin::RecipientsLoadRequest& first,
+                   admin::RecipientsChangeResponse* response)
+    : tables_(tables),
+      policy_(std::move(policy)),
+      call_(std::move(call)),
+      aliases_(first.aliases()),
+      dry_run_(first.dry_run()),
+      force_(first.force()),
+      source_(first.source()),
+      table_(aliases_ ? kAliasesTable : kRecipientsTable),
+      response_(response),
+      load_(tables) {}
+
+absl::Status ListLoad::Add(const admin::RecipientList& list) {
+  if (written_ != list.domain()) {
+    HOLDFAST_RETURN_IF_ERROR(EndDomain());
+    BeginDomain(list.domain());
+  }
+  if (domain_.empty()) return absl::OkStatus();
+  if (aliases_ ? list.local_parts_size() > 0 : list.aliases_size() > 0) {
+    return absl::InvalidArgumentError("recipients and aliases must be loaded separately");
+  }
+  lists_[domain_].deleted |= list.delete_list();
+  for (const admin::RecipientAlias& alias : list.aliases()) Take(ReadAlias(alias, domain_));
+  for (const std::string& local_part : list.local_parts()) {
+    absl::StatusOr<std::string> key = ReadListKey(local_part);
+    Take(key.ok() ? absl::StatusOr<Entry>(Entry(*std::move(key), "")) : key.status());
+  }
+  if (bytes_ <= kListLoadBytesMax) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kResourceExhausted,
+                    "at {}: one domain's recipients, or the aliases of one load, may take at most "
+                    "{} MiB; nothing was changed",
+                    domain_, kListLoadBytesMax >> 20);
+}
+
+void ListLoad::BeginDomain(const std::string& written) {
+  written_ = written;
+  domain_.clear();
+  const absl::StatusOr<const HostedDomain*> domain = FindHostedDomain(*policy_, written);
+  if (!domain.ok()) {
+    AddHostedProblem(response_, written, Message(domain.status()));
+  } else if (!seen_.insert((*domain)->name).second) {
+    AddHostedProblem(response_, written,
+                     format("the parts of the list of {} are not consecutive", (*domain)->name));
+  } else {
+    domain_ = (*domain)->name;
+  }
+}
+
+void ListLoad::Take(absl::StatusOr<Entry> entry) {
+  if (!entry.ok()) return AddHostedProblem(response_, domain_, Message(entry.status()));
+  bytes_ += sizeof(Entry) + entry->first.size() + entry->second.size();
+  lists_[domain_].entries.push_back(*std::move(entry));
+}
+
+absl::StatusOr<admin::RecipientListChange> ListLoad::Compare(const NewList& list) const {
+  admin::RecipientListChange change;
+  change.set_domain(domain_);
+  HOLDFAST_ASSIGN_OR_RETURN(const std::optional<TableList> stored,
+                            tables_.reader().FindList(table_, domain_));
+  change.set_first_list(!stored);
+  uint64_t before = 0;
+  uint64_t kept = 0;
+  HOLDFAST_RETURN_IF_ERROR(tables_.reader().ForEachRow(table_, domain_, [&](const TableRow& row) {
+    ++before;
+    if (std::binary_search(list.entries.begin(), list.entries.end(), Entry(row.key, row.value))) {
+      ++kept;
+    }
+    return absl::OkStatus();
+  }));
+  change.set_entries_before(before);
+  change.set_added(list.entries.size() - kept);
+  change.set_removed(before - kept);
+  return change;
+}
+
+absl::Status ListLoad::EndDomain() {
+  if (domain_.empty()) return absl::OkStatus();
+  NewList& list = lists_[domain_];
+  std::vector<Entry>& entries = list.entries;
+  if (list.deleted) entries.clear();
+  std::sort(entries.begin(), entries.end());
+  entries.erase(std::unique(entries.begin(), entries.end()), entries.end());
+  const auto same_key = [](const Entry& a, const Entry& b) { return a.first == b.first; };
+  if (const auto twice = std::adjacent_find(entries.begin(), entries.end(), same_key);
+      twice != entries.end()) {
+    AddHostedProblem(response_, domain_,
+                     format("the alias `{}` of {} is given twice with different targets",
+                            twice->first, domain_));
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::RecipientListChange change, Compare(list));
+  const bool changed = change.added() + change.removed() > 0 || change.first_list() != list.deleted;
+  CountListChange(change, changed, response_);
+  std::optional<std::string> warning =
+      ShrinkWarning(domain_, change.entries_before(), entries.size());
+  // The targets of all aliases may change for good reasons.
+  if (!warning && !aliases_ && change.removed() > 0 &&
+      change.removed() == change.entries_before()) {
+    warning =
+        format("every address in the list of {} would be replaced; use --force if this is intended",
+               domain_);
+  }
+  if (changed && change.first_list() && entries.empty() && !aliases_) {
+    warning =
+        format("an empty list refuses all mail for {}; use --force if this is intended", domain_);
+  }
+  if (warning && !force_) AddHostedProblem(response_, domain_, *warning, 0, /*needs_force=*/true);
+  if (changed && list.deleted) {
+    deleted_.push_back(domain_);
+  } else if (changed && !dry_run_ && response_->problem_count() == 0) {
+    HOLDFAST_RETURN_IF_ERROR(load_.AddList(table_, domain_));
+    for (const auto& [key, value] : entries) {
+      HOLDFAST_RETURN_IF_ERROR(load_.Put(table_, domain_, key, value));
+    }
+  }
+  if (!aliases_) {
+    lists_.clear();
+    bytes_ = 0;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ListLoad::CheckExpansions() {
+  const ListLookup stored = StoredLists(tables_.reader());
+  const ListLookup after_load = [&](std::string_view table, std::string_view domain,
+                                    std::string_view key) -> absl::StatusOr<ListEntry> {
+    const auto list = table == kAliasesTable ? lists_.find(domain) : lists_.end();
+    if (list == lists_.end()) return stored(table, domain, key);
+    const std::vector<Entry>& entries = list->second.entries;
+    const auto found = std::lower_bound(entries.begin(), entries.end(), Entry(key, ""));
+    if (found == entries.end() || found->first != key) return ListEntry{true, std::nullopt};
+    return ListEntry{true, found->second};
+  };
+  for (const auto& [domain, list] : lists_) {
+    for (const auto& [key, value] : list.entries) {
+      const bool is_catch_all = key == kCatchAllKey;
+      const smtp::Path address{LocalPartOfKey(is_catch_all ? kAnyLocalPart : key), domain, domain,
+                               smtp::DomainKind::kName};
+      const std::string alias = format("{}@{}", is_catch_all ? "" : address.local_part, domain);
+      const absl::StatusOr<Resolution> found = ResolveRecipient(address, *policy_, after_load);
+      if (!found.ok()) {
+        if (!absl::IsFailedPrecondition(found.status())) return found.status();
+        AddHostedProblem(response_, domain, format("{}: {}", alias, Message(found.status())));
+        continue;
+      }
+      if (force_) continue;
+      HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> unlisted,
+                                FindUnlistedTarget(*found, *policy_, tables_.reader()));
+      if (!unlisted) continue;
+      AddHostedProblem(response_, domain,
+                       format("{}: the target {} is not in the recipient list of its domain; add "
+                              "it there first, or use --force",
+                              alias, *unlisted),
+                       0, /*needs_force=*/true);
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ListLoad::Finish(absl::Time deadline) {
+  HOLDFAST_RETURN_IF_ERROR(EndDomain());
+  if (aliases_) HOLDFAST_RETURN_IF_ERROR(CheckExpansions());
+  if (dry_run_ || response_->problem_count() > 0) return absl::OkStatus();
+  return Commit(deadline);
+}
+
+absl::Status ListLoad::Commit(absl::Time deadline) {
+  std::optional<TableAudit> audit = TableAudit{
+      call_.actor, "recipients load", call_.reason,
+      format("{}{}{} domain{}, +{} -{}{}{}", source_, source_.empty() ? "" : ": ",
+             response_->domains(), response_->domains() == 1 ? "" : "s", response_->added(),
+             response_->removed(), aliases_ ? " aliases" : "", force_ ? ", forced" : "")};
+  if (response_->domains_changed() > deleted_.size()) {
+    HOLDFAST_RETURN_IF_ERROR(load_.Commit(std::exchange(audit, std::nullopt)));
+  }
+  TableBatch batch;
+  if (audit) batch.SetAudit(*std::move(audit));
+  for (const std::string& domain : deleted_) {
+    batch.Drop(table_, domain);
+    if (batch.full() || &domain == &deleted_.back()) {
+      HOLDFAST_RETURN_IF_ERROR(tables_.WriteAndWait(std::exchange(batch, TableBatch()), deadline));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
+                            const HostedCall& call, const admin::RecipientsEditRequest& request,
+                            bool add, admin::RecipientsChangeResponse* response) {
+  if (request.addresses().empty() || request.addresses_size() > kEditedAddressesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "expected 1 to {} addresses; use `holdfast recipients load` for more",
+                      kEditedAddressesMax);
+  }
+  TableBatch batch;
+  for (const auto& [domain, keys] : ReadEditedAddresses(policy, request, response)) {
+    HOLDFAST_ASSIGN_OR_RETURN(const admin::RecipientListChange change,
+                              EditList(tables.reader(), domain, keys, add, &batch));
+    CountListChange(change, change.added() + change.removed() > 0, response);
+    const uint64_t before = change.entries_before();
+    std::optional<std::string> warning = ShrinkWarning(domain, before, before - change.removed());
+    if (change.first_list() &&
+        policy.Hosted(domain)->profile->verify == RecipientVerification::kListOnly) {
+      warning = format(
+          "{} has no recipient list yet, so all its other addresses would be refused; "
+          "load the whole list, or use --force",
+          domain);
+    }
+    if (warning && !request.force()) {
+      AddHostedProblem(response, domain, *warning, 0, /*needs_force=*/true);
+    }
+  }
+  if (batch.empty() || response->problem_count() > 0) return absl::OkStatus();
+  const int others = request.addresses_size() - 1;
+  batch.SetAudit({call.actor, add ? "recipients add" : "recipients remove", call.reason,
+                  format("{}{}", Trimmed(request.addresses(0)),
+                         others > 0 ? format(" and {} more", others) : "")});
+  return tables.WriteAndWait(std::move(batch), call.deadline);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,88 @@
+// node/backup_mx/hosted/list_editor.h
+// Changes to the recipient and alias lists of hosted domains. A request with a problem changes
+// nothing; one that changes something writes one audit line.
+//
+//   ListLoad load(tables, policy, call, first_request, &response);
+//   for (each list of each request) HOLDFAST_RETURN_IF_ERROR(load.Add(list));
+//   return load.Finish(deadline);
+//
+// Only lists that differ from the stored ones are written.
+//
+// Threads:  thread-compatible. Calls block, so use a gRPC thread.
+// Lifetime: the tables and the response outlive a load.
+// Errors:   invalid entries are problems in the response. A Status is an error of TableLoad, or
+//           kResourceExhausted.
+// Limits:   a load holds one domain's recipients in memory, or all its aliases, which must be
+//           checked together: at most kListLoadBytesMax.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/status.h"
+#include "node/backup_mx/hosted/domain_editor.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/tables/table_load.h"
+#include "node/replication/tables/table_store.h"
+#include "proto/hosted.pb.h"
+
+namespace holdfast::node {
+
+inline constexpr size_t kListLoadBytesMax = 256 << 20;
+
+class ListLoad {
+ public:
+  // Reads only the options of `first`, not its lists.
+  ListLoad(TableStore& tables, std::shared_ptr<const PolicySnapshot> policy, HostedCall call,
+           const admin::RecipientsLoadRequest& first, admin::RecipientsChangeResponse* response);
+
+  absl::Status Add(const admin::RecipientList& list);
+  // Switches to the new lists, unless this is a dry run or there are problems.
+  absl::Status Finish(absl::Time deadline);
+
+ private:
+  using Entry = std::pair<std::string, std::string>;  // Key and value.
+  struct NewList {
+    std::vector<Entry> entries;  // Sorted and unique after EndDomain().
+    bool deleted = false;
+  };
+
+  void BeginDomain(const std::string& written);
+  void Take(absl::StatusOr<Entry> entry);
+  absl::Status EndDomain();
+  absl::StatusOr<admin::RecipientListChange> Compare(const NewList& list) const;
+  absl::Status CheckExpansions();
+  absl::Status Commit(absl::Time deadline);
+
+  TableStore& tables_;
+  const std::shared_ptr<const PolicySnapshot> policy_;
+  const HostedCall call_;
+  const bool aliases_;
+  const bool dry_run_;
+  const bool force_;
+  const std::string source_;
+  const std::string_view table_;
+  admin::RecipientsChangeResponse* const response_;
+
+  TableLoad load_;
+  std::optional<std::string> written_;  // The domain of the previous Add(), as given.
+  std::string domain_;                  // Its name; empty if it is not usable.
+  std::set<std::string> seen_;
+  std::map<std::string, NewList, std::less<>> lists_;
+  std::vector<std::string> deleted_;
+  size_t bytes_ = 0;
+};
+
+// Adds addresses to the recipient lists of their domains, or removes them, in one command.
+absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
+                            const HostedCall& call, const admin::RecipientsEditRequest& request,
+                            bool add, admin::RecipientsChangeResponse* response);
+
+}  // namespace holdfast::node

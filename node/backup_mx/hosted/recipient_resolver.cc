@@ -1,0 +1,185 @@
+#include "node/backup_mx/hosted/recipient_resolver.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/text.h"
+#include "smtp/protocol/address_extension.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kAliasDepthMax = 100;
+constexpr size_t kAliasLookupsMax = 10 * kAliasTargetsMax;
+constexpr size_t kResolutionStepsMax = 20;
+
+class AliasExpansion {
+ public:
+  AliasExpansion(const PolicySnapshot& policy, const ListLookup& lookup,
+                 std::vector<std::string>* steps)
+      : policy_(policy), lookup_(lookup), steps_(steps) {}
+
+  // `must_exist`: the sender chose the local part, not an operator.
+  absl::Status Expand(const smtp::Path& address, bool must_exist, size_t depth) {
+    if (policy_.Hosted(address.domain_key) == nullptr) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "the alias target {} is not in a hosted domain", address.mailbox());
+    }
+    const auto [seen, is_new] = finished_.emplace(IdOf(address), false);
+    if (!is_new && seen->second) return absl::OkStatus();
+    if (!is_new || depth > kAliasDepthMax) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "the aliases form a loop through {}, or are nested more than {} deep",
+                        address.mailbox(), kAliasDepthMax);
+    }
+    if (finished_.size() > kAliasLookupsMax) return TooMany();
+    HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Alias> alias, FindAlias(address, must_exist));
+    if (!alias) {
+      seen->second = true;
+      return AddTarget(address);
+    }
+    result_.aliased = true;
+    HOLDFAST_ASSIGN_OR_RETURN(const std::vector<smtp::Path> targets, TargetsOf(address, *alias));
+    const std::string& id = seen->first;
+    const auto is_itself = [&id](const smtp::Path& target) { return IdOf(target) == id; };
+    if (std::any_of(targets.begin(), targets.end(), is_itself)) {
+      seen->second = true;
+      HOLDFAST_RETURN_IF_ERROR(AddTarget(address));
+    }
+    const bool keeps_local_part = alias->targets.starts_with('@');
+    for (const smtp::Path& target : targets) {
+      HOLDFAST_RETURN_IF_ERROR(Expand(target, must_exist && keeps_local_part, depth + 1));
+    }
+    seen->second = true;
+    return absl::OkStatus();
+  }
+
+  Resolution Take() { return std::move(result_); }
+
+ private:
+  struct Alias {
+    std::string targets;    // As stored.
+    std::string extension;  // "+tag", if the alias matched without it.
+  };
+
+  static std::string IdOf(const smtp::Path& address) {
+    return format("{}@{}", ListKey(address.local_part), address.domain_key);
+  }
+
+  static absl::Status TooMany() {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "the alias expands to more than {} recipients", kAliasTargetsMax);
+  }
+
+  absl::Status AddTarget(const smtp::Path& address) {
+    if (result_.targets.size() == kAliasTargetsMax) return TooMany();
+    result_.targets.push_back(address);
+    return absl::OkStatus();
+  }
+
+  void Note(std::string_view key, std::string_view domain, std::string_view text) {
+    if (steps_ == nullptr || steps_->size() >= kResolutionStepsMax) return;
+    steps_->push_back(format("{}@{} {}.", key, domain, text));
+  }
+
+  // Tries `*key`, then the same without its extension, and leaves the last one tried in `*key`.
+  absl::StatusOr<ListEntry> Find(std::string_view table, std::string_view domain,
+                                 std::string_view* key) const {
+    HOLDFAST_ASSIGN_OR_RETURN(ListEntry entry, lookup_(table, domain, *key));
+    const std::string_view base =
+        smtp::WithoutExtension(*key, policy_.settings().recipient_delimiter);
+    if (entry.value || !entry.has_list || base.size() == key->size()) return entry;
+    *key = base;
+    return lookup_(table, domain, base);
+  }
+
+  // nullopt: the address is final.
+  absl::StatusOr<std::optional<Alias>> FindAlias(const smtp::Path& address, bool must_exist) {
+    const std::string& domain = address.domain_key;
+    const std::string whole = ListKey(address.local_part);
+    std::string_view key = whole;
+    HOLDFAST_ASSIGN_OR_RETURN(const ListEntry alias, Find(kAliasesTable, domain, &key));
+    if (alias.value) {
+      Note(key, domain, "is an alias");
+      return Alias{*alias.value, smtp::UnquoteLocalPart(address.local_part).substr(key.size())};
+    }
+    ListEntry catch_all;
+    if (alias.has_list) {
+      HOLDFAST_ASSIGN_OR_RETURN(catch_all, lookup_(kAliasesTable, domain, kCatchAllKey));
+    }
+    if (!must_exist && !catch_all.value) return std::nullopt;
+    key = whole;
+    HOLDFAST_ASSIGN_OR_RETURN(const ListEntry recipient, Find(kRecipientsTable, domain, &key));
+    if (recipient.value) {
+      Note(key, domain, "is in the recipient list");
+    } else if (catch_all.value) {
+      Note(whole, domain, "matches the domain's catch-all or domain alias");
+      return Alias{*catch_all.value, ""};
+    } else if (smtp::IsPostmaster(address.local_part)) {
+      Note(whole, domain, "always exists");
+    } else {
+      Note(whole, domain,
+           recipient.has_list ? "is not in the recipient list"
+                              : "is in a domain that has no recipient list");
+      result_.unlisted = true;
+      result_.has_list = recipient.has_list;
+    }
+    return std::nullopt;
+  }
+
+  static absl::StatusOr<std::vector<smtp::Path>> TargetsOf(const smtp::Path& address,
+                                                           const Alias& alias) {
+    smtp::PathRules rules;
+    rules.allow_utf8 = true;
+    std::vector<smtp::Path> paths;
+    for (const std::string& target : AliasTargets(alias.targets)) {
+      const std::string text = target.starts_with('@') ? address.local_part + target : target;
+      std::optional<smtp::Path> path = smtp::ParseMailbox(text, rules).path;
+      if (!path) {
+        return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                          "the alias target {} is not a valid address", text);
+      }
+      if (!alias.extension.empty()) {
+        path->local_part =
+            LocalPartOfKey(smtp::UnquoteLocalPart(path->local_part) + alias.extension);
+      }
+      paths.push_back(*std::move(path));
+    }
+    return paths;
+  }
+
+  const PolicySnapshot& policy_;
+  const ListLookup& lookup_;
+  std::vector<std::string>* const steps_;
+  // By address. False while its targets are being expanded: meeting it again is then a loop.
+  std::map<std::string, bool> finished_;
+  Resolution result_;
+};
+
+}  // namespace
+
+absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const PolicySnapshot& policy,
+                                            const ListLookup& lookup,
+                                            std::vector<std::string>* steps) {
+  AliasExpansion expansion(policy, lookup, steps);
+  HOLDFAST_RETURN_IF_ERROR(expansion.Expand(address, /*must_exist=*/true, 0));
+  return expansion.Take();
+}
+
+absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
+                                     const TableReader& reader) {
+  const HostedDomain* const domain = policy.Hosted(address.domain_key);
+  if (domain == nullptr || domain->profile->verify != RecipientVerification::kListOnly ||
+      smtp::IsPostmaster(address.local_part)) {
+    return false;
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const bool listed,
+                            IsListedRecipient(reader, domain->name, address.local_part,
+                                              policy.settings().recipient_delimiter));
+  if (listed) return false;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto list, reader.FindList(kRecipientsTable, domain->name));
+  return list.has_value();
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,83 @@
+// node/backup_mx/kept/copy_sweeper.h
+// CopySweeper proposes the commands that drop kept copies.
+//
+//  - Expiry: the leader of a group drops its copies at the end of their retention period.
+//  - Eviction: a node whose own disk is short of space drops the oldest copies of all groups, led
+//    here or not. It begins while there is still room for new mail. The store returns space with a
+//    delay, so a round evicts a bounded part, and the next one follows kEvictionPause after the
+//    last eviction by any node.
+//
+// Without copies it costs one read for each group and second, and nothing below feature level 3.
+// Threads:  Tick() is the ticker's. Scans run in the apply context, never at the same time.
+// Lifetime: everything in Parts outlives it; the apply context is stopped before it is destroyed.
+// Errors:   a lost proposal is made again by a later pass.
+// Limits:   one command of at most 500 copies for each group is in flight.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/context.h"
+#include "node/inbound/health/node_health.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/groups/groups.h"
+#include "queue/state/kept_copies.h"
+
+namespace holdfast::node {
+
+// Eviction begins below this much DiskBudget::Room(), where the store reclaims all that it can.
+inline constexpr uint64_t kEvictionRoomBytes = uint64_t{256} << 20;
+inline constexpr absl::Duration kEvictionPause = absl::Seconds(10);
+
+// How much one round evicts, if the disk has `room_bytes` and the copies take `kept_bytes`.
+uint64_t BytesToEvict(uint64_t room_bytes, uint64_t kept_bytes);
+
+class CopySweeper {
+ public:
+  struct Parts {
+    Groups& groups;
+    Context& apply;
+    const NodeHealth& health;
+    const FeatureLevel& level;
+    const Clock& clock;
+    uint32_t queue_groups = 0;
+  };
+
+  explicit CopySweeper(const Parts& parts) : parts_(parts) {}
+
+  // Call at every tick of the node.
+  void Tick();
+
+ private:
+  struct Group {
+    GroupId id;
+    std::unique_ptr<raft::StateReader> rows;
+    queue::rows::KeptTotalsRow totals;
+  };
+
+  void ReadTotals();
+  void ConsiderEviction();
+  bool HasExpired(const Group& group) const;
+  void Expire(const Group& group);
+  void Evict();
+  void Drop(GroupId group, command::DropCopies::Cause cause,
+            const std::vector<queue::CopyKey>& copies);
+
+  const Parts parts_;
+  // The pass that is posted, and its proposals. While it is 0, the members below are the ticker's.
+  const std::shared_ptr<std::atomic<int>> pending_ = std::make_shared<std::atomic<int>>(0);
+  std::vector<Group> groups_;
+  absl::Duration next_pass_ = -absl::InfiniteDuration();  // Clock::SinceBoot(), like the next.
+  absl::Duration next_round_ = -absl::InfiniteDuration();
+  uint64_t evicted_bytes_ = 0;  // By all nodes, when the totals were last read.
+  // Of the current round: what is left to evict, and the end time at which it continues.
+  uint64_t round_bytes_ = 0;
+  int64_t round_from_us_ = 0;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,37 @@
+// node/backup_mx/kept/redelivery.h
+// Builds the commands of a redelivery job from the rows of one queue group. Any node may do so, at
+// any time and from old rows: the group accepts each part of a job once.
+// Threads: pure functions.
+// Errors:  kInvalidArgument with a text for the operator; kNotFound: the group has no such job.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+#include "node/backup_mx/kept/mail_selection.h"
+#include "node/replication/control/policy.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+struct RedeliveryPlan {
+  queue::QueueId job;
+  MailSelection selection;
+  std::optional<command::Recipient> to;  // Absent: the original recipients.
+};
+
+// Checks a job. Its `job` may be empty, for a dry run.
+absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
+                                              const PolicySnapshot& policy);
+
+// The command that queues the job's next part in this group. nullopt: the job is done here.
+// `next_queue_id` must return ascending ids.
+absl::StatusOr<std::optional<command::Command>> NextRedelivery(
+    const queue::TablesReader& rows, const RedeliveryPlan& plan, const PolicySnapshot& policy,
+    absl::Time now, const std::function<std::string()>& next_queue_id);
+
+}  // namespace holdfast::node

@@ -1,0 +1,346 @@
+#include "node/backup_mx/outage/outage_coordinator.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/outage/outage_notice.h"
+#include "node/replication/control/pauses.h"
+#include "proto/command.pb.h"
+#include "proto/record.pb.h"
+#include "queue/dsn/text_lines.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr int kPauseRecordsPerCommand = 50;
+constexpr size_t kMailboxProbeAddressesMax = 10;
+constexpr size_t kMailboxProbeDomainsMax = 1000;
+
+// Stored times have microseconds, and a state must equal its stored form.
+absl::Time StorableNow(const Clock& clock) {
+  return absl::FromUnixMicros(absl::ToUnixMicros(clock.Now()));
+}
+
+// Some addresses from the recipient lists, and from those that node/backup_mx/verify has confirmed.
+std::vector<std::string> KnownAddressesAt(const TableReader& reader,
+                                          const PrimaryDomains& primary) {
+  std::vector<std::string> addresses;
+  for (size_t i = 0; i < std::min(primary.domains.size(), kMailboxProbeDomainsMax); ++i) {
+    const std::string& domain = primary.domains[i]->name;
+    for (const std::string_view table : {kRecipientsTable, std::string_view("verified")}) {
+      const absl::StatusOr<TablePage> page =
+          reader.Scan(table, domain, {.rows_max = kMailboxProbeAddressesMax / 2});
+      if (!page.ok()) continue;  // Fewer addresses can only keep the guard in force.
+      for (const TableRow& row : page->rows) {
+        if (IsRoleAddress(row.key) || !queue::IsAscii(row.key)) continue;
+        addresses.push_back(format("{}@{}", LocalPartOfKey(row.key), domain));
+        if (addresses.size() == kMailboxProbeAddressesMax) return addresses;
+      }
+    }
+  }
+  return addresses;
+}
+
+void LogPrimaryChanges(const std::string& primary, const PrimaryState& before,
+                       const PrimaryState& after) {
+  if (after.down() && !before.down() && !after.paused()) {
+    Log(LogLevel::kWarn, "primary_down",
+        {{"primary", primary},
+         {"since", OutageTimeText(after.down_since)},
+         {"reason", after.last_error}});
+  }
+  if (after.phase == PrimaryPhase::kReturning && before.phase != PrimaryPhase::kReturning) {
+    Log(LogLevel::kInfo, "primary_returned", {{"primary", primary}});
+  }
+  if (before.down() && !after.down()) {
+    Log(LogLevel::kInfo, "primary_recovered", {{"primary", primary}});
+  }
+  for (const auto& [domain, pause] : after.pauses) {
+    if (before.pauses.contains(domain)) continue;
+    Log(LogLevel::kError, "primary_paused",
+        {{"primary", primary},
+         {"domain", domain.empty() ? "*" : domain},
+         {"reason", pause.reason},
+         {"advice",
+          "the mail stays queued; repair the primary, then run: holdfast destination "
+          "resume"}});
+  }
+}
+
+}  // namespace
+
+OutageCoordinator::OutageCoordinator(const OutageParts& parts, const OutageRows& rows)
+    : parts_(parts),
+      rows_(rows),
+      notices_({parts.groups, parts.apply, parts.policy, parts.clock, parts.status, parts.hostname,
+                parts.queue_groups}) {}
+
+void OutageCoordinator::SetLeading(bool leading) {
+  if (std::exchange(leading_, leading) == leading) return;
+  ++leadership_;
+  watched_.clear();
+  notices_.Cancel();
+  writing_ = false;
+  suspected_ = false;
+}
+
+OutageCoordinator::Watched& OutageCoordinator::WatchedOf(const std::string& name,
+                                                         const PrimaryDomains& primary) {
+  const auto row = rows_.primaries.find(name);
+  const uint64_t version = row == rows_.primaries.end() ? 0 : row->second.version;
+  const auto found = watched_.find(name);
+  // A newer row is a former leader's, or that of a write whose outcome was unknown.
+  if (found != watched_.end() && (found->second.writing || found->second.version >= version)) {
+    return found->second;
+  }
+  const PrimaryState stored = version == 0 ? PrimaryState() : *row->second.state;
+  const PrimaryMonitor monitor(stored, primary.times, StorableNow(parts_.clock));
+  return watched_.insert_or_assign(name, Watched{monitor, stored, version}).first->second;
+}
+
+void OutageCoordinator::OnOutcome(const HostedDomain& domain, const PrimaryOutcome& outcome) {
+  if (!leading_) return;
+  // Deliveries to a primary without any history change nothing.
+  if (!outcome.deferral && !watched_.contains(domain.primary) &&
+      !rows_.primaries.contains(domain.primary)) {
+    return;
+  }
+  const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
+  // The first outcomes after a resumption belong to the new sample.
+  if (pauses_ != parts_.policy.Current()->pauses()) FollowPauses(*index);
+  if (const PrimaryDomains* const primary = index->Find(domain.primary)) {
+    WatchedOf(domain.primary, *primary).monitor.OnOutcome(outcome, StorableNow(parts_.clock));
+  }
+}
+
+void OutageCoordinator::OnEtrn(const HostedDomain& domain) {
+  if (!leading_) return;
+  const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
+  if (const PrimaryDomains* const primary = index->Find(domain.primary)) {
+    WatchedOf(domain.primary, *primary).monitor.RequestProbe();
+  }
+}
+
+void OutageCoordinator::Step() {
+  if (!leading_) return;
+  const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
+  std::erase_if(watched_, [&index](const auto& one) { return index->Find(one.first) == nullptr; });
+  for (const auto& [name, row] : rows_.primaries) {
+    if (const PrimaryDomains* const primary = index->Find(name)) WatchedOf(name, *primary);
+  }
+  FollowPauses(*index);
+  // A failure that no leader saw, as during an election, would leave the primary distrusted for
+  // ever: only a recorded failure is followed by a return.
+  for (const auto& [name, primary] : index->primaries) {
+    const absl::Time failed = parts_.status.FailedAt(name);
+    if (failed == kNotYet) continue;
+    PrimaryMonitor& monitor = WatchedOf(name, primary).monitor;
+    const PrimaryState& state = monitor.state();
+    if (state.phase == PrimaryPhase::kFailing || failed <= state.returned_at) continue;
+    monitor.OnOutcome({DeferralKind::kUnreachable, primary.domains.front()->name, "", failed,
+                       failed, "a delivery attempt did not reach it"},
+                      StorableNow(parts_.clock));
+  }
+  const bool suspects = parts_.status.SuspectsNetwork();
+  if (!std::exchange(suspected_, suspects) && suspects) {
+    Log(LogLevel::kError, "primaries_failing_together",
+        {{"advice",
+          "check this cluster's network and DNS; the domains' contacts are not notified"}});
+  }
+  for (auto& [name, watched] : watched_) {
+    const PrimaryDomains& primary = *index->Find(name);
+    Advance(primary, suspects, watched.monitor);
+    if (probes_ >= kProbesMax) continue;
+    const bool for_mailboxes = watched.monitor.TakeMailboxProbe();
+    if (for_mailboxes || watched.monitor.TakeProbe(parts_.clock.Now())) {
+      Probe(name, primary, for_mailboxes);
+    }
+  }
+  if (!writing_) Write(*index);
+}
+
+void OutageCoordinator::Advance(const PrimaryDomains& primary, bool suspects_network,
+                                PrimaryMonitor& monitor) {
+  monitor.SetTimes(primary.times);
+  const PrimaryState& state = monitor.state();
+  if (state.paused() || (state.phase == PrimaryPhase::kUp && state.stalled_since == kNotYet))
+    return;
+  const absl::Time now = StorableNow(parts_.clock);
+  const OutageStatus& status = parts_.status;
+  PrimaryContext context;
+  context.suspects_network = suspects_network;
+  context.waiting_at = [&status](const std::string& name) {
+    return status.WaitingOf(name).recipients;
+  };
+  for (const HostedDomain* domain : primary.domains) {
+    if (state.pauses.contains(domain->name)) continue;
+    const QueuedMail waiting = status.WaitingOf(domain->name);
+    context.waiting += waiting.recipients;
+    // Pauses only postpone the expiry, so they need not be looked up for younger mail.
+    const absl::Time horizon = now + domain->profile->expiry_warning;
+    if (!domain->contact.empty() && waiting.oldest + domain->profile->expiry <= horizon &&
+        status.FirstExpiry(*domain).value_or(absl::InfiniteFuture()) <= horizon) {
+      context.expiring.insert(NameHash(domain->contact));
+    }
+  }
+  monitor.Advance(context, now);
+}
+
+void OutageCoordinator::Probe(const std::string& name, const PrimaryDomains& primary,
+                              bool for_mailboxes) {
+  ++probes_;
+  PrimaryProbeTask task;
+  task.domain = primary.domains.front()->name;
+  task.policy = parts_.policy.Current();
+  if (for_mailboxes) task.recipients = KnownAddressesAt(parts_.tables.reader(), primary);
+  parts_.probe(std::move(task), [this, name, for_mailboxes](PrimaryProbeReport report) {
+    parts_.apply.Post([this, name, for_mailboxes, report = std::move(report)] {
+      --probes_;
+      const auto found = watched_.find(name);
+      if (found == watched_.end()) return;
+      PrimaryMonitor& monitor = found->second.monitor;
+      if (!for_mailboxes) return monitor.OnProbe(report.ready, StorableNow(parts_.clock));
+      monitor.OnMailboxProbe(std::ranges::any_of(report.recipients, [](const auto& one) {
+        return one.phase == smtp::Phase::kRcpt && one.answer.code / 100 == 2;
+      }));
+    });
+  });
+}
+
+bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::string& domain,
+                                 const GuardPause& pause, command::SetRecords* set) const {
+  const absl::Time now = parts_.clock.Now();
+  const PausedMail mail = domain.empty() ? PausedMail{PausedKind::kNextHop, primary.next_hop}
+                                         : PausedMail{PausedKind::kDestination, domain};
+  const Pause* const former = pauses_ == nullptr ? nullptr : pauses_->Find(mail);
+  // It is ours, or an operator's that was in force already.
+  if (former != nullptr && (former->from >= pause.since || former->until > pause.since)) {
+    return !former->Holds(now);
+  }
+  const size_t records = pauses_ == nullptr ? 0 : pauses_->all().size();
+  // Without a record the attempts go on, but their refusals stay temporary.
+  if (former == nullptr && records + static_cast<size_t>(set->changes_size()) >= kPausesMax) {
+    return now >= pause.since + kGuardPauseOnFewRefusals;
+  }
+  if (set->changes_size() >= kPauseRecordsPerCommand) return false;
+  record::Value value;
+  value.set_open(NewPause(former, pause.since, pause.until - pause.since, pause.reason));
+  command::RecordChange& change = *set->add_changes();
+  change.set_kind(std::string(kPauseKind));
+  change.set_name(mail.RecordName());
+  change.set_expected_version(former == nullptr ? 0 : former->version);
+  change.set_value(value.SerializeAsString());
+  if (set->changes_size() == 1) set->set_reason(pause.reason);
+  set->mutable_detail()->append(set->changes_size() == 1 ? "" : " ").append(change.name());
+  return false;
+}
+
+void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
+  pauses_ = parts_.policy.Current()->pauses();
+  command::Command command;
+  command::SetRecords& set = *command.mutable_set_records();
+  for (const auto& [name, row] : rows_.primaries) {
+    const PrimaryDomains* const primary = row.state->pauses.empty() ? nullptr : index.Find(name);
+    if (primary == nullptr) continue;
+    PrimaryMonitor& monitor = WatchedOf(name, *primary).monitor;
+    for (const auto& [domain, pause] : row.state->pauses) {
+      const auto current = monitor.state().pauses.find(domain);
+      if (current == monitor.state().pauses.end() || current->second != pause) continue;
+      if (IsLifted(*primary, domain, pause, &set)) {
+        monitor.OnResumed(domain, StorableNow(parts_.clock));
+      }
+    }
+  }
+  if (set.changes_size() == 0 || std::exchange(pausing_, true)) return;
+  set.set_actor(std::string(kPausedByNode));
+  set.set_verb("destination pause");
+  set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
+  // If the proposal fails, the next step repeats it.
+  parts_.groups.ProposeHere(
+      kControlGroup, {*std::move(bytes), {}},
+      [this](const raft::ProposeResult&) { parts_.apply.Post([this] { pausing_ = false; }); });
+}
+
+void OutageCoordinator::DeleteOldRows(const PrimaryIndex& index, TableBatch* batch) const {
+  const absl::Time now = parts_.clock.Now();
+  for (const auto& [name, row] : rows_.primaries) {
+    if (!batch->full() && index.Find(name) == nullptr) {
+      batch->Delete(kOutageTable, kPrimariesList, name);
+    }
+  }
+  for (const auto& [name, from] : rows_.ramps) {
+    if (!batch->full() && index.Find(name) == nullptr)
+      batch->Delete(kOutageTable, kRampsList, name);
+  }
+  for (const auto& [name, at] : rows_.etrn) {
+    const HostedDomain* const domain = index.hosted->Find(name);
+    if (!batch->full() && (domain == nullptr || now > at + 2 * domain->profile->probe_interval)) {
+      batch->Delete(kOutageTable, kEtrnList, name);
+    }
+  }
+}
+
+void OutageCoordinator::Write(const PrimaryIndex& index) {
+  TableBatch batch;
+  auto written = std::make_shared<std::map<std::string, PrimaryState>>();
+  for (auto& [name, watched] : watched_) {
+    if (batch.full()) break;
+    if (watched.monitor.state() == watched.stored) continue;
+    batch.Expect(kOutageTable, kPrimariesList, name, watched.version);
+    batch.Put(kOutageTable, kPrimariesList, name, EncodePrimaryState(watched.monitor.state()));
+    written->emplace(name, watched.monitor.state());
+    watched.writing = true;
+  }
+  DeleteOldRows(index, &batch);
+  if (batch.empty()) return;
+  writing_ = true;
+  const auto finish = [this, written](const absl::StatusOr<uint64_t>& version) {
+    writing_ = false;
+    for (auto& [name, state] : *written) {
+      const auto found = watched_.find(name);
+      if (found == watched_.end()) continue;
+      Watched& watched = found->second;
+      watched.writing = false;
+      // Otherwise the next step writes it again, or continues from a newer row.
+      if (version.ok()) {
+        LogPrimaryChanges(name, watched.stored, state);
+        watched.stored = std::move(state);
+        watched.version = *version;
+      } else if (watched.version != 0 && !rows_.primaries.contains(name)) {
+        watched_.erase(found);  // The row was deleted meanwhile.
+      }
+    }
+  };
+  parts_.tables.Write(std::move(batch), [this, finish, leadership = leadership_](
+                                            const absl::StatusOr<uint64_t>& version) {
+    parts_.apply.Post([this, finish, leadership, version] {
+      if (leadership == leadership_) finish(version);
+    });
+  });
+}
+
+void OutageCoordinator::SendNotices() {
+  if (!leading_) return;
+  if (const std::optional<NoticeSender::Job> done = notices_.Tick()) {
+    const auto found = watched_.find(done->primary);
+    if (found != watched_.end()) found->second.monitor.OnNoticeQueued(done->notice);
+  }
+  if (!notices_.idle()) return;
+  for (const auto& [name, watched] : watched_) {
+    // The oldest that is not queued yet, as soon as it is replicated.
+    const std::vector<OutageNotice>& pending = watched.monitor.state().notices;
+    if (pending.empty() || std::ranges::count(watched.stored.notices, pending.front()) == 0)
+      continue;
+    return notices_.Begin({name, pending.front()});
+  }
+}
+
+}  // namespace holdfast::node

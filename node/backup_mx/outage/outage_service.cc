@@ -1,0 +1,349 @@
+#include "node/backup_mx/outage/outage_service.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/outage/refusal_guard.h"
+#include "node/outbound/delivery/connect_probe.h"
+#include "node/outbound/limits/route_selector.h"
+#include "node/replication/groups/group_tables.h"
+#include "proto/command.pb.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kOutageStep = absl::Milliseconds(500);
+// Finds the changes that have no event, such as a message that arrives held.
+constexpr absl::Duration kTotalsRescan = absl::Minutes(10);
+
+void SetTimeRow(const TableUpdate::Row& row, std::map<std::string, absl::Time>* times) {
+  int64_t us = 0;
+  if (row.value) std::from_chars(row.value->data(), row.value->data() + row.value->size(), us);
+  if (us == 0) {
+    times->erase(row.key);
+  } else {
+    (*times)[row.key] = absl::FromUnixMicros(us);
+  }
+}
+
+bool MayBeRetried(const PrimaryState& state) {
+  return state.retry_at != kNotYet && state.phase != PrimaryPhase::kFailing && !state.paused();
+}
+
+void AddToSweep(const OutageStatus& status, const PrimaryDomains& primary, absl::Time before,
+                ReturnSweep* sweep) {
+  for (const HostedDomain* domain : primary.domains) {
+    if (status.WaitingOf(domain->name).messages > 0) sweep->Add(domain->name, before);
+  }
+}
+
+}  // namespace
+
+OutageService::OutageService(OutageParts parts, queue::AttemptPermits& permits, NextHops& next_hops)
+    : parts_(std::move(parts)),
+      permits_(permits),
+      next_hops_(next_hops),
+      coordinator_(parts_, rows_),
+      totals_(parts_.queue_groups, [this](const std::string& domain, const QueuedMail& total) {
+        parts_.status.SetWaiting(domain, total);
+      }) {
+  for (uint32_t group = 1; group <= parts_.queue_groups; ++group) {
+    groups_.push_back({parts_.groups.Rows(GroupId{group})});
+  }
+  watch_ = parts_.tables.Watch(kOutageTable, [this](const TableUpdate& update) { OnRows(update); });
+}
+
+// --- the replicated state ---
+
+void OutageService::OnRows(const TableUpdate& update) {
+  rows_changed_ = true;
+  const auto cleared = [&update](std::string_view list) {
+    return update.reset || std::ranges::count(update.cleared_lists, list) > 0;
+  };
+  std::map<std::string, OutageRows::Primary> former;
+  if (cleared(kPrimariesList)) former.swap(rows_.primaries);
+  if (cleared(kRampsList)) rows_.ramps.clear();
+  if (cleared(kEtrnList)) rows_.etrn.clear();
+  for (const TableUpdate::Row& row : update.rows) OnRow(row);
+  // Last, so that other threads never see a primary as up in between.
+  for (const auto& [name, row] : former) {
+    if (!rows_.primaries.contains(name)) parts_.status.SetState(name, nullptr);
+  }
+}
+
+void OutageService::OnRow(const TableUpdate::Row& row) {
+  if (row.list == kRampsList) return SetTimeRow(row, &rows_.ramps);
+  if (row.list == kEtrnList) {
+    SetTimeRow(row, &rows_.etrn);
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    const HostedDomain* const domain = policy->Hosted(row.key);
+    if (row.value && domain != nullptr) coordinator_.OnEtrn(*domain);
+    return;
+  }
+  if (row.list != kPrimariesList) return;
+  if (!row.value) {
+    rows_.primaries.erase(row.key);
+    retried_.erase(row.key);
+    return parts_.status.SetState(row.key, nullptr);
+  }
+  // A row that cannot be decoded arms the guard, and the leader then replaces it.
+  PrimaryState failing;
+  failing.phase = PrimaryPhase::kFailing;
+  auto state =
+      std::make_shared<const PrimaryState>(DecodePrimaryState(*row.value).value_or(failing));
+  rows_.primaries[row.key] = {state, row.version};
+  parts_.status.SetState(row.key, std::move(state));
+}
+
+// --- outcomes ---
+
+void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (policy->hosted_domains()->empty()) return;
+  // The first domain's first outcome may come before the next tick.
+  coordinator_.SetLeading(parts_.tables.leads() && parts_.policy.known());
+  const size_t number = id.value() - 1;
+  absl::Time started = kNotYet;  // Of the attempt whose recipients follow.
+  for (const queue::Event& event : events) {
+    if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) {
+      started = attempt->started;
+    } else if (const auto* due = std::get_if<queue::UnitDue>(&event)) {
+      if (policy->Hosted(due->destination) == nullptr) continue;
+      totals_.Touch(number, due->destination, due->key.queue_id.time());
+    } else if (const auto* gone = std::get_if<queue::UnitGone>(&event)) {
+      if (policy->Hosted(gone->destination) != nullptr) totals_.Touch(number, gone->destination);
+    } else if (const auto* deferred = std::get_if<queue::RecipientDeferred>(&event)) {
+      const HostedDomain* const domain = policy->Hosted(deferred->destination);
+      if (domain != nullptr) OnDeferred(groups_[number], *domain, *deferred, started);
+    } else if (const auto* ended = std::get_if<queue::RecipientFinal>(&event)) {
+      const HostedDomain* const domain = policy->Hosted(ended->destination);
+      if (domain == nullptr) continue;
+      totals_.OnEnded(number, *ended);
+      if (ended->end != queue::RecipientEnd::kDelivered) continue;
+      coordinator_.OnOutcome(
+          *domain, {std::nullopt, domain->name, ended->address, started, ended->message.accepted});
+    }
+  }
+}
+
+void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
+                               const queue::RecipientDeferred& deferred, absl::Time started) {
+  const queue::Reply& reply = deferred.reply;
+  const DeferralKind deferral = ClassifyDeferral(reply.code, reply.enhanced, reply.text);
+  if (deferral == DeferralKind::kUnreachable) parts_.status.NoteFailure(domain.primary, started);
+  // The sweep has missed an attempt that was in progress at the return.
+  const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain.primary);
+  if (group.leads && MayBeRetried(*state) && started < state->retry_at) {
+    group.sweep.Add(domain.name, state->retry_at);
+  }
+  if (const auto moved = moved_.find(domain.name);
+      group.leads && moved != moved_.end() && started < moved->second) {
+    group.sweep.Add(domain.name, moved->second);
+  }
+  if (!coordinator_.leading()) return;
+  const std::string text = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
+  const auto is_known = [&] {
+    // A refusal of our own, such as for the size, says nothing about mailboxes.
+    if (reply.code == 0) return false;
+    const std::string_view address = deferred.address;
+    const absl::StatusOr<bool> listed = IsListedRecipient(
+        parts_.tables.reader(), domain.name, address.substr(0, address.rfind('@')),
+        parts_.policy.Current()->settings().recipient_delimiter);
+    return listed.value_or(true) || parts_.status.WasVerified(domain, address);
+  };
+  coordinator_.OnOutcome(domain, {deferral, domain.name, deferred.address, started,
+                                  deferred.message.accepted, text, is_known});
+}
+
+std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
+                                                  const queue::MessageView& message,
+                                                  const AttemptReport& report) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const HostedDomain* const domain = policy->Hosted(task.destination);
+  if (domain == nullptr) return std::nullopt;
+  // Another attempt may be refused before this outcome is applied.
+  if (ReachedNoHost(report)) {
+    parts_.status.NoteFailure(domain->primary,
+                              absl::FromUnixMicros(absl::ToUnixMicros(report.started)));
+  }
+  if (std::ranges::none_of(report.outcomes, [](const smtp::RecipientOutcome& one) {
+        return one.outcome == smtp::OutcomeClass::kPermanent;
+      })) {
+    return std::nullopt;
+  }
+  const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
+  const PrimaryDomains* const primary = index->Find(domain->primary);
+  const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain->primary);
+  const GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
+                       parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok()};
+  std::optional<AttemptReport> guarded =
+      GuardRefusals(view, message.units[task.unit].row, task.recipients, report);
+  if (guarded) parts_.status.deferred_refusals().Increment();
+  return guarded;
+}
+
+// --- ticks ---
+
+void OutageService::Tick() {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (index_ == nullptr && policy->hosted_domains()->empty()) return;
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const bool step = index_ == nullptr || now >= next_step_;
+  coordinator_.SetLeading(parts_.tables.leads() && parts_.policy.known());
+  if (step) {
+    next_step_ = now + kOutageStep;
+    const std::shared_ptr<const PrimaryIndex> former = std::exchange(index_, parts_.status.Index());
+    if (former != nullptr && former != index_) FollowMoves(*former, *index_);
+    if (former != index_ || now >= next_rescan_) {
+      next_rescan_ = now + kTotalsRescan;
+      for (size_t number = 0; number < groups_.size(); ++number) totals_.Rescan(number);
+    }
+  }
+  for (uint32_t number = 0; number < groups_.size(); ++number) {
+    const GroupReader reader(*groups_[number].rows);
+    totals_.Step(number, reader, *policy->hosted_domains());
+    HOLDFAST_CHECK(reader.status().ok()) << "queue rows: " << reader.status();
+  }
+  if (std::exchange(rows_changed_, false) || step) FollowReturns(*index_);
+  if (!totals_.complete()) return;
+  for (uint32_t group = 1; group <= groups_.size(); ++group) FollowGroup(GroupId{group}, *index_);
+  if (step) {
+    WriteEtrnRequests(*index_);
+    coordinator_.Step();
+  }
+  coordinator_.SendNotices();
+}
+
+void OutageService::FollowReturns(const PrimaryIndex& index) {
+  const absl::Time now = parts_.clock.Now();
+  NextHops::Ramps ramps;
+  const auto limit = [&ramps](const PrimaryDomains& primary, std::optional<uint32_t> connections) {
+    if (!connections) return;
+    uint32_t& least = ramps.try_emplace(primary.next_hop, *connections).first->second;
+    least = std::min(least, *connections);
+  };
+  for (const auto& [name, from] : rows_.ramps) {
+    const PrimaryDomains* const primary = index.Find(name);
+    if (primary == nullptr) continue;
+    limit(*primary, RampConnections(from, now, primary->times.ramp_interval));
+  }
+  for (const auto& [name, row] : rows_.primaries) {
+    const PrimaryDomains* const primary = index.Find(name);
+    if (primary == nullptr) continue;
+    const PrimaryState& state = *row.state;
+    // An attempt may find the primary before a probe does, or directly after a resumption.
+    const bool away = state.phase == PrimaryPhase::kFailing || state.paused();
+    limit(*primary,
+          RampConnections(away ? now : state.ramp_from, now, primary->times.ramp_interval));
+    if (!MayBeRetried(state) || !totals_.complete()) continue;
+    absl::Time& retried = retried_.try_emplace(name, kNotYet).first->second;
+    if (std::exchange(retried, state.retry_at) == state.retry_at) continue;
+    EndBackoffs(*primary);
+    for (QueueGroup& group : groups_) {
+      if (group.leads) AddToSweep(parts_.status, *primary, state.retry_at, &group.sweep);
+    }
+  }
+  next_hops_.SetRamps(std::move(ramps));
+}
+
+void OutageService::FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index) {
+  std::erase_if(moved_, [&](const auto& one) { return index.hosted->Find(one.first) == nullptr; });
+  const absl::Time now = parts_.clock.Now();
+  for (const auto& [name, primary] : index.primaries) {
+    bool has_moved = false;
+    for (const HostedDomain* domain : primary.domains) {
+      const HostedDomain* const before = former.hosted->Find(domain->name);
+      if (before == nullptr || before->primary == name) continue;
+      has_moved = true;
+      moved_[domain->name] = now;
+      for (QueueGroup& group : groups_) {
+        if (group.leads) group.sweep.Add(domain->name, now);
+      }
+    }
+    if (has_moved) EndBackoffs(primary);
+  }
+}
+
+void OutageService::EndBackoffs(const PrimaryDomains& primary) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  for (const HostedDomain* domain : primary.domains) {
+    permits_.WakeUp(queue::LimitKey::Destination(domain->name));
+  }
+  const HostedDomain& first = *primary.domains.front();
+  permits_.route_backoffs().WakeUp(BackoffKey(*first.route, first.name));
+  if (const auto next_hop = next_hops_.For(*policy, first.name)) permits_.WakeUp(next_hop->key);
+  permits_.WakeUp(queue::LimitKey::NextHop(primary.next_hop));
+}
+
+void OutageService::FollowGroup(GroupId id, const PrimaryIndex& index) {
+  QueueGroup& group = groups_[id.value() - 1];
+  const bool leads = parts_.groups.LeaderOf(id).here;
+  if (std::exchange(group.leads, leads) != leads) {
+    group.sweep.Clear();
+    // The former leader may not have finished. What it made due is not found again.
+    for (const auto& [name, row] : rows_.primaries) {
+      const PrimaryDomains* const primary = index.Find(name);
+      if (!leads || primary == nullptr || !MayBeRetried(*row.state)) continue;
+      AddToSweep(parts_.status, *primary, row.state->retry_at, &group.sweep);
+    }
+    for (const auto& [domain, at] : moved_) {
+      if (leads && parts_.status.WaitingOf(domain).messages > 0) group.sweep.Add(domain, at);
+    }
+  }
+  if (group.sweep.empty() || group.retrying) return;
+  ReturnSweep::Batch batch = group.sweep.Step(GroupReader(*group.rows), parts_.clock.Now());
+  if (!batch.messages.empty()) ProposeRetry(id, std::move(batch));
+}
+
+void OutageService::ProposeRetry(GroupId id, ReturnSweep::Batch batch) {
+  command::Command command;
+  command::Retry& retry = *command.mutable_retry();
+  for (const queue::QueueId& message : batch.messages) retry.add_queue_ids(message.ToString());
+  retry.set_actor(std::string(queue::kQueueActor));
+  // The stamp becomes the due time. That of the oldest message puts them before younger mail.
+  retry.set_stamped_us(
+      absl::ToUnixMicros(std::min(batch.messages.begin()->time(), parts_.clock.Now())));
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
+  groups_[id.value() - 1].retrying = true;
+  parts_.groups.ProposeHere(
+      id, {*std::move(bytes), {}},
+      [this, id, domains = std::move(batch.domains)](const raft::ProposeResult& result) {
+        parts_.apply.Post([this, id, domains, applied = result.index != 0] {
+          QueueGroup& group = groups_[id.value() - 1];
+          group.retrying = false;
+          if (applied || !group.leads) return;
+          for (const auto& [domain, before] : domains) group.sweep.Add(domain, before);
+        });
+      });
+}
+
+void OutageService::WriteEtrnRequests(const PrimaryIndex& index) {
+  const absl::Time now = parts_.clock.Now();
+  TableBatch batch;
+  for (const std::string& name : parts_.status.TakeProbeRequests()) {
+    const HostedDomain* const domain = index.hosted->Find(name);
+    // Anyone may send ETRN, so it must not cost a log entry unless it can have an effect.
+    if (domain == nullptr || parts_.status.WaitingOf(name).messages == 0 ||
+        parts_.status.StateOf(domain->primary)->PauseFor(name) != nullptr) {
+      continue;
+    }
+    const auto last = rows_.etrn.find(name);
+    if (last != rows_.etrn.end() && now < last->second + domain->profile->probe_interval) continue;
+    if (batch.full()) {
+      parts_.status.RequestProbe(*domain);
+      continue;
+    }
+    rows_.etrn[name] = now;
+    batch.Put(kOutageTable, kEtrnList, name, std::to_string(absl::ToUnixMicros(now)));
+  }
+  // If the write fails, the regular probe follows within the same interval.
+  if (!batch.empty()) parts_.tables.Write(std::move(batch), [](const absl::StatusOr<uint64_t>&) {});
+}
+
+}  // namespace holdfast::node

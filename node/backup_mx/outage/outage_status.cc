@@ -1,0 +1,271 @@
+#include "node/backup_mx/outage/outage_status.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "base/text.h"
+#include "node/backup_mx/outage/outage_notice.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/limits/pause_lookup.h"
+#include "node/replication/tables/table_store.h"
+#include "proto/hosted.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+// With fewer, a failure says nothing about the network.
+constexpr size_t kFailingPrimariesMin = 2;
+
+std::string ResumeCommandFor(const PrimaryState& state, const HostedDomain& domain) {
+  if (!state.paused()) return format("holdfast destination resume {}", domain.name);
+  const std::string next_hop = HostPortName(domain.route->host, domain.route->port);
+  return next_hop.starts_with('[') ? format("holdfast destination resume --next-hop '{}'", next_hop)
+                                   : format("holdfast destination resume --next-hop {}", next_hop);
+}
+
+void SetOutageTimestamp(absl::Time time, google::protobuf::Timestamp* stamp) {
+  stamp->set_seconds(absl::ToUnixSeconds(time));
+}
+
+bool IsOverQuota(const HostedDomain& domain, const QueuedMail& waiting) {
+  return waiting.bytes > domain.profile->queue_bytes_max;
+}
+
+}  // namespace
+
+QueuedMail& QueuedMail::operator+=(const QueuedMail& other) {
+  messages += other.messages;
+  bytes += other.bytes;
+  recipients += other.recipients;
+  oldest = std::min(oldest, other.oldest);
+  return *this;
+}
+
+PrimaryIndex::PrimaryIndex(std::shared_ptr<const HostedDomains> domains)
+    : hosted(std::move(domains)) {
+  for (const HostedDomain* domain : hosted->Sorted()) {
+    const DomainProfile& profile = *domain->profile;
+    PrimaryDomains& primary = primaries[domain->primary];
+    OutageTimes& times = primary.times;
+    if (primary.domains.empty()) {
+      primary.next_hop = HostPortName(domain->route->host, domain->route->port);
+      times = {profile.down_after, profile.probe_interval, profile.return_guard,
+               profile.ramp_interval};
+    }
+    primary.domains.push_back(domain);
+    times.down_after = std::min(times.down_after, profile.down_after);
+    times.probe_interval = std::min(times.probe_interval, profile.probe_interval);
+    times.guard = std::max(times.guard, profile.return_guard);
+    times.ramp_interval = std::min(times.ramp_interval, profile.ramp_interval);
+  }
+}
+
+const PrimaryDomains* PrimaryIndex::Find(std::string_view primary) const {
+  const auto found = primaries.find(primary);
+  return found == primaries.end() ? nullptr : &found->second;
+}
+
+OutageStatus::OutageStatus(const PolicyHolder& policy, MetricRegistry& registry)
+    : policy_(policy),
+      deferred_refusals_(registry.AddCounter(
+          "holdfast_primary_refusals_deferred_total",
+          "Attempts whose permanent refusals were made temporary after a primary's return.")),
+      notices_queued_(registry.AddCounter(
+          "holdfast_outage_notices_total",
+          "Messages that this node queued to tell a domain's contact about an outage.")),
+      quota_deferrals_(registry.AddCounter(
+          "holdfast_hosted_quota_deferrals_total",
+          "Recipients that got 452 because their hosted domain was over its quota.")) {
+  AddGauges(registry);
+}
+
+std::shared_ptr<const PrimaryIndex> OutageStatus::Index() const {
+  std::shared_ptr<const HostedDomains> hosted = policy_.Current()->hosted_domains();
+  {
+    MutexLock lock(mutex_);
+    if (index_ != nullptr && index_->hosted == hosted) return index_;
+  }
+  auto index = std::make_shared<const PrimaryIndex>(std::move(hosted));
+  MutexLock lock(mutex_);
+  index_ = index;
+  return index;
+}
+
+std::shared_ptr<const PrimaryState> OutageStatus::StateOf(const std::string& primary) const {
+  static const auto* const kUp = new std::shared_ptr<const PrimaryState>(new PrimaryState());
+  MutexLock lock(mutex_);
+  const auto found = states_.find(primary);
+  return found == states_.end() ? *kUp : found->second;
+}
+
+QueuedMail OutageStatus::WaitingOf(const std::string& domain) const {
+  MutexLock lock(mutex_);
+  const auto found = waiting_.find(domain);
+  return found == waiting_.end() ? QueuedMail() : found->second;
+}
+
+absl::Time OutageStatus::FailedAt(const std::string& primary) const {
+  MutexLock lock(mutex_);
+  const auto found = failed_at_.find(primary);
+  return found == failed_at_.end() ? kNotYet : found->second;
+}
+
+std::optional<absl::Time> OutageStatus::FirstExpiry(const HostedDomain& domain) const {
+  const QueuedMail waiting = WaitingOf(domain.name);
+  if (waiting.oldest == absl::InfiniteFuture()) return std::nullopt;
+  return queue::After(PausedTimesOf(*policy_.Current(), NextHops(), domain.name, {}),
+                      waiting.oldest, domain.profile->expiry);
+}
+
+bool OutageStatus::IsUnreachable(const HostedDomain& domain) const {
+  return StateOf(domain.primary)->phase == PrimaryPhase::kFailing;
+}
+
+bool OutageStatus::IsDistrusted(const HostedDomain& domain) const {
+  return !IsPrimaryTrusted(*StateOf(domain.primary), domain.name, FailedAt(domain.primary));
+}
+
+std::vector<PrimarySummary> OutageStatus::Primaries() const {
+  const std::shared_ptr<const PrimaryIndex> index = Index();
+  std::vector<PrimarySummary> summaries;
+  for (const auto& [name, primary] : index->primaries) {
+    const std::shared_ptr<const PrimaryState> state = StateOf(name);
+    PrimarySummary& summary = summaries.emplace_back();
+    summary.primary = name;
+    summary.state = state->Word();
+    if (state->down()) summary.down_since = state->down_since;
+    if (state->stalled_since != kNotYet) summary.last_error = state->last_error;
+    if (state->paused()) {
+      summary.paused_reason = state->PauseFor("")->reason;
+      summary.resume_command = ResumeCommandFor(*state, *primary.domains.front());
+    }
+    for (const HostedDomain* domain : primary.domains) {
+      ++summary.domains;
+      if (state->pauses.contains(domain->name)) ++summary.domains_paused;
+      const QueuedMail waiting = WaitingOf(domain->name);
+      if (waiting.messages == 0) continue;
+      summary.waiting += waiting;
+      if (IsOverQuota(*domain, waiting)) ++summary.domains_over_quota;
+      const std::optional<absl::Time> expiry = FirstExpiry(*domain);
+      if (expiry) summary.first_expiry = std::min(summary.first_expiry.value_or(*expiry), *expiry);
+    }
+  }
+  const auto urgency = [](const PrimarySummary& one) {
+    return std::tuple(!one.paused_reason.empty() || one.domains_paused > 0,
+                      one.down_since.has_value(), one.waiting.messages);
+  };
+  std::ranges::stable_sort(summaries, std::greater<>(), urgency);
+  return summaries;
+}
+
+bool OutageStatus::SuspectsNetwork() const {
+  const std::shared_ptr<const PrimaryIndex> index = Index();
+  MutexLock lock(mutex_);
+  // One whose contacts were told failed earlier, on its own.
+  const auto failing = static_cast<size_t>(std::ranges::count_if(states_, [](const auto& one) {
+    return one.second->phase == PrimaryPhase::kFailing && !one.second->told_down;
+  }));
+  return failing >= kFailingPrimariesMin && 2 * failing > index->primaries.size();
+}
+
+std::optional<smtp::Reply> OutageStatus::CheckQuota(const HostedDomain& domain) const {
+  if (!IsOverQuota(domain, WaitingOf(domain.name))) return std::nullopt;
+  quota_deferrals_.Increment();
+  return smtp::Reply(452, {4, 2, 2}, "Too much mail is queued for this domain; try again later");
+}
+
+void OutageStatus::Summarize(const HostedDomain& domain, admin::HostedDomainState* out) {
+  const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
+  const GuardPause* const pause = state->PauseFor(domain.name);
+  out->set_primary_state(std::string(pause != nullptr ? "paused" : state->Word()));
+  if (pause != nullptr) out->set_paused_reason(pause->reason);
+  if (state->down() || pause != nullptr) {
+    SetOutageTimestamp(state->down() ? state->down_since : pause->since, out->mutable_down_since());
+  }
+  const QueuedMail waiting = WaitingOf(domain.name);
+  out->set_waiting_messages(waiting.messages);
+  out->set_waiting_bytes(waiting.bytes);
+  out->set_over_quota(IsOverQuota(domain, waiting));
+  if (const std::optional<absl::Time> expiry = FirstExpiry(domain)) {
+    SetOutageTimestamp(*expiry, out->mutable_first_expiry());
+  }
+}
+
+void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
+                            admin::HostedDomainState* /*out*/, std::vector<std::string>* notes) {
+  const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
+  if (const GuardPause* const pause = state->PauseFor(domain.name)) {
+    notes->push_back(format("Delivery is paused until {}. Repair the primary, then run: {}",
+                            OutageTimeText(pause->until), ResumeCommandFor(*state, domain)));
+  } else if (state->phase == PrimaryPhase::kFailing) {
+    notes->push_back(format("The primary does not accept mail: {}", state->last_error));
+  } else if (IsDistrusted(domain)) {
+    notes->push_back(
+        "The primary has returned. Its refusals count as temporary until it accepts recipients of "
+        "this domain.");
+  }
+  if (state->down() && !state->told_down) {
+    notes->push_back(
+        "The contacts were not notified, because most primaries fail at once. Check the network of "
+        "this cluster.");
+  }
+}
+
+void OutageStatus::SetVerifiedLookup(IsVerified verified) {
+  MutexLock lock(mutex_);
+  verified_ = std::move(verified);
+}
+
+bool OutageStatus::WasVerified(const HostedDomain& domain, std::string_view address) const {
+  IsVerified verified;
+  {
+    MutexLock lock(mutex_);
+    verified = verified_;
+  }
+  return verified != nullptr && verified(domain, address);
+}
+
+void OutageStatus::RequestProbe(const HostedDomain& domain) {
+  MutexLock lock(mutex_);
+  probe_requests_.insert(domain.name);
+}
+
+std::set<std::string> OutageStatus::TakeProbeRequests() {
+  MutexLock lock(mutex_);
+  return std::exchange(probe_requests_, {});
+}
+
+void OutageStatus::SetState(const std::string& primary, std::shared_ptr<const PrimaryState> state) {
+  MutexLock lock(mutex_);
+  if (state != nullptr) {
+    states_[primary] = std::move(state);
+  } else {
+    states_.erase(primary);
+    failed_at_.erase(primary);
+  }
+}
+
+void OutageStatus::SetWaiting(const std::string& domain, const QueuedMail& waiting) {
+  MutexLock lock(mutex_);
+  if (waiting.messages > 0) {
+    waiting_[domain] = waiting;
+  } else {
+    waiting_.erase(domain);
+  }
+}
+
+void OutageStatus::NoteFailure(const std::string& primary, absl::Time started) {
+  MutexLock lock(mutex_);
+  absl::Time& latest = failed_at_.try_emplace(primary, started).first->second;
+  latest = std::max(latest, started);
+}
+
+absl::Status RestartRamp(TableStore& tables, const HostedDomain& domain, absl::Time now,
+                         absl::Time deadline) {
+  TableBatch batch;
+  batch.Put(kOutageTable, kRampsList, domain.primary, std::to_string(absl::ToUnixMicros(now)));
+  return tables.WriteAndWait(std::move(batch), deadline);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,110 @@
+#include "node/backup_mx/outage/refusal_guard.h"
+
+#include <gtest/gtest.h>
+
+namespace holdfast::node {
+namespace {
+
+class RefusalGuardTest : public testing::Test {
+ protected:
+  RefusalGuardTest() {
+    unit_.set_destination("a.test");
+    unit_.set_accepted_us(absl::ToUnixMicros(now_ - absl::Seconds(1)));
+    unit_.add_recipients()->set_recipient(3);
+    report_.started = report_.ended = now_;
+    smtp::RecipientOutcome& outcome = report_.outcomes.emplace_back();
+    outcome.outcome = smtp::OutcomeClass::kPermanent;
+    outcome.answer = {550, {5, 1, 1}, {std::string(5000, 'x')}, true};
+  }
+  void LastAttempt(uint32_t code, std::string_view text) {
+    unit_.set_attempts(1);
+    unit_.set_last_started_us(absl::ToUnixMicros(now_ - absl::Minutes(5)));
+    unit_.mutable_recipients(0)->set_code(code);
+    unit_.mutable_recipients(0)->set_text(std::string(text));
+  }
+  void Returned(bool passed) {
+    state_.phase = PrimaryPhase::kReturning;
+    state_.returned_at = now_ - absl::Minutes(10);
+    state_.guard_until = now_ + absl::Minutes(50);
+    state_.passed = passed;
+    if (passed) state_.passed_domains = {NameHash("a.test")};
+  }
+  std::optional<AttemptReport> Guard() const {
+    return GuardRefusals(view_, unit_, {{3, {}}}, report_);
+  }
+
+  const absl::Time now_ = absl::FromUnixSeconds(1'800'000'000);
+  PrimaryState state_;
+  GuardView view_{state_, {}};
+  queue::rows::UnitRow unit_;
+  AttemptReport report_;
+};
+
+TEST_F(RefusalGuardTest, ARefusalIsFinalWithoutAnOutage) {
+  EXPECT_FALSE(Guard());
+  LastAttempt(450, "greylisted");
+  EXPECT_FALSE(Guard());
+}
+
+TEST_F(RefusalGuardTest, AGuardedRefusalNeitherBouncesNorExpires) {
+  state_.phase = PrimaryPhase::kFailing;
+  const std::optional<AttemptReport> guarded = Guard();
+  ASSERT_TRUE(guarded);
+  EXPECT_EQ(guarded->outcomes[0].outcome, smtp::OutcomeClass::kTemporary);
+  EXPECT_TRUE(guarded->postpones_expiry);
+  const std::string text = guarded->outcomes[0].answer.ToString();
+  EXPECT_TRUE(text.ends_with(kGuardRemark));
+  EXPECT_LT(text.size(), 1000U);
+}
+
+TEST_F(RefusalGuardTest, APrimaryThatIsMissingFromDnsIsUnreachable) {
+  report_.outcomes[0].phase = smtp::Phase::kRoute;
+  const std::optional<AttemptReport> guarded = Guard();
+  ASSERT_TRUE(guarded);
+  EXPECT_EQ(guarded->outcomes[0].outcome, smtp::OutcomeClass::kTemporary);
+  EXPECT_FALSE(guarded->postpones_expiry);
+}
+
+TEST_F(RefusalGuardTest, AFailureThatOnlyThisNodeKnowsIsEnough) {
+  view_.failed_at = now_ - absl::Milliseconds(1);
+  EXPECT_TRUE(Guard());
+  state_.returned_at = view_.failed_at;
+  EXPECT_FALSE(Guard());
+}
+
+TEST_F(RefusalGuardTest, TheMessageItselfRemembersTheOutage) {
+  LastAttempt(0, "connection refused");
+  EXPECT_TRUE(Guard());
+  LastAttempt(550, kGuardRemark);
+  EXPECT_TRUE(Guard());
+  unit_.set_attempts(0);
+  unit_.set_accepted_us(absl::ToUnixMicros(now_ - absl::Hours(1)));
+  EXPECT_TRUE(Guard());
+}
+
+TEST_F(RefusalGuardTest, AfterTheSampleARefusalIsTemporaryOnce) {
+  Returned(/*passed=*/true);
+  EXPECT_TRUE(Guard());
+  LastAttempt(550, kGuardRemark);
+  EXPECT_FALSE(Guard());
+  unit_.set_destination("undecided.test");
+  EXPECT_TRUE(Guard());
+}
+
+TEST_F(RefusalGuardTest, AnUndecidedPrimaryLetsMailExpireInTheEnd) {
+  Returned(/*passed=*/false);
+  LastAttempt(550, kGuardRemark);
+  EXPECT_TRUE(Guard()->postpones_expiry);
+  state_.guard_until = now_;
+  EXPECT_FALSE(Guard()->postpones_expiry);
+}
+
+TEST_F(RefusalGuardTest, ANodeBehindTheControlLogDefersWithoutStartingAGuard) {
+  view_.current = false;
+  const std::optional<AttemptReport> guarded = Guard();
+  ASSERT_TRUE(guarded);
+  EXPECT_FALSE(guarded->outcomes[0].answer.ToString().ends_with(kGuardRemark));
+}
+
+}  // namespace
+}  // namespace holdfast::node

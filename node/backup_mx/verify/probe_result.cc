@@ -1,0 +1,45 @@
+#include "node/backup_mx/verify/probe_result.h"
+
+#include "smtp/client/answer.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/reply_meaning.h"
+
+namespace holdfast::node {
+namespace {
+
+AddressResult::Kind JudgeRcptReply(const smtp::RecipientOutcome& outcome) {
+  using enum AddressResult::Kind;
+  const smtp::Answer& answer = outcome.answer;
+  if (!answer.from_remote || outcome.phase != smtp::Phase::kRcpt) return kUndecided;
+  if (answer.code / 100 == 2) return kAccepted;
+  if (outcome.outcome != smtp::OutcomeClass::kPermanent) return kUndecided;
+  const smtp::ReplyCause cause = smtp::LookUpAnswer(outcome.phase, answer).cause;
+  if (cause == smtp::ReplyCause::kNoSuchRecipient) return kNoSuchAddress;
+  // Exim's default for an unknown user. It also says this about senders, but then in several lines.
+  const bool is_exim = answer.lines.size() == 1 &&
+                       smtp::EqualsIgnoreCase(answer.lines.front(), "Unrouteable address");
+  return is_exim ? kNoSuchAddress : kRejected;
+}
+
+// The first recipient's outcome shows whether the primary could accept any mail now.
+bool ShowsOutage(const smtp::RecipientOutcome& first) {
+  if (first.outcome != smtp::OutcomeClass::kTemporary) return false;
+  if (!first.answer.from_remote) return first.about == smtp::About::kSession;
+  return first.phase < smtp::Phase::kRcpt || first.about == smtp::About::kHost;
+}
+
+}  // namespace
+
+RcptProbeResult JudgeProbe(const std::vector<smtp::RecipientOutcome>& outcomes,
+                           const std::string& failure) {
+  using enum RcptProbeResult::Kind;
+  if (outcomes.empty()) return {kAway, failure.empty() ? "no reply to MAIL or RCPT" : failure, {}};
+  if (ShowsOutage(outcomes.front())) return {kAway, outcomes.front().answer.ToString(), {}};
+  RcptProbeResult result{kAnswered, "", {}};
+  for (const smtp::RecipientOutcome& outcome : outcomes) {
+    result.addresses.push_back({JudgeRcptReply(outcome), outcome.answer.ToString()});
+  }
+  return result;
+}
+
+}  // namespace holdfast::node

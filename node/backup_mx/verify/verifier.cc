@@ -1,0 +1,300 @@
+#include "node/backup_mx/verify/verifier.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "proto/hosted.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kUnwrittenRowsMax = 20'000;
+// A row has at most about 600 bytes, so a batch always fits into a command.
+constexpr size_t kVerifiedRowsPerBatchMax = 1000;
+// Long enough for the election of another counting node.
+constexpr absl::Duration kUnverifiedCountTimeout = absl::Seconds(3);
+
+ProbeQueue::Parts ProbeQueuePartsOf(const Verifier::Parts& parts) {
+  auto run = [&runner = parts.runner](const std::string& place, uint32_t slot,
+                                      PrimaryProbeTask task, ProbeQueue::Report done) {
+    runner.ProbePrimaryInSlot(place, slot, std::move(task), std::move(done));
+  };
+  return {parts.apply, parts.clock, parts.shares.permits(), parts.shares.next_hops(), run};
+}
+
+std::string ProbeSenderOf(const PolicySnapshot& policy, const DomainProfile& profile) {
+  if (profile.verify_sender == "<>") return "";
+  return profile.verify_sender.empty() ? policy.settings().postmaster_address
+                                       : profile.verify_sender;
+}
+
+// The domain's unverified recipients are counted like the recipients of a user.
+SenderIdentity UnverifiedLimitOf(const HostedDomain& domain) {
+  SenderIdentity identity;
+  identity.name = domain.name;
+  identity.key = format("unverified/{}", domain.name);
+  identity.limits.recipients = RateLimit{domain.profile->unverified_per_hour_max, absl::Hours(1)};
+  return identity;
+}
+
+std::string_view ResultLabelOf(RcptBasis basis, const RecipientVerdict& verdict) {
+  if (verdict.refusal) return verdict.refusal->permanent() ? "refused" : "deferred";
+  if (basis == RcptBasis::kCatchAll) return "catch_all";
+  return basis == RcptBasis::kPrimaryAway ? "unverified" : "confirmed";
+}
+
+}  // namespace
+
+Verifier::Verifier(Parts parts, const VerificationOptions& options)
+    : parts_(parts),
+      options_(options),
+      probes_(parts_.registry.AddCounter(
+          "holdfast_recipient_probes_total",
+          "Verification probes to primaries that this node has started or queued.")),
+      queue_(ProbeQueuePartsOf(parts_)),
+      core_(options),
+      unwritten_(kUnwrittenRowsMax) {
+  for (const char* const result : {"confirmed", "catch_all", "unverified", "refused", "deferred"}) {
+    results_[result] = &parts_.registry.AddCounter(
+        "holdfast_recipient_verifications_total",
+        "Recipients of hosted domains that were decided by verification at the primary.",
+        {{"result", result}});
+  }
+  parts_.runner.SetObserver(
+      [this](const AttemptTask& task, const AttemptReport& report) { OnAttempt(task, report); });
+  parts_.outages.SetVerifiedLookup([this](const HostedDomain& domain, std::string_view address) {
+    const AddressQuery query =
+        ReadAddress(*parts_.policy.Current(), domain.name, address.substr(0, address.rfind('@')));
+    return query.confirmed || (query.base_counts && query.base_confirmed);
+  });
+  parts_.hooks.SetVerifier(this);
+  parts_.hooks.AddStateSource(this);
+}
+
+std::optional<std::string> Verifier::ReadRow(const VerifiedRowKey& key) const {
+  {
+    MutexLock lock(mutex_);
+    if (const std::optional<std::string>* const changed = unwritten_.Find(key)) return *changed;
+  }
+  absl::StatusOr<TableLookup> found = parts_.tables.reader().Find(key.table, key.domain, key.key);
+  // Absence never causes a refusal: the primary is asked again.
+  if (!found.ok() || !found->row) return std::nullopt;
+  return std::move(found->row->value);
+}
+
+VerificationFacts Verifier::ReadFacts(const HostedDomain& domain) const {
+  const std::optional<std::string> row =
+      ReadRow({kCatchAllTable, domain.name, std::string(kCatchAllCheckKey)});
+  return {.name = domain.name,
+          .primary = domain.primary,
+          .refresh = domain.profile->verify_refresh,
+          .catch_all_interval = domain.profile->verify_catch_all_interval,
+          .down = parts_.outages.IsUnreachable(domain),
+          .distrusted = parts_.outages.IsDistrusted(domain),
+          .check = row ? CatchAllCheck::Decode(*row) : std::nullopt,
+          .profile = domain.profile->name};
+}
+
+AddressQuery Verifier::ReadAddress(const PolicySnapshot& policy, const std::string& domain,
+                                   std::string_view spelling) const {
+  const auto read = [&](const LocalPart& address) -> std::optional<ConfirmedAddress> {
+    const std::optional<std::string> row = ReadRow({kVerifiedTable, domain, address.key});
+    return row ? ConfirmedAddress::Decode(address.key, *row) : std::nullopt;
+  };
+  AddressQuery query = AddressQuery::Of(spelling, policy.settings().recipient_delimiter);
+  query.confirmed = read(query.address);
+  if (query.base) query.base_confirmed = read(*query.base);
+  return query;
+}
+
+void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVerdict)> done) {
+  const Policy policy = recipient.policy;
+  const HostedDomain& domain = *recipient.domain;
+  const VerificationFacts facts = ReadFacts(domain);
+  AddressQuery query = ReadAddress(*policy, domain.name, recipient.address.local_part);
+  query.ask_again = recipient.explain;
+  const std::string address = format("{}@{}", query.address.spelling, domain.name);
+  Client client{std::move(recipient), std::move(done)};
+  RcptDecision decision{RcptBasis::kNotAsked, "the node is stopping"};
+  {
+    MutexLock lock(mutex_);
+    if (const auto shared = waiting_.find(address); shared != waiting_.end()) {
+      shared->second.push_back(std::move(client));
+      return;
+    }
+    if (!stopped_) decision = core_.Decide(facts, query, Now());
+    if (decision.basis == RcptBasis::kProbe) waiting_[address].push_back(client);
+  }
+  if (decision.basis != RcptBasis::kProbe) return Answer(std::move(client), facts, decision);
+  Probe(policy, domain, facts, std::move(decision.plan),
+        [this, address](const VerificationFacts& now_known, const RcptProbeResult& result) {
+          std::vector<Client> clients;
+          {
+            MutexLock lock(mutex_);
+            if (auto entry = waiting_.extract(address)) clients = std::move(entry.mapped());
+          }
+          const RcptDecision concluded = VerificationCore::Conclude(now_known, result);
+          for (Client& one : clients) Answer(std::move(one), now_known, concluded);
+        });
+}
+
+void Verifier::Probe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
+                     ProbePlan plan, ProbeDone done) {
+  PrimaryProbeTask task{domain.name, policy, ProbeSenderOf(*policy, *domain.profile)};
+  task.timeout = options_.probe_timeout;
+  for (const LocalPart& address : plan.addresses) {
+    task.recipients.push_back(format("{}@{}", address.spelling, domain.name));
+  }
+  if (plan.random) {
+    MutexLock lock(mutex_);
+    // No character of it may be a recipient delimiter at the primary.
+    task.recipients.push_back(format("holdfastprobe{:016x}@{}", random_.Next(), domain.name));
+  }
+  probes_.Increment();
+  // `policy` keeps `domain` alive.
+  auto finish = [this, policy, &domain, facts = std::move(facts), plan = std::move(plan),
+                 was_current = parts_.tables.CheckCurrent().ok(),
+                 done = std::move(done)](const RcptProbeResult& result) {
+    VerificationFacts now_known = facts;
+    now_known.distrusted |= parts_.outages.IsDistrusted(domain);
+    // A node that is behind may not know of an outage. It must not remember a refusal, which it
+    // would repeat after it has caught up.
+    VerificationFacts learning = now_known;
+    learning.distrusted |= !was_current || !parts_.tables.CheckCurrent().ok();
+    Learn(plan, result, &learning);
+    now_known.check = learning.check;
+    done(now_known, result);
+  };
+  parts_.apply.Post([this, primary = domain.primary, task, finish] {
+    queue_.Add(primary, task, finish);
+    queue_active_ = true;
+  });
+}
+
+void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
+                     VerificationFacts* facts) {
+  const bool accepted_all = VerificationCore::AcceptsAll(*facts);
+  {
+    MutexLock lock(mutex_);
+    VerifiedRowChanges rows = core_.Learn(*facts, plan, result, Now());
+    const auto check = rows.find({kCatchAllTable, facts->name, std::string(kCatchAllCheckKey)});
+    if (check != rows.end()) facts->check = CatchAllCheck::Decode(*check->second);
+    unwritten_.Add(std::move(rows));
+  }
+  if (accepted_all || !VerificationCore::AcceptsAll(*facts)) return;
+  Log(LogLevel::kWarn, "primary_accepts_all",
+      {{"domain", facts->name},
+       {"primary", facts->primary},
+       {"advice", "load a recipient list with `holdfast recipients load`"}});
+}
+
+void Verifier::Answer(Client client, const VerificationFacts& facts, const RcptDecision& decision) {
+  using enum UnverifiedUse::Result;
+  if (decision.basis != RcptBasis::kPrimaryAway) return Reply(client, facts, decision, {});
+  const SenderIdentity limit = UnverifiedLimitOf(*client.recipient.domain);
+  UnverifiedUse use{kAllowed, parts_.rates.UseOf(limit).recipients, limit.limits.recipients->count};
+  // This node's counts are never too high, so a full limit needs no call to the counting node.
+  if (use.used >= use.limit) use.result = kExceeded;
+  if (use.result == kExceeded || client.recipient.explain) {
+    return Reply(client, facts, decision, use);
+  }
+  parts_.rates.Take(limit, 1, parts_.clock.SinceBoot() + kUnverifiedCountTimeout,
+                    [this, client = std::move(client), facts, decision,
+                     use](const absl::Status& counted) mutable {
+                      if (!counted.ok())
+                        use.result = absl::IsOutOfRange(counted) ? kExceeded : kUnknown;
+                      Reply(client, facts, decision, use);
+                    });
+}
+
+void Verifier::Reply(const Client& client, const VerificationFacts& facts,
+                     const RcptDecision& decision, const UnverifiedUse& unverified) {
+  RecipientVerdict verdict = VerdictOf(facts, decision, unverified, client.recipient.explain);
+  if (!client.recipient.explain) results_.at(ResultLabelOf(decision.basis, verdict))->Increment();
+  client.done(std::move(verdict));
+}
+
+void Verifier::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
+                        admin::HostedDomainState* state, std::vector<std::string>* notes) {
+  if (domain.profile->verify != RecipientVerification::kAskPrimary) return;
+  const VerificationFacts facts = ReadFacts(domain);
+  const auto list = parts_.tables.reader().FindList(kVerifiedTable, domain.name);
+  const uint64_t confirmed = list.ok() && list->has_value() ? (*list)->rows : 0;
+  state->set_verified_recipients(confirmed);
+  state->set_primary_accepts_all(VerificationCore::AcceptsAll(facts));
+  for (std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {
+    notes->push_back(std::move(note));
+  }
+}
+
+void Verifier::WriteRows() {
+  if (writing_) return;
+  TableBatch batch;
+  {
+    MutexLock lock(mutex_);
+    for (const auto& [row, value] : unwritten_.TakeBatch(kVerifiedRowsPerBatchMax)) {
+      if (value) {
+        batch.Put(row.table, row.domain, row.key, *value);
+      } else {
+        batch.Delete(row.table, row.domain, row.key);
+      }
+    }
+  }
+  if (batch.empty()) return;
+  writing_ = true;
+  parts_.tables.Write(std::move(batch), [this](const absl::StatusOr<uint64_t>& written) {
+    // An invalid batch would fail forever, and hold up all later ones.
+    if (!written.ok() && !absl::IsInvalidArgument(written.status())) {
+      MutexLock lock(mutex_);
+      unwritten_.RetryBatch();
+    }
+    writing_ = false;
+  });
+}
+
+void Verifier::Tick() {
+  if (queue_active_ && !queue_tick_posted_.exchange(true)) {
+    parts_.apply.Post([this] {
+      queue_tick_posted_ = false;
+      queue_.Tick();
+      queue_active_ = !queue_.empty();
+    });
+  }
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const bool next_second = now >= next_second_;
+  bool has_work = false;
+  {
+    MutexLock lock(mutex_);
+    if (stopped_) return;
+    if (next_second) core_.Expire(now);
+    has_work = !delivered_.empty();
+  }
+  if (next_second) {
+    next_second_ = now + absl::Seconds(1);
+    WriteRows();
+    has_work |= !parts_.policy.Current()->hosted_domains()->empty();
+  }
+  if (!has_work || reading_.exchange(true)) return;
+  parts_.tables.Read([this, next_second](const absl::Status& may_read) {
+    if (may_read.ok()) LearnDeliveries();
+    if (may_read.ok() && next_second) Upkeep();
+    reading_ = false;
+  });
+}
+
+void Verifier::Stop() {
+  std::map<std::string, std::vector<Client>> waiting;
+  {
+    MutexLock lock(mutex_);
+    stopped_ = true;
+    waiting.swap(waiting_);
+  }
+  for (const auto& [address, clients] : waiting) {
+    for (const Client& client : clients) {
+      VerificationFacts facts;
+      facts.primary = client.recipient.domain->primary;
+      Reply(client, facts, {RcptBasis::kNotAsked, "the node is stopping"}, {});
+    }
+  }
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,230 @@
+// What Verifier does without a waiting client: it learns from deliveries, refreshes confirmations,
+// repeats catch-all checks, and removes the rows of domains that are no longer hosted.
+#include <algorithm>
+
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/verify/verifier.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kDeliveredAddressesMax = 20'000;
+// The next three bound one job on the reading thread, where clients' lookups wait behind it.
+constexpr size_t kDeliveredPerJobMax = 200;
+constexpr size_t kRefreshRowsPerJobMax = 2000;
+constexpr size_t kRefreshDomainsPerJobMax = 100;
+// With a random address, ten RCPT commands. Postfix slows a client down after ten errors.
+constexpr size_t kRefreshedPerProbeMax = 9;
+constexpr size_t kRefreshPageRows = 200;
+constexpr absl::Duration kUncheckedRetry = absl::Minutes(5);
+constexpr absl::Duration kUncheckedLifetime = absl::Hours(2);
+
+const HostedDomain* VerifiedDomain(const PolicySnapshot& policy, std::string_view name) {
+  const HostedDomain* const domain = policy.Hosted(name);
+  const bool verified =
+      domain != nullptr && domain->profile->verify == RecipientVerification::kAskPrimary;
+  return verified ? domain : nullptr;
+}
+
+// The time between two passes: a small part of the shortest interval that a profile has.
+absl::Duration RefreshPassPause(const PolicySnapshot& policy) {
+  absl::Duration pause = absl::Hours(1);
+  if (policy.settings().domain_profiles == nullptr) return pause;
+  for (const auto& [name, profile] : policy.settings().domain_profiles->by_name) {
+    pause = std::min({pause, profile.verify_refresh / 8, profile.verify_catch_all_interval / 8});
+  }
+  return pause;
+}
+
+}  // namespace
+
+void Verifier::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
+  if (VerifiedDomain(*task.policy, task.destination) == nullptr) return;
+  MutexLock lock(mutex_);
+  for (size_t i = 0; i < task.recipients.size() && i < report.outcomes.size(); ++i) {
+    if (report.outcomes[i].outcome != smtp::OutcomeClass::kDelivered) continue;
+    if (delivered_.size() >= kDeliveredAddressesMax) return;
+    const std::string& mailbox = task.recipients[i].recipient.mailbox;
+    delivered_.emplace_back(task.destination, mailbox.substr(0, mailbox.rfind('@')));
+  }
+}
+
+void Verifier::LearnDeliveries() {
+  std::set<std::pair<std::string, std::string>> delivered;
+  {
+    MutexLock lock(mutex_);
+    while (!delivered_.empty() && delivered.size() < kDeliveredPerJobMax) {
+      delivered.insert(std::move(delivered_.front()));
+      delivered_.pop_front();
+    }
+  }
+  const Policy policy = parts_.policy.Current();
+  const VerificationTime now = Now();
+  for (const auto& [name, spelling] : delivered) {
+    const HostedDomain* const domain = VerifiedDomain(*policy, name);
+    if (domain == nullptr || smtp::IsPostmaster(spelling)) continue;
+    const AddressQuery query = ReadAddress(*policy, name, spelling);
+    // A listed address needs no second row. It must also be unknown again once it is unlisted.
+    const auto listed = parts_.tables.reader().Find(kRecipientsTable, name, query.address.key);
+    if (!listed.ok() || listed->row) continue;
+    if (auto rows = VerificationCore::LearnDelivery(ReadFacts(*domain), query, now.wall)) {
+      MutexLock lock(mutex_);
+      unwritten_.Add(*std::move(rows));
+    } else if (unchecked_count_ < kDeliveredAddressesMax) {
+      Unchecked& unchecked =
+          unchecked_.try_emplace(name, Unchecked{{}, now.since_boot, now.since_boot}).first->second;
+      if (unchecked.spellings.insert(spelling).second) ++unchecked_count_;
+    }
+  }
+}
+
+bool Verifier::CheckForDeliveries() {
+  const Policy policy = parts_.policy.Current();
+  const VerificationTime now = Now();
+  size_t domains_read = 0;
+  for (auto entry = unchecked_.begin();
+       entry != unchecked_.end() && domains_read < kRefreshDomainsPerJobMax;) {
+    auto& [name, unchecked] = *entry;
+    const HostedDomain* const domain = VerifiedDomain(*policy, name);
+    if (domain != nullptr && now.since_boot - unchecked.since < kUncheckedLifetime) {
+      // The result of its probe is looked up once at the next step, and then at each retry.
+      const bool may_probe = now.since_boot >= unchecked.probe_at;
+      if (!may_probe && !std::exchange(unchecked.probed, false)) {
+        ++entry;
+        continue;
+      }
+      ++domains_read;
+      VerificationFacts facts = ReadFacts(*domain);
+      if (VerificationCore::CurrentCheck(facts, now.wall) == nullptr) {
+        if (may_probe && StartUpkeepProbe(policy, *domain, std::move(facts), {})) {
+          unchecked.probed = true;
+          unchecked.probe_at = now.since_boot + kUncheckedRetry;
+          return true;
+        }
+        ++entry;
+        continue;
+      }
+      MutexLock lock(mutex_);
+      for (const std::string& spelling : unchecked.spellings) {
+        delivered_.emplace_back(name, spelling);
+      }
+    }
+    unchecked_count_ -= unchecked.spellings.size();
+    entry = unchecked_.erase(entry);
+  }
+  return false;
+}
+
+bool Verifier::StartUpkeepProbe(const Policy& policy, const HostedDomain& domain,
+                                VerificationFacts facts, std::vector<LocalPart> due) {
+  std::optional<ProbePlan> plan;
+  {
+    MutexLock lock(mutex_);
+    plan = core_.PlanUpkeep(facts, std::move(due), Now());
+  }
+  if (!plan) return false;
+  upkeep_probing_ = true;
+  Probe(policy, domain, std::move(facts), *std::move(plan),
+        [this](const VerificationFacts& probed, const RcptProbeResult& result) {
+          MutexLock lock(mutex_);
+          if (result.kind == RcptProbeResult::Kind::kAway) found_away_.insert(probed.primary);
+          upkeep_probing_ = false;
+        });
+  return true;
+}
+
+void Verifier::Upkeep() {
+  if (upkeep_probing_ || CheckForDeliveries()) return;
+  if (!parts_.tables.leads()) {
+    pass_ = {};
+    return;
+  }
+  if (pass_.policy == nullptr) {
+    Policy policy = parts_.policy.Current();
+    if (parts_.clock.SinceBoot() - pass_ended_ < RefreshPassPause(*policy)) return;
+    BeginPass(std::move(policy));
+  }
+  ContinuePass();
+}
+
+void Verifier::BeginPass(Policy policy) {
+  DropUnhosted(*policy);
+  pass_.domains = policy->hosted_domains()->Sorted();
+  std::erase_if(pass_.domains, [&policy](const HostedDomain* domain) {
+    return VerifiedDomain(*policy, domain->name) == nullptr;
+  });
+  pass_.policy = std::move(policy);
+  MutexLock lock(mutex_);
+  found_away_.clear();
+}
+
+void Verifier::ContinuePass() {
+  const Policy policy = parts_.policy.Current();
+  size_t rows_read = 0;
+  for (size_t i = 0; i < kRefreshDomainsPerJobMax && rows_read < kRefreshRowsPerJobMax; ++i) {
+    if (pass_.next_domain == pass_.domains.size()) {
+      pass_ = {};
+      pass_ended_ = parts_.clock.SinceBoot();
+      return;
+    }
+    const HostedDomain* domain = VerifiedDomain(*policy, pass_.domains[pass_.next_domain]->name);
+    if (domain != nullptr) {
+      MutexLock lock(mutex_);
+      if (found_away_.contains(domain->primary)) domain = nullptr;
+    }
+    bool probing = false;
+    if (domain == nullptr) {
+      pass_.next_key.clear();
+    } else {
+      VerificationFacts facts = ReadFacts(*domain);
+      std::vector<LocalPart> due = ReadDue(facts, &rows_read);
+      probing = StartUpkeepProbe(policy, *domain, std::move(facts), std::move(due));
+    }
+    if (pass_.next_key.empty()) ++pass_.next_domain;
+    if (probing) return;
+  }
+}
+
+std::vector<LocalPart> Verifier::ReadDue(const VerificationFacts& facts, size_t* rows_read) {
+  const TableScan scan{.from = std::exchange(pass_.next_key, ""), .rows_max = kRefreshPageRows};
+  if (!VerificationCore::MayRefresh(facts)) return {};
+  const absl::StatusOr<TablePage> page =
+      parts_.tables.reader().Scan(kVerifiedTable, facts.name, scan);
+  if (!page.ok()) return {};  // The next pass tries again.
+  *rows_read += page->rows.size();
+  pass_.next_key = page->next.value_or("");
+  const absl::Time now = parts_.clock.Now();
+  std::vector<LocalPart> due;
+  for (const TableRow& row : page->rows) {
+    if (due.size() == kRefreshedPerProbeMax) {
+      pass_.next_key = row.key;
+      break;
+    }
+    const std::optional<ConfirmedAddress> confirmed = ConfirmedAddress::Decode(row.key, row.value);
+    if (confirmed && VerificationCore::IsDue(facts, *confirmed, now)) {
+      due.push_back({confirmed->spelling, row.key});
+    }
+  }
+  return due;
+}
+
+// A domain must be missing in two passes in a row, so that it keeps its addresses if it is removed
+// and added again, or restored after them.
+void Verifier::DropUnhosted(const PolicySnapshot& policy) {
+  std::set<std::string> unhosted;
+  TableBatch batch;
+  for (const std::string_view table : {kVerifiedTable, kCatchAllTable}) {
+    const auto visit = [&](const TableList& list) {
+      if (policy.Hosted(list.name) != nullptr) return absl::OkStatus();
+      unhosted.insert(list.name);
+      if (unhosted_.contains(list.name) && !batch.full()) batch.Drop(table, list.name);
+      return absl::OkStatus();
+    };
+    parts_.tables.reader().ForEachList(table, visit).IgnoreError();  // The next pass tries again.
+  }
+  unhosted_ = std::move(unhosted);
+  if (!batch.empty()) parts_.tables.Write(std::move(batch), [](const auto& /*retried*/) {});
+}
+
+}  // namespace holdfast::node

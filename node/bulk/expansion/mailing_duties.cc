@@ -1,0 +1,204 @@
+#include "node/bulk/expansion/mailing_duties.h"
+
+#include <algorithm>
+#include <deque>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "node/bulk/expansion/mailing_planner.h"
+#include "node/replication/groups/group_tables.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/rows.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kChangesPollInterval = absl::Milliseconds(100);
+constexpr absl::Duration kMailingRoundInterval = absl::Seconds(1);
+constexpr absl::Duration kMailingRetryDelay = absl::Seconds(1);
+constexpr absl::Duration kLargeWriteDelayMax = absl::Milliseconds(500);
+// What is due later is left to the round.
+constexpr absl::Duration kMailingTimerMax = absl::Minutes(1);
+constexpr size_t kRoundMailingsPerPass = 2;
+constexpr int kPlansPerPassMax = 32;
+
+void LogMailingChange(const std::string& mailing, const command::ChangeMailing& change) {
+  if (change.verb() == command::ChangeMailing::PAUSE) {
+    Log(LogLevel::kWarn, "mailing_auto_paused",
+        {{"mailing", mailing}, {"reason", change.reason()}});
+  } else if (change.verb() == command::ChangeMailing::CANCEL) {
+    Log(LogLevel::kInfo, "mailing_draft_expired", {{"mailing", mailing}});
+  } else if (change.verb() == command::ChangeMailing::FINISH) {
+    Log(LogLevel::kInfo, "mailing_finished", {{"mailing", mailing}});
+  }
+}
+
+}  // namespace
+
+void MailingDuties::Tick() {
+  if (passing_.load() || !parts_.level.Speaks(queue::kMailingStateVersion)) return;
+  if (parts_.clock.SinceBoot() >= next_poll_) FollowChanges();
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const auto is_round_due = [now](const Group& group) {
+    return group.led && group.changes > 0 && now >= group.next_round;
+  };
+  if (work_.empty() && std::none_of(groups_.begin(), groups_.end(), is_round_due)) return;
+  // A wrong clock must not start, expire or erase anything.
+  if (!parts_.health.MayStamp().ok()) return;
+  passing_.store(true);
+  parts_.apply.Post([this] {
+    Pass();
+    passing_.store(false);
+  });
+}
+
+void MailingDuties::FollowChanges() {
+  next_poll_ = parts_.clock.SinceBoot() + kChangesPollInterval;
+  while (groups_.size() < parts_.queue_groups) {
+    const GroupId id(static_cast<uint32_t>(groups_.size() + 1));
+    groups_.push_back({id, parts_.groups.Rows(id)});
+  }
+  std::vector<queue::QueueId> changed;
+  for (Group& group : groups_) {
+    // Apply reports rows that cannot be read.
+    const auto row = queue::ReadMailingChanges(GroupReader(*group.rows));
+    if (!row.ok()) continue;
+    group.led = parts_.groups.LeaderOf(group.id).here;
+    const auto known = static_cast<uint64_t>(row->mailings_size());
+    const uint64_t added = row->count() - std::exchange(group.changes, row->count());
+    for (uint64_t i = known - std::min(known, added); i < known; ++i) {
+      if (auto id = queue::QueueId::Parse(row->mailings(static_cast<int>(i))))
+        changed.push_back(*id);
+    }
+  }
+  for (const queue::QueueId& mailing : changed) {
+    for (const Group& group : groups_) Mark(mailing, group);
+  }
+}
+
+void MailingDuties::Mark(const queue::QueueId& mailing, const Group& group) {
+  const WorkKey key(mailing, group.id);
+  if (!group.led || (work_.size() >= kWorkMax && !work_.contains(key))) return;
+  work_[key].again = absl::InfinitePast();
+}
+
+void MailingDuties::GoRound(Group& group) {
+  if (!group.led || parts_.clock.SinceBoot() < group.next_round) return;
+  for (const queue::QueueId& mailing :
+       queue::ListDueMailings(GroupReader(*group.rows), parts_.clock.Now(), kRoundMailingsPerPass,
+                              &group.round_cursor)) {
+    Mark(mailing, group);
+  }
+  if (group.round_cursor.empty())
+    group.next_round = parts_.clock.SinceBoot() + kMailingRoundInterval;
+}
+
+bool MailingDuties::MayWriteMuch() {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  if (large_writes_->load() == 0) return now >= next_large_write_;
+  next_large_write_ = now + std::min(now - last_large_write_, kLargeWriteDelayMax);
+  return false;
+}
+
+bool MailingDuties::IsDue(Work& work, absl::Time now) const {
+  if (work.answers != nullptr) {
+    if (work.answers->missing.load() > 0) return false;
+    if (std::exchange(work.answers, nullptr)->failed.load()) work.again = now + kMailingRetryDelay;
+  }
+  return work.again <= now;
+}
+
+void MailingDuties::Pass() {
+  std::deque<GroupReader> readers;
+  std::vector<const queue::TablesReader*> all;
+  for (Group& group : groups_) {
+    GoRound(group);
+    all.push_back(&readers.emplace_back(*group.rows));
+  }
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  MailingPlanInput input;
+  input.groups = all;
+  input.now = parts_.clock.Now();
+  input.may_expand = parts_.health.disk().Room() >= kUndeclaredBytes;
+  input.mail_name = policy->settings().mail_name;
+  if (input.mail_name.empty()) input.mail_name = parts_.hostname;
+  input.expiry = policy->DestinationFor("").retry.expiry;
+  input.next_queue_id = parts_.next_queue_id;
+  int large_writes_left = MayWriteMuch() ? kLargeWritesMax : 0;
+  int plans_left = kPlansPerPassMax;
+  auto next = work_.upper_bound(served_);
+  for (size_t left = work_.size(); left > 0 && plans_left > 0; --left) {
+    if (next == work_.end()) next = work_.begin();
+    const auto current = next++;
+    const WorkKey key = current->first;
+    Work& work = current->second;
+    if (!IsDue(work, input.now)) continue;
+    input.mailing = key.first;
+    input.group = key.second;
+    input.may_write_much = large_writes_left > 0;
+    input.read_body = [this, key](const queue::BodyRef& body) { return ReadBatchBody(key, body); };
+    MailingPlan plan;
+    if (groups_[key.second.value() - 1].led) plan = PlanMailing(input, &work.swept_to);
+    if (plan.writes_much) --large_writes_left;
+    if (--plans_left == 0 || plan.writes_much) served_ = key;
+    work.again = plan.again;
+    Propose(std::move(plan), work);
+    if (work.again > input.now + kMailingTimerMax) work_.erase(current);
+  }
+}
+
+void MailingDuties::Propose(MailingPlan plan, Work& work) {
+  if (plan.steps.empty()) return;
+  work.answers = std::make_shared<Answers>();
+  if (plan.writes_much) last_large_write_ = parts_.clock.SinceBoot();
+  const std::shared_ptr<std::atomic<int>> large = plan.writes_much ? large_writes_ : nullptr;
+  for (MailingPlan::Step& step : plan.steps) {
+    command::Command& command = step.proposal.command;
+    auto done = [answers = work.answers, large, id = command.mailing().id(),
+                 change = command.mailing().change()](const raft::ProposeResult& result) {
+      if (result.status.ok()) {
+        LogMailingChange(id, change);
+      } else {
+        answers->failed.store(true);
+      }
+      if (large != nullptr) --*large;
+      --answers->missing;
+    };
+    command.set_policy_version(parts_.policy.Current()->version());
+    absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+    HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
+    raft::Proposal proposal{*std::move(bytes), {}};
+    for (std::string& body : step.proposal.bodies) {
+      proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
+    }
+    ++work.answers->missing;
+    if (large != nullptr) ++*large;
+    parts_.groups.Propose(step.group, std::move(proposal), std::move(done));
+  }
+}
+
+raft::Body MailingDuties::ReadBatchBody(const WorkKey& key, const queue::BodyRef& body) {
+  const raft::BodyRef ref{
+      {key.second, body.index, body.term, body.ordinal}, body.bytes, body.crc32c};
+  absl::StatusOr<raft::Body> read = parts_.store.ReadBody(ref.key);
+  if (read.ok()) return *std::move(read);
+  if (parts_.clock.SinceBoot() >= next_damage_log_) {
+    next_damage_log_ = parts_.clock.SinceBoot() + absl::Minutes(1);
+    Log(LogLevel::kError, "mailing_batch_unreadable",
+        {{"mailing", key.first.text()},
+         {"group", key.second.value()},
+         {"reason", Message(read.status())}});
+  }
+  const auto is_needed = [rows = groups_[key.second.value() - 1].rows, mailing = key.first, body] {
+    const GroupReader reader(*rows);
+    const auto stats = queue::ReadMailingStats(reader, mailing);
+    if (!stats.ok()) return false;
+    const auto next = queue::ListBatches(reader, mailing, stats->next_batch(), 1);
+    return next.ok() && !next->empty() && !next->front().row.parts().empty() &&
+           queue::FromRow(next->front().row.parts(0).body()) == body;
+  };
+  parts_.host.MendBody(ref, is_needed, [](const absl::Status&) {});
+  return nullptr;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,286 @@
+#include "node/bulk/mailing/mailing_input.h"
+
+#include <openssl/sha.h>
+
+#include <algorithm>
+#include <optional>
+#include <unordered_set>
+#include <utility>
+
+#include "base/text.h"
+#include "base/utf8.h"
+#include "node/bulk/mailing/mailings.h"
+#include "node/inbound/api/json.h"
+#include "queue/state/mailings.h"
+#include "smtp/compose/variables.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kRecipientsPerSplitBatch = 1000;
+// Escapes make JSON text longer than the values in it.
+constexpr size_t kVariablesJsonBytesMax = 8 * smtp::kVariablesBytesMax;
+constexpr size_t kUnsubscribeTokenBytes = 160;
+// 2200-01-01. Later times would overflow as microseconds in sums.
+constexpr int64_t kMailingSecondsMax = 7'258'118'400;
+
+std::string MailingSha256(std::string_view bytes) {
+  std::string digest(SHA256_DIGEST_LENGTH, '\0');
+  SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
+         reinterpret_cast<unsigned char*>(digest.data()));
+  return digest;
+}
+
+void WriteJsonVariables(const JsonValue& value, smtp::VariablesWriter& writer) {
+  using Kind = JsonValue::Kind;
+  if (value.kind == Kind::kNull) return writer.Null();
+  if (value.kind == Kind::kBool) return writer.Bool(value.text == "true");
+  if (value.kind == Kind::kNumber) return writer.Number(value.text);
+  if (value.kind == Kind::kString) return writer.Text(value.text);
+  value.kind == Kind::kArray ? writer.BeginList() : writer.BeginObject();
+  for (const JsonValue& item : value.items) {
+    if (value.kind == Kind::kObject) writer.Key(item.name);
+    WriteJsonVariables(item, writer);
+  }
+  writer.End();
+}
+
+absl::StatusOr<JsonValue> ReadJsonObject(std::string_view field, std::string_view text,
+                                         size_t bytes_max) {
+  if (text.size() > bytes_max) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{}: the JSON text is larger than {} KiB; remove unused values", field,
+                      bytes_max >> 10);
+  }
+  JsonValue value;
+  if (ParseJson(text, &value) || value.kind != JsonValue::Kind::kObject) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "{}: expected a JSON object", field);
+  }
+  return value;
+}
+
+absl::Status CheckMailingMetadata(std::string_view text) {
+  if (text.empty()) return absl::OkStatus();
+  return ReadJsonObject("metadata", text, kMailingMetadataBytesMax).status();
+}
+
+absl::Status CheckMailingLabel(std::string_view field, std::string_view text) {
+  bool is_valid = text.size() <= kMailingLabelBytesMax && IsUtf8(text);
+  for (size_t i = 0; is_valid && i < text.size(); ++i) {
+    is_valid = ControlCharacterBytes(text.substr(i)) == 0;
+  }
+  if (is_valid) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "{}: expected at most {} bytes of UTF-8 without control characters", field,
+                    kMailingLabelBytesMax);
+}
+
+// `*key` is equal for two spellings of one address.
+absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageTemplate& compiled,
+                                                            const admin::MailingRecipient& given,
+                                                            std::string_view unsubscribe_url,
+                                                            uint64_t bytes_max, std::string* key) {
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const std::optional<smtp::Path> path = smtp::ParseMailbox(given.address(), rules).path;
+  if (!path || path->domain_kind != smtp::DomainKind::kName) {
+    return absl::InvalidArgumentError("the address is not valid; expected user@domain");
+  }
+  *key = format("{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(path->local_part)),
+                path->domain_key);
+  command::MailingRecipient stored;
+  const std::optional<std::string> ascii = smtp::AsciiMailbox(*path);
+  stored.set_address(ascii.value_or(given.address()));
+  stored.set_smtputf8(!ascii);
+  stored.set_destination(path->domain_key);
+  std::string& variables = *stored.mutable_variables();
+  if (!given.variables().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(const JsonValue value, ReadJsonObject("variables", given.variables(),
+                                                                    kVariablesJsonBytesMax));
+    smtp::VariablesWriter writer;
+    WriteJsonVariables(value, writer);
+    variables = writer.Finish();
+  }
+  smtp::AddRecipientName(variables, given.name());
+  for (const admin::MailingHeader& header : given.headers()) {
+    smtp::AddRecipientField(variables, header.name(), header.value());
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const uint64_t bytes,
+                            compiled.Check({stored.address(), variables, unsubscribe_url}));
+  if (bytes > bytes_max) {
+    return MakeStatus(
+        absl::StatusCode::kInvalidArgument,
+        "with its variables the message would have about {} bytes, but the limit is {}", bytes,
+        bytes_max);
+  }
+  HOLDFAST_RETURN_IF_ERROR(CheckMailingMetadata(given.metadata()));
+  stored.set_metadata(given.metadata());
+  return stored;
+}
+
+absl::StatusOr<int64_t> MailingMicros(std::string_view field,
+                                      const google::protobuf::Timestamp& time) {
+  if (time.seconds() <= 0 || time.seconds() > kMailingSecondsMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{}: the time is not between the years 1970 and 2200", field);
+  }
+  return time.seconds() * 1'000'000 + std::clamp(time.nanos(), 0, 999'999'999) / 1000;
+}
+
+}  // namespace
+
+absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent& content) {
+  smtp::Draft draft;
+  const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(content.from());
+  if (!from.ok()) return Annotate(from.status(), "from");
+  draft.from = *from;
+  // An address with a variable is not an address yet; it is checked for each recipient.
+  draft.reply_to = smtp::ParseNamedAddresses(content.reply_to())
+                       .value_or(std::vector<smtp::NamedAddress>{{"", content.reply_to()}});
+  draft.subject = content.subject();
+  draft.text = content.text();
+  draft.html = content.html();
+  for (const admin::MailingHeader& header : content.headers()) {
+    draft.headers.push_back({header.name(), header.value()});
+  }
+  for (const admin::MailingAttachment& one : content.attachments()) {
+    draft.attachments.push_back(
+        {one.filename(), one.content_type(), one.content(), one.content_id()});
+  }
+  if (draft.text.empty() && draft.html.empty() && draft.attachments.empty()) {
+    return absl::InvalidArgumentError("text: a mailing needs text or HTML");
+  }
+  smtp::TemplateOptions options;
+  options.allow_raw_html = content.allow_raw_html();
+  options.mustache = !content.no_mustache();
+  options.placeholders.assign(content.placeholders().begin(), content.placeholders().end());
+  options.unsubscribe_placeholders.assign(content.unsubscribe_placeholders().begin(),
+                                          content.unsubscribe_placeholders().end());
+  return smtp::MessageTemplate::Compile(draft, options);
+}
+
+absl::Status CheckMailingLabels(const admin::CreateMailingRequest& request) {
+  HOLDFAST_RETURN_IF_ERROR(CheckMailingLabel("name", request.name()));
+  if (request.tags_size() > kMailingTagsMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "tags: a mailing has at most {}",
+                      kMailingTagsMax);
+  }
+  for (const std::string& tag : request.tags()) {
+    HOLDFAST_RETURN_IF_ERROR(CheckMailingLabel("tags", tag));
+  }
+  return CheckMailingMetadata(request.metadata());
+}
+
+absl::StatusOr<MailingTimes> ReadMailingTimes(const admin::StartMailingRequest& request,
+                                              absl::Time now) {
+  MailingTimes times;
+  if (request.has_start_at()) {
+    HOLDFAST_ASSIGN_OR_RETURN(times.start_us, MailingMicros("start_at", request.start_at()));
+  }
+  if (times.start_us > absl::ToUnixMicros(now + kMailingStartAheadMax)) {
+    return absl::InvalidArgumentError(
+        "start_at: the start is more than 30 days ahead; choose an earlier time");
+  }
+  if (!request.has_not_after()) return times;
+  HOLDFAST_ASSIGN_OR_RETURN(times.not_after_us, MailingMicros("not_after", request.not_after()));
+  if (times.not_after_us <= std::max(times.start_us, absl::ToUnixMicros(now))) {
+    return absl::InvalidArgumentError("not_after: the time must be later than the start");
+  }
+  return times;
+}
+
+absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTemplate& compiled,
+                                                        const RequestRecipients& recipients,
+                                                        const RecipientRules& rules,
+                                                        admin::MailingResponse* response) {
+  if (recipients.empty() || recipients.size() > kMailingRequestRecipientsMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "recipients: a request has 1 to {}; use a draft with batches for more",
+                      kMailingRequestRecipientsMax);
+  }
+  std::string url = rules.unsubscribe_url;
+  if (!url.empty()) url.append(kUnsubscribeTokenBytes, 'a');
+  StoredRecipients valid;
+  std::unordered_set<std::string> seen;
+  for (int i = 0; i < recipients.size(); ++i) {
+    if (rules.is_late()) {
+      return MakeStatus(absl::StatusCode::kUnavailable,
+                        "only {} of {} recipients could be checked in time; send fewer at once", i,
+                        recipients.size());
+    }
+    std::string key;
+    auto stored = StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key);
+    if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {
+      valid.push_back(*std::move(stored));
+    } else if (stored.ok()) {
+      response->set_duplicates(response->duplicates() + 1);
+    } else {
+      response->set_invalid(response->invalid() + 1);
+      if (response->problems_size() == kMailingProblemsMax) continue;
+      admin::MailingProblem& problem = *response->add_problems();
+      problem.set_index(static_cast<uint32_t>(i));
+      problem.set_address(MendUtf8(recipients[i].address().substr(0, kMailingLabelBytesMax)));
+      problem.set_text(MendUtf8(Message(stored.status())));
+    }
+  }
+  response->set_valid(static_cast<uint32_t>(valid.size()));
+  if (response->invalid() == 0 || (rules.skip_invalid && !valid.empty())) return valid;
+  response->set_refused(true);
+  const admin::MailingProblem& first = response->problems(0);
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "{} of {} recipients cannot be sent to; the first has index {}: {}",
+                    response->invalid(), recipients.size(), first.index(), first.text());
+}
+
+std::vector<StoredRecipients> SplitIntoBatches(StoredRecipients recipients) {
+  std::vector<StoredRecipients> batches;
+  size_t bytes = 0;
+  for (command::MailingRecipient& recipient : recipients) {
+    const size_t own_bytes = recipient.ByteSizeLong();
+    if (batches.empty() || batches.back().size() == kRecipientsPerSplitBatch ||
+        bytes + own_bytes > kMailingBatchBytesMax) {
+      batches.emplace_back();
+      bytes = 0;
+    }
+    bytes += own_bytes;
+    batches.back().push_back(std::move(recipient));
+  }
+  return batches;
+}
+
+size_t BytesOf(const StoredRecipients& recipients) {
+  size_t bytes = 0;
+  for (const command::MailingRecipient& recipient : recipients) bytes += recipient.ByteSizeLong();
+  return bytes;
+}
+
+std::string MailingDigest(const admin::CreateMailingRequest& request) {
+  admin::CreateMailingRequest essential = request;
+  essential.clear_user();
+  essential.clear_skip_invalid();
+  essential.clear_expected_recipients();
+  essential.clear_no_warnings();
+  return MailingSha256(essential.SerializeAsString());
+}
+
+std::string MailingDigest(const RequestRecipients& recipients) {
+  std::string bytes;
+  for (const admin::MailingRecipient& recipient : recipients) {
+    bytes += format("{}:", recipient.ByteSizeLong());
+    recipient.AppendToString(&bytes);
+  }
+  return MailingSha256(bytes);
+}
+
+std::string HashedMailingId(std::string_view owner, std::string_view key) {
+  constexpr std::string_view kCrockfordDigits = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+  const std::string digest = MailingSha256(format("{}:{}{}", owner.size(), owner, key));
+  std::string id = "M";
+  for (size_t i = 1; i < queue::QueueId::kSize; ++i) {
+    id += kCrockfordDigits[static_cast<unsigned char>(digest[i]) % kCrockfordDigits.size()];
+  }
+  return id;
+}
+
+}  // namespace holdfast::node

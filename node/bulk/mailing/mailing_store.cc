@@ -1,0 +1,182 @@
+#include "node/bulk/mailing/mailing_store.h"
+
+#include <absl/time/clock.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/groups/waiter.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/rows.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kMailingRetryPause = absl::Milliseconds(100);
+constexpr absl::Duration kMailingCatchUpRound = absl::Seconds(1);
+// Longer than an election, and shorter than a client's usual timeout.
+constexpr absl::Duration kMailingStepMax = absl::Seconds(20);
+constexpr absl::Duration kMailingCopyMax = absl::Seconds(5);
+
+}  // namespace
+
+MailingRows::MailingRows(const MailingParts& parts) {
+  for (uint32_t group = 1; group <= parts.queue_groups; ++group) {
+    rows_.push_back(parts.groups.Rows(GroupId(group)));
+    readers_.push_back(std::make_unique<GroupReader>(*rows_.back()));
+    all_.push_back(readers_.back().get());
+  }
+}
+
+absl::StatusOr<queue::QueueId> ParseMailingId(const std::string& text) {
+  const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(text);
+  if (!id) return absl::NotFoundError("there is no such mailing: an id has 16 letters and digits");
+  return *id;
+}
+
+void AddLateGroups(const std::vector<LateGroup>& late,
+                   google::protobuf::RepeatedPtrField<admin::MailingLateGroup>* out) {
+  for (const LateGroup& one : late) {
+    admin::MailingLateGroup& added = *out->Add();
+    added.set_group(one.group.value());
+    added.set_reason(one.reason);
+  }
+}
+
+absl::StatusOr<queue::MailingStatus> MailingStore::Find(const MailingCaller& caller,
+                                                        const queue::QueueId& id) const {
+  absl::StatusOr<queue::MailingStatus> status =
+      queue::ReadMailingStatus(MailingRows(parts_).all(), id);
+  if (absl::IsNotFound(status.status()) ||
+      (status.ok() && caller.user && *caller.user != status->definition.envelope().auth_user())) {
+    return MakeStatus(absl::StatusCode::kNotFound,
+                      "there is no mailing {}; mailings are kept for 30 days after their end",
+                      id.text());
+  }
+  return status;
+}
+
+bool MailingStore::MayTryAgain(absl::Time deadline) const {
+  if (stopping_ || parts_.clock.Now() + 2 * kMailingRetryPause >= deadline) return false;
+  absl::SleepFor(kMailingRetryPause);
+  return true;
+}
+
+absl::Status MailingStore::CatchUp(const std::vector<GroupId>& groups, absl::Time deadline) const {
+  deadline = std::min(deadline, parts_.clock.Now() + kMailingStepMax);
+  std::vector<LateGroup> late;
+  do {
+    late = parts_.fresh.Wait(groups, std::min(kMailingCatchUpRound, deadline - parts_.clock.Now()));
+    if (late.empty()) return absl::OkStatus();
+  } while (MayTryAgain(deadline));
+  return MakeStatus(absl::StatusCode::kUnavailable,
+                    "queue group {} is not available: {}; try again, or use another node",
+                    late.front().group.value(), late.front().reason);
+}
+
+std::vector<LateGroup> MailingStore::TryCatchUp(absl::Time deadline) const {
+  std::vector<GroupId> groups;
+  for (uint32_t group = 1; group <= parts_.queue_groups; ++group) groups.emplace_back(group);
+  return parts_.fresh.Wait(groups,
+                           std::min(kMailingCatchUpRound, (deadline - parts_.clock.Now()) / 2));
+}
+
+absl::Status MailingStore::Propose(GroupId group, queue::MailingProposal given,
+                                   absl::Time deadline) const {
+  deadline = std::min(deadline, parts_.clock.Now() + kMailingStepMax);
+  const absl::StatusOr<uint32_t> version =
+      queue::ReadStateVersion(GroupReader(*parts_.groups.Rows(group)));
+  if (version.value_or(0) < queue::kMailingStateVersion) {
+    return MakeStatus(absl::StatusCode::kUnavailable,
+                      "queue group {} is not at feature level 3 yet; try again", group.value());
+  }
+  raft::Proposal proposal;
+  HOLDFAST_ASSIGN_OR_RETURN(proposal.command, queue::EncodeCommand(std::move(given.command)));
+  for (std::string& body : given.bodies) {
+    proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
+  }
+  bool is_unknown = false;
+  raft::ProposeResult result;
+  do {
+    result = ProposeAndWait(parts_.groups, parts_.clock, group, proposal, deadline);
+    if (result.status.ok() || result.index != 0 || absl::IsInvalidArgument(result.status)) {
+      return result.status;
+    }
+    is_unknown |= absl::IsDeadlineExceeded(result.status);
+  } while (MayTryAgain(deadline));
+  return MakeStatus(
+      is_unknown ? absl::StatusCode::kDeadlineExceeded : absl::StatusCode::kUnavailable,
+      "queue group {} has not confirmed the request: {}; repeat it", group.value(),
+      Message(result.status));
+}
+
+absl::StatusOr<std::string> MailingStore::ReadTemplate(GroupId group,
+                                                       const queue::rows::MailingRow& row) const {
+  if (static_cast<uint32_t>(row.template_bodies_size()) != row.definition().template_chunks()) {
+    return absl::FailedPreconditionError(
+        "the template is incomplete; repeat the request that created the mailing");
+  }
+  std::string serialized;
+  for (const queue::rows::BodyRefRow& ref : row.template_bodies()) {
+    const absl::StatusOr<raft::Body> body =
+        parts_.store.ReadBody({group, ref.index(), ref.term(), ref.ordinal()});
+    if (!body.ok()) {
+      return MakeStatus(absl::StatusCode::kUnavailable,
+                        "this node cannot read the template: {}; use another node",
+                        Message(body.status()));
+    }
+    serialized += **body;
+  }
+  return serialized;
+}
+
+absl::Status MailingStore::WriteTemplate(GroupId group,
+                                         const command::MailingDefinition& definition,
+                                         const std::string& serialized, absl::Time deadline) const {
+  const absl::StatusOr<queue::rows::MailingRow> row = queue::ReadMailing(
+      GroupReader(*parts_.groups.Rows(group)), queue::QueueId::Parse(definition.id()).value());
+  // Apply must see, and refuse, a definition that differs from the stored one.
+  const bool is_same =
+      row.ok() && row->definition().SerializeAsString() == definition.SerializeAsString();
+  for (auto chunk = static_cast<uint32_t>(is_same ? row->template_bodies_size() : 0);
+       chunk < definition.template_chunks(); ++chunk) {
+    const size_t offset = std::min(serialized.size(), chunk * queue::kTemplateChunkBytes);
+    HOLDFAST_RETURN_IF_ERROR(
+        Propose(group,
+                queue::TemplateCommand(definition, chunk,
+                                       serialized.substr(offset, queue::kTemplateChunkBytes)),
+                deadline));
+  }
+  return absl::OkStatus();
+}
+
+std::vector<LateGroup> MailingStore::CopyState(const queue::MailingStatus& status,
+                                               absl::Time deadline) const {
+  const absl::Time now = parts_.clock.Now();
+  deadline = now + std::min(kMailingCopyMax, (deadline - now) / 2);
+  std::vector<LateGroup> late;
+  for (const GroupId group : status.late_groups) late.push_back({group, "it was not asked"});
+  const absl::StatusOr<std::string> bytes =
+      queue::EncodeCommand(queue::CopyCommand(status.definition, status.state, now));
+  while (!late.empty() && bytes.ok()) {
+    const auto waiter = std::make_shared<Waiter>(late.size());
+    for (size_t i = 0; i < late.size(); ++i) {
+      parts_.groups.Propose(late[i].group, {*bytes, {}},
+                            [waiter, i](const raft::ProposeResult& one) { waiter->Set(i, one); });
+    }
+    const std::vector<raft::ProposeResult> results = waiter->Wait(deadline - parts_.clock.Now());
+    std::vector<LateGroup> still;
+    for (size_t i = 0; i < late.size(); ++i) {
+      const absl::Status& verdict = results[i].status;
+      const bool has_no_part = results[i].index != 0 && absl::IsNotFound(verdict);
+      if (verdict.ok() || has_no_part) continue;
+      still.push_back({late[i].group, std::string(Message(verdict))});
+    }
+    late = std::move(still);
+    if (!late.empty() && !MayTryAgain(deadline)) break;
+  }
+  return late;
+}
+
+}  // namespace holdfast::node

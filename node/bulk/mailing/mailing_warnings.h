@@ -1,0 +1,39 @@
+// node/bulk/mailing/mailing_warnings.h
+// MailingWarnings finds what may keep a mailing from arriving: a sending domain that fails its
+// check, no way to unsubscribe, and a pool whose warm-up takes longer than the mail's expiry.
+// Threads:  thread-safe. The domain check runs on a thread of its own, so that slow DNS delays a
+//           caller by a few seconds at most.
+// Lifetime: the parts outlive Stop().
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/context.h"
+#include "node/bulk/mailing/mailing_input.h"
+#include "node/bulk/mailing/mailing_parts.h"
+#include "node/config/stream_settings.h"
+
+namespace holdfast::node {
+
+class MailingWarnings {
+ public:
+  explicit MailingWarnings(const MailingParts& parts);
+
+  // `domain`: that of the From address, in A-labels.
+  std::vector<std::string> OfDomain(const std::string& domain, absl::Time deadline);
+  // These return an empty string if there is nothing to warn of.
+  static std::string OfUnsubscribing(const smtp::MessageTemplate& compiled,
+                                     const StreamSettings& stream);
+  // `expected`: the most recipients at one domain, if `recipients` are only a part of the list.
+  std::string OfWarmUp(const StreamSettings& stream, const StoredRecipients& recipients,
+                       uint64_t expected, const MailingTimes& times) const;
+
+  void Stop() { checks_.Stop(); }
+
+ private:
+  const MailingParts& parts_;
+  ThreadContext checks_;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,573 @@
+// The calls that change mailings. Those that read them are in mailing_reads.cc.
+#include "node/bulk/mailing/mailings.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/bulk/mailing/mailing_input.h"
+#include "node/bulk/mailing/mailing_store.h"
+#include "node/bulk/mailing/mailing_views.h"
+#include "node/bulk/mailing/mailing_warnings.h"
+#include "node/inbound/streams/streams.h"
+#include "node/replication/groups/waiter.h"
+#include "node/security/auth/users.h"
+
+namespace holdfast::node {
+namespace {
+
+using command::ChangeMailing;
+using queue::QueueId;
+
+constexpr std::string_view kUserActorPrefix = "user:";
+constexpr absl::Duration kSendLimitWaitMax = absl::Seconds(10);
+constexpr size_t kDraftsPerUserMax = 100;
+
+// Who sends a mailing, and in which stream.
+struct MailingOwner {
+  std::string user;                        // Empty: the operator.
+  std::optional<SenderIdentity> identity;  // The user's.
+  StreamSettings stream;
+  smtp::Path sender;
+  uint64_t message_bytes_max = 0;
+};
+
+bool IsDraft(const queue::MailingStatus& status) {
+  return status.state.phase() == command::MailingState::DRAFT;
+}
+
+absl::Status OtherBatchContent(uint32_t number) {
+  return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                    "batch {} is stored with other recipients; use another number", number);
+}
+
+absl::Status ReusedMailingKey() {
+  return absl::AlreadyExistsError(
+      "the idempotency key was used for another request; use a new key for each mailing");
+}
+
+// Reads only the index of active mailings, so the cost does not grow with the finished ones.
+absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view user) {
+  constexpr size_t kPageRows = 200;
+  const MailingRows rows(parts);
+  size_t drafts = 0;
+  for (uint32_t number = 1; number <= parts.queue_groups; ++number) {
+    const queue::TablesReader& group = rows.Of(GroupId(number));
+    std::string cursor;
+    do {
+      for (const QueueId& id :
+           queue::ListDueMailings(group, parts.clock.Now(), kPageRows, &cursor)) {
+        if (queue::HomeGroup(id, parts.queue_groups) != GroupId(number)) continue;
+        // A mailing may be removed between the reads.
+        const auto state = queue::ReadMailingState(group, id);
+        if (!state.ok() || state->phase() != command::MailingState::DRAFT) continue;
+        const auto row = queue::ReadMailing(group, id);
+        if (row.ok() && row->definition().envelope().auth_user() == user) ++drafts;
+      }
+    } while (!cursor.empty());
+    HOLDFAST_RETURN_IF_ERROR(group.status());
+  }
+  return drafts;
+}
+
+// One call that changes a mailing.
+class MailingWrite {
+ public:
+  MailingWrite(const MailingParts& parts, const MailingStore& store, const MailingCaller& caller,
+               admin::MailingResponse* response)
+      : parts_(parts), store_(store), caller_(caller), response_(*response) {}
+
+  absl::Status Create(const admin::CreateMailingRequest& request, MailingWarnings& warnings);
+  absl::Status AddBatch(const admin::AddMailingBatchRequest& request);
+  absl::Status Start(const admin::StartMailingRequest& request);
+  absl::Status Change(const admin::ChangeMailingRequest& request);
+
+ private:
+  absl::Status CheckLevel() const;
+  // Sets `id_`, and returns the mailing once its home group and that of `batch` are current here.
+  absl::StatusOr<queue::MailingStatus> Open(const std::string& id, uint32_t batch = 0);
+  absl::Status Describe();
+
+  // Sets `owner_`, if the user may send such mail now.
+  absl::Status CheckOwner(const std::string& user, const std::string& stream,
+                          const std::string& from, uint64_t message_bytes);
+  absl::Status CheckOwner(const command::Envelope& envelope);
+  RecipientRules RulesFor(bool skip_invalid, bool keep_duplicates) const {
+    return {owner_.stream.unsubscribe_url, skip_invalid, keep_duplicates, owner_.message_bytes_max,
+            [this] { return parts_.clock.Now() > caller_.deadline; }};
+  }
+  // Counts the recipients against the owner's limit.
+  absl::Status Admit(size_t recipients, size_t bytes) const;
+  absl::Status AdmitDraft() const;
+
+  // Sets `definition_` from an earlier request with this id. Returns whether there was one.
+  absl::StatusOr<bool> AdoptEarlier(const std::string& digest);
+  void Define(const admin::CreateMailingRequest& request, const smtp::MessageTemplate& compiled,
+              const admin::StartMailingRequest& start);
+  absl::Status StoreAll(std::vector<StoredRecipients> batches, const std::string& digest);
+  absl::Status StoreBatch(uint32_t number, const std::string& digest,
+                          const StoredRecipients& recipients, bool with_omitted_rows);
+  absl::StatusOr<queue::rows::BatchRow> StoredBatch(uint32_t number) const;
+  absl::Status CheckBatches(uint32_t batches) const;
+  absl::Status ProposeStart(uint32_t batches, const MailingTimes& times) const;
+  absl::Status ProposeChange(ChangeMailing change) const;
+
+  const MailingParts& parts_;
+  const MailingStore& store_;
+  const MailingCaller& caller_;
+  admin::MailingResponse& response_;
+  QueueId id_;
+  MailingOwner owner_;
+  command::MailingDefinition definition_;
+  std::string template_;  // Serialized.
+};
+
+absl::Status MailingWrite::CheckLevel() const {
+  const absl::Status level = parts_.level.Needs(queue::kMailingStateVersion);
+  return level.ok() ? level : absl::UnimplementedError(level.message());
+}
+
+absl::StatusOr<queue::MailingStatus> MailingWrite::Open(const std::string& id, uint32_t batch) {
+  HOLDFAST_RETURN_IF_ERROR(CheckLevel());
+  HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  HOLDFAST_ASSIGN_OR_RETURN(id_, ParseMailingId(id));
+  HOLDFAST_RETURN_IF_ERROR(
+      store_.CatchUp({store_.GroupOf(id_), store_.GroupOf(id_, batch)}, caller_.deadline));
+  HOLDFAST_ASSIGN_OR_RETURN(queue::MailingStatus status, store_.Find(caller_, id_));
+  definition_ = status.definition;
+  return status;
+}
+
+absl::Status MailingWrite::Describe() {
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus status, store_.Find(caller_, id_));
+  *response_.mutable_mailing() = MailingSummary(status, parts_.clock.Now());
+  return absl::OkStatus();
+}
+
+absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string& stream,
+                                      const std::string& from, uint64_t message_bytes) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const std::optional<smtp::Path> sender = smtp::ParseMailbox(from, rules).path;
+  if (!sender) return absl::InvalidArgumentError("from: the address is not valid");
+  owner_.user = user;
+  owner_.sender = *sender;
+  uint64_t bytes_max = policy->settings().limits.message_bytes_max;
+  if (!user.empty()) {
+    const std::optional<record::User> record = FindUser(*parts_.records.Current(), user);
+    if (!record)
+      return MakeStatus(absl::StatusCode::kPermissionDenied, "there is no user {}", user);
+    owner_.identity = IdentityOf(user, *record);
+    owner_.identity->recipient_delimiter = policy->settings().recipient_delimiter;
+    if (const std::optional<smtp::Reply> refusal = owner_.identity->CheckReversePath(*sender)) {
+      return MakeStatus(absl::StatusCode::kPermissionDenied, "{}",
+                        fmt::join(refusal->lines(), " "));
+    }
+    const uint64_t own_max = owner_.identity->limits.message_bytes_max;
+    if (own_max != 0) bytes_max = std::min(bytes_max, own_max);
+  }
+  owner_.message_bytes_max = bytes_max;
+  if (message_bytes > bytes_max) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "each message would have about {} bytes, but the limit is {}; make the "
+                      "template smaller",
+                      message_bytes, bytes_max);
+  }
+  const absl::StatusOr<const StreamSettings*> chosen = ChooseStream(
+      policy->settings(),
+      {.stream = stream, .user = user, .is_operator = user.empty(), .is_mailing = true});
+  if (absl::IsNotFound(chosen.status())) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "stream: {}", Message(chosen.status()));
+  }
+  HOLDFAST_RETURN_IF_ERROR(chosen.status());
+  owner_.stream = **chosen;
+  return absl::OkStatus();
+}
+
+absl::Status MailingWrite::CheckOwner(const command::Envelope& envelope) {
+  return CheckOwner(envelope.auth_user(), envelope.stream(), envelope.from_address(),
+                    envelope.content_bytes());
+}
+
+absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
+  const absl::Status health = parts_.health.MayAccept(std::max<uint64_t>(bytes, 1));
+  if (!health.ok()) return absl::UnavailableError(health.message());
+  if (recipients == 0) return absl::OkStatus();
+  const absl::Status room = CheckStreamRoom(parts_.groups, owner_.stream, recipients);
+  if (absl::IsResourceExhausted(room)) return absl::OutOfRangeError(room.message());
+  HOLDFAST_RETURN_IF_ERROR(room);
+  if (!owner_.identity || !owner_.identity->limits.recipients) return absl::OkStatus();
+  if (const uint32_t limit = owner_.identity->limits.recipients->count; recipients > limit) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "recipients: the rate limit of {} allows {} at once, and the request has {}; "
+                      "send fewer, or raise the limit",
+                      owner_.user, limit, recipients);
+  }
+  const absl::Duration wait = std::min(kSendLimitWaitMax, caller_.deadline - parts_.clock.Now());
+  const auto waiter = std::make_shared<Waiter>(1);
+  parts_.rates.Take(*owner_.identity, recipients, parts_.clock.SinceBoot() + wait,
+                    [waiter](absl::Status status) { waiter->Set(0, {std::move(status)}); });
+  const absl::Status taken = waiter->Wait(wait).front().status;
+  if (!absl::IsDeadlineExceeded(taken)) return taken;
+  return absl::UnavailableError("the rate limit cannot be checked now; try again");
+}
+
+absl::Status MailingWrite::AdmitDraft() const {
+  if (owner_.user.empty() || response_.repeated()) return absl::OkStatus();
+  // A group that is late only makes the count inexact.
+  (void)store_.TryCatchUp(caller_.deadline);
+  HOLDFAST_ASSIGN_OR_RETURN(const size_t drafts, CountDrafts(parts_, owner_.user));
+  if (drafts < kDraftsPerUserMax) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kOutOfRange,
+                    "the user {} has {} drafts, and the limit is {}; start or cancel one",
+                    owner_.user, drafts, kDraftsPerUserMax);
+}
+
+absl::StatusOr<bool> MailingWrite::AdoptEarlier(const std::string& digest) {
+  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp({store_.GroupOf(id_)}, caller_.deadline));
+  const absl::StatusOr<queue::MailingStatus> earlier = store_.Find(caller_, id_);
+  if (absl::IsNotFound(earlier.status())) return false;
+  HOLDFAST_RETURN_IF_ERROR(earlier.status());
+  if (earlier->definition.digest() != digest) return ReusedMailingKey();
+  definition_ = earlier->definition;
+  response_.set_repeated(true);
+  *response_.mutable_mailing() = MailingSummary(*earlier, parts_.clock.Now());
+  if (!IsDraft(*earlier)) {
+    response_.set_valid(response_.mailing().counts().accepted());
+    response_.set_duplicates(static_cast<uint32_t>(earlier->stats.duplicate_rows()));
+    response_.set_invalid(static_cast<uint32_t>(earlier->stats.invalid_rows()));
+  }
+  return true;
+}
+
+void MailingWrite::Define(const admin::CreateMailingRequest& request,
+                          const smtp::MessageTemplate& compiled,
+                          const admin::StartMailingRequest& start) {
+  const std::optional<std::string> ascii_sender = smtp::AsciiMailbox(owner_.sender);
+  definition_.set_id(id_.ToString());
+  definition_.set_name(request.name());
+  definition_.set_created_us(absl::ToUnixMicros(parts_.clock.Now()));
+  definition_.set_template_chunks(static_cast<uint32_t>(
+      (template_.size() + queue::kTemplateChunkBytes - 1) / queue::kTemplateChunkBytes));
+  definition_.set_message_id_domain(owner_.sender.domain_key);
+  definition_.set_subject(request.content().subject());
+  definition_.set_description(start.SerializeAsString());
+  command::Envelope& envelope = *definition_.mutable_envelope();
+  envelope.set_sender(ascii_sender.value_or(owner_.sender.mailbox()));
+  envelope.set_smtputf8(!ascii_sender);
+  envelope.set_from_address(compiled.from_address());
+  envelope.set_client(caller_.client);
+  envelope.set_auth_user(owner_.user);
+  envelope.set_standing(owner_.user.empty() ? command::STANDING_TRUSTED : command::STANDING_USER);
+  envelope.set_node_id(parts_.node.value());
+  envelope.set_content_bytes(compiled.estimated_bytes());
+  envelope.set_stream(owner_.stream.name);
+  envelope.set_bulk(owner_.stream.bulk);
+  *envelope.mutable_tags() = request.tags();
+  envelope.set_metadata(request.metadata());
+  if (!request.no_summary()) definition_.set_summary_to(envelope.sender());
+}
+
+absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
+                                  MailingWarnings& warnings) {
+  HOLDFAST_RETURN_IF_ERROR(CheckLevel());
+  const std::string user = caller_.user.value_or(UserName(request.user()));
+  if (user.empty() && (caller_.user || !request.user().empty())) {
+    return absl::InvalidArgumentError("user: the name is not valid");
+  }
+  const bool has_key = !request.idempotency_key().empty() && !request.dry_run();
+  const std::string digest = MailingDigest(request);
+  HOLDFAST_ASSIGN_OR_RETURN(id_,
+                            ParseMailingId(has_key ? Mailings::IdOf(user, request.idempotency_key())
+                                                   : parts_.next_queue_id()));
+  if (has_key) {
+    // A repeat gets its answer even if the limits or the time would refuse the request by now.
+    HOLDFAST_ASSIGN_OR_RETURN(const bool is_repeat, AdoptEarlier(digest));
+    if (is_repeat && response_.mailing().state() != "draft") return absl::OkStatus();
+  }
+  admin::StartMailingRequest start;
+  if (request.has_start_at()) *start.mutable_start_at() = request.start_at();
+  if (request.has_not_after()) *start.mutable_not_after() = request.not_after();
+  HOLDFAST_ASSIGN_OR_RETURN(const MailingTimes times, ReadMailingTimes(start, parts_.clock.Now()));
+  HOLDFAST_RETURN_IF_ERROR(CheckMailingLabels(request));
+  HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
+                            CompileMailing(request.content()));
+  HOLDFAST_RETURN_IF_ERROR(
+      CheckOwner(user, request.stream(), compiled.from_address(), compiled.estimated_bytes()));
+  StoredRecipients recipients;
+  if (!request.draft()) {
+    const RecipientRules rules = RulesFor(request.skip_invalid(), request.keep_duplicates());
+    HOLDFAST_ASSIGN_OR_RETURN(
+        recipients, CheckMailingRecipients(compiled, request.recipients(), rules, &response_));
+  } else if (!request.recipients().empty()) {
+    return absl::InvalidArgumentError("recipients: a draft gets its recipients in batches");
+  }
+  if (!request.no_warnings()) {
+    std::vector<std::string> found = warnings.OfDomain(owner_.sender.domain_key, caller_.deadline);
+    found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
+    found.push_back(
+        warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
+    if (user.empty() && !owner_.stream.users.empty()) {
+      found.push_back(
+          format("the mailing has no user, so it also goes to those who unsubscribed from the mail "
+                 "of {0}; use --user {0}",
+                 *owner_.stream.users.begin()));
+    }
+    std::erase(found, "");
+    response_.mutable_warnings()->Assign(found.begin(), found.end());
+  }
+  if (request.dry_run()) return absl::OkStatus();
+  if (request.draft()) HOLDFAST_RETURN_IF_ERROR(AdmitDraft());
+  template_ = compiled.Serialize();
+  if (!response_.repeated()) Define(request, compiled, start);
+  definition_.set_digest(digest);
+  std::vector<StoredRecipients> batches = SplitIntoBatches(std::move(recipients));
+  const auto count = static_cast<uint32_t>(batches.size());
+  HOLDFAST_RETURN_IF_ERROR(StoreAll(std::move(batches), digest));
+  if (!request.draft()) HOLDFAST_RETURN_IF_ERROR(ProposeStart(count, times));
+  return Describe();
+}
+
+absl::Status MailingWrite::StoreAll(std::vector<StoredRecipients> batches,
+                                    const std::string& digest) {
+  // What an earlier try has stored does not count against the limits again.
+  std::vector<uint32_t> missing;
+  size_t recipients = 0;
+  size_t bytes = template_.size();
+  for (uint32_t number = 0; number < batches.size(); ++number) {
+    if (StoredBatch(number).ok()) continue;
+    missing.push_back(number);
+    recipients += batches[number].size();
+    bytes += BytesOf(batches[number]) + template_.size();
+  }
+  HOLDFAST_RETURN_IF_ERROR(Admit(recipients, bytes));
+  const GroupId home = store_.GroupOf(id_);
+  absl::Status stored = store_.WriteTemplate(home, definition_, template_, caller_.deadline);
+  if (absl::IsAlreadyExists(stored)) {
+    // A concurrent request with the same key was first.
+    HOLDFAST_RETURN_IF_ERROR(AdoptEarlier(digest).status());
+    if (response_.repeated() && response_.mailing().state() != "draft") return absl::OkStatus();
+    stored = store_.WriteTemplate(home, definition_, template_, caller_.deadline);
+  }
+  HOLDFAST_RETURN_IF_ERROR(stored);
+  for (const uint32_t number : missing) {
+    HOLDFAST_RETURN_IF_ERROR(StoreBatch(number, digest, batches[number], number == 0));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<queue::rows::BatchRow> MailingWrite::StoredBatch(uint32_t number) const {
+  return queue::ReadBatch(GroupReader(*parts_.groups.Rows(store_.GroupOf(id_, number))), id_,
+                          number);
+}
+
+absl::Status MailingWrite::StoreBatch(uint32_t number, const std::string& digest,
+                                      const StoredRecipients& recipients, bool with_omitted_rows) {
+  command::AddBatch add;
+  add.set_number(number);
+  add.set_digest(digest);
+  if (with_omitted_rows) {
+    add.set_invalid_rows(response_.invalid());
+    add.set_duplicate_rows(response_.duplicates());
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(queue::MailingProposal proposal,
+                            queue::BatchCommand(id_, add, recipients, parts_.clock.Now()));
+  const GroupId group = store_.GroupOf(id_, number);
+  absl::Status verdict = store_.WriteTemplate(group, definition_, template_, caller_.deadline);
+  if (verdict.ok()) verdict = store_.Propose(group, std::move(proposal), caller_.deadline);
+  if (!absl::IsAlreadyExists(verdict) && !absl::IsFailedPrecondition(verdict)) return verdict;
+  // An earlier try, or a concurrent request, may have stored it.
+  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp({group}, caller_.deadline));
+  const absl::StatusOr<queue::rows::BatchRow> stored = StoredBatch(number);
+  if (!stored.ok()) return absl::FailedPreconditionError(verdict.message());
+  return stored->digest() == digest ? absl::OkStatus() : OtherBatchContent(number);
+}
+
+absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request) {
+  if (request.batch() >= queue::kBatchesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "batches are numbered from 0 to {}",
+                      queue::kBatchesMax - 1);
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus status, Open(request.id(), request.batch()));
+  const std::string digest = MailingDigest(request.recipients());
+  const absl::StatusOr<queue::rows::BatchRow> stored = StoredBatch(request.batch());
+  if (stored.ok() && stored->digest() != digest) return OtherBatchContent(request.batch());
+  response_.set_repeated(stored.ok());
+  if (!IsDraft(status)) {
+    if (!stored.ok()) {
+      return absl::FailedPreconditionError(
+          "the mailing is no longer a draft, and takes no batches");
+    }
+    response_.set_valid(stored->recipients());
+    return Describe();
+  }
+  HOLDFAST_RETURN_IF_ERROR(CheckOwner(definition_.envelope()));
+  const GroupId home = store_.GroupOf(id_);
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::MailingRow row,
+                            queue::ReadMailing(GroupReader(*parts_.groups.Rows(home)), id_));
+  HOLDFAST_ASSIGN_OR_RETURN(template_, store_.ReadTemplate(home, row));
+  HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
+                            smtp::MessageTemplate::Parse(template_));
+  const RecipientRules rules = RulesFor(request.skip_invalid(), /*keep_duplicates=*/false);
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const StoredRecipients recipients,
+      CheckMailingRecipients(compiled, request.recipients(), rules, &response_));
+  if (stored.ok()) return Describe();
+  const size_t bytes = BytesOf(recipients);
+  if (bytes > kMailingBatchBytesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "recipients: with their variables they take {} bytes, but a batch holds {} "
+                      "MiB; use more batches",
+                      bytes, kMailingBatchBytesMax >> 20);
+  }
+  HOLDFAST_RETURN_IF_ERROR(Admit(recipients.size(), bytes + template_.size()));
+  HOLDFAST_RETURN_IF_ERROR(StoreBatch(request.batch(), digest, recipients, true));
+  return Describe();
+}
+
+absl::Status MailingWrite::CheckBatches(uint32_t batches) const {
+  // Any group may have a batch with a higher number, which the start would drop.
+  std::vector<GroupId> groups;
+  for (uint32_t i = 0; i < parts_.queue_groups; ++i) groups.push_back(store_.GroupOf(id_, i));
+  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp(groups, caller_.deadline));
+  const MailingRows rows(parts_);
+  for (uint32_t number = 0; number < batches; ++number) {
+    const absl::Status read =
+        queue::ReadBatch(rows.Of(store_.GroupOf(id_, number)), id_, number).status();
+    if (absl::IsNotFound(read)) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "batch {} is missing; batches are numbered from 0. Store it, then start "
+                        "the mailing",
+                        number);
+    }
+    HOLDFAST_RETURN_IF_ERROR(read);
+  }
+  for (const GroupId group : groups) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::vector<queue::NumberedBatch> beyond,
+                              queue::ListBatches(rows.Of(group), id_, batches, 1));
+    if (beyond.empty()) continue;
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "batch {} is stored, but the request counts only {}; start the mailing with "
+                      "all its batches",
+                      beyond.front().number, batches);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status MailingWrite::Start(const admin::StartMailingRequest& request) {
+  if (request.batches() == 0 || request.batches() > queue::kBatchesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "batches: a mailing has 1 to {}",
+                      queue::kBatchesMax);
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus status, Open(request.id()));
+  MailingTimes times;
+  // Otherwise apply decides whether this repeats the start.
+  if (IsDraft(status)) {
+    admin::StartMailingRequest wanted;
+    if (!wanted.ParseFromString(definition_.description())) {
+      return absl::DataLossError("the draft's times cannot be read");
+    }
+    if (request.has_start_at()) *wanted.mutable_start_at() = request.start_at();
+    if (request.has_not_after()) *wanted.mutable_not_after() = request.not_after();
+    HOLDFAST_ASSIGN_OR_RETURN(times, ReadMailingTimes(wanted, parts_.clock.Now()));
+    HOLDFAST_RETURN_IF_ERROR(CheckOwner(definition_.envelope()));
+    HOLDFAST_RETURN_IF_ERROR(CheckBatches(request.batches()));
+  }
+  response_.set_repeated(!IsDraft(status));
+  HOLDFAST_RETURN_IF_ERROR(ProposeStart(request.batches(), times));
+  return Describe();
+}
+
+absl::Status MailingWrite::ProposeStart(uint32_t batches, const MailingTimes& times) const {
+  ChangeMailing change;
+  change.set_verb(ChangeMailing::START);
+  change.set_batches(batches);
+  change.set_start_us(times.start_us);
+  change.set_not_after_us(times.not_after_us);
+  return ProposeChange(std::move(change));
+}
+
+absl::Status MailingWrite::ProposeChange(ChangeMailing change) const {
+  change.set_actor(caller_.user ? format("{}{}", kUserActorPrefix, *caller_.user) : caller_.actor);
+  const GroupId home = store_.GroupOf(id_);
+  HOLDFAST_RETURN_IF_ERROR(
+      store_.Propose(home, {queue::ChangeCommand(id_, std::move(change), parts_.clock.Now()), {}},
+                     caller_.deadline));
+  // The caller reads the new state from this node's rows.
+  const absl::Status read = store_.CatchUp({home}, caller_.deadline);
+  if (read.ok()) return read;
+  return MakeStatus(absl::StatusCode::kDeadlineExceeded,
+                    "the change of mailing {} is committed, but {}", id_.text(), Message(read));
+}
+
+absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
+  using Request = admin::ChangeMailingRequest;
+  ChangeMailing change;
+  if (request.action() == Request::PAUSE) change.set_verb(ChangeMailing::PAUSE);
+  if (request.action() == Request::RESUME) change.set_verb(ChangeMailing::RESUME);
+  if (request.action() == Request::CANCEL) change.set_verb(ChangeMailing::CANCEL);
+  if (change.verb() == ChangeMailing::UNSET) {
+    return absl::InvalidArgumentError("action: expected PAUSE, RESUME or CANCEL");
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus before, Open(request.id()));
+  const std::string& actor = before.state.actor();
+  if (caller_.user && change.verb() == ChangeMailing::RESUME &&
+      before.state.phase() == command::MailingState::PAUSED &&
+      !actor.starts_with(kUserActorPrefix) && actor != queue::kQueueActor) {
+    return absl::PermissionDeniedError(
+        "an operator has paused the mailing, and only an operator can resume it");
+  }
+  change.set_reason(request.reason());
+  if (queue::IsCampaign(id_)) *change.mutable_campaign() = definition_;
+  HOLDFAST_RETURN_IF_ERROR(ProposeChange(std::move(change)));
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus after, store_.Find(caller_, id_));
+  AddLateGroups(store_.CopyState(after, caller_.deadline), response_.mutable_late_groups());
+  return Describe();
+}
+
+}  // namespace
+
+Mailings::Mailings(const MailingParts& parts)
+    : parts_(std::make_unique<const MailingParts>(parts)),
+      store_(std::make_unique<MailingStore>(*parts_)),
+      warnings_(std::make_unique<MailingWarnings>(*parts_)) {}
+
+Mailings::~Mailings() = default;
+
+void Mailings::Stop() {
+  store_->Stop();
+  warnings_->Stop();
+}
+
+std::string Mailings::IdOf(std::string_view owner, std::string_view idempotency_key) {
+  return HashedMailingId(owner, idempotency_key);
+}
+
+absl::Status Mailings::Create(const MailingCaller& caller,
+                              const admin::CreateMailingRequest& request,
+                              admin::MailingResponse* response) {
+  return MailingWrite(*parts_, *store_, caller, response).Create(request, *warnings_);
+}
+
+absl::Status Mailings::AddBatch(const MailingCaller& caller,
+                                const admin::AddMailingBatchRequest& request,
+                                admin::MailingResponse* response) {
+  return MailingWrite(*parts_, *store_, caller, response).AddBatch(request);
+}
+
+absl::Status Mailings::Start(const MailingCaller& caller, const admin::StartMailingRequest& request,
+                             admin::MailingResponse* response) {
+  return MailingWrite(*parts_, *store_, caller, response).Start(request);
+}
+
+absl::Status Mailings::Change(const MailingCaller& caller,
+                              const admin::ChangeMailingRequest& request,
+                              admin::MailingResponse* response) {
+  return MailingWrite(*parts_, *store_, caller, response).Change(request);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,163 @@
+#include "node/http/api_server/api_service.h"
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
+#include <exception>
+#include <future>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "node/http/api_server/message_request.h"
+#include "node/inbound/api/api_keys.h"
+#include "node/inbound/api/json_writer.h"
+#include "node/inbound/submit/local_submission.h"
+
+namespace holdfast::node {
+
+extern const char kApiServerOpenApi[];
+
+namespace {
+
+constexpr absl::Duration kKeySweepInterval = absl::Seconds(1);
+
+// The submit path chooses the stream, and does not know where the request names it.
+ApiProblem WithStreamPointer(ApiProblem problem, const ApiRequest& request) {
+  if (problem.errors.empty() || !problem.errors.front().detail.starts_with("the stream ")) {
+    return problem;
+  }
+  return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",
+                      std::move(problem.errors.front().detail));
+}
+
+ApiResponse MethodNotAllowed(const std::vector<const ApiRoute*>& routes) {
+  std::set<std::string> methods;
+  for (const ApiRoute* route : routes) methods.insert(route->method);
+  const std::string allowed = format("{}", fmt::join(methods, ", "));
+  ApiResponse response =
+      ApiProblem{405, "method_not_allowed", format("This path allows only {}.", allowed)};
+  response.headers.emplace_back("Allow", allowed);
+  return response;
+}
+
+}  // namespace
+
+ApiProblem BodyTooLarge(const ApiRoute& route) {
+  return {413, "too_large",
+          format("The body of this request must have at most {} bytes.", route.body_bytes_max)};
+}
+
+ApiService::ApiService(Parts parts)
+    : parts_(std::move(parts)),
+      keys_(parts_.keys),
+      connections_(parts_.registry.AddGauge("holdfast_api_connections",
+                                            "Open connections to the HTTP API.")) {
+  size_t next = 0;
+  for (const char* const status : {"2xx", "4xx", "5xx"}) {
+    responses_.at(next++) = &parts_.registry.AddCounter(
+        "holdfast_api_requests_total", "Requests to the HTTP API, by class of the response.",
+        {{"status", status}});
+  }
+  router_.Describe(kApiServerOpenApi);
+  router_.Add({.method = "GET",
+               .path = "/v1/openapi.json",
+               .scope = ApiScope::kPublic,
+               .body_bytes_max = 0,
+               .handler = [this](const ApiRequest&) { return GetOpenApi(); }});
+  router_.Add({.method = "POST",
+               .path = "/v1/messages",
+               .body_bytes_max = kApiBodyBytesMax,
+               .queues_mail = true,
+               .handler = [this](const ApiRequest& request) { return PostMessage(request); }});
+}
+
+void ApiService::Tick() {
+  const absl::Duration now = parts_.keys.clock.SinceBoot();
+  if (now < next_sweep_) return;
+  next_sweep_ = now + kKeySweepInterval;
+  if (parts_.health.MayStamp().ok()) keys_.Sweep();
+}
+
+void ApiService::CountResponse(int status) {
+  responses_.at(status < 400 ? 0 : status < 500 ? 1 : 2)->Increment();
+}
+
+std::optional<ApiResponse> ApiService::Admit(const HttpHead& head, ApiRequest* request,
+                                             const ApiRoute** route) const {
+  ApiRouter::Match match = router_.Find(request->method, request->path);
+  if (match.route == nullptr) {
+    if (match.others.empty()) {
+      return ApiProblem{404, "not_found", "There is no such path; see /v1/openapi.json."};
+    }
+    *route = match.others.front();
+    return MethodNotAllowed(match.others);
+  }
+  *route = match.route;
+  request->parameters = std::move(match.parameters);
+  if (match.route->scope != ApiScope::kPublic) {
+    std::optional<ApiProblem> problem =
+        AuthenticateApiKey(head.authorization, match.route->scope, *parts_.records.Current(),
+                           parts_.throttle, request);
+    // A node that is starting or cut off may not know a valid key, and clients do not retry a 401.
+    if (problem && problem->status == 401 && absl::IsUnavailable(parts_.health.MayAccept())) {
+      return ProblemOf(parts_.health.MayAccept());
+    }
+    if (problem) return *std::move(problem);
+  }
+  const uint64_t bytes = head.body_bytes.value_or(0);
+  if (bytes > match.route->body_bytes_max) return BodyTooLarge(*match.route);
+  if (!match.route->queues_mail) return std::nullopt;
+  const absl::Status health = parts_.health.MayAccept(bytes > 0 ? bytes : kUndeclaredBytes);
+  // With a key, the request waits for an election, and a repeat needs no leader.
+  if (health.ok() || (absl::IsUnavailable(health) && request->Header("idempotency-key"))) {
+    return std::nullopt;
+  }
+  return ProblemOf(absl::UnavailableError(health.message()));
+}
+
+ApiResponse ApiService::GetOpenApi() {
+  std::call_once(described_, [this] { openapi_ = router_.OpenApi(); });
+  return ApiResponse::Json(200, openapi_);
+}
+
+ApiResponse ApiService::PostMessage(const ApiRequest& request) {
+  ApiMessage message;
+  std::optional<ApiProblem> problem = keys_.ReadClaim(request, &message.idempotency);
+  if (!problem) problem = ReadMessageRequest(request, &message);
+  if (problem) return *std::move(problem);
+  const bool names_stream = !message.stream.empty();
+  const SubmitResult result = Submit(request.client, std::move(message));
+  if (result.problem && names_stream) return WithStreamPointer(*result.problem, request);
+  if (result.problem) return *result.problem;
+  JsonWriter json;
+  json.BeginObject().Key("id").Text(result.queue_id).Key("message_id").Text(result.message_id);
+  ApiResponse response = ApiResponse::Json(202, json.End().Take());
+  if (result.repeated) response.headers.emplace_back("Idempotent-Replayed", "true");
+  return response;
+}
+
+SubmitResult ApiService::Submit(const smtp::ClientFacts& client, ApiMessage message) {
+  const Clock& clock = parts_.keys.clock;
+  const smtp::SessionOptions options = parts_.session_options();
+  const auto submission = std::make_shared<LocalSubmission>(
+      LocalSubmission::Parts{parts_.path, parts_.admission, parts_.observer, &parts_.checks, keys_,
+                             clock, parts_.leader_wait},
+      options, client, std::move(message));
+  const boost::asio::any_io_executor& executor =
+      parts_.executors[turn_++ % parts_.executors.size()];
+  const auto promise = std::make_shared<std::promise<SubmitResult>>();
+  std::future<SubmitResult> result = promise->get_future();
+  boost::asio::co_spawn(executor, submission->Run(),
+                        [submission, promise](const std::exception_ptr& failure, SubmitResult end) {
+                          if (failure != nullptr) std::rethrow_exception(failure);
+                          promise->set_value(std::move(end));
+                        });
+  const absl::Duration until = clock.SinceBoot() + options.limits.check_timeout;
+  while (result.wait_for(std::chrono::milliseconds(200)) != std::future_status::ready) {
+    if (!cancelled_ && clock.SinceBoot() < until) continue;
+    boost::asio::post(executor, [submission] { submission->Cancel(); });
+  }
+  return result.get();
+}
+
+}  // namespace holdfast::node

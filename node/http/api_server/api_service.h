@@ -1,0 +1,97 @@
+// node/http/api_server/api_service.h
+// ApiService is the part of the HTTP API that does not depend on a listener: the routes, the
+// decision about a request's header, and the submission of messages. It serves /v1/messages and
+// /v1/openapi.json itself; features add their routes to router().
+// Threads:  thread-safe once the routes are added. Tick() from the node's ticker.
+// Lifetime: everything in Parts outlives it.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <boost/asio/any_io_executor.hpp>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/common/metrics.h"
+#include "node/http/api_server/http_parser.h"
+#include "node/inbound/api/idempotency.h"
+#include "node/inbound/api/message_submitter.h"
+#include "node/inbound/api/router.h"
+#include "node/inbound/health/node_health.h"
+#include "node/replication/control/records.h"
+#include "node/security/auth/auth_throttle.h"
+#include "smtp/server/session_limits.h"
+
+namespace holdfast::smtp {
+class AdmissionPolicy;
+class SessionCheckSource;
+class SessionObserver;
+}  // namespace holdfast::smtp
+
+namespace holdfast::node {
+
+class SubmitPath;
+
+class ApiService final : private MessageSubmitter {
+ public:
+  struct Parts {
+    const RecordHolder& records;
+    AuthThrottle& throttle;
+    const NodeHealth& health;
+    MetricRegistry& registry;
+    IdempotencyKeys::Parts keys;
+    // What the SMTP sessions use.
+    SubmitPath& path;
+    smtp::AdmissionPolicy& admission;
+    smtp::SessionObserver& observer;
+    smtp::SessionCheckSource& checks;
+    std::function<smtp::SessionOptions()> session_options;
+    std::vector<boost::asio::any_io_executor> executors;
+    // How long a request with an idempotency key waits for its group to have a leader.
+    absl::Duration leader_wait;
+  };
+
+  explicit ApiService(Parts parts);
+
+  ApiRouter& router() { return router_; }
+  MessageSubmitter& submitter() { return *this; }
+  IdempotencyKeys& idempotency() { return keys_; }
+  // Removes expired idempotency keys. Every node calls it, also one without a listener.
+  void Tick();
+
+  // --- for the server ---
+
+  // Decides about a request before its body is read. Returns the refusal, or completes `request`.
+  // `route` is set whenever the path is known, so that refusals have its format.
+  std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
+                                   const ApiRoute** route) const;
+  void CountResponse(int status);
+  Gauge& connections() { return connections_; }
+  // From now on, submissions do not wait for milters.
+  void CancelSubmissions() { cancelled_ = true; }
+
+ private:
+  SubmitResult Submit(const smtp::ClientFacts& client, ApiMessage message) override;
+  ApiResponse PostMessage(const ApiRequest& request);
+  ApiResponse GetOpenApi();
+
+  const Parts parts_;
+  ApiRouter router_;
+  IdempotencyKeys keys_;
+  Gauge& connections_;
+  std::array<Counter*, 3> responses_ = {};  // 2xx, 4xx, 5xx.
+  std::once_flag described_;
+  std::string openapi_;
+  std::atomic<size_t> turn_{0};
+  std::atomic<bool> cancelled_{false};
+  absl::Duration next_sweep_;
+};
+
+// The 413 of a route.
+ApiProblem BodyTooLarge(const ApiRoute& route);
+
+}  // namespace holdfast::node

@@ -1,0 +1,319 @@
+#include "node/http/compat/provider_mail.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/ascii.h"
+#include "node/bulk/mailing/mailing_input.h"
+#include "node/inbound/api/json_writer.h"
+#include "node/inbound/api/router.h"
+#include "smtp/compose/header_writer.h"
+#include "smtp/compose/message_template.h"
+#include "smtp/compose/mustache.h"
+#include "smtp/compose/variables.h"
+#include "smtp/mime/from_addresses.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+// For all texts of a request together, since each recipient may get a copy of some.
+constexpr size_t kSubstitutedBytesMax = kApiBodyBytesMax;
+
+// Replaces placeholders as a mailing's template does.
+class Substituter {
+ public:
+  absl::Status Use(const TextByName& substitutions) {
+    placeholders_.clear();
+    smtp::VariablesWriter writer;
+    for (const auto& [placeholder, value] : substitutions) {
+      if (placeholder.size() > smtp::kPlaceholderBytesMax) {
+        return MakeStatus(absl::StatusCode::kInvalidArgument,
+                          "substitutions: a name is longer than {} bytes",
+                          smtp::kPlaceholderBytesMax);
+      }
+      placeholders_.push_back(placeholder);
+      writer.Key(placeholder).Text(value);
+    }
+    members_ = writer.Finish();
+    return absl::OkStatus();
+  }
+
+  absl::Status Apply(std::string_view field, std::string* text) {
+    if (text->size() > bytes_left_) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "{}: the request expands to more than {} MiB; send fewer recipients", field,
+                        kSubstitutedBytesMax >> 20);
+    }
+    if (!placeholders_.empty()) {
+      const absl::StatusOr<smtp::Program> program =
+          smtp::CompilePlaceholders(*text, placeholders_, {});
+      if (!program.ok()) return Annotate(program.status(), field);
+      text->clear();
+      smtp::Evaluator evaluator({{smtp::ValueKind::kObject, members_}});
+      HOLDFAST_RETURN_IF_ERROR(Annotate(evaluator.Run(*program, false, bytes_left_, text), field));
+    }
+    bytes_left_ -= text->size();
+    return absl::OkStatus();
+  }
+
+ private:
+  std::vector<std::string> placeholders_;
+  std::string members_;
+  size_t bytes_left_ = kSubstitutedBytesMax;
+};
+
+std::string JsonObjectOf(const TextByName& members) {
+  if (members.empty()) return "";
+  JsonWriter json;
+  json.BeginObject();
+  for (const auto& [name, value] : members) json.Key(name).Text(value);
+  return json.End().Take();
+}
+
+absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personalization& version,
+                                       Substituter& substituter) {
+  TextByName metadata = version.metadata;
+  metadata.insert(mail.metadata.begin(), mail.metadata.end());
+  if (mail.metadata_has_placeholders) {
+    for (auto& member : metadata) {
+      HOLDFAST_RETURN_IF_ERROR(substituter.Apply("metadata", &member.second));
+    }
+  }
+  std::string json = JsonObjectOf(metadata);
+  if (json.size() <= kMailingMetadataBytesMax) return json;
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "metadata: the JSON text is larger than {} KiB; remove unused values",
+                    kMailingMetadataBytesMax >> 10);
+}
+
+// Every event repeats the tags, so a single message has the limits of a mailing.
+absl::Status CheckMessageTags(const std::vector<std::string>& tags) {
+  if (tags.size() > static_cast<size_t>(kMailingTagsMax)) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "tags: a message has at most {}",
+                      kMailingTagsMax);
+  }
+  admin::CreateMailingRequest labels;
+  for (const std::string& tag : tags) labels.add_tags(tag);
+  return CheckMailingLabels(labels);
+}
+
+void ApplyOwnHeaders(const Personalization& version, smtp::Draft& draft) {
+  for (const smtp::DraftField& own : version.headers) {
+    std::erase_if(draft.headers, [&own](const smtp::DraftField& field) {
+      return smtp::EqualsIgnoreCase(field.name, own.name);
+    });
+    if (smtp::EqualsIgnoreCase(own.name, "Subject")) {
+      draft.subject = own.value;
+    } else {
+      draft.headers.push_back(own);
+    }
+  }
+}
+
+bool UsesPlaceholder(const smtp::Draft& draft, std::string_view placeholder) {
+  const auto is_in = [placeholder](std::string_view text) {
+    return text.find(placeholder) != std::string_view::npos;
+  };
+  return is_in(draft.text) || is_in(draft.html) ||
+         std::any_of(draft.headers.begin(), draft.headers.end(),
+                     [&is_in](const smtp::DraftField& field) { return is_in(field.value); });
+}
+
+absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessage* message) {
+  smtp::Draft& draft = mail.draft;
+  const Personalization& version = mail.personalizations.front();
+  ApplyOwnHeaders(version, draft);
+  for (const std::string& placeholder : mail.unsubscribe_placeholders) {
+    if (!UsesPlaceholder(draft, placeholder)) continue;
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "{} works only in a mailing; add recipient-variables or a second "
+                      "personalization, or remove it",
+                      smtp::Excerpt(placeholder));
+  }
+  draft.to = version.to;
+  draft.cc = version.cc;
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("from", &draft.from.name));
+  for (smtp::NamedAddress& one : draft.reply_to) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.name));
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.address));
+  }
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("subject", &draft.subject));
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("text", &draft.text));
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("html", &draft.html));
+  for (smtp::DraftField& field : draft.headers) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("headers", &field.value));
+  }
+  message->sender = draft.from.address;
+  HOLDFAST_ASSIGN_OR_RETURN(message->content, smtp::Compose(draft, {}));
+  return absl::OkStatus();
+}
+
+absl::Status TakeMimeInto(ProviderMail& mail, ApiMessage* message) {
+  const std::string_view mime = *mail.mime;
+  const size_t header_bytes = std::min(mime.find("\r\n\r\n"), mime.find("\n\n"));
+  const std::vector<std::string> from = smtp::FromAddresses(mime.substr(0, header_bytes));
+  if (from.empty()) return absl::InvalidArgumentError("message: it has no From field; add one");
+  message->sender = from.front();
+  for (const smtp::DraftField& field : mail.draft.headers) {
+    HOLDFAST_RETURN_IF_ERROR(Annotate(smtp::CheckFieldName(field.name), "headers"));
+    HOLDFAST_RETURN_IF_ERROR(Annotate(
+        smtp::AppendTextField(field.name, field.value, true, message->content), field.name));
+  }
+  message->content += mime;
+  return absl::OkStatus();
+}
+
+// Rails and Symfony pass on these fields of their own message object. They do not describe the
+// message that is composed here.
+bool IsGeneratedField(std::string_view lower_name) {
+  return lower_name == "mime-version" || lower_name == "content-type" ||
+         lower_name == "content-transfer-encoding" || lower_name == "return-path";
+}
+
+// Each message of a mailing has its own Message-ID, by which its events are found.
+bool IsMessageIdField(const smtp::DraftField& field) {
+  return smtp::EqualsIgnoreCase(field.name, "Message-ID");
+}
+
+// Protobuf's strings must be UTF-8. The requests' parsers have checked that.
+void MoveContent(ProviderMail& mail, admin::MailingContent* content) {
+  smtp::Draft& draft = mail.draft;
+  content->set_from(smtp::NamedAddressesText({draft.from}));
+  content->set_reply_to(smtp::NamedAddressesText(draft.reply_to));
+  content->set_subject(std::move(draft.subject));
+  content->set_text(std::move(draft.text));
+  content->set_html(std::move(draft.html));
+  for (smtp::DraftField& field : draft.headers) {
+    if (IsMessageIdField(field)) continue;
+    admin::MailingHeader* const header = content->add_headers();
+    header->set_name(std::move(field.name));
+    header->set_value(std::move(field.value));
+  }
+  for (smtp::Attachment& one : draft.attachments) {
+    admin::MailingAttachment* const attachment = content->add_attachments();
+    attachment->set_filename(std::move(one.filename));
+    attachment->set_content_type(std::move(one.content_type));
+    attachment->set_content(std::move(one.content));
+    attachment->set_content_id(std::move(one.content_id));
+  }
+  content->set_no_mustache(true);
+  std::set<std::string_view> placeholders;
+  for (const Personalization& version : mail.personalizations) {
+    for (const auto& substitution : version.substitutions) placeholders.insert(substitution.first);
+  }
+  for (const std::string_view one : placeholders) content->add_placeholders(std::string(one));
+  for (const std::string& one : mail.unsubscribe_placeholders) {
+    content->add_unsubscribe_placeholders(one);
+  }
+}
+
+absl::Status AddRecipients(const ProviderMail& mail, const Personalization& version,
+                           Substituter& substituter, admin::CreateMailingRequest* request) {
+  HOLDFAST_RETURN_IF_ERROR(substituter.Use(version.substitutions));
+  admin::MailingRecipient common;
+  common.set_variables(JsonObjectOf(version.substitutions));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string metadata, MetadataOf(mail, version, substituter));
+  if (metadata != request->metadata()) common.set_metadata(metadata);
+  const auto add_header = [&common](std::string_view name, std::string value) {
+    admin::MailingHeader* const header = common.add_headers();
+    header->set_name(std::string(name));
+    header->set_value(std::move(value));
+  };
+  for (smtp::DraftField field : version.headers) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("headers", &field.value));
+    if (!IsMessageIdField(field)) add_header(field.name, std::move(field.value));
+  }
+  if (version.to.size() + version.cc.size() + version.bcc.size() == 1 && version.to.size() == 1) {
+    common.set_name(version.to.front().name);
+  } else {
+    add_header("To", smtp::NamedAddressesText(version.to));
+    add_header("Cc", smtp::NamedAddressesText(version.cc));
+  }
+  if (common.ByteSizeLong() > 2 * smtp::kVariablesBytesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "to: the values and header fields of one recipient are larger than {} KiB",
+                      smtp::kVariablesBytesMax >> 10);
+  }
+  for (const auto* list : {&version.to, &version.cc, &version.bcc}) {
+    for (const smtp::NamedAddress& one : *list) {
+      admin::MailingRecipient& recipient = *request->add_recipients();
+      recipient = common;
+      recipient.set_address(one.address);
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
+  // Some clients send values that they have folded.
+  std::string unfolded = absl::StrReplaceAll(ToAbsl(value), {{"\r\n ", " "}, {"\r\n\t", " "}});
+  const std::string lower = smtp::ToLowerAscii(name);
+  if (lower == "x-holdfast-stream") {
+    stream = Trimmed(unfolded);
+  } else if (lower == "x-holdfast-campaign") {
+    campaign = Trimmed(unfolded);
+  } else if (!IsGeneratedField(lower)) {
+    draft.headers.push_back({std::string(name), std::move(unfolded)});
+  }
+}
+
+size_t ProviderMail::RecipientCount() const {
+  size_t count = 0;
+  for (const Personalization& version : personalizations) {
+    count += version.to.size() + version.cc.size() + version.bcc.size();
+  }
+  return count;
+}
+
+absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail) {
+  HOLDFAST_RETURN_IF_ERROR(CheckMessageTags(mail.tags));
+  const Personalization& version = mail.personalizations.front();
+  Substituter substituter;
+  HOLDFAST_RETURN_IF_ERROR(substituter.Use(version.substitutions));
+  ApiMessage message;
+  HOLDFAST_RETURN_IF_ERROR(mail.mime ? TakeMimeInto(mail, &message)
+                                     : ComposeInto(mail, substituter, &message));
+  std::set<std::string_view> seen;
+  for (const auto* list : {&version.to, &version.cc, &version.bcc}) {
+    for (const smtp::NamedAddress& one : *list) {
+      if (seen.insert(one.address).second) message.recipients.push_back(one.address);
+    }
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(message.metadata, MetadataOf(mail, version, substituter));
+  message.stream = std::move(mail.stream);
+  message.campaign = std::move(mail.campaign);
+  message.tags = std::move(mail.tags);
+  message.send_at = mail.send_at;
+  message.dry_run = mail.test_mode;
+  return message;
+}
+
+absl::StatusOr<admin::CreateMailingRequest> MailingOf(ProviderMail mail) {
+  admin::CreateMailingRequest request;
+  request.set_name(mail.campaign);
+  request.set_stream(mail.stream);
+  for (const std::string& tag : mail.tags) request.add_tags(tag);
+  request.set_metadata(JsonObjectOf(mail.metadata));
+  // Before the metadata is copied for each recipient.
+  HOLDFAST_RETURN_IF_ERROR(CheckMailingLabels(request));
+  if (mail.send_at) request.mutable_start_at()->set_seconds(absl::ToUnixSeconds(*mail.send_at));
+  request.set_dry_run(mail.test_mode);
+  // These clients send a long list as many requests, and read the results from events.
+  request.set_no_summary(true);
+  request.set_no_warnings(true);
+  request.set_keep_duplicates(true);
+  Substituter substituter;
+  for (const Personalization& version : mail.personalizations) {
+    HOLDFAST_RETURN_IF_ERROR(AddRecipients(mail, version, substituter, &request));
+  }
+  MoveContent(mail, request.mutable_content());
+  return request;
+}
+
+}  // namespace holdfast::node

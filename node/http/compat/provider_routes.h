@@ -1,0 +1,42 @@
+// node/http/compat/provider_routes.h
+// Serves the parts of Mailgun's and SendGrid's HTTP APIs that applications use to send mail, so
+// that their clients work with another base URL and a Holdfast API key.
+//
+//   POST             /v3/{domain}/messages, /v3/{domain}/messages.mime      Mailgun
+//   GET              /v3/{domain}/events
+//   GET POST DELETE  /v3/{domain}/bounces, complaints, unsubscribes
+//   POST             /v3/mail/send                                          SendGrid
+//
+// {domain} is not used: the key's user decides what may be sent and seen.
+//
+// Threads:  the handlers are thread-safe, and block.
+// Lifetime: everything in ProviderParts outlives the router's use.
+#pragma once
+
+namespace holdfast {
+class Clock;
+}
+
+namespace holdfast::node {
+
+class ApiRouter;
+class History;
+class IdempotencyKeys;
+class Mailings;
+class MessageSubmitter;
+class PolicyHolder;
+class Suppressions;
+
+struct ProviderParts {
+  MessageSubmitter& submitter;
+  const IdempotencyKeys& idempotency;
+  Mailings& mailings;
+  Suppressions& suppressions;
+  History* history;  // Null: it is disabled.
+  const PolicyHolder& policy;
+  const Clock& clock;
+};
+
+void AddProviderRoutes(const ProviderParts& parts, ApiRouter& router);
+
+}  // namespace holdfast::node

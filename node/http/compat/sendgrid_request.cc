@@ -1,0 +1,187 @@
+#include "node/http/compat/sendgrid_request.h"
+
+#include <absl/strings/escaping.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/inbound/api/json_field.h"
+#include "node/inbound/api/router.h"
+#include "smtp/compose/header_writer.h"
+#include "smtp/compose/message_template.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kSendGridLabelBytesMax = 998;
+constexpr size_t kSendGridValueBytesMax = 16 << 10;
+constexpr size_t kSendGridMembersMax = 150;
+constexpr size_t kSendGridCategoriesMax = 10;
+constexpr int64_t kSendGridSecondsMax = 7'258'118'400;  // The year 2200.
+
+smtp::NamedAddress ReadSendGridAddress(const JsonField& field) {
+  field.AllowOnly({"email", "name"});
+  smtp::NamedAddress address{field["name"].Line(kSendGridLabelBytesMax),
+                             field["email"].Required().Line(kSendGridLabelBytesMax)};
+  const absl::Status valid = smtp::HeaderMailbox(address.address).status();
+  if (field["email"].present() && !valid.ok()) field["email"].Fail(std::string(Message(valid)));
+  // Anymail quotes names, because SendGrid does not.
+  if (address.name.starts_with('"') && address.name.ends_with('"')) {
+    const std::string text = format("{} <{}>", address.name, address.address);
+    address = smtp::ParseNamedAddress(text).value_or(address);
+  }
+  return address;
+}
+
+std::vector<smtp::NamedAddress> ReadSendGridAddresses(const JsonField& field) {
+  std::vector<smtp::NamedAddress> addresses;
+  for (const JsonField& item : field.Items(kProviderRecipientsMax)) {
+    addresses.push_back(ReadSendGridAddress(item));
+  }
+  return addresses;
+}
+
+// Numbers and booleans are taken as text, and null as empty.
+TextByName ReadTexts(const JsonField& field) {
+  TextByName texts;
+  // PHP writes an empty object as [].
+  if (field.Is(JsonValue::Kind::kArray) && field.value()->items.empty()) return texts;
+  for (const JsonField& member : field.Members(kSendGridMembersMax)) {
+    const bool is_plain = member.Is(JsonValue::Kind::kNumber) || member.Is(JsonValue::Kind::kBool);
+    texts[member.value()->name] =
+        is_plain ? member.value()->text : member.Text(kSendGridValueBytesMax);
+  }
+  return texts;
+}
+
+void RefuseIfPresent(const JsonField& field, std::string_view reason) {
+  if (field.present()) field.Fail(std::string(reason));
+}
+
+Personalization ReadPersonalization(const JsonField& field, const JsonField& root,
+                                    const ProviderMail& mail) {
+  field.AllowOnly({"to", "cc", "bcc", "from", "subject", "headers", "substitutions", "custom_args",
+                   "send_at", "dynamic_template_data"});
+  RefuseIfPresent(field["dynamic_template_data"],
+                  "belongs to stored templates, which are not supported; use substitutions");
+  Personalization version;
+  version.to = ReadSendGridAddresses(field["to"].Required());
+  if (field["to"].present() && version.to.empty()) field["to"].Fail("must have an address");
+  version.cc = ReadSendGridAddresses(field["cc"]);
+  version.bcc = ReadSendGridAddresses(field["bcc"]);
+  if (field["from"].present() && ReadSendGridAddress(field["from"]) != mail.draft.from) {
+    field["from"].Fail("must equal the request's; send one request for each sender");
+  }
+  if (!field["subject"].present()) root["subject"].Required();
+  std::string subject = field["subject"].Line(kSendGridValueBytesMax);
+  if (!subject.empty() && subject != mail.draft.subject) {
+    version.headers.push_back({"Subject", std::move(subject)});
+  }
+  for (const auto& [name, value] : ReadTexts(field["headers"])) {
+    version.headers.push_back({name, value});
+  }
+  version.substitutions = ReadTexts(field["substitutions"]);
+  version.metadata = ReadTexts(field["custom_args"]);
+  return version;
+}
+
+void ReadPersonalizations(const JsonField& root, ProviderMail* mail) {
+  const JsonField list = root["personalizations"].Required();
+  const std::vector<JsonField> items = list.Items(kProviderRecipientsMax);
+  if (list.present() && items.empty()) list.Fail("must have a personalization");
+  mail->is_mailing = items.size() > 1;
+  // A mailing's status shows the subject of its template.
+  if (!root["subject"].present() && !items.empty()) {
+    mail->draft.subject = items.front()["subject"].Line(kSendGridValueBytesMax);
+  }
+  std::optional<int64_t> first_send_at;
+  for (const JsonField& item : items) {
+    const JsonField own = item["send_at"];
+    const std::optional<int64_t> send_at =
+        (own.present() ? own : root["send_at"]).Integer(0, kSendGridSecondsMax);
+    if (mail->personalizations.empty()) first_send_at = send_at;
+    if (send_at != first_send_at) {
+      own.Fail("must be equal in all personalizations; send one request for each time");
+    }
+    mail->personalizations.push_back(ReadPersonalization(item, root, *mail));
+  }
+  if (first_send_at.value_or(0) > 0) mail->send_at = absl::FromUnixSeconds(*first_send_at);
+  if (mail->RecipientCount() > kProviderRecipientsMax) {
+    list.Fail(format("must have at most {} recipients in all", kProviderRecipientsMax));
+  }
+}
+
+void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
+  for (const JsonField& part : root["content"].Required().Items(2)) {
+    part.AllowOnly({"type", "value"});
+    const std::string type =
+        smtp::ToLowerAscii(part["type"].Required().Line(kSendGridLabelBytesMax));
+    std::string& text = type.starts_with("text/html") ? draft->html : draft->text;
+    if (!text.empty() || !(type.starts_with("text/html") || type.starts_with("text/plain"))) {
+      part["type"].Fail("must be text/plain or text/html, each once; attach other content");
+    }
+    text = part["value"].Required().Text(kApiBodyBytesMax);
+  }
+  for (const JsonField& item : root["attachments"].Items(smtp::kDraftAttachmentsMax)) {
+    // The clients' examples have a "name", which is not used, and types such as "jpg".
+    item.AllowOnly({"content", "type", "filename", "name", "disposition", "content_id"});
+    smtp::Attachment& attachment = draft->attachments.emplace_back();
+    if (!absl::Base64Unescape(item["content"].Required().Text(kApiBodyBytesMax),
+                              &attachment.content)) {
+      item["content"].Fail("must be base64");
+    }
+    attachment.content_type = item["type"].Line(kSendGridLabelBytesMax);
+    if (attachment.content_type.find('/') == std::string::npos) attachment.content_type.clear();
+    attachment.filename = item["filename"].Line(kSendGridLabelBytesMax);
+    if (item["disposition"].Line(kSendGridLabelBytesMax) != "inline") continue;
+    const std::string id = item["content_id"].Line(kSendGridLabelBytesMax);
+    const bool has_brackets = id.size() > 2 && id.front() == '<' && id.back() == '>';
+    attachment.content_id = has_brackets ? id.substr(1, id.size() - 2) : id;
+  }
+}
+
+void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
+  for (const JsonField& setting : root["mail_settings"].Members(kSendGridMembersMax)) {
+    const bool enabled = setting["enable"].Flag();
+    if (setting.value()->name == "sandbox_mode") {
+      mail->test_mode = enabled;
+    } else if (enabled) {
+      setting.Fail("is not supported; disable it");
+    }
+  }
+  const JsonField subscription = root["tracking_settings"]["subscription_tracking"];
+  const std::string tag = subscription["substitution_tag"].Line(smtp::kPlaceholderBytesMax);
+  if (subscription["enable"].Flag() && !tag.empty()) mail->unsubscribe_placeholders = {tag};
+}
+
+}  // namespace
+
+std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMail* mail) {
+  std::vector<FieldError> errors;
+  const JsonField root(document, &errors);
+  RefuseIfPresent(root["template_id"], "names a stored template, which is not supported");
+  root.AllowOnly({"personalizations", "from", "reply_to", "reply_to_list", "subject", "content",
+                  "attachments", "template_id", "headers", "categories", "custom_args", "send_at",
+                  "mail_settings", "tracking_settings"});
+  smtp::Draft& draft = mail->draft;
+  if (root["from"].Required().present()) draft.from = ReadSendGridAddress(root["from"]);
+  draft.reply_to = ReadSendGridAddresses(root["reply_to_list"]);
+  if (root["reply_to"].present()) draft.reply_to.push_back(ReadSendGridAddress(root["reply_to"]));
+  draft.subject = root["subject"].Line(kSendGridValueBytesMax);
+  for (const auto& [name, value] : ReadTexts(root["headers"])) mail->AddHeader(name, value);
+  for (const JsonField& category : root["categories"].Items(kSendGridCategoriesMax)) {
+    mail->tags.push_back(category.Line(kSendGridLabelBytesMax));
+  }
+  mail->metadata = ReadTexts(root["custom_args"]);
+  ReadSendGridContent(root, &draft);
+  ReadSendGridSettings(root, mail);
+  ReadPersonalizations(root, mail);
+  if (errors.empty()) return std::nullopt;
+  return InvalidRequest(std::move(errors));
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,61 @@
+#include "node/http/monitor/page_visit.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "base/ascii.h"
+#include "base/text.h"
+
+namespace holdfast::node {
+namespace {
+
+// "localhost" of "localhost:7080", "::1" of "[::1]:7080".
+std::string_view WithoutPort(std::string_view authority) {
+  if (authority.starts_with('[')) {
+    return authority.substr(1, std::min(authority.find(']'), authority.size()) - 1);
+  }
+  return authority.substr(0, authority.find(':'));
+}
+
+std::string_view AuthorityOf(std::string_view url) {
+  const size_t begin = url.find("://");
+  if (begin == std::string_view::npos) return url;
+  url.remove_prefix(begin + 3);
+  return url.substr(0, url.find_first_of("/?#"));
+}
+
+// Only names that need no DNS lookup.
+bool NamesThisMachine(std::string_view authority, const PageVisit& visit) {
+  const std::string host = absl::AsciiStrToLower(ToAbsl(WithoutPort(authority)));
+  if (host == "localhost" || host.ends_with(".localhost")) return true;
+  const std::optional<smtp::IpAddress> address = smtp::IpAddress::Parse(host);
+  return address && (address->IsLoopback() || *address == visit.server.address);
+}
+
+}  // namespace
+
+bool FromThisMachine(const PageVisit& visit) {
+  // A tunnel that ends here comes from the address that it goes to.
+  return visit.client.address.IsLoopback() || visit.client.address == visit.server.address;
+}
+
+bool IsLocal(const PageVisit& visit) {
+  return FromThisMachine(visit) && !visit.proxied &&
+         (visit.host.empty() || NamesThisMachine(visit.host, visit)) &&
+         (visit.referer.empty() || NamesThisMachine(AuthorityOf(visit.referer), visit));
+}
+
+std::string AccessAdvice(const PageVisit& visit) {
+  const std::string server = visit.server.ToString();
+  const bool known = !visit.server.address.IsLoopback();
+  return format(
+      "The dashboard shows mail addresses. Without a login it is available only on the node "
+      "itself:\n"
+      "  http://{0}/\n"
+      "From another machine, start an SSH tunnel and open http://127.0.0.1:7080/ there:\n"
+      "  ssh -N -L 7080:{0} {1}\n"
+      "To allow remote logins, set `page_login` in the cluster's policy.\n",
+      server, known ? visit.server.address.ToString() : "NODE");
+}
+
+}  // namespace holdfast::node

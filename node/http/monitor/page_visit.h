@@ -1,0 +1,51 @@
+// node/http/monitor/page_visit.h
+// PageVisit describes the client of a request for the dashboard's data. The data contains mail
+// addresses: local clients may see it, and others must authenticate.
+//
+// A proxy on this machine makes remote clients look local, so any sign of a proxy marks a request
+// as remote. A foreign web page can point its own name at this machine (DNS rebinding), so the
+// requested host name must also be a local one.
+//
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "smtp/protocol/ip_address.h"
+
+namespace holdfast::node {
+
+struct PageVisit {
+  smtp::Endpoint client;
+  smtp::Endpoint server;  // This end of the connection.
+  // Header fields; empty: the request has none. They live as long as the request.
+  std::string_view host;
+  std::string_view referer;
+  std::string_view authorization;
+  // The last value of X-Forwarded-For, which the nearest proxy wrote.
+  std::string_view forwarded_for;
+  bool proxied = false;  // The request came, or may have come, through a proxy.
+};
+
+enum class PageAccess { kOpen, kLogIn, kClosed, kLater, kBroken };
+
+struct PageAnswer {
+  PageAccess access = PageAccess::kOpen;
+  // Why access is denied, and how to get it. Lines that begin with two spaces are commands.
+  std::string text;
+  absl::Duration wait;  // With kLater: how long the client is blocked.
+};
+
+// The TCP connection comes from this machine, possibly from a proxy.
+bool FromThisMachine(const PageVisit& visit);
+// The client itself is on this machine.
+bool IsLocal(const PageVisit& visit);
+
+// How to reach the dashboard if the policy has no `page_login`.
+std::string AccessAdvice(const PageVisit& visit);
+
+}  // namespace holdfast::node

@@ -1,0 +1,67 @@
+#include "node/http/webhooks/webhook_records.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "node/replication/groups/group_tables.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/feedback.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kCursorCommitTimeout = absl::Seconds(5);
+
+}  // namespace
+
+admin::WebhookRecord WebhookOf(const RecordRow& row) {
+  admin::WebhookRecord webhook;
+  if (!webhook.ParseFromString(RecordStore::OpenPart(row))) {
+    webhook.set_paused("its record cannot be read; remove it and add it again");
+  }
+  return webhook;
+}
+
+absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
+                         const admin::WebhookRecord& webhook, const ChangeNote& note,
+                         absl::Time deadline) {
+  RecordEdit edit{row.kind, row.name, row.version, false, webhook.SerializeAsString(), ""};
+  HOLDFAST_ASSIGN_OR_RETURN(edit.secret, records.Secret(row));
+  return records.Change({std::move(edit)}, note, deadline);
+}
+
+GroupId WebhookGroup(std::string_view name, uint32_t queue_groups) {
+  return GroupId{Crc32c(name) % queue_groups + 1};
+}
+
+absl::StatusOr<command::WebhookCursor> LoadWebhookCursor(const Groups& groups, GroupId group,
+                                                         const RecordRow& row) {
+  const std::unique_ptr<raft::StateReader> rows = groups.Rows(group);
+  HOLDFAST_ASSIGN_OR_RETURN(command::WebhookCursor stored,
+                            queue::ReadWebhookCursor(GroupReader(*rows), row.name));
+  const uint64_t epoch = WebhookOf(row).epoch();
+  if (stored.version() != 0 && stored.epoch() == epoch) return stored;
+  command::WebhookCursor cursor;
+  cursor.set_name(row.name);
+  cursor.set_version(stored.version());
+  cursor.set_epoch(epoch);
+  return cursor;
+}
+
+absl::Status CommitWebhookCursor(Groups& groups, const Clock& clock, GroupId group,
+                                 command::WebhookCursor& cursor) {
+  command::Command command;
+  *command.mutable_webhook_cursor() = cursor;
+  command.mutable_webhook_cursor()->set_version(cursor.version() + 1);
+  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
+  const absl::Time deadline = clock.Now() + kCursorCommitTimeout;
+  const raft::ProposeResult result =
+      ProposeAndWait(groups, clock, group, {std::move(bytes), {}}, deadline);
+  if (result.status.ok()) cursor.set_version(cursor.version() + 1);
+  return result.status;
+}
+
+}  // namespace holdfast::node

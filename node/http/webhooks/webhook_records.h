@@ -1,0 +1,41 @@
+// node/http/webhooks/webhook_records.h
+// A webhook's settings are a record of the control group. Its cursor changes with every request, so
+// it is a row of the queue group that its name hashes to (queue/state/feedback.h).
+//
+// Threads: thread-safe. SaveWebhook() and CommitWebhookCursor() wait for the commit.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "base/clock.h"
+#include "base/status.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/records/record_store.h"
+#include "proto/command.pb.h"
+#include "proto/webhook.pb.h"
+
+namespace holdfast::node {
+
+inline constexpr std::string_view kWebhookKind = "webhook";
+inline constexpr size_t kWebhooksMax = 32;
+
+admin::WebhookRecord WebhookOf(const RecordRow& row);
+// Replaces the record and keeps its secret. kAborted: it has changed since `row` was read.
+absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
+                         const admin::WebhookRecord& webhook, const ChangeNote& note,
+                         absl::Time deadline);
+
+GroupId WebhookGroup(std::string_view name, uint32_t queue_groups);
+// From this node's replica. If the stored cursor is of another epoch, only its version is kept.
+absl::StatusOr<command::WebhookCursor> LoadWebhookCursor(const Groups& groups, GroupId group,
+                                                         const RecordRow& row);
+// Stores `cursor` as the next version, and raises its version on success. kFailedPrecondition: it
+// is not based on the stored one.
+absl::Status CommitWebhookCursor(Groups& groups, const Clock& clock, GroupId group,
+                                 command::WebhookCursor& cursor);
+
+}  // namespace holdfast::node

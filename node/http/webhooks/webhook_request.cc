@@ -1,0 +1,153 @@
+#include "node/http/webhooks/webhook_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/characters.h"
+#include "base/text.h"
+#include "node/http/webhooks/event_json.h"
+#include "node/http/webhooks/mailgun_events.h"
+#include "node/security/auth/password.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kSecretPrefix = "whsec_";
+// Standard Webhooks allows keys of 24 to 64 bytes.
+constexpr size_t kSigningKeyBytesMin = 24;
+constexpr size_t kSigningKeyBytes = 32;
+constexpr size_t kSigningKeyBytesMax = 64;
+constexpr size_t kWebhookSecretBytesMax = 1024;
+constexpr size_t kMessageIdBytes = 25;  // Mailgun's tokens have 50 characters.
+
+// Empty if the secret is malformed.
+std::string SigningKeyOf(std::string_view secret) {
+  std::string key;
+  const bool valid = secret.starts_with(kSecretPrefix) &&
+                     absl::Base64Unescape(ToAbsl(secret.substr(kSecretPrefix.size())), &key);
+  return valid ? key : std::string();
+}
+
+WebhookMessage MessageWith(std::string content, uint64_t epoch) {
+  const std::string digest = HmacSha256(format("{}", epoch), content);
+  return {absl::BytesToHexString(digest.substr(0, kMessageIdBytes)), std::move(content)};
+}
+
+std::string StandardBatch(std::span<const admin::MailEvent> events) {
+  JsonWriter json;
+  json.BeginObject().Key("type").Text("mail.events");
+  json.Key("timestamp").Time(TimeOfStamp(events.back().time()));
+  json.Key("data").BeginArray();
+  for (const admin::MailEvent& event : events) WriteEvent(event, json);
+  return json.End().End().Take();
+}
+
+bool IsUuid(std::string_view text) {
+  constexpr std::string_view kShape = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+  return std::equal(text.begin(), text.end(), kShape.begin(), kShape.end(), [](char c, char shape) {
+    return shape == '-' ? c == '-' : HexDigitValue(c) >= 0;
+  });
+}
+
+// listmonk blocks subscribers after bounces, so it hears only of those that are about them.
+std::string_view ListmonkType(const admin::MailEvent& event) {
+  if (event.type() == "complained") return "complaint";
+  if (event.type() != "bounced") return {};
+  if (event.bounce_class() == "unknown_user") return "hard";
+  return event.bounce_class() == "full" ? "soft" : "";
+}
+
+std::string ListmonkBounce(const admin::MailEvent& event) {
+  JsonWriter json;
+  json.BeginObject().Key("email").Text(event.recipients(0));
+  json.Key("type").Text(ListmonkType(event)).Key("source").Text("holdfast");
+  if (IsUuid(event.campaign())) json.Key("campaign_uuid").Text(event.campaign());
+  WriteEvent(event, json.Key("meta"));
+  return json.End().Take();
+}
+
+}  // namespace
+
+std::optional<WebhookFormat> ParseWebhookFormat(std::string_view name) {
+  if (name.empty() || name == "standard") return WebhookFormat::kStandard;
+  if (name == "mailgun") return WebhookFormat::kMailgun;
+  if (name == "listmonk") return WebhookFormat::kListmonk;
+  return std::nullopt;
+}
+
+std::string NewWebhookSecret() {
+  return format("{}{}", kSecretPrefix, Base64(RandomBytes(kSigningKeyBytes)));
+}
+
+absl::Status CheckWebhookSecret(WebhookFormat kind, std::string_view secret) {
+  const bool is_word = !secret.empty() && secret.size() <= kWebhookSecretBytesMax &&
+                       std::all_of(secret.begin(), secret.end(), absl::ascii_isgraph);
+  const size_t key_bytes = SigningKeyOf(secret).size();
+  if (kind == WebhookFormat::kStandard &&
+      (key_bytes < kSigningKeyBytesMin || key_bytes > kSigningKeyBytesMax)) {
+    return absl::InvalidArgumentError(
+        "invalid signing secret: expected `whsec_` followed by 24 to 64 bytes in base64");
+  }
+  if (kind == WebhookFormat::kListmonk && (!is_word || secret.find(':') == secret.npos)) {
+    return absl::InvalidArgumentError(
+        "invalid credentials: expected USER:TOKEN of an API user of listmonk");
+  }
+  if (is_word) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "invalid signing secret: expected at most 1024 ASCII characters without spaces");
+}
+
+std::vector<WebhookMessage> WebhookMessages(WebhookFormat kind, uint64_t epoch,
+                                            std::span<const admin::MailEvent> events) {
+  std::vector<WebhookMessage> messages;
+  if (kind == WebhookFormat::kStandard) {
+    if (!events.empty()) messages.push_back(MessageWith(StandardBatch(events), epoch));
+    return messages;
+  }
+  for (const admin::MailEvent& event : events) {
+    if (kind == WebhookFormat::kMailgun) {
+      for (std::string& object : MailgunEvents(event)) {
+        messages.push_back(MessageWith(std::move(object), epoch));
+      }
+    } else if (!ListmonkType(event).empty() && event.recipients_size() > 0) {
+      messages.push_back(MessageWith(ListmonkBounce(event), epoch));
+    }
+  }
+  return messages;
+}
+
+HttpsRequest SignWebhookMessage(WebhookFormat kind, const WebhookMessage& message,
+                                std::string_view secret, absl::Time now) {
+  const std::string timestamp = format("{}", absl::ToUnixSeconds(now));
+  HttpsRequest request;
+  request.body = message.content;
+  // The empty field keeps curl from waiting for "100 Continue".
+  request.headers = {"Content-Type: application/json", "Expect:"};
+  if (kind == WebhookFormat::kStandard) {
+    const std::string id = format("msg_{}", message.id);
+    const std::string signature =
+        HmacSha256(SigningKeyOf(secret), format("{}.{}.{}", id, timestamp, message.content));
+    request.headers.push_back(format("webhook-id: {}", id));
+    request.headers.push_back(format("webhook-timestamp: {}", timestamp));
+    request.headers.push_back(format("webhook-signature: v1,{}", Base64(signature)));
+  } else if (kind == WebhookFormat::kMailgun) {
+    const std::string signature = HmacSha256(secret, format("{}{}", timestamp, message.id));
+    JsonWriter json;
+    json.BeginObject().Key("signature").BeginObject();
+    json.Key("timestamp").Text(timestamp).Key("token").Text(message.id);
+    json.Key("signature").Text(absl::BytesToHexString(signature)).End();
+    request.body = json.Key("event-data").Raw(message.content).End().Take();
+  } else {
+    request.headers.push_back(format("Authorization: Basic {}", Base64(secret)));
+  }
+  return request;
+}
+
+bool RefusesWebhookMessage(WebhookFormat kind, int status) {
+  // Mailgun documents 406 for this. listmonk answers 400 to an address that it considers invalid.
+  return (kind == WebhookFormat::kMailgun && status == 406) ||
+         (kind == WebhookFormat::kListmonk && status == 400);
+}
+
+}  // namespace holdfast::node

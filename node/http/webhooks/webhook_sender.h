@@ -1,0 +1,64 @@
+// node/http/webhooks/webhook_sender.h
+// WebhookSender posts mail events for the webhooks whose queue group this node leads. Each webhook
+// has a thread that reads the history, sends one request at a time, and commits the cursor after a
+// 2xx. So events arrive at least once, and a slow receiver delays neither mail nor other webhooks.
+//
+// A failed request is retried without end, after one second at first and five minutes at most.
+// Redirects are failures. 410 pauses the webhook.
+//
+// Threads:  Tick() from the node's ticker; the rest is thread-safe.
+// Lifetime: everything in Parts outlives Stop().
+// Limits:   kWebhooksMax threads, each with one EventFeed.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "node/common/https_client.h"
+#include "node/common/metrics.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/records/record_store.h"
+
+namespace holdfast::node {
+
+class History;
+
+class WebhookSender {
+ public:
+  struct Parts {
+    Groups& groups;
+    RecordStore& records;
+    History* history = nullptr;  // Null if it is disabled; then webhooks fail on this node.
+    const Clock& clock;
+    MetricRegistry& registry;
+    uint32_t queue_groups = 0;
+  };
+
+  explicit WebhookSender(const Parts& parts);
+  ~WebhookSender();  // Stop().
+
+  // Starts and ends threads as records and leaders change. It does not block.
+  void Tick();
+  // Cancels requests in progress. Their events are sent again later.
+  void Stop();
+
+ private:
+  class Worker;
+
+  std::vector<MetricSample> FailingSeconds();
+
+  const Parts parts_;
+  Counter& events_sent_;
+  Counter& failures_;
+  HttpsClient https_;
+  Mutex mutex_;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  std::map<std::string, std::unique_ptr<Worker>> workers_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace holdfast::node

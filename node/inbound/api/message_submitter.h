@@ -1,0 +1,52 @@
+// node/inbound/api/message_submitter.h
+// MessageSubmitter queues one finished MIME message for a request of the HTTP API. The message
+// passes the same checks as an SMTP submission by the same user: admission, allowed senders, the
+// From field, limits, streams and milters. It gets a Received field, and Date and Message-ID if
+// they are missing. All recipients are accepted, or none.
+// Threads: thread-safe. Submit() blocks until the message is committed or refused.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/inbound/api/idempotency.h"
+#include "node/inbound/api/response.h"
+#include "smtp/server/envelope.h"
+
+namespace holdfast::node {
+
+inline constexpr absl::Duration kSendAtAheadMax = absl::Hours(30 * 24);
+
+struct ApiMessage {
+  std::string sender;                   // The envelope sender: a bare address.
+  std::vector<std::string> recipients;  // Bare addresses.
+  std::string content;                  // Bare CR and LF become CRLF.
+  std::string stream;                   // Empty: the user's default.
+  std::string campaign;                 // As X-Holdfast-Campaign; may be empty.
+  std::vector<std::string> tags;
+  std::string metadata;               // A JSON object, or empty.
+  std::optional<absl::Time> send_at;  // At most 30 days ahead.
+  std::optional<IdempotencyClaim> idempotency;
+  // Only checks sender, recipients, From field and size. Nothing is queued or counted.
+  bool dry_run = false;
+};
+
+struct SubmitResult {
+  // If set, nothing was queued, unless its code is "outcome_unknown".
+  std::optional<ApiProblem> problem;
+  std::string queue_id;
+  std::string message_id;  // With angle brackets.
+  bool repeated = false;   // These are the ids of an earlier request with the same key.
+};
+
+class MessageSubmitter {
+ public:
+  virtual ~MessageSubmitter() = default;
+  // `client`: ApiRequest::client.
+  virtual SubmitResult Submit(const smtp::ClientFacts& client, ApiMessage message) = 0;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,55 @@
+// node/inbound/checks/inbound_checks.h
+// InboundChecks is the node's chain of checks on incoming SMTP sessions. Each feature registers a
+// smtp::SessionCheckSource at its position. After the admission policy, a question goes to the
+// checks in the order of Position, until one of them replies.
+//
+// A recipient that is still `relay_denied` after kRecipients is refused there, so later checks see
+// only recipients that would be accepted. A session for which no source opens a check has no chain.
+//
+// Threads:  Set() and Start() from the thread that starts the node; Open() from any io thread.
+// Lifetime: it and the sources outlive every session.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <functional>
+#include <memory>
+
+#include "smtp/server/session_check.h"
+
+namespace holdfast::node {
+
+class InboundDns;
+
+class InboundChecks final : public smtp::SessionCheckSource {
+ public:
+  enum Position : size_t {
+    kBlocklists,
+    kReturnDomains,
+    kRecipients,
+    kFilters,
+    kSenderSpf,
+    kEtrn,
+    kPositions
+  };
+
+  // Before Start().
+  void Set(Position position, smtp::SessionCheckSource* source) { sources_[position] = source; }
+  // All sources are set. `policy_known` is thread-safe. A client that connects before both hold,
+  // and whose session turns out to need a check, gets 421 at MAIL: it must not bypass the check.
+  void Start(InboundDns* dns, std::function<bool()> policy_known);
+
+  std::unique_ptr<smtp::SessionCheck> Open(const smtp::ClientFacts& client, bool trusted,
+                                           const boost::asio::any_io_executor& executor) override;
+
+  bool ready() const { return started_.load(std::memory_order_acquire) && policy_known_(); }
+
+ private:
+  std::array<smtp::SessionCheckSource*, kPositions> sources_ = {};
+  InboundDns* dns_ = nullptr;
+  std::function<bool()> policy_known_;
+  std::atomic<bool> started_{false};
+};
+
+}  // namespace holdfast::node

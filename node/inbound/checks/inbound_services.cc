@@ -1,0 +1,14 @@
+#include "node/inbound/checks/inbound_services.h"
+
+namespace holdfast::node {
+
+InboundServices::InboundServices(InboundChecks& checks, const Blocklists::Parts& parts)
+    : blocklists_(parts),
+      sender_spf_(parts.policy, parts.executor, parts.make_resolver),
+      client_names_(parts.executor, parts.make_resolver) {
+  checks.Set(InboundChecks::kBlocklists, &blocklists_);
+  checks.Set(InboundChecks::kSenderSpf, &sender_spf_);
+  checks.Start(&client_names_, [&policy = parts.policy] { return policy.known(); });
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,27 @@
+// node/inbound/checks/inbound_services.h
+// InboundServices owns the checks of this directory, and completes the node's chain with them.
+// Threads:  Tick() from the ticker, about once a second.
+// Lifetime: create it after all other sources are set. Destroy it after the io contexts have
+//           stopped, and before they are destroyed.
+#pragma once
+
+#include "node/inbound/checks/blocklists.h"
+#include "node/inbound/checks/inbound_checks.h"
+#include "node/inbound/checks/inbound_dns.h"
+#include "node/inbound/checks/sender_spf.h"
+
+namespace holdfast::node {
+
+class InboundServices {
+ public:
+  InboundServices(InboundChecks& checks, const Blocklists::Parts& parts);
+
+  void Tick() { blocklists_.Tick(); }
+
+ private:
+  Blocklists blocklists_;
+  SenderSpf sender_spf_;
+  InboundDns client_names_;
+};
+
+}  // namespace holdfast::node

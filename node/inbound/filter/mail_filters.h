@@ -1,0 +1,78 @@
+// node/inbound/filter/mail_filters.h
+// MailFilters gives each SMTP session its FilterChain, and watches the policy's milters.
+//
+// A milter is down when a probe cannot connect and negotiate. A failure with one message only
+// causes a probe, so that a sender cannot make the node unready. While a milter with `when_down:
+// TEMPFAIL` is down, the node reports that it is not ready. Sessions always try the milter.
+//
+// Threads:  thread-safe. Probes run on `executor`.
+// Lifetime: outlives every session, and is destroyed after the executor has stopped. What Parts
+//           refers to outlives it.
+// Limits:   one probe at a time for each milter: every kProbeInterval, or at each Tick() while it
+//           is down. Without milters it starts no thread and no probe.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/common/metrics.h"
+#include "node/inbound/filter/filter_chain.h"
+#include "node/inbound/health/node_health.h"
+#include "node/replication/control/policy.h"
+#include "smtp/server/session_check.h"
+
+namespace holdfast::node {
+
+class MailFilters final : public smtp::SessionCheckSource {
+ public:
+  static constexpr absl::Duration kProbeInterval = absl::Seconds(10);
+
+  struct Parts {
+    const NodeSettings& settings;
+    const PolicyHolder& policy;
+    NodeHealth& health;
+    MetricRegistry& registry;
+    const Clock& clock;
+    boost::asio::any_io_executor executor;
+    // As in FilterServices.
+    std::function<std::set<std::string>()> cluster_names;
+  };
+
+  explicit MailFilters(const Parts& parts);
+
+  std::unique_ptr<smtp::SessionCheck> Open(const smtp::ClientFacts& client, bool trusted,
+                                           const boost::asio::any_io_executor& executor) override;
+  bool NeedsClientName() const override { return true; }
+
+  // About once a second.
+  void Tick();
+
+ private:
+  struct Watch {
+    MilterEntry milter;
+    bool probing = false;
+    absl::Duration next_probe = -absl::InfiniteDuration();  // On Clock::SinceBoot().
+    std::string failure;                                    // Empty: it is up.
+  };
+
+  void StartProbes();
+  boost::asio::awaitable<void> Probe(std::shared_ptr<Watch> watch);
+  void Publish();
+
+  NodeHealth& health_;
+  const Clock& clock_;
+  const boost::asio::any_io_executor executor_;
+  FilterServices services_;
+  Gauge& down_;
+  std::atomic<bool> watching_{false};
+  std::vector<std::shared_ptr<Watch>> watches_;  // Only on `executor_`.
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,184 @@
+#include "node/inbound/health/admission.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "node/security/auth/users.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/ip_address.h"
+
+namespace holdfast::node {
+namespace {
+
+smtp::RelayRulesOptions OptionsOf(const PolicySettings& settings, const std::string& hostname) {
+  smtp::RelayRulesOptions options;
+  options.trusted_networks.clear();
+  for (const Network& network : settings.trusted_networks) {
+    options.trusted_networks.push_back(network.ToString());
+  }
+  // They may relay, too; OnMail() looks as whom.
+  for (const ClientSettings& client : settings.clients) {
+    for (const Network& network : client.networks) {
+      options.trusted_networks.push_back(network.ToString());
+    }
+  }
+  for (const auto& [name, domain] : settings.relay_domains) {
+    smtp::RelayDomain relay{.domain = domain.domain, .recipients = std::nullopt};
+    if (domain.recipients)
+      relay.recipients.emplace(domain.recipients->begin(), domain.recipients->end());
+    options.relay_domains.push_back(std::move(relay));
+  }
+  options.local_names.assign(settings.own_names.begin(), settings.own_names.end());
+  options.local_names.push_back(hostname);
+  std::copy_if(options.local_names.begin(), options.local_names.end(),
+               std::back_inserter(options.hosts), [&settings](const std::string& name) {
+                 return !smtp::EqualsIgnoreCase(name, settings.mail_name);
+               });
+  for (const std::string& address : settings.own_addresses) {
+    const std::optional<smtp::IpAddress> parsed = smtp::IpAddress::Parse(address);
+    if (parsed) options.local_names.push_back(parsed->ToLiteral());
+  }
+  if (!settings.mail_name.empty()) options.local_names.push_back(settings.mail_name);
+  options.postmaster_address = settings.postmaster_address;
+  options.root_to_postmaster = settings.root_to_postmaster;
+  options.recipient_delimiter = settings.recipient_delimiter;
+  options.mail_domain = settings.mail_name;
+  if (options.mail_domain.empty() && !hostname.starts_with('[')) options.mail_domain = hostname;
+  return options;
+}
+
+smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
+  if (status.code() == absl::StatusCode::kResourceExhausted) {
+    return smtp::Reply(452, {4, 3, 1}, Message(status));
+  }
+  // The session ends with it (RFC 5321, 3.8): the client is better off with another host, and
+  // should not try its next message here.
+  if (absl::IsAborted(status)) {
+    return smtp::Reply(421, {4, 3, 2},
+                       format("{} {}; try another host", hostname, Message(status)));
+  }
+  return smtp::Reply(451, {4, 3, 2}, Message(status));
+}
+
+}  // namespace
+
+Admission::Admission(const NodeHealth& health, const RecordHolder& records, std::string hostname)
+    : health_(health), records_(records), hostname_(std::move(hostname)) {}
+
+absl::Status Admission::OnPolicy(std::shared_ptr<const PolicySnapshot> policy) {
+  HOLDFAST_ASSIGN_OR_RETURN(smtp::RelayRules relay,
+                            smtp::RelayRules::Create(OptionsOf(policy->settings(), hostname_)));
+  auto rules = std::make_shared<const Rules>(Rules{std::move(relay), std::move(policy)});
+  MutexLock lock(mutex_);
+  rules_ = std::move(rules);
+  return absl::OkStatus();
+}
+
+std::shared_ptr<const Admission::Rules> Admission::Current() const {
+  MutexLock lock(mutex_);
+  return rules_;
+}
+
+smtp::ClientStanding Admission::StandingOf(const smtp::ClientFacts& client) {
+  const std::shared_ptr<const Rules> rules = Current();
+  return rules == nullptr ? smtp::ClientStanding() : rules->relay.StandingOf(client);
+}
+
+std::optional<smtp::ReleaseOffer> Admission::OfferFutureRelease(const smtp::ClientFacts& client) {
+  const Clock* const clock = clock_.load(std::memory_order_acquire);
+  const std::shared_ptr<const Rules> rules = Current();
+  if (clock == nullptr || rules == nullptr) return std::nullopt;
+  const absl::Duration hold_max = rules->policy->settings().limits.future_release_max;
+  if (hold_max == absl::ZeroDuration()) return std::nullopt;
+  if (!client.roles.submission && !StandingOf(client).trusted) return std::nullopt;
+  return smtp::ReleaseOffer{clock->Now(), hold_max};
+}
+
+smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
+                                     const smtp::MailCommand& command) {
+  smtp::MailDecision decision;
+  // Before any content is read. A size of 0 says nothing.
+  const uint64_t declared = command.parameters.size_bytes.value_or(0);
+  const absl::Status health = health_.MayAccept(declared > 0 ? declared : kUndeclaredBytes);
+  if (!health.ok()) {
+    decision.refusal = RefusalOf(health, hostname_);
+    return decision;
+  }
+  const std::shared_ptr<const Rules> rules = Current();
+  if (rules == nullptr) {
+    decision.refusal = smtp::Reply(451, {4, 3, 2}, "Not ready yet: the policy is not known");
+    return decision;
+  }
+  const uint64_t bytes_max = rules->policy->settings().limits.message_bytes_max;
+  if (command.parameters.size_bytes.value_or(0) > bytes_max) {
+    decision.refusal = smtp::Reply(552, {5, 3, 4},
+                                   format("Message size exceeds the limit of {} bytes", bytes_max));
+    return decision;
+  }
+  decision = rules->relay.OnMail(client, command);
+  if (command.release_at && !decision.trusted && !decision.refusal) {
+    decision.refusal = smtp::Reply(530, {5, 7, 0}, "Authentication is required for future release");
+  }
+  decision.refuse_bare_newlines =
+      !decision.trusted && rules->policy->settings().bare_newlines == BareNewlines::kRefuse;
+  decision.keep_subject = rules->policy->settings().keep_subjects;
+  const std::optional<SenderIdentity> identity =
+      IdentityOf(client, rules->policy->settings(), *records_.Current());
+  if (identity && client.auth_user.empty()) decision.policy_client = identity->name;
+  if (identity && !decision.refusal) Judge(*identity, client, command, &decision);
+  return decision;
+}
+
+void Admission::Judge(const SenderIdentity& sender, const smtp::ClientFacts& client,
+                      const smtp::MailCommand& command, smtp::MailDecision* decision) const {
+  decision->inspect_header = true;
+  decision->refusal = sender.CheckReversePath(command.reverse_path);
+  if (decision->refusal) return;
+  const uint64_t bytes_max = sender.limits.message_bytes_max;
+  decision->message_bytes_max = bytes_max;
+  if (bytes_max > 0 && command.parameters.size_bytes.value_or(0) > bytes_max) {
+    decision->refusal = smtp::Reply(
+        552, {5, 3, 4}, format("{} may send messages of at most {} bytes", sender.name, bytes_max));
+    return;
+  }
+  SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
+  if (rates != nullptr) decision->refusal = rates->OnMail(sender, client, hostname_);
+}
+
+std::optional<smtp::Reply> Admission::OnHeader(const smtp::ClientFacts& client,
+                                               std::string_view fields) {
+  const std::shared_ptr<const Rules> rules = Current();
+  const std::optional<SenderIdentity> identity =
+      IdentityOf(client, rules->policy->settings(), *records_.Current());
+  return identity ? identity->CheckHeader(fields) : std::nullopt;
+}
+
+smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client,
+                                     const smtp::MailCommand& /*mail*/,
+                                     const smtp::RcptCommand& command) {
+  smtp::RcptDecision decision;
+  const std::shared_ptr<const Rules> rules = Current();
+  if (rules == nullptr) {
+    decision.refusal = smtp::Reply(451, {4, 3, 2}, "Not ready yet: the policy is not known");
+    return decision;
+  }
+  if (command.accepted >= rules->policy->settings().limits.recipients_max) {
+    decision.refusal = smtp::Reply(452, {4, 5, 3}, "Too many recipients; send the rest again");
+    return decision;
+  }
+  SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
+  // More at once than its limit could never go.
+  std::optional<SenderIdentity> limited;
+  if (rates != nullptr && command.accepted > 0) limited = rates->LimitedSender(client);
+  if (limited && command.accepted >= limited->limits.recipients->count) {
+    decision.refusal =
+        smtp::Reply(452, {4, 5, 3},
+                    format("{} may send to {} recipients at once; send the rest later",
+                           limited->name, command.accepted));
+    return decision;
+  }
+  return rules->relay.OnRcpt(client, command);
+}
+
+}  // namespace holdfast::node

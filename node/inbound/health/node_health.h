@@ -1,0 +1,106 @@
+// node/inbound/health/node_health.h
+// NodeHealth knows whether this node may accept mail now, and if not, why: the answer that clients
+// get at MAIL (before any content is read), that /readyz shows and that `holdfast status` prints.
+// Threads: thread-safe.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+
+#include "base/mutex.h"
+#include "base/status.h"
+#include "node/inbound/health/disk_budget.h"
+#include "node/replication/groups/leader_table.h"
+
+namespace holdfast::node {
+
+// What a message of unknown size is taken for at first. With less room none is begun.
+inline constexpr uint64_t kUndeclaredBytes = uint64_t{1} << 20;
+
+class NodeHealth {
+ public:
+  NodeHealth(const LeaderTable& leaders, uint64_t disk_reserve_bytes)
+      : leaders_(leaders), disk_(disk_reserve_bytes) {}
+
+  // The node looks about once a second; submissions reserve what they are about to store.
+  DiskBudget& disk() { return disk_; }
+  const DiskBudget& disk() const { return disk_; }
+  // The cluster has not taken a policy over yet, or this node has not heard of it: mail that came
+  // now would be judged by the default one.
+  void SetPolicyPending(bool pending) { policy_pending_.store(pending, std::memory_order_relaxed); }
+  void SetDraining(bool draining) { draining_.store(draining, std::memory_order_relaxed); }
+  void SetStoreOnly(bool store_only) { store_only_.store(store_only, std::memory_order_relaxed); }
+  bool store_only() const { return store_only_.load(std::memory_order_relaxed); }
+  void SetRemoved() { removed_.store(true, std::memory_order_relaxed); }
+  // So much mail waits in memory for the disk to take it that there is no memory for more.
+  void SetDiskBehind(bool behind) { disk_behind_.store(behind, std::memory_order_relaxed); }
+  // The disk is so full that the store can't even be opened.
+  void SetNoSpace(bool no_space) { no_space_.store(no_space, std::memory_order_relaxed); }
+  // What the node still does or waits for before it takes part; empty: it does.
+  void SetStarting(std::string why);
+  void SetStopping() { stopping_.store(true, std::memory_order_relaxed); }
+
+  // Reasons that come and go, in words; empty: no such reason.
+  // Fewer than a majority of the nodes have room above their reserve.
+  void SetClusterSpaceShort(std::string why);
+  // This node's load is beyond what it can bear. `memory`: of memory alone.
+  void SetOverloaded(std::string why, bool memory);
+  // This node's clock is too far from the others': it stamps nothing, so it begins nothing.
+  void SetClockOff(std::string why);
+  // This node can't read what the cluster keeps secret: it could send nothing that needs a login or
+  // a signature.
+  void SetNoSecrets(std::string why);
+  // The reason that was given there, which is for operators: clients hear only that it is so.
+  std::string no_secrets() const;
+  // This node fails to connect to next hops that other nodes reach. It still accepts mail.
+  void SetNoOutboundPath(std::string why);
+  // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
+  std::string cannot_lead() const;
+  // The round trip to another node is too long for the election timeout. Only a warning.
+  void SetSlowLink(std::string why);
+  std::string slow_link() const;
+  // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
+  // that the milter does not filter, and still leads its groups.
+  void SetFilterDown(std::string why);
+  // New connections get 421, because all sessions are in use.
+  void SetSessionsFull(bool full) { sessions_full_.store(full, std::memory_order_relaxed); }
+  bool removed() const { return removed_.load(std::memory_order_relaxed); }
+
+  // OK; kUnavailable (451): stopping, or no group has a leader that we can use;
+  // kResourceExhausted (452): no room in memory, or on disks for a message of that size beside the
+  // reserve; kAborted (421): overloaded, and the client should go elsewhere.
+  absl::Status MayAccept(uint64_t message_bytes = kUndeclaredBytes) const;
+  // MayAccept() for a client that has yet to connect: what /readyz and `status` report.
+  absl::Status Ready() const;
+  // kUnavailable: what this node stamps with its time would be wrong.
+  absl::Status MayStamp() const;
+
+ private:
+  // Those reasons that need the lock.
+  absl::Status Reason() const;
+
+  const LeaderTable& leaders_;
+  DiskBudget disk_;
+  std::atomic<bool> policy_pending_{false};
+  std::atomic<bool> draining_{false};
+  std::atomic<bool> store_only_{false};
+  std::atomic<bool> removed_{false};
+  std::atomic<bool> disk_behind_{false};
+  std::atomic<bool> no_space_{false};
+  std::atomic<bool> starting_{false};
+  std::atomic<bool> stopping_{false};
+  std::atomic<bool> sessions_full_{false};
+  mutable Mutex mutex_;
+  std::string starting_why_ ABSL_GUARDED_BY(mutex_);
+  std::string space_short_ ABSL_GUARDED_BY(mutex_);
+  std::string overloaded_ ABSL_GUARDED_BY(mutex_);
+  bool overloaded_memory_ ABSL_GUARDED_BY(mutex_) = false;
+  std::string clock_off_ ABSL_GUARDED_BY(mutex_);
+  std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
+  std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
+  std::string slow_link_ ABSL_GUARDED_BY(mutex_);
+  std::string filter_down_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace holdfast::node

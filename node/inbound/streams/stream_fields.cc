@@ -1,0 +1,69 @@
+#include "node/inbound/streams/stream_fields.h"
+
+#include <absl/strings/match.h>
+
+#include "base/text.h"
+#include "smtp/mime/header_fields.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr char kStreamField[] = "X-Holdfast-Stream";
+constexpr char kCampaignField[] = "X-Holdfast-Campaign";
+
+bool IsFieldNamed(const smtp::HeaderField& field, const char* name) {
+  return absl::EqualsIgnoreCase({field.name.data(), field.name.size()}, name);
+}
+
+absl::Status ReadStreamField(const smtp::HeaderField& field, const char* name, std::string* value) {
+  std::string text;
+  for (const char c : smtp::WithoutBlanks(field.text)) {
+    if (c != '\r' && c != '\n') text.push_back(c == '\t' ? ' ' : c);
+  }
+  if (text.empty() || text.size() > kCampaignBytesMax ||
+      smtp::Printable(text, kCampaignBytesMax) != text) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "the header field {} is not valid; expected 1 to {} printable characters",
+                      name, kCampaignBytesMax);
+  }
+  if (!value->empty() && *value != text) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "the header field {} occurs twice with different values; keep one", name);
+  }
+  *value = std::move(text);
+  return absl::OkStatus();
+}
+
+// Whether the next line is a header field, and not the body or the empty line before it.
+bool StartsWithField(std::string_view text) {
+  const size_t end = text.find_first_of(":\n");
+  return end != std::string_view::npos && text[end] == ':';
+}
+
+}  // namespace
+
+absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content) {
+  StreamFields fields;
+  size_t copied = 0;
+  for (std::string_view rest = content; StartsWithField(rest);) {
+    const size_t begin = content.size() - rest.size();
+    const std::optional<smtp::HeaderField> field = smtp::TakeField(rest);
+    if (!field) break;
+    if (IsFieldNamed(*field, kStreamField)) {
+      HOLDFAST_RETURN_IF_ERROR(ReadStreamField(*field, kStreamField, &fields.stream));
+    } else if (IsFieldNamed(*field, kCampaignField)) {
+      HOLDFAST_RETURN_IF_ERROR(ReadStreamField(*field, kCampaignField, &fields.campaign));
+    } else {
+      continue;
+    }
+    if (!fields.content) fields.content.emplace().reserve(content.size());
+    fields.content->append(content.substr(copied, begin - copied));
+    copied = content.size() - rest.size();
+  }
+  if (fields.content) fields.content->append(content.substr(copied));
+  return fields;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,29 @@
+// node/inbound/streams/stream_fields.h
+// Reads and removes the header fields X-Holdfast-Stream and X-Holdfast-Campaign.
+// Threads: pure function.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace holdfast::node {
+
+inline constexpr size_t kCampaignBytesMax = 200;
+
+struct StreamFields {
+  // Unfolded, and without surrounding blanks. Empty: the field is absent.
+  std::string stream;
+  std::string campaign;
+  // The content without the two fields; nullopt if it has neither.
+  std::optional<std::string> content;
+};
+
+// `content` begins with the whole header section. kInvalidArgument, with a message for the sender:
+// a field is empty, too long or not printable, or occurs twice with different values.
+absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content);
+
+}  // namespace holdfast::node

@@ -1,0 +1,76 @@
+#include "node/inbound/streams/stream_intake.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/common/campaign_id.h"
+#include "node/inbound/streams/stream_fields.h"
+#include "node/inbound/streams/streams.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
+  const std::string_view text = Message(status);
+  switch (status.code()) {
+    case absl::StatusCode::kInvalidArgument:
+    case absl::StatusCode::kNotFound:
+      return smtp::Reply(550, {5, 6, 0}, text);
+    case absl::StatusCode::kPermissionDenied:
+      return smtp::Reply(550, {5, 7, 1}, text);
+    case absl::StatusCode::kResourceExhausted:
+      return smtp::Reply(452, {4, 3, 1}, text);
+    default:
+      return std::nullopt;
+  }
+}
+
+}  // namespace
+
+absl::Status StreamIntake::Inspect(const smtp::Envelope& envelope, const PolicySettings& policy,
+                                   const Groups& groups,
+                                   std::shared_ptr<const std::string>* piece) {
+  if (!envelope.trusted) return absl::OkStatus();
+  absl::Status status = Choose(envelope, policy, groups, piece);
+  refusal_ = StreamRefusalOf(status);
+  return status;
+}
+
+absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const PolicySettings& policy,
+                                  const Groups& groups, std::shared_ptr<const std::string>* piece) {
+  release_at_ = envelope.release_at;
+  HOLDFAST_ASSIGN_OR_RETURN(StreamFields fields, TakeStreamFields(**piece));
+  if (fields.content) {
+    removed_bytes_ = (*piece)->size() - fields.content->size();
+    *piece = std::make_shared<const std::string>(*std::move(fields.content));
+  }
+  campaign_ = std::move(fields.campaign);
+  const StreamRequest request{.stream = envelope.stream.empty() ? fields.stream : envelope.stream,
+                              .user = envelope.client.auth_user,
+                              .is_mailing = !campaign_.empty()};
+  HOLDFAST_ASSIGN_OR_RETURN(const StreamSettings* const stream, ChooseStream(policy, request));
+  if (stream == nullptr) return absl::OkStatus();
+  stream_ = stream->name;
+  bulk_ = stream->bulk;
+  return CheckStreamRoom(groups, *stream, envelope.recipients.size());
+}
+
+void StreamIntake::Complete(command::Enqueue* enqueue) const {
+  command::Envelope& envelope = *enqueue->mutable_envelope();
+  envelope.set_content_bytes(envelope.content_bytes() - removed_bytes_);
+  if (release_at_ && absl::ToUnixMicros(*release_at_) > enqueue->due_us()) {
+    const int64_t release_us = absl::ToUnixMicros(*release_at_);
+    enqueue->set_expires_us(enqueue->expires_us() + (release_us - enqueue->due_us()));
+    enqueue->set_due_us(release_us);
+    envelope.set_release_us(release_us);
+  }
+  if (stream_.empty()) return;
+  envelope.set_stream(stream_);
+  envelope.set_bulk(bulk_);
+  if (campaign_.empty()) return;
+  envelope.set_campaign(campaign_);
+  envelope.set_mailing(CampaignId(envelope.auth_user(), campaign_));
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,48 @@
+// node/inbound/streams/stream_intake.h
+// StreamIntake puts one submission into its stream and campaign. The mail of untrusted clients is
+// in no stream, and keeps its header fields. Use it only from feature level 3 on.
+// Threads: owned by the submission.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+#include "node/config/settings.h"
+#include "smtp/protocol/reply.h"
+#include "smtp/server/envelope.h"
+
+namespace holdfast::command {
+class Enqueue;
+}
+
+namespace holdfast::node {
+
+class Groups;
+
+class StreamIntake {
+ public:
+  // `piece` is the first of the content. It is replaced if header fields are removed. Fails as
+  // TakeStreamFields(), ChooseStream() and CheckStreamRoom() do, and then sets refusal().
+  absl::Status Inspect(const smtp::Envelope& envelope, const PolicySettings& policy,
+                       const Groups& groups, std::shared_ptr<const std::string>* piece);
+  // Adds the stream, campaign and release time to an otherwise complete command.
+  void Complete(command::Enqueue* enqueue) const;
+
+  const std::optional<smtp::Reply>& refusal() const { return refusal_; }
+
+ private:
+  absl::Status Choose(const smtp::Envelope& envelope, const PolicySettings& policy,
+                      const Groups& groups, std::shared_ptr<const std::string>* piece);
+
+  std::string stream_;
+  bool bulk_ = false;
+  std::string campaign_;
+  std::optional<absl::Time> release_at_;
+  uint64_t removed_bytes_ = 0;
+  std::optional<smtp::Reply> refusal_;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,100 @@
+#include "node/inbound/submit/session_log.h"
+
+#include "base/text.h"
+#include "node/common/events.h"
+
+namespace holdfast::node {
+namespace {
+
+std::string ClientText(const smtp::ClientFacts& client) {
+  return smtp::Endpoint{client.address, client.port}.ToString();
+}
+
+MailEvent Rejected(const smtp::ClientFacts& client, const smtp::Reply& reply) {
+  MailEvent event;
+  event.kind = MailEventKind::kRejected;
+  event.client = ClientText(client);
+  if (reply.enhanced()) event.status = reply.enhanced()->ToString();
+  event.reply = reply.ToString();
+  return event;
+}
+
+}  // namespace
+
+SessionLog::SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
+                       const NodeHealth& health)
+    : metrics_(metrics), leaders_(leaders), health_(health), refused_() {
+  for (size_t i = 0; i < refused_.size(); ++i) {
+    refused_.at(i) = &registry.AddCounter(
+        "holdfast_refused_total",
+        "Client connections, commands and messages that were refused, by reason.",
+        {{"reason", std::string(kRefusalReasonNames.at(i))}});
+  }
+}
+
+void SessionLog::CountRefused(const smtp::Reply& reply) {
+  const RefusalReason reason =
+      ReasonOf(reply, {.has_majority = leaders_.AnyHasLeader(), .ready = health_.MayAccept().ok()});
+  refused_.at(static_cast<size_t>(reason))->Increment();
+}
+
+void SessionLog::OnConnect(const smtp::ClientFacts& /*client*/) {
+  metrics_.connections.Increment();
+}
+
+void SessionLog::OnDisconnect(const smtp::ClientFacts& client, const absl::Status& /*why*/) {
+  SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
+  if (rates != nullptr) rates->OnDisconnect(client);
+}
+
+void SessionLog::OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply& reply) {
+  metrics_.turned_away.Increment();
+  CountRefused(reply);
+  LogMailEvent(Rejected(client, reply));
+}
+
+void SessionLog::OnRejected(const smtp::ClientFacts& client, const smtp::Rejection& rejection,
+                            const smtp::Reply& reply) {
+  metrics_.rejected.Increment();
+  CountRefused(reply);
+  MailEvent event = Rejected(client, reply);
+  event.queue_id = rejection.queue_id;
+  if (!rejection.from.empty() || !rejection.to.empty()) event.from = rejection.from;
+  event.to = rejection.to;
+  LogMailEvent(event);
+}
+
+void SessionLog::OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
+                            const std::string& queue_id) {
+  metrics_.accepted.Increment();
+  metrics_.accepted_bytes.Increment(facts.bytes);
+  MailEvent event;
+  event.kind = MailEventKind::kAccepted;
+  event.queue_id = queue_id;
+  event.message_id = facts.message_id;
+  event.client = ClientText(envelope.client);
+  event.from = envelope.reverse_path;
+  event.to = envelope.recipients.empty() ? std::string() : envelope.recipients.front().mailbox;
+  if (envelope.recipients.size() > 1) {
+    event.to += format(" and {} more", envelope.recipients.size() - 1);
+  }
+  event.bytes = facts.bytes;
+  if (envelope.client.tls.active) {
+    event.tls = format("{} {}", envelope.client.tls.version, envelope.client.tls.cipher);
+  }
+  event.status = "2.0.0";
+  event.user = envelope.client.auth_user;
+  for (const smtp::EnvelopeRecipient& recipient : envelope.recipients) {
+    event.recipients.push_back(recipient.mailbox);
+  }
+  event.client_name = envelope.client.reverse_name;
+  event.ehlo = envelope.client.ehlo_name;
+  event.policy_client = envelope.policy_client;
+  event.from_address = facts.from_address;
+  event.subject = facts.subject;
+  event.verdict = facts.verdict;
+  event.listener = envelope.client.listener.ToString();
+  LogMailEvent(event);
+}
+
+}  // namespace holdfast::node

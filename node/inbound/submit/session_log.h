@@ -1,0 +1,48 @@
+// node/inbound/submit/session_log.h
+// SessionLog turns what sessions did into the node's log events and metrics.
+// Threads: thread-safe. Lifetime: everything that it is made with outlives it.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <string>
+
+#include "node/common/metrics.h"
+#include "node/common/node_metrics.h"
+#include "node/inbound/health/node_health.h"
+#include "node/inbound/quota/sender_rate_limiter.h"
+#include "node/inbound/submit/refusal_reason.h"
+#include "node/replication/groups/leader_table.h"
+#include "smtp/server/session_observer.h"
+
+namespace holdfast::node {
+
+class SessionLog final : public smtp::SessionObserver {
+ public:
+  // Registers holdfast_refused_total.
+  SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
+             const NodeHealth& health);
+
+  void OnConnect(const smtp::ClientFacts& client) override;
+  void OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply& reply) override;
+  void OnRejected(const smtp::ClientFacts& client, const smtp::Rejection& rejection,
+                  const smtp::Reply& reply) override;
+  void OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
+                  const std::string& queue_id) override;
+  void OnDisconnect(const smtp::ClientFacts& client, const absl::Status& why) override;
+
+  // Hears which connections have ended, from now on. It outlives all sessions.
+  void SetRates(SenderRateLimiter* rates) { rates_.store(rates, std::memory_order_release); }
+
+ private:
+  void CountRefused(const smtp::Reply& reply);
+
+  NodeMetrics& metrics_;
+  const LeaderTable& leaders_;
+  const NodeHealth& health_;
+  std::array<Counter*, kRefusalReasonNames.size()> refused_;  // By RefusalReason.
+  std::atomic<SenderRateLimiter*> rates_{nullptr};
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,73 @@
+#include "node/outbound/bounce/backscatter.h"
+
+#include <algorithm>
+#include <map>
+
+#include "node/replication/control/domain_patterns.h"
+#include "node/replication/control/hosted_domains.h"
+
+namespace holdfast::node {
+namespace {
+
+// The withheld DSNs, by recipient, with the seconds for which the message is kept.
+std::map<uint32_t, uint32_t> WithheldDsns(const command::Envelope& envelope,
+                                          const std::vector<NoticeFact>& facts,
+                                          const PolicySnapshot& policy) {
+  std::map<uint32_t, uint32_t> withheld;
+  for (const NoticeFact& fact : facts) {
+    if (DsnRestrictionFor(envelope, fact.recipient, policy) != DsnRestriction::kWithheld) continue;
+    queue::NoticeSubject subject;
+    subject.notify = envelope.recipients(static_cast<int>(fact.recipient)).notify();
+    subject.cause = fact.cause;
+    if (!queue::SenderWantsNotice(subject)) continue;
+    const bool failed = fact.cause == queue::NoticeCause::kFailed;
+    withheld[fact.recipient] =
+        failed ? static_cast<uint32_t>(absl::ToInt64Seconds(kKeepUnreportedFor)) : 0;
+  }
+  return withheld;
+}
+
+}  // namespace
+
+DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t recipient,
+                                 const PolicySnapshot& policy) {
+  if (envelope.standing() != command::STANDING_STRANGER || envelope.sender().empty()) {
+    return DsnRestriction::kNone;
+  }
+  const std::string& destination = envelope.recipients(static_cast<int>(recipient)).destination();
+  const HostedDomain* const hosted = policy.Hosted(destination);
+  // Mail that arrived for a hosted domain stays protected when the domain is removed.
+  const bool is_protected =
+      hosted != nullptr ? hosted->profile->dsn == ProfileDsn::kAuthenticated
+                        : !envelope.sender_spf().empty() &&
+                              FindByDomain(policy.settings().relay_domains, destination) == nullptr;
+  if (!is_protected) return DsnRestriction::kNone;
+  return envelope.sender_spf() == "pass" ? DsnRestriction::kHeaderOnly : DsnRestriction::kWithheld;
+}
+
+void MarkWithheldDsns(const command::Envelope& envelope, const std::vector<NoticeFact>& facts,
+                      const PolicySnapshot& policy, command::AttemptOutcome* outcome) {
+  const std::map<uint32_t, uint32_t> withheld = WithheldDsns(envelope, facts, policy);
+  for (command::RecipientOutcome& one : *outcome->mutable_recipients()) {
+    const auto found = withheld.find(one.recipient());
+    if (found == withheld.end()) continue;
+    one.set_dsn_withheld(true);
+    one.set_keep_seconds(std::max(one.keep_seconds(), found->second));
+  }
+}
+
+void MarkWithheldDsns(const command::Envelope& envelope, const std::vector<NoticeFact>& facts,
+                      const PolicySnapshot& policy, command::Bounce* bounce) {
+  const std::map<uint32_t, uint32_t> withheld = WithheldDsns(envelope, facts, policy);
+  if (withheld.empty()) return;
+  bounce->mutable_keep_seconds()->Resize(bounce->recipients_size(), 0);
+  bounce->mutable_dsn_withheld()->Resize(bounce->recipients_size(), false);
+  for (int i = 0; i < bounce->recipients_size(); ++i) {
+    const auto found = withheld.find(bounce->recipients(i));
+    if (found == withheld.end()) continue;
+    bounce->set_dsn_withheld(i, true);
+    bounce->set_keep_seconds(i, std::max(bounce->keep_seconds(i), found->second));
+  }
+}
+
+}  // namespace holdfast::node

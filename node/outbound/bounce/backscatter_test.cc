@@ -1,0 +1,93 @@
+#include "node/outbound/bounce/backscatter.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "node/config/config_reader.h"
+#include "node/replication/control/hosted_domains.h"
+
+namespace holdfast::node {
+namespace {
+
+class BackscatterTest : public testing::Test {
+ protected:
+  BackscatterTest() {
+    const auto read = ReadPolicy(R"(relay_domains { domain: "relay.test" }
+                                    relay_domains { domain: ".parent.test" }
+                                    domain_profiles { name: "open" dsn: ALWAYS })",
+                                 {.feature_level = 3});
+    const auto hosted =
+        HostedDomains().With({{"hosted.test", HostedSettings{"[primary.test]", "default", ""}},
+                              {"open.test", HostedSettings{"[primary.test]", "open", ""}}},
+                             read.settings);
+    policy_ = std::make_unique<PolicySnapshot>(1, read.settings, nullptr, hosted);
+    envelope_.set_sender("a@x.test");
+    envelope_.set_standing(command::STANDING_STRANGER);
+    envelope_.set_sender_spf("softfail");
+  }
+
+  uint32_t Add(const std::string& destination, uint32_t notify = 0) {
+    command::Recipient& recipient = *envelope_.add_recipients();
+    recipient.set_destination(destination);
+    recipient.set_notify(notify);
+    return static_cast<uint32_t>(envelope_.recipients_size() - 1);
+  }
+  DsnRestriction For(const std::string& destination) {
+    const uint32_t recipient = Add(destination);
+    return DsnRestrictionFor(envelope_, recipient, *policy_);
+  }
+
+  std::unique_ptr<PolicySnapshot> policy_;
+  command::Envelope envelope_;
+};
+
+TEST_F(BackscatterTest, OnlyAPassAllowsADsn) {
+  for (const char* result : {"", "none", "neutral", "fail", "softfail", "temperror", "permerror"}) {
+    envelope_.set_sender_spf(result);
+    EXPECT_EQ(For("hosted.test"), DsnRestriction::kWithheld) << result;
+  }
+  envelope_.set_sender_spf("pass");
+  EXPECT_EQ(For("hosted.test"), DsnRestriction::kHeaderOnly);
+}
+
+TEST_F(BackscatterTest, OtherMailIsNotRestricted) {
+  EXPECT_EQ(For("open.test"), DsnRestriction::kNone);
+  EXPECT_EQ(For("relay.test"), DsnRestriction::kNone);
+  EXPECT_EQ(For("sub.parent.test"), DsnRestriction::kNone);
+  envelope_.set_standing(command::STANDING_TRUSTED);
+  EXPECT_EQ(For("hosted.test"), DsnRestriction::kNone);
+}
+
+TEST_F(BackscatterTest, RemovingADomainReleasesNoBackscatter) {
+  EXPECT_EQ(For("removed.test"), DsnRestriction::kWithheld);
+  envelope_.clear_sender_spf();
+  EXPECT_EQ(For("removed.test"), DsnRestriction::kNone);
+}
+
+TEST_F(BackscatterTest, KeepsOnlyFailedMailWhoseSenderWantedADsn) {
+  std::vector<NoticeFact> facts(4);
+  facts[0].recipient = Add("hosted.test");
+  facts[1].recipient = Add("hosted.test", queue::kNotifyNever);
+  facts[2].recipient = Add("hosted.test", queue::kNotifySuccess);
+  facts[2].cause = queue::NoticeCause::kRelayed;
+  facts[3].recipient = Add("open.test");
+  command::AttemptOutcome outcome;
+  command::Bounce bounce;
+  for (const NoticeFact& fact : facts) {
+    outcome.add_recipients()->set_recipient(fact.recipient);
+    bounce.add_recipients(fact.recipient);
+  }
+  MarkWithheldDsns(envelope_, facts, *policy_, &outcome);
+  MarkWithheldDsns(envelope_, facts, *policy_, &bounce);
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_EQ(outcome.recipients(i).dsn_withheld(), i == 0 || i == 2) << i;
+    EXPECT_EQ(outcome.recipients(i).keep_seconds(), i == 0 ? 604'800u : 0u) << i;
+    EXPECT_EQ(bounce.dsn_withheld(i), outcome.recipients(i).dsn_withheld()) << i;
+    EXPECT_EQ(bounce.keep_seconds(i), outcome.recipients(i).keep_seconds()) << i;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::node

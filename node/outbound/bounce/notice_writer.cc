@@ -1,0 +1,193 @@
+#include "node/outbound/bounce/notice_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "node/outbound/bounce/backscatter.h"
+#include "node/outbound/bounce/reply_topic.h"
+#include "node/outbound/bounce/returned_content.h"
+#include "node/replication/groups/body_compression.h"
+#include "queue/dsn/report.h"
+#include "smtp/mime/field_text.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+// A header section longer than this is cut: a notice must stay small.
+constexpr uint64_t kReturnedHeaderBytesMax = 64 * 1024;
+
+queue::ReportRecipient RecipientOf(const queue::MessageView& message, const NoticeFact& fact,
+                                   const PolicySnapshot& policy) {
+  const command::Recipient& recipient =
+      message.row.envelope().recipients(static_cast<int>(fact.recipient));
+  queue::ReportRecipient out;
+  out.address = recipient.address();
+  out.orcpt = recipient.orcpt();
+  out.code = fact.code;
+  out.enhanced = fact.enhanced;
+  out.text = fact.text;
+  out.remote = fact.remote;
+  out.last_attempt = fact.last_attempt;
+  out.verdict = fact.verdict;
+  out.retry_until = fact.retry_until;
+  const RouteSettings& route =
+      policy.RouteFor(recipient.destination(), message.row.envelope().sender());
+  out.topic = ReplyTopicOf(out, /*via_smarthost=*/route.kind != NextHopKind::kMx);
+  return out;
+}
+
+}  // namespace
+
+NoticeWriter::NoticeWriter(const raft::Store& store, GroupId group, std::string hostname,
+                           std::function<std::string()> next_queue_id)
+    : NoticeWriter(
+          [&store, group](const queue::rows::BodyRefRow& ref) {
+            return store.ReadBody({group, ref.index(), ref.term(), ref.ordinal()});
+          },
+          std::move(hostname), std::move(next_queue_id)) {}
+
+NoticeWriter::Original NoticeWriter::ReadOriginal(const queue::MessageView& message,
+                                                  const queue::PlannedNotice& plan,
+                                                  const PolicySnapshot& policy) const {
+  Original original;
+  const command::Envelope& envelope = message.row.envelope();
+  const bool header_only =
+      envelope.ret() == command::RETURN_HEADERS ||
+      std::any_of(plan.recipients.begin(), plan.recipients.end(), [&](uint32_t recipient) {
+        return DsnRestrictionFor(envelope, recipient, policy) != DsnRestriction::kNone;
+      });
+  original.full = queue::ReturnsFullContent(
+      header_only, plan.kind, envelope.content_bytes(),
+      std::min<uint64_t>(policy.settings().limits.notice_content_bytes_max,
+                         queue::kReturnedContentBytesMax));
+  for (const queue::rows::BodyRefRow& ref : message.row.bodies()) {
+    absl::StatusOr<raft::Body> body = read_body_(ref);
+    if (body.ok()) body = DecompressBody(*std::move(body), ref.uncompressed_bytes());
+    if (!body.ok()) {
+      Log(LogLevel::kError, "notice_without_original",
+          {{"queue_id", message.queue_id.text()}, {"reason", Message(body.status())}});
+      return {};
+    }
+    original.content += **body;
+    if (!original.full) break;
+  }
+  if (original.full) return original;
+  const size_t end = original.content.find("\r\n\r\n");
+  original.content.resize(std::min<uint64_t>(
+      end == std::string::npos ? original.content.size() : end + 2, kReturnedHeaderBytesMax));
+  return original;
+}
+
+std::vector<MadeNotice> NoticeWriter::Make(const queue::MessageView& message,
+                                           const std::vector<NoticeFact>& facts,
+                                           const PolicySnapshot& policy, absl::Time now) const {
+  // A mailing has one summary instead, and its bodies are a template.
+  if (message.row.envelope().has_variables()) return {};
+  queue::NoticeQuestion question;
+  question.sender = message.row.envelope().sender();
+  question.is_notice = message.row.envelope().is_notice();
+  if (policy.settings().report_lost_notices) {
+    question.postmaster_address = policy.settings().postmaster_address;
+  }
+  for (const NoticeFact& fact : facts) {
+    if (DsnRestrictionFor(message.row.envelope(), fact.recipient, policy) ==
+        DsnRestriction::kWithheld) {
+      continue;
+    }
+    const command::Recipient& recipient =
+        message.row.envelope().recipients(static_cast<int>(fact.recipient));
+    queue::NoticeSubject& subject = question.subjects.emplace_back();
+    subject.recipient = fact.recipient;
+    subject.notify = recipient.notify();
+    subject.cause = fact.cause;
+    subject.address = recipient.address();
+    subject.delay_notice_always =
+        policy.DestinationFor(recipient.destination()).retry.delay_notice_always;
+  }
+  const queue::NoticePlan plan = queue::NoticesFor(question);
+  for (const uint32_t recipient : plan.untold) {
+    // A notice of ours that is lost leaves a sender without word; what strangers send without a
+    // sender is mostly an answer to spam.
+    Log(question.is_notice ? LogLevel::kWarn : LogLevel::kInfo, "nobody_to_tell",
+        {{"queue_id", message.queue_id.text()},
+         {"to", message.row.envelope().recipients(static_cast<int>(recipient)).address()},
+         {"mail", question.is_notice ? "a locally generated DSN" : "from the null sender"}});
+  }
+  std::vector<MadeNotice> made;
+  for (const queue::PlannedNotice& planned : plan.notices) {
+    std::optional<MadeNotice> notice = MakeOne(message, planned, facts, policy, now);
+    if (notice) made.push_back(*std::move(notice));
+  }
+  return made;
+}
+
+std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& message,
+                                                const queue::PlannedNotice& plan,
+                                                const std::vector<NoticeFact>& facts,
+                                                const PolicySnapshot& policy,
+                                                absl::Time now) const {
+  const command::Envelope& envelope = message.row.envelope();
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const smtp::PathResult to = smtp::ParseMailbox(plan.to, rules);
+  if (!to.path || to.path->domain_key.empty()) {
+    Log(LogLevel::kWarn, "notice_not_addressable",
+        {{"queue_id", message.queue_id.text()}, {"to", plan.to}});
+    return std::nullopt;
+  }
+  // An address that has an ASCII form is served over every host.
+  const std::string address = smtp::AsciiMailbox(*to.path).value_or(plan.to);
+  queue::ReportFacts report;
+  report.kind = plan.kind;
+  report.reporting_mta = hostname_;
+  report.mail_name = policy.settings().mail_name.empty() ? hostname_ : policy.settings().mail_name;
+  report.queue_id = message.queue_id.ToString();
+  report.notice_id = next_queue_id_();
+  report.now = now;
+  report.to = address;
+  report.for_postmaster = plan.for_postmaster;
+  report.envid = envelope.envid();
+  report.arrival = absl::FromUnixMicros(message.row.accepted_us());
+  report.utf8_headers = envelope.utf8_headers();
+  for (const NoticeFact& fact : facts) {
+    if (std::find(plan.recipients.begin(), plan.recipients.end(), fact.recipient) !=
+        plan.recipients.end()) {
+      report.recipients.push_back(RecipientOf(message, fact, policy));
+    }
+  }
+  const Original original = ReadOriginal(message, plan, policy);
+  // Only a notice to an international address can return an original as it was.
+  ReturnedContent returned{original.content, original.full};
+  if (smtp::IsSevenBit(address)) returned = MakeReturnedContent(original.content, original.full);
+  report.content = returned.bytes;
+  report.content_is_full = returned.full;
+  queue::Report text = queue::BuildReport(report);
+
+  MadeNotice made;
+  command::Enqueue& enqueue = made.enqueue;
+  enqueue.set_queue_id(report.notice_id);
+  enqueue.set_accepted_us(absl::ToUnixMicros(now));
+  enqueue.set_due_us(enqueue.accepted_us());
+  const RetrySettings& retry = policy.DestinationFor(to.path->domain_key).retry;
+  enqueue.set_expires_us(absl::ToUnixMicros(now + retry.null_sender_expiry));
+  enqueue.set_body_count(1);
+  command::Envelope& out = *enqueue.mutable_envelope();
+  command::Recipient& recipient = *out.add_recipients();
+  recipient.set_address(address);
+  recipient.set_destination(to.path->domain_key);
+  recipient.set_notify(command::NOTIFY_NEVER);
+  out.set_is_notice(true);
+  out.set_message_id(text.message_id);
+  out.set_content_bytes(text.bytes.size());
+  out.set_header_bytes(text.header_bytes);
+  out.set_has_8bit(text.has_8bit);
+  if (text.has_8bit) out.set_body_kind(command::BODY_8BITMIME);
+  out.set_smtputf8(text.needs_smtputf8);
+  out.set_utf8_headers(text.needs_smtputf8);
+  made.body = std::make_shared<const std::string>(std::move(text.bytes));
+  return made;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,133 @@
+// node/outbound/delivery/attempt.h
+// What an attempt is given and what came of it: plain values that pass between the apply context,
+// which decides who is attempted, and an io context, where the conversation with the remote runs.
+// Threads: values.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/byte_budget.h"
+#include "base/strong_id.h"
+#include "node/outbound/delivery/attempt_slot.h"
+#include "node/outbound/delivery/early_intent.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/groups/body_compression.h"
+#include "queue/schedule/route_lookup.h"
+#include "raft/storage/body_key.h"
+#include "smtp/client/transaction.h"
+
+namespace holdfast::node {
+
+struct RecipientTokens;  // node/outbound/suppression/recipient_tokens.h
+struct StreamAttempt;    // node/outbound/suppression/send_check.h
+struct Source;           // node/outbound/pools/source.h
+struct TemplatedMail;
+
+struct AttemptRecipient {
+  uint32_t index = 0;  // In the message's list.
+  smtp::TransactionRecipient recipient;
+  // If set, the recipient gets a transaction of its own.
+  std::shared_ptr<const RecipientTokens> tokens = nullptr;
+};
+
+// Whose word a message has: only mail of our own clients is signed.
+enum class MailTrust : uint8_t {
+  kUnknown,  // It was accepted below state version 2.
+  kNobody,   // A stranger brought it for a relay domain.
+  kUs,       // A trusted or authenticated client did, or it is a notice of ours.
+};
+
+// One unit (the recipients of one message at one destination) to be attempted once.
+struct AttemptTask {
+  GroupId group;
+  std::string queue_id;
+  uint32_t unit = 0;
+  uint64_t attempt_id = 0;
+  AttemptSlot slot;         // Of its permits: it uses no connections but those of this slot.
+  uint64_t leadership = 0;  // Of the group's duties, in which it was granted.
+  std::string destination;
+  uint32_t attempts_before = 0;
+  absl::Time accepted;
+  std::string message_id;
+  MailTrust vouched = MailTrust::kUnknown;
+  queue::Originator mailer;
+  // Everything but the recipients.
+  smtp::Transaction transaction;
+  std::vector<AttemptRecipient> recipients;
+  std::vector<StoredPiece> bodies;
+  std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
+  std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
+  std::shared_ptr<Source> source;                  // Null likewise.
+  // One snapshot serves the whole attempt.
+  std::shared_ptr<const PolicySnapshot> policy;
+  // Crashes make it suspect: no other suspect is attempted beside it.
+  bool alone = false;
+  // Memory that the attempt may use for content.
+  ByteBudget::Reservation memory;
+  // Null: the intent is made when the attempt asks for it, before its dot.
+  std::shared_ptr<EarlyIntent> early_intent;
+};
+
+struct AttemptHost {
+  std::string remote;  // "mx1.example.net [192.0.2.1]:25"; empty when nobody was reached.
+  std::string tls;     // "TLSv1.3 TLS_AES_256_GCM_SHA384"
+  std::string local;   // Our own address there.
+  friend bool operator==(const AttemptHost&, const AttemptHost&) = default;
+};
+
+struct AttemptReport {
+  absl::Time started;
+  absl::Time ended;
+  // One for each of the task's recipients.
+  std::vector<smtp::RecipientOutcome> outcomes;
+  // The host that gave each of them, where that is known: several may have been asked.
+  std::vector<AttemptHost> hosts;
+  // The one that got furthest.
+  AttemptHost host;
+  // The name in DNS of the key that signed it; empty: none did.
+  std::string dkim;
+  // No host of the destination could be talked to: the destination is to blame, not the message.
+  bool destination_failed = false;
+  // An intent was committed for this attempt, or may have been.
+  bool intent_made = false;
+  // NOTIFY=SUCCESS was passed on to a remote that speaks DSN.
+  bool dsn_passed_on = false;
+  // False: it was stopped while it waited for its turn.
+  bool begun = true;
+  // What stays open is due again after this, not by the retry rule (reply_rules.h). Zero: by that.
+  absl::Duration wait;
+  // The recipients do not expire with this attempt, whatever their age.
+  bool postpones_expiry = false;
+  // We ended it ourselves before the dot; nothing was sent and it doesn't count.
+  bool not_sent = false;
+  std::string not_sent_reason;
+  // That is why: the scheduler knows the way now, and waits in its stead.
+  bool waits_for_next_hop = false;
+  // Why it was not sent: this body is damaged or missing here. Others may have it.
+  std::optional<raft::BodyRef> unreadable;
+  // Its checksum is right but it does not decompress, so every replica has the same fault.
+  bool unrepairable = false;
+};
+
+inline constexpr std::string_view kAttemptsStopped = "attempts are being stopped";
+
+// Of an attempt that was stopped before anything of it was sent.
+inline AttemptReport StoppedReport(const AttemptTask& task, absl::Time started, absl::Time ended) {
+  AttemptReport report;
+  report.started = started;
+  report.ended = ended;
+  report.outcomes.resize(task.recipients.size());
+  report.begun = false;
+  report.not_sent = true;
+  report.not_sent_reason = std::string(kAttemptsStopped);
+  return report;
+}
+
+}  // namespace holdfast::node

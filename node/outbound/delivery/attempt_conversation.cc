@@ -1,0 +1,509 @@
+#include "node/outbound/delivery/attempt_conversation.h"
+
+#include <fmt/compile.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "node/common/await_callback.h"
+#include "node/outbound/delivery/prefixed_content.h"
+#include "node/outbound/delivery/reply_rules.h"
+#include "node/outbound/delivery/route_options.h"
+#include "node/outbound/delivery/signed_content.h"
+#include "node/outbound/delivery/stored_content.h"
+#include "node/outbound/pools/source.h"
+#include "node/outbound/suppression/recipient_tokens.h"
+#include "smtp/dns/mx_lookup.h"
+
+namespace holdfast::node {
+namespace {
+
+// One transaction may leave recipients for the next (RCPTMAX, 452 after some), or for another host:
+// a bound on how often.
+constexpr int kTransactionsMax = 40;
+
+std::string RemoteText(const smtp::RemoteFacts& remote) {
+  if (remote.host.empty()) return remote.endpoint.ToString();
+  if (remote.host.front() == '[')
+    return fmt::format(FMT_COMPILE("{}:{}"), remote.host, remote.endpoint.port);
+  return fmt::format(FMT_COMPILE("{} [{}]:{}"), remote.host, remote.endpoint.address.ToString(),
+                     remote.endpoint.port);
+}
+
+bool NeedsOwnTransaction(const AttemptRecipient& recipient) {
+  return recipient.tokens != nullptr && recipient.tokens->own_transaction;
+}
+
+// The next transaction, for the first of the recipients that are due. Removes the others.
+smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* positions) {
+  smtp::Transaction transaction = task.transaction;
+  const AttemptRecipient& first = task.recipients[positions->front()];
+  if (NeedsOwnTransaction(first)) {
+    positions->resize(1);
+    // The null sender asks for no bounces.
+    if (!first.tokens->return_path.empty() && !transaction.reverse_path.empty()) {
+      transaction.reverse_path = first.tokens->return_path;
+    }
+  }
+  for (const size_t position : *positions) {
+    transaction.recipients.push_back(task.recipients[position].recipient);
+  }
+  return transaction;
+}
+
+// A temporary failure of the host also applies to the recipients whose own transactions were yet to
+// follow. Otherwise each of them would connect again to a host that has just refused more mail.
+void ExtendHostFailure(const HostFailover& failover, std::vector<size_t>* positions,
+                       smtp::TransactionResult* result) {
+  if (positions->size() != 1 || result->recipients.size() != 1) return;
+  const smtp::RecipientOutcome& first = result->recipients.front();
+  const bool is_about_host = first.about == smtp::About::kHost || first.about == smtp::About::kPace;
+  // Other replies to RCPT may concern only that recipient.
+  const bool is_general = first.phase != smtp::Phase::kRcpt || first.answer.code == 421;
+  if (first.outcome != smtp::OutcomeClass::kTemporary || !is_about_host || !is_general) return;
+  *positions = failover.Due();
+  result->recipients = std::vector<smtp::RecipientOutcome>(positions->size(), first);
+}
+
+}  // namespace
+
+AttemptConversation::AttemptConversation(AttemptRunner& runner, AttemptPlace place,
+                                         std::shared_ptr<AttemptTask> task)
+    : runner_(runner),
+      place_(std::move(place)),
+      task_(std::move(task)),
+      route_(task_->policy->RouteFor(task_->destination, task_->transaction.reverse_path)),
+      tls_(TlsPolicyOf(route_.tls)),
+      host_failover_(task_->recipients.size(), runner.clock_.Now()),
+      connections_(place_.pool, task_->slot, task_->destination),
+      sts_enforcement_(runner.sts_, task_->policy->settings(), route_, task_->destination,
+                       runner.clock_) {
+  report_.started = runner_.clock_.Now();
+  if (runner_.watches_ != nullptr) {
+    transcript_ = runner_.watches_->ForAttempt(task_->destination, task_->queue_id);
+  }
+}
+
+bool AttemptConversation::AbortBeforeDot() {
+  aborted_ = true;
+  stop_->Stop();
+  if (connection_ == nullptr) return true;
+  connection_->AbortBeforeDot();
+  return false;
+}
+
+AttemptReport AttemptConversation::ReportNow() {
+  if (aborted_) host_failover_.Interrupt();
+  if (incomplete_) host_failover_.LeaveOpen();
+  AttemptReport report = report_;
+  report.outcomes = host_failover_.outcomes();
+  const auto host_of = [this](const std::string& remote) {
+    const auto known = hosts_.find(remote);
+    return known == hosts_.end() ? AttemptHost{remote, "", ""} : known->second;
+  };
+  for (const std::string& remote : host_failover_.remotes())
+    report.hosts.push_back(host_of(remote));
+  report.host = host_of(host_failover_.remote());
+  report.destination_failed = !report.not_sent && host_failover_.hosts_failed();
+  const bool interrupted =
+      std::any_of(report.outcomes.begin(), report.outcomes.end(),
+                  [](const auto& one) { return one.outcome == smtp::OutcomeClass::kNotAttempted; });
+  if (aborted_ && interrupted) {
+    report.not_sent = true;
+    if (report.not_sent_reason.empty()) report.not_sent_reason = std::string(kAttemptsStopped);
+  }
+  report.ended = runner_.clock_.Now();
+  return report;
+}
+
+boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
+  const auto own =
+      std::count_if(task_->recipients.begin(), task_->recipients.end(), NeedsOwnTransaction);
+  // Each of those may be offered to a second host.
+  for (int i = 0; i < kTransactionsMax + 2 * own && !aborted_ && !report_.not_sent; ++i) {
+    if (connection_ == nullptr || !connection_->reusable()) {
+      const bool found = co_await FindConnection();
+      if (!found || aborted_) break;
+    }
+    co_await SendOnce();
+    if (!host_failover_.Due().empty()) continue;
+    if (!host_failover_.WantsNextHost(runner_.clock_.Now())) break;
+    co_await LeaveHost();
+  }
+  if (connection_ != nullptr) {
+    const bool exclusive = sts_enforcement_.IsReplacedByDane(connection_->demand());
+    connections_.Give(std::move(connection_), exclusive);
+  }
+  co_return ReportNow();
+}
+
+absl::StatusOr<smtp::ConnectionOptions> AttemptConversation::MakeConnectionOptions() const {
+  HOLDFAST_ASSIGN_OR_RETURN(smtp::ConnectionOptions options, runner_.OptionsFor(route_));
+  options.core.recipients_max =
+      task_->policy->DestinationFor(task_->destination).recipients_per_transaction_max;
+  options.core.messages_max = task_->slot.messages_max;
+  if (const Source* const source = task_->source.get(); source != nullptr && source->IsBound()) {
+    (source->ip->is_v4() ? options.source_ipv4 : options.source_ipv6) = source->ip;
+    if (source->tunnel != nullptr) options.connector = source->tunnel;
+    if (!source->request.pool.empty() || route_.ehlo_name.empty()) {
+      options.core.ehlo_name = source->ehlo_name;
+    }
+  }
+  options.stop = stop_;
+  options.transcript = transcript_;
+  return options;
+}
+
+void AttemptConversation::NoRoute(bool permanent, int code, smtp::EnhancedCode enhanced,
+                                  const std::string& text) {
+  smtp::RecipientOutcome outcome;
+  outcome.outcome = permanent ? smtp::OutcomeClass::kPermanent : smtp::OutcomeClass::kTemporary;
+  outcome.phase = smtp::Phase::kRoute;
+  outcome.about = smtp::About::kHost;
+  outcome.answer.code = code;
+  outcome.answer.enhanced = enhanced;
+  outcome.answer.lines = {text};
+  host_failover_.OnNoRoute(outcome);
+}
+
+boost::asio::awaitable<bool> AttemptConversation::PlanHosts(const smtp::Route& route) {
+  smtp::MxPlanOptions options = MakeRouteOptions(
+      task_->policy->settings(), runner_.options_.attempts, *runner_.options_.own_hosts->Current());
+  const uint64_t seed = runner_.seed_.fetch_add(0x9e3779b97f4a7c15ULL);
+  sts_enforcement_.Begin(place_.executor, place_.resolver);
+  smtp::RoutePlan plan = co_await smtp::PlanRoute(place_.resolver, route, std::move(options), seed);
+  planned_ = true;
+  if (plan.hops.empty()) {
+    const smtp::RouteFailure& failure = *plan.failure;
+    WarnOfLoop(task_->destination, failure);
+    NoRoute(failure.permanent, failure.code, failure.enhanced, failure.text);
+    co_return false;
+  }
+  co_await sts_enforcement_.Await();
+  if (aborted_) co_return false;
+  sts_enforcement_.Demand(&plan);
+  connections_.SetDemands(Demands());
+  const absl::Status entered = co_await connections_.Enter(route, plan);
+  incomplete_ = plan.incomplete;
+  if (entered.ok()) {
+    hops_ = std::move(plan.hops);
+    connections_.SetIdentity(Identity());
+    co_return KeepHostsOfSourceFamily();
+  }
+  WaitForNextHop(entered);
+  co_return false;
+}
+
+void AttemptConversation::WaitForNextHop(const absl::Status& why) {
+  // What was sent or said over a kept connection stands; but nobody else was asked, so it is not
+  // the last word.
+  incomplete_ = true;
+  report_.waits_for_next_hop = host_failover_.untouched();
+  report_.not_sent = asked_.empty();
+  if (report_.not_sent) report_.not_sent_reason = std::string(Message(why));
+}
+
+const smtp::NextHop* AttemptConversation::NextUnasked() const {
+  const auto next = std::find_if(hops_.begin(), hops_.end(), [this](const smtp::NextHop& hop) {
+    return !asked_.contains(hop.endpoint);
+  });
+  return next == hops_.end() ? nullptr : &*next;
+}
+
+std::string AttemptConversation::Identity() const {
+  std::string identity = IdentityOf(route_);
+  if (task_->source != nullptr) identity += task_->source->Identity();
+  return identity;
+}
+
+bool AttemptConversation::KeepHostsOfSourceFamily() {
+  if (task_->source == nullptr || !task_->source->IsBound()) return true;
+  const bool v4 = task_->source->ip->is_v4();
+  std::erase_if(hops_, [v4](const auto& hop) { return hop.endpoint.address.is_v4() != v4; });
+  if (!hops_.empty()) return true;
+  smtp::RecipientOutcome outcome;
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.phase = smtp::Phase::kConnect;
+  outcome.about = smtp::About::kHost;
+  outcome.answer.enhanced = {4, 4, 4};
+  outcome.answer.lines = {format("The next hop has no IPv{} address to reach from {}", v4 ? 4 : 6,
+                                 task_->source->ip->ToString())};
+  host_failover_.OnNoRoute(outcome);
+  return false;
+}
+
+std::string AttemptConversation::Demands() const {
+  return fmt::format(FMT_COMPILE("{}{}"), DaneApplies(route_) ? "their wishes" : "",
+                     sts_enforcement_.Key());
+}
+
+boost::asio::awaitable<void> AttemptConversation::TakeKept(const smtp::Route& route) {
+  connection_ = connections_.Take(route, tls_, Identity(), Demands());
+  if (connection_ == nullptr || sts_enforcement_.Accepts(connection_->remote().host)) co_return;
+  const std::unique_ptr<smtp::Connection> of_others = std::move(connection_);
+  co_await of_others->Quit();
+}
+
+boost::asio::awaitable<bool> AttemptConversation::FindConnection() {
+  if (connection_ != nullptr) {
+    const std::unique_ptr<smtp::Connection> used_up = std::move(connection_);
+    co_await used_up->Quit();
+  }
+  if (!planned_) {
+    const std::optional<smtp::Route> route = RouteOf(route_, task_->destination);
+    if (!route) {
+      NoRoute(/*permanent=*/true, 550, {5, 1, 2}, "The destination is not a valid address literal");
+      co_return false;
+    }
+    if (asked_.empty()) co_await TakeKept(*route);
+    if (connection_ != nullptr) co_return true;
+    const bool planned = co_await PlanHosts(*route);
+    if (!planned) co_return false;
+  }
+  while (!aborted_) {
+    const smtp::NextHop* const next = NextUnasked();
+    if (next == nullptr) break;
+    const smtp::NextHop hop = *next;
+    const bool connected = co_await Connect(hop);
+    if (connected) co_return true;
+    asked_.insert(hop.endpoint);
+    if (aborted_ || !host_failover_.WantsNextHost(runner_.clock_.Now())) co_return false;
+    GoOnToNextHost();
+  }
+  co_return false;
+}
+
+boost::asio::awaitable<LoginPass> AttemptConversation::AskForLogin() {
+  if (!route_.login) co_return LoginPass{};
+  ProviderAuthGate* const logins = runner_.options_.logins;
+  HOLDFAST_CHECK(logins != nullptr) << "a route with a login, and nobody who knows its secret";
+  const RouteSettings* const route = &route_;
+  auto start = [logins, route](auto done) {
+    logins->Enter(*route, std::function<void(LoginPass)>(std::move(done)));
+  };
+  LoginPass pass = co_await AwaitCallback<LoginPass>(start);
+  co_return pass;
+}
+
+void AttemptConversation::EndLogin(const LoginPass& pass, const smtp::Connection::Opened& opened) {
+  if (!route_.login) return;
+  const bool failed = opened.connection == nullptr;
+  LoginAnswer answer = LoginAnswerOf(failed ? &opened.failures.back().failure : nullptr);
+  if (failed && aborted_) answer.end = LoginEnd::kUnknown;
+  runner_.options_.logins->Leave(route_, pass, answer.end, answer.text);
+  const bool refused = answer.end == LoginEnd::kRefused || answer.end == LoginEnd::kImpossible;
+  if (refused) WaitForNextHop(absl::UnavailableError(ToAbsl(answer.text)));
+}
+
+boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& hop) {
+  absl::StatusOr<smtp::ConnectionOptions> options = MakeConnectionOptions();
+  if (!options.ok()) {
+    NoRoute(/*permanent=*/false, 451, {4, 7, 5}, std::string(Message(options.status())));
+    co_return false;
+  }
+  const LoginPass pass = co_await AskForLogin();
+  if (!pass.status.ok()) {
+    WaitForNextHop(pass.status);
+    co_return false;
+  }
+  if (route_.login) options->core.credentials = CredentialsOf(*route_.login, pass.secret.value);
+  smtp::HandshakeFailures& troubles = runner_.troubles_;
+  options->settle_for_less = troubles.IsLasting(hop.endpoint, runner_.clock_.Now());
+  if (transcript_ != nullptr) {
+    transcript_->Add(smtp::Transcript::Kind::kNote,
+                     format("connecting to {}", RemoteText({hop.host, hop.endpoint, {}, {}})));
+  }
+  std::vector<smtp::NextHop> hops(1, hop);
+  smtp::Connection::Opened opened =
+      co_await smtp::Connection::Open(place_.executor, std::move(hops), *std::move(options));
+  EndLogin(pass, opened);
+  if (report_.not_sent) co_return false;
+  if (opened.connection == nullptr) {
+    const smtp::HopFailure& failure = opened.failures.back();
+    if (!aborted_ && (failure.failure.retry_without_tls || failure.failure.retry_with_helo)) {
+      troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
+    }
+    if (transcript_ != nullptr && !failure.failure.answer.from_remote) {
+      transcript_->Add(smtp::Transcript::Kind::kNote, failure.failure.answer.ToString());
+    }
+    NoteHost(failure.remote);
+    sts_enforcement_.OnNoSession(failure.failure);
+    host_failover_.OnNoSession(RemoteText(failure.remote), failure.failure);
+    co_return false;
+  }
+  connection_ = std::move(opened.connection);
+  sts_enforcement_.OnSession(connection_->remote());
+  const smtp::SessionLacks lacks = connection_->lacks();
+  if (lacks.any()) {
+    troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
+    Log(LogLevel::kInfo, "session_lacks",
+        {{"queue_id", task_->queue_id},
+         {"remote", RemoteText(connection_->remote())},
+         {"reason",
+          lacks.tls ? "TLS was offered but failed" : "EHLO was refused or broke the connection"}});
+  } else {
+    troubles.OnHealthy(hop.endpoint);
+  }
+  co_return true;
+}
+
+void AttemptConversation::NoteHost(const smtp::RemoteFacts& remote) {
+  if (!remote.local) return;
+  std::string name = RemoteText(remote);
+  AttemptHost& host = hosts_[name];
+  host.remote = std::move(name);
+  host.local = remote.local->ToString();
+  host.tls = remote.tls.active ? format("{} {}", remote.tls.version, remote.tls.cipher) : "";
+}
+
+void AttemptConversation::GoOnToNextHost() {
+  const smtp::NextHop* const next = planned_ ? NextUnasked() : nullptr;
+  if (!planned_ || next != nullptr) {
+    Log(LogLevel::kInfo, "next_host",
+        {{"queue_id", task_->queue_id},
+         {"destination", task_->destination},
+         {"reason", host_failover_.last_word()}});
+  }
+  host_failover_.NextHost();
+}
+
+boost::asio::awaitable<void> AttemptConversation::LeaveHost() {
+  asked_.insert(connection_->remote().endpoint);
+  GoOnToNextHost();
+  // The limit of connections counts this one until it is closed.
+  const std::unique_ptr<smtp::Connection> left = std::move(connection_);
+  co_await left->Quit();
+}
+
+boost::asio::awaitable<bool> AttemptConversation::Render(const std::vector<size_t>& positions,
+                                                         StoredContent& stored,
+                                                         RenderedContent& rendered,
+                                                         smtp::Transaction* transaction) {
+  absl::Status status =
+      co_await rendered.Load(runner_.templates_, task_->bodies.front().ref.key, stored);
+  if (!status.ok()) {
+    TakeOwnFailure(status, stored);
+    co_return false;
+  }
+  const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
+  status = rendered.Render(*task_->templated, tokens == nullptr ? "" : tokens->unsubscribe_url,
+                           transaction);
+  if (status.ok()) co_return true;
+  smtp::TransactionResult result;
+  smtp::RecipientOutcome& outcome = result.recipients.emplace_back();
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.answer.enhanced = {4, 3, 5};
+  outcome.answer.lines = {format("the message cannot be rendered: {}", Message(status))};
+  host_failover_.OnTransaction("", positions, result);
+  co_return false;
+}
+
+boost::asio::awaitable<void> AttemptConversation::SendOnce() {
+  connection_->SetTranscript(transcript_);
+  std::vector<size_t> positions = host_failover_.Due();
+  if (positions.empty()) co_return;
+  smtp::Transaction transaction = NextTransaction(*task_, &positions);
+  const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
+  StoredContent stored(runner_.store_, task_->bodies);
+  RenderedContent rendered;
+  if (task_->templated != nullptr) {
+    const bool ready = co_await Render(positions, stored, rendered, &transaction);
+    if (!ready) co_return;
+  }
+  smtp::FittedContent content(task_->templated ? rendered : static_cast<smtp::StoredBody&>(stored));
+  absl::StatusOr<smtp::Transaction> fitted =
+      co_await content.Fit(connection_->capabilities(), std::move(transaction));
+  if (!fitted.ok()) {
+    TakeOwnFailure(fitted.status(), stored);
+    co_return;
+  }
+  if (!content.converted().empty()) {
+    Log(LogLevel::kInfo, "converted",
+        {{"queue_id", task_->queue_id}, {"reason", content.converted()}});
+  }
+  PrefixedContent prefixed(content);
+  SignedContent leaving(prefixed, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
+  absl::Status signing;
+  if (tokens != nullptr && !tokens->fields.empty()) signing = co_await prefixed.AddFields(tokens);
+  if (signing.ok()) {
+    signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
+  }
+  if (!signing.ok()) {
+    TakeOwnFailure(signing, stored);
+    co_return;
+  }
+  if (aborted_) co_return;
+  if (!leaving.key_problem().empty()) {
+    AwaitKey(positions, leaving.key_problem());
+    co_return;
+  }
+  fitted->content_bytes += prefixed.field_bytes() + leaving.field_bytes();
+  smtp::TransactionResult result = co_await connection_->Send(*std::move(fitted), leaving, *this);
+  if (!result.own_failure.ok() && !result.dot_sent) {
+    TakeOwnFailure(result.own_failure, stored);
+  }
+  report_.wait = std::max(report_.wait, ApplyReplyRules(task_->policy->settings().reply_rules,
+                                                        route_.kind != NextHopKind::kMx, &result));
+  const std::string remote = RemoteText(result.remote);
+  NoteHost(result.remote);
+  if (!leaving.signed_by().empty()) report_.dkim = leaving.signed_by();
+  report_.dsn_passed_on |= result.dsn_passed_on;
+  ExtendHostFailure(host_failover_, &positions, &result);
+  host_failover_.OnTransaction(remote, positions, result);
+  // Other mail need not go without what this session lacks, unless the host is like that.
+  const smtp::Endpoint& host = connection_->remote().endpoint;
+  if (connection_->lacks().any() && !runner_.troubles_.IsLasting(host, runner_.clock_.Now())) {
+    connection_->Retire();
+  }
+}
+
+void AttemptConversation::AwaitKey(const std::vector<size_t>& positions, const std::string& why) {
+  smtp::RecipientOutcome outcome;
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.answer.enhanced = {4, 7, 5};
+  outcome.answer.lines = {why};
+  smtp::TransactionResult result;
+  result.recipients.assign(positions.size(), outcome);
+  host_failover_.OnTransaction("", positions, result);
+}
+
+void AttemptConversation::TakeOwnFailure(const absl::Status& failure, const StoredContent& stored) {
+  report_.not_sent = true;
+  report_.not_sent_reason = std::string(Message(failure));
+  report_.unreadable = stored.unreadable();
+  report_.unrepairable = stored.unrepairable();
+  if (!report_.unreadable) return;
+  Log(LogLevel::kError, "body_unreadable",
+      {{"queue_id", task_->queue_id}, {"reason", report_.not_sent_reason}});
+}
+
+boost::asio::awaitable<absl::Status> AttemptConversation::BeforeFinalDot() {
+  if (aborted_) co_return absl::CancelledError(std::string(kAttemptsStopped));
+  if (intent_.has_value() && !intent_->ok()) co_return *intent_;
+  // The first dot of the attempt needs an intent, each further one that we still lead.
+  const bool first = !intent_.has_value();
+  AttemptRunner* const runner = &runner_;
+  std::shared_ptr<AttemptTask> task = task_;
+  auto start = [runner, task, first](auto done) {
+    std::function<void(absl::Status)> answer(std::move(done));
+    if (first) {
+      runner->intents_.RecordIntent(*task, std::move(answer));
+    } else {
+      runner->intents_.ConfirmLeadership(*task, std::move(answer));
+    }
+  };
+  absl::Status status;
+  if (!first || !runner->intents_.HasIntent(*task)) {
+    status = co_await AwaitCallback<absl::Status>(start);
+  }
+  if (first) intent_ = status;
+  // Committed, committed but the lease is lost, or perhaps committed.
+  report_.intent_made |= status.ok() || absl::IsAborted(status) || absl::IsDeadlineExceeded(status);
+  if (status.ok() && aborted_) co_return absl::CancelledError(std::string(kAttemptsStopped));
+  co_return status;
+}
+
+}  // namespace holdfast::node

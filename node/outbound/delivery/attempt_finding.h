@@ -1,0 +1,30 @@
+// node/outbound/delivery/attempt_finding.h
+// Converts an attempt's report into the host health information that the scheduler uses.
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "node/outbound/delivery/attempt.h"
+#include "queue/schedule/scheduler_types.h"
+
+namespace holdfast::node {
+
+// A host that accepted the mail, or rejected it for reasons of the message, is up. A rate limit
+// reply at any stage counts as throttling, whatever other recipients were told.
+queue::AttemptEnded FindingOf(const queue::UnitKey& key, uint64_t attempt_id,
+                              const AttemptReport& report);
+
+// Whether the next attempt may start at once. Otherwise the scheduler must first see this result,
+// since it may call for a backoff.
+bool MayBeFollowedAtOnce(const AttemptReport& report);
+
+// The report for an attempt that was skipped because the route is known to be down. `why` is the
+// last error seen there.
+AttemptReport ReportWithoutAttempt(size_t recipients, const std::string& why, absl::Time now);
+
+}  // namespace holdfast::node

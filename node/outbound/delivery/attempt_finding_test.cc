@@ -1,0 +1,52 @@
+#include "node/outbound/delivery/attempt_finding.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace holdfast::node {
+namespace {
+
+using Kind = queue::AttemptEnded::Kind;
+
+smtp::RecipientOutcome Outcome(smtp::OutcomeClass outcome, smtp::Phase phase, smtp::About about,
+                               const std::string& text) {
+  smtp::RecipientOutcome one;
+  one.outcome = outcome;
+  one.phase = phase;
+  one.about = about;
+  one.answer.code = 421;
+  one.answer.enhanced = {4, 7, 28};
+  one.answer.lines = {text};
+  return one;
+}
+
+queue::AttemptEnded Finding(const AttemptReport& report) { return FindingOf({}, 1, report); }
+
+TEST(AttemptFindingTest, TellsAHostThatHasTooMuchFromOneThatIsAway) {
+  using enum smtp::OutcomeClass;
+  AttemptReport report;
+  report.outcomes = {Outcome(kDelivered, smtp::Phase::kFinalDot, smtp::About::kMessage, "ok")};
+  EXPECT_EQ(Finding(report).kind, Kind::kAnswered);
+  EXPECT_TRUE(MayBeFollowedAtOnce(report));
+  report.outcomes.push_back(Outcome(kTemporary, smtp::Phase::kMail, smtp::About::kPace, "slower"));
+  EXPECT_EQ(Finding(report).kind, Kind::kTooMany);
+  EXPECT_FALSE(MayBeFollowedAtOnce(report));
+  EXPECT_NE(Finding(report).text.find("slower"), std::string::npos);
+  report.outcomes = {Outcome(kTemporary, smtp::Phase::kConnect, smtp::About::kSession, "refused")};
+  report.destination_failed = true;
+  EXPECT_EQ(Finding(report).kind, Kind::kUnreachable);
+  EXPECT_FALSE(MayBeFollowedAtOnce(report));
+  report.outcomes[0].phase = smtp::Phase::kStartTls;
+  EXPECT_EQ(Finding(report).kind, Kind::kNoRoute);
+  report.outcomes[0].phase = smtp::Phase::kRoute;
+  EXPECT_EQ(Finding(report).kind, Kind::kNoRoute);
+  report.not_sent = true;
+  EXPECT_EQ(Finding(report).kind, Kind::kNotSent);
+  EXPECT_TRUE(Finding(report).begun);
+  report.begun = false;
+  EXPECT_FALSE(Finding(report).begun);
+}
+
+}  // namespace
+}  // namespace holdfast::node

@@ -1,0 +1,40 @@
+#include "node/outbound/delivery/dnssec_status.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "base/text.h"
+
+namespace holdfast::node {
+
+using State = smtp::DnssecFinding::State;
+
+std::shared_ptr<smtp::DnssecWatch> MakeDnssecWatch() {
+  return std::make_shared<smtp::DnssecWatch>([](const smtp::DnssecFinding& finding) {
+    if (finding.state == State::kWorks) return Log(LogLevel::kInfo, "dnssec_works", {});
+    Log(LogLevel::kWarn, "dnssec_broken",
+        {{"reason", finding.why},
+         {"advice", "DANE is disabled until the name servers return DNSSEC records"}});
+  });
+}
+
+std::string DnssecWarning(const smtp::DnssecWatch* watch) {
+  if (watch == nullptr) return "";
+  const smtp::DnssecFinding finding = watch->finding();
+  if (finding.why.empty()) return "";
+  return format(
+      "DANE is disabled: this machine's resolver returns no DNSSEC records ({}). Use one that "
+      "does, or set `resolver {{ trust_anchor_file: \"off\" }}` in the node file",
+      finding.why);
+}
+
+void AddDnssecGauge(MetricRegistry& registry, std::shared_ptr<const smtp::DnssecWatch> watch) {
+  registry.AddGaugeFunction(
+      "holdfast_dnssec_works",
+      "1 while this node's name servers support DNSSEC. Otherwise DANE is disabled.",
+      [watch = std::move(watch)] {
+        return watch != nullptr && watch->state() == State::kWorks ? 1.0 : 0.0;
+      });
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,48 @@
+// node/outbound/delivery/primary_probe.h
+// Asks the primary of a hosted domain whether it is ready for mail, and optionally whether it would
+// accept some recipients: connection, greeting, EHLO or LHLO, the route's TLS, MAIL, RCPT, QUIT. It
+// never sends DATA. It takes no permit and ignores backoff and pauses; those are up to the caller.
+// Start it with AttemptRunner::ProbePrimary().
+// Threads: those of ProbeTarget's executor; the rest are values.
+// Limits:  one connection at a time, to at most three hosts, all within the task's timeout.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "node/outbound/delivery/route_probe.h"
+#include "node/replication/control/policy.h"
+#include "smtp/client/transaction.h"
+
+namespace holdfast::node {
+
+// The asker by which probes take permits (queue::AttemptPermits). No queue group has this number.
+inline constexpr uint32_t kProbeAsker = 0;
+
+struct PrimaryProbeTask {
+  std::string domain;  // Selects the route.
+  std::shared_ptr<const PolicySnapshot> policy;
+  std::string sender = {};                   // For MAIL; empty is the null sender.
+  std::vector<std::string> recipients = {};  // Empty: QUIT follows the session setup.
+  absl::Duration timeout = absl::Seconds(10);
+};
+
+struct PrimaryProbeReport {
+  // A host completed the session setup, so a delivery attempt would get as far as MAIL.
+  bool ready = false;
+  std::string failure;  // Why it is not ready, for operators.
+  // One for each of the task's recipients if the dialogue ended in time; otherwise empty. See
+  // smtp::Connection::Verify().
+  std::vector<smtp::RecipientOutcome> recipients;
+};
+
+// `done` is called once, on the executor of `target`, unless that stops first.
+void StartPrimaryProbe(ProbeTarget target, PrimaryProbeTask task,
+                       std::function<void(PrimaryProbeReport)> done);
+
+}  // namespace holdfast::node

@@ -1,0 +1,96 @@
+#include "node/outbound/feedback/feedback_recorder.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "node/replication/groups/waiter.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/feedback.h"
+#include "queue/state/mailings.h"
+
+namespace holdfast::node {
+namespace {
+
+// A mailing's feedback is counted in its home group.
+GroupId FeedbackGroup(const command::Feedback& feedback, uint32_t queue_groups) {
+  if (const auto mailing = queue::QueueId::Parse(feedback.mailing())) {
+    return queue::HomeGroup(*mailing, queue_groups);
+  }
+  return GroupId{Crc32c(feedback.queue_id()) % queue_groups + 1};
+}
+
+absl::Status FeedbackResult(const absl::Status& status) {
+  if (status.ok() || absl::IsAlreadyExists(status)) return absl::OkStatus();
+  if (absl::IsDeadlineExceeded(status)) return status;
+  return MakeStatus(absl::StatusCode::kUnavailable, "cannot record feedback: {}", Message(status));
+}
+
+void LogFeedback(const command::Feedback& feedback) {
+  Log(LogLevel::kInfo, "feedback",
+      {{"type", queue::FeedbackEventType(feedback)},
+       {"queue_id", feedback.queue_id()},
+       {"to", feedback.address()},
+       {"stream", feedback.stream()},
+       {"suppresses", feedback.suppress()},
+       {"text", feedback.text()}});
+}
+
+}  // namespace
+
+FeedbackRecorder::FeedbackRecorder(Parts parts)
+    : parts_(std::move(parts)), context_("hf-feedback", kFeedbackWaitingMax) {
+  command::Feedback example;
+  for (int kind = command::Feedback::Kind_MIN; kind <= command::Feedback::Kind_MAX; ++kind) {
+    example.set_kind(static_cast<command::Feedback::Kind>(kind));
+    recorded_[example.kind()] = &parts_.registry.AddCounter(
+        "holdfast_feedback_total",
+        "Late bounces, complaints and unsubscribe requests that this node received, without "
+        "repeats.",
+        {{"type", std::string(queue::FeedbackEventType(example))}});
+  }
+}
+
+void FeedbackRecorder::Record(command::Feedback feedback, Done done) {
+  absl::Status refusal = parts_.level.Needs(queue::kFeedbackStateVersion);
+  if (refusal.ok()) refusal = parts_.may_stamp();
+  if (!refusal.ok()) return done(FeedbackResult(refusal));
+  const bool posted = context_.TryPost([this, feedback = std::move(feedback), done]() mutable {
+    Propose(std::move(feedback), done);
+  });
+  if (!posted) done(absl::UnavailableError("cannot record feedback: too many reports are waiting"));
+}
+
+void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
+  if (!feedback.address_hash().empty()) parts_.describe(feedback);
+  feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+  command::Command command;
+  *command.mutable_feedback() = feedback;
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  if (!bytes.ok()) return done(FeedbackResult(bytes.status()));
+  const GroupId group = FeedbackGroup(feedback, parts_.queue_groups);
+  Counter* const recorded = recorded_.at(feedback.kind());
+  parts_.groups.Propose(
+      group, {*std::move(bytes), {}},
+      [feedback = std::move(feedback), recorded, done](const raft::ProposeResult& result) {
+        if (result.status.ok()) {
+          recorded->Increment();
+          LogFeedback(feedback);
+        }
+        done(FeedbackResult(result.status));
+      });
+}
+
+absl::Status FeedbackRecorder::RecordAndWait(command::Feedback feedback, absl::Time deadline) {
+  const auto waiter = std::make_shared<Waiter>(1);
+  Record(std::move(feedback), [waiter](absl::Status status) {
+    raft::ProposeResult result;
+    result.status = std::move(status);
+    waiter->Set(0, result);
+  });
+  return waiter->Wait(deadline - parts_.clock.Now()).front().status;
+}
+
+}  // namespace holdfast::node

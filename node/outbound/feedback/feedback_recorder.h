@@ -1,0 +1,63 @@
+// node/outbound/feedback/feedback_recorder.h
+// FeedbackRecorder commits late bounces, complaints and unsubscribe requests
+// (queue/state/feedback.h). All feedback about one message goes to the same queue group, from any
+// node, so that group can tell a repeat.
+//
+// Threads:  thread-safe. It has a thread for reading the history.
+// Lifetime: everything in Parts outlives Stop().
+// Errors:   a repeat is OK. kDeadlineExceeded: the outcome is unknown. kUnavailable: all other
+//           failures. Feedback can always be recorded again.
+// Limits:   kFeedbackWaitingMax calls wait for the thread; more fail.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+
+#include "base/clock.h"
+#include "base/context.h"
+#include "base/status.h"
+#include "node/common/metrics.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/groups/groups.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+inline constexpr size_t kFeedbackWaitingMax = 1000;
+
+class FeedbackRecorder {
+ public:
+  struct Parts {
+    Groups& groups;
+    const FeatureLevel& level;
+    const Clock& clock;
+    MetricRegistry& registry;
+    uint32_t queue_groups = 0;
+    // Whether this node's clock is reliable enough for timestamps.
+    std::function<absl::Status()> may_stamp;
+    // Adds what is still known of the message, such as the recipient's address. It may block.
+    std::function<void(command::Feedback&)> describe;
+  };
+  using Done = std::function<void(absl::Status)>;
+
+  explicit FeedbackRecorder(Parts parts);
+
+  // Sets `stamped_us`. `done` runs once, on any thread or inside the call.
+  void Record(command::Feedback feedback, Done done);
+  absl::Status RecordAndWait(command::Feedback feedback, absl::Time deadline);
+  // Later calls fail.
+  void Stop() { context_.Stop(); }
+
+ private:
+  void Propose(command::Feedback feedback, const Done& done);
+
+  const Parts parts_;
+  std::map<command::Feedback::Kind, Counter*> recorded_;
+  ThreadContext context_;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,71 @@
+#include "node/outbound/limits/pause_lookup.h"
+
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/outbound/limits/destination_limits.h"
+
+namespace holdfast::node {
+namespace {
+
+const Pause* Longer(const Pause* one, const Pause* other) {
+  if (one == nullptr || other == nullptr) return one == nullptr ? other : one;
+  return one->until >= other->until ? one : other;
+}
+
+// The pause that names the route's next hop as the route does, with its port. Unlike a pause of a
+// host, it needs no DNS and spares other servers on the same machine.
+const Pause* PauseOfRoute(const Pauses& pauses, const RouteSettings& route) {
+  if (route.kind == NextHopKind::kMx) return nullptr;
+  return pauses.Find({PausedKind::kNextHop, HostPortName(route.host, route.port)});
+}
+
+}  // namespace
+
+std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& policy,
+                                                        const NextHops& next_hops,
+                                                        std::string_view destination,
+                                                        const queue::Originator& originator,
+                                                        bool by_node) {
+  if (policy.pauses() == nullptr) return nullptr;
+  const Pauses& pauses = *policy.pauses();
+  std::vector<queue::PausedSpan> spans;
+  pauses.AddSpans(PausedKind::kDestination, destination, by_node, &spans);
+  const RouteSettings& route = policy.RouteFor(destination, originator.sender);
+  if (const Pause* const pause = PauseOfRoute(pauses, route)) pause->AddSpans(by_node, &spans);
+  if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
+    pauses.AddSpans(PausedKind::kNextHop, site->host, by_node, &spans);
+    if (site->address != site->host) {
+      pauses.AddSpans(PausedKind::kNextHop, site->address, by_node, &spans);
+    }
+  }
+  for (const Pause* pause : pauses.OfMailer(originator, destination))
+    pause->AddSpans(by_node, &spans);
+  return spans.empty() ? nullptr : std::make_shared<const queue::PausedTimes>(std::move(spans));
+}
+
+const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
+                     std::string_view destination, const queue::Originator* originator,
+                     absl::Time now) {
+  if (policy.pauses() == nullptr) return nullptr;
+  const Pauses& pauses = *policy.pauses();
+  const Pause* pause = pauses.HoldingAt(PausedKind::kDestination, destination, now);
+  const RouteSettings& route = originator == nullptr
+                                   ? policy.RouteFor(destination)
+                                   : policy.RouteFor(destination, originator->sender);
+  if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
+    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->host, now));
+    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->address, now));
+  }
+  if (const Pause* const own = PauseOfRoute(pauses, route); own != nullptr && own->Holds(now)) {
+    pause = Longer(pause, own);
+  }
+  if (originator == nullptr) return pause;
+  for (const Pause* one : pauses.OfMailer(*originator, destination)) {
+    if (one->Holds(now)) pause = Longer(pause, one);
+  }
+  return pause;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,63 @@
+// node/outbound/limits/route_selector.h
+// RouteSelector gives the scheduler the route and limits of mail, from the current policy and
+// pauses. Unless a route names a sender, or a pause names a sender or user, all mail for a
+// destination takes the same route.
+// Threads:  owned by the apply context.
+// Lifetime: everything given outlives it.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/outbound/limits/next_hops.h"
+#include "node/replication/control/policy.h"
+#include "queue/schedule/route_lookup.h"
+
+namespace holdfast::command {
+class Envelope;
+}
+
+namespace holdfast::node {
+
+class RouteSelector final : public queue::RouteLookup {
+ public:
+  // `on_trial`: whether a blocking destination is being probed, with one attempt at a time.
+  RouteSelector(const PolicyHolder& policy, const NextHops& next_hops, const Clock& clock,
+                std::function<bool(std::string_view destination)> on_trial)
+      : policy_(policy), next_hops_(next_hops), clock_(clock), on_trial_(std::move(on_trial)) {}
+
+  bool DependsOnOriginator() const override;
+  queue::Route Of(std::string_view destination) const override;
+  std::string LaneOf(std::string_view destination,
+                     const queue::Originator& originator) const override;
+  queue::Route Of(std::string_view destination, const queue::Originator& originator) const override;
+  void AddStreamRules(std::string_view stream, std::string_view destination,
+                      queue::Route* route) const override;
+  queue::DestinationLimits StreamLimits(std::string_view stream) const override;
+
+ private:
+  queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
+                                     std::string_view destination) const;
+
+  const PolicyHolder& policy_;
+  const NextHops& next_hops_;
+  const Clock& clock_;
+  const std::function<bool(std::string_view destination)> on_trial_;
+};
+
+// Whether mail for one destination may be routed or paused differently by sender or user.
+bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now);
+// See queue::Route::name. Mail with the same name fails together if no host is found or the
+// required TLS is unavailable.
+std::string BackoffKey(const RouteSettings& route, std::string_view destination);
+// The names that node/outbound/pools bars while a stream has no source address at all, or none for
+// a place:
+// the next hop if that is known, otherwise the destination.
+std::vector<std::string> PoolBars(std::string_view stream, std::string_view place);
+queue::Originator MailerOf(const command::Envelope& envelope);
+
+}  // namespace holdfast::node

@@ -1,0 +1,111 @@
+// node/outbound/pools/source_selector.h
+// SourceSelector chooses the source address of each attempt with mail in a stream, and decides
+// what the attempt's result means for that address.
+//
+// Of the addresses that one node holds and that have allowance, it takes the first of:
+//   1. the address that the unit prefers, because of greylisting;
+//   2. for a stream without a pool, this node's own address;
+//   3. an address that is warming up, so that its allowance is used and grows;
+//   4. the address of the connection that is probably still open;
+//   5. the one that this node has not used for the longest time.
+// Addresses that the receiver has refused for this unit come last.
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it.
+// Limits:   remembers kPairsMax pairs of address and receiver, besides those with attempts.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/config/pool_settings.h"
+#include "node/outbound/pools/address_holders.h"
+#include "node/outbound/pools/source.h"
+#include "node/outbound/pools/source_allowance.h"
+#include "node/outbound/pools/source_usage.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+class SourceSelector {
+ public:
+  static constexpr size_t kPairsMax = 50'000;
+  // A unit is tried from so many addresses before it bounces or waits for its retry.
+  static constexpr int kAddressesPerUnitMax = 4;
+
+  struct Parts {
+    const SourceUsage& usage;
+    const Clock& clock;
+    NodeId self;
+    std::function<std::shared_ptr<const AddressClaims>()> claims;
+    // Whether a tunnel through this node has failed a moment ago.
+    std::function<bool(NodeId)> is_failing;
+  };
+  explicit SourceSelector(Parts parts) : parts_(std::move(parts)) {}
+
+  struct Choice {
+    Source source;  // Its `tunnel` is left null.
+    // If not zero, no address can be used for this long.
+    absl::Duration wait;
+    std::string why;
+    bool whole_pool = false;  // The wait applies to all receivers.
+  };
+  // `connected`: the address of a connection that is probably open.
+  Choice Choose(const PoolSettings& pools, const SourceRequest& request,
+                const command::SourceHistory& history,
+                const std::optional<smtp::IpAddress>& connected);
+
+  struct Judgement {
+    command::SourceUse use;  // For the attempt's outcome.
+    // Another address can take the mail now.
+    bool retry_at_once = false;
+    // A permanent refusal of this address must not bounce the mail.
+    bool keep_queued = false;
+  };
+  Judgement Judge(const PoolSettings& pools, const Source& source,
+                  const command::SourceHistory& history, SourceVerdict verdict,
+                  const std::string& reply);
+
+  // Forgets idle pairs. Call about once a second.
+  void Sweep();
+
+ private:
+  struct Candidate {
+    PoolAddress address;
+    NodeId holder;
+  };
+  struct Pair {
+    SourceAllowance allowance;
+    // Each Source holds a copy.
+    std::shared_ptr<const bool> reservations = std::make_shared<const bool>();
+    // Until then the result of the last check stands.
+    absl::Time closed_until = absl::InfinitePast();
+    std::string why_closed;
+  };
+
+  // Follows fallback pools.
+  static std::vector<Candidate> Candidates(const PoolSettings& pools, std::string pool,
+                                           const AddressClaims& claims);
+  // Reads the rows again if they may have changed.
+  Pair& PairOf(const smtp::IpAddress& ip, const SourceLimits& limits);
+  SourceAllowance::Wait Check(const Candidate& candidate, const SourceLimits& limits, size_t nodes);
+  Source Reserve(const Candidate& candidate, const SourceLimits& limits);
+
+  const Parts parts_;
+  std::map<std::pair<smtp::IpAddress, std::string>, Pair> pairs_;
+  uint64_t choices_ = 0;
+  std::map<smtp::IpAddress, uint64_t> last_chosen_;  // The value of `choices_` then.
+  absl::Time next_sweep_ = absl::InfinitePast();
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,169 @@
+#include "node/outbound/reputation/destination_auto_pause.h"
+
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/replication/control/sender_forms.h"
+#include "proto/command.pb.h"
+#include "proto/record.pb.h"
+#include "queue/state/command_codec.h"
+#include "smtp/client/answer.h"
+#include "smtp/protocol/reply.h"
+#include "smtp/protocol/reply_meaning.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kPausesLevel = 2;
+constexpr size_t kAnswerBytesMax = 300;
+
+// For this long after a pause expires, one rejection is enough to renew it.
+constexpr absl::Duration kTrial = absl::Hours(1);
+// Rejected mail waits only for the end of the pause, not for a retry interval as well.
+constexpr absl::Duration kDueAgain = absl::Minutes(1);
+
+RefusalWatch::Answer AnswerOf(const smtp::RecipientOutcome& one) {
+  using Answer = RefusalWatch::Answer;
+  if (one.outcome == smtp::OutcomeClass::kDelivered) return Answer::kTaken;
+  if (one.outcome != smtp::OutcomeClass::kPermanent) return Answer::kOther;
+  if (!one.answer.from_remote) return Answer::kOther;
+  const smtp::ReplyCause cause = smtp::LookUpAnswer(one.phase, one.answer).cause;
+  if (cause == smtp::ReplyCause::kSpf || cause == smtp::ReplyCause::kSenderDomain) {
+    return Answer::kRefusesSender;
+  }
+  const bool is_about_us =
+      one.about == smtp::About::kAddress || cause == smtp::ReplyCause::kUnencrypted;
+  return is_about_us ? Answer::kRefusesUs : Answer::kOther;
+}
+
+bool RefusesSender(const smtp::RecipientOutcome& one) {
+  const RefusalWatch::Answer answer = AnswerOf(one);
+  return answer == RefusalWatch::Answer::kRefusesUs ||
+         answer == RefusalWatch::Answer::kRefusesSender;
+}
+
+// The explanation for the operator.
+std::string_view MeaningOf(const smtp::Answer& answer) {
+  const smtp::ReplyExplanation* const known =
+      smtp::LookUpReply({answer.code, answer.enhanced, answer.ToString()}).explanation;
+  if (known != nullptr) return known->meaning;
+  return "our IP address is on a blocklist, or has a poor reputation there";
+}
+
+// "@shop.example", or "<>".
+std::string DomainOf(std::string_view sender) {
+  const std::vector<std::string> forms = SenderForms(sender);
+  return forms.empty() ? "<>" : forms.back();
+}
+
+PausedMail MailOf(const std::string& destination, const std::string& sender) {
+  return {PausedKind::kDestination, destination, sender, ""};
+}
+
+}  // namespace
+
+bool DestinationAutoPause::IsKnownToRefuse(const PausedMail& mail) const {
+  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const node::Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
+  // Resuming makes the operator the pause's actor.
+  if (former == nullptr || former->actor != kPausedByNode) return false;
+  const auto taken = taken_.find(mail.RecordName());
+  return parts_.clock.Now() < former->until + kTrial &&
+         (taken == taken_.end() || taken->second < former->from);
+}
+
+void DestinationAutoPause::TakeOver(const std::string& destination, const std::string& sender) {
+  if (!watch_.Refuses(destination) && IsKnownToRefuse(MailOf(destination, ""))) {
+    watch_.Assume(destination, "");
+  }
+  if (!watch_.Refuses(destination, sender) && IsKnownToRefuse(MailOf(destination, sender))) {
+    watch_.Assume(destination, sender);
+  }
+}
+
+void DestinationAutoPause::NoteTaken(const std::string& destination, const std::string& sender) {
+  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  if (pauses == nullptr) return;
+  std::erase_if(taken_, [&pauses](const auto& one) { return !pauses->Has(one.first); });
+  for (const PausedMail& mail : {MailOf(destination, ""), MailOf(destination, sender)}) {
+    if (pauses->Find(mail) != nullptr) taken_[mail.RecordName()] = parts_.clock.Now();
+  }
+}
+
+std::optional<AttemptReport> DestinationAutoPause::Judge(const std::string& destination,
+                                                         std::string_view reverse_path,
+                                                         const AttemptReport& report) {
+  if (!parts_.policy.Current()->settings().pause_when_refused ||
+      !parts_.level.Speaks(kPausesLevel)) {
+    return std::nullopt;
+  }
+  const std::string sender = DomainOf(reverse_path);
+  const smtp::Answer* refusal = nullptr;
+  for (const smtp::RecipientOutcome& one : report.outcomes) {
+    const RefusalWatch::Answer answer = AnswerOf(one);
+    if (answer == RefusalWatch::Answer::kTaken) NoteTaken(destination, sender);
+    if (RefusesSender(one)) {
+      refusal = &one.answer;
+      TakeOver(destination, sender);
+    }
+    const bool is_answer = one.answer.from_remote || answer == RefusalWatch::Answer::kTaken;
+    if (is_answer) watch_.OnAnswer(destination, sender, answer);
+  }
+  if (refusal == nullptr) return std::nullopt;
+  const bool everybody = watch_.Refuses(destination);
+  if (!everybody && !watch_.Refuses(destination, sender)) return std::nullopt;
+  Pause(MailOf(destination, everybody ? "" : sender), *refusal);
+  AttemptReport softened = report;
+  softened.wait = kDueAgain;
+  for (smtp::RecipientOutcome& one : softened.outcomes) {
+    if (!RefusesSender(one)) continue;
+    one.outcome = smtp::OutcomeClass::kTemporary;
+    one.answer.MakeTemporary();
+  }
+  return softened;
+}
+
+void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& answer) {
+  const absl::Time now = parts_.clock.Now();
+  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const std::string name = mail.RecordName();
+  const node::Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
+  // Concurrent attempts get the same reply, and another node may have paused it already.
+  if (former != nullptr && former->Holds(now)) return;
+  if (former == nullptr && pauses != nullptr && pauses->all().size() >= kPausesMax) return;
+  if (!asked_.insert(name).second) return;
+  const std::string whose = mail.is_everybodys() ? "this cluster" : mail.sender;
+  const std::string reason =
+      format("the destination rejects all mail from {}: {}. {}", whose, MeaningOf(answer),
+             smtp::Printable(answer.ToString(), kAnswerBytesMax));
+  Log(LogLevel::kError, "refused_everywhere",
+      {{"destination", mail.place},
+       {"sender", mail.is_everybodys() ? "*" : mail.sender},
+       {"reason", reason},
+       {"advice", "its mail stays queued; fix the cause, then run: holdfast destination resume"}});
+  record::Value value;
+  value.set_open(NewPause(former, now, kAutoPauseDuration, reason));
+  command::Command command;
+  command::SetRecords& set = *command.mutable_set_records();
+  command::RecordChange& change = *set.add_changes();
+  change.set_kind(std::string(kPauseKind));
+  change.set_name(name);
+  change.set_expected_version(former == nullptr ? 0 : former->version);
+  change.set_value(value.SerializeAsString());
+  set.set_actor(std::string(kPausedByNode));
+  set.set_verb("destination pause");
+  set.set_reason(reason);
+  set.set_detail(name);
+  set.set_stamped_us(absl::ToUnixMicros(now));
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  if (!bytes.ok()) return;  // Not expected: the command is small.
+  // If the proposal fails, the next such reply repeats it.
+  parts_.groups.Propose(kControlGroup, {*std::move(bytes), {}},
+                        [this, name](const raft::ProposeResult&) {
+                          parts_.apply.Post([this, name] { asked_.erase(name); });
+                        });
+}
+
+}  // namespace holdfast::node

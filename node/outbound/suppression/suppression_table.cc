@@ -1,0 +1,303 @@
+#include "node/outbound/suppression/suppression_table.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/utf8.h"
+#include "node/replication/tables/table_batch.h"
+#include "node/replication/tables/table_reader.h"
+#include "node/replication/tables/table_rows.h"
+#include "proto/command.pb.h"
+#include "proto/suppression_rows.pb.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+using MailingResult = suppression_rows::FullMailboxRow::Result;
+
+constexpr std::string_view kOriginTable = "mail-origins";
+constexpr std::array<std::string_view, 5> kReasonNames = {
+    "manual", "unknown_recipient", "mailbox_full", "complaint", "unsubscribe"};
+// A cursor has only so many bytes of a row that its holder may not see.
+constexpr size_t kCursorPrefixBytes = 3;
+
+std::string RowKey(std::string_view address_hash, std::string_view owner, std::string_view stream) {
+  return std::string(address_hash).append(owner).append(1, '\0').append(stream);
+}
+
+std::string RowKey(const Suppression& row) {
+  return RowKey(row.address_hash, row.owner, row.stream);
+}
+
+absl::Status DamagedRow(std::string_view table) {
+  return MakeStatus(absl::StatusCode::kDataLoss, "a row of table {} cannot be parsed", table);
+}
+
+absl::StatusOr<Suppression> DecodeSuppression(std::string_view key, const std::string& value) {
+  suppression_rows::SuppressionRow stored;
+  const size_t owner_end = key.find('\0', kAddressHashBytes);
+  if (owner_end == std::string_view::npos || !stored.ParseFromString(value) ||
+      stored.reason() >= kReasonNames.size()) {
+    return DamagedRow(kSuppressionTable);
+  }
+  Suppression row;
+  row.address_hash = key.substr(0, kAddressHashBytes);
+  row.owner = key.substr(kAddressHashBytes, owner_end - kAddressHashBytes);
+  row.stream = key.substr(owner_end + 1);
+  row.address = stored.address();
+  row.reason = static_cast<SuppressionReason>(stored.reason());
+  row.since = absl::FromUnixMicros(stored.since_us());
+  if (stored.until_us() != 0) row.until = absl::FromUnixMicros(stored.until_us());
+  row.note = stored.note();
+  if (stored.removed_us() != 0) row.removed = absl::FromUnixMicros(stored.removed_us());
+  row.forgotten = stored.forgotten();
+  return row;
+}
+
+std::string EncodeSuppression(const Suppression& row) {
+  suppression_rows::SuppressionRow stored;
+  if (!row.forgotten) {
+    stored.set_address(row.address);
+    stored.set_note(row.note);
+  }
+  stored.set_reason(static_cast<uint32_t>(row.reason));
+  stored.set_since_us(absl::ToUnixMicros(row.since));
+  if (row.until != absl::InfiniteFuture()) stored.set_until_us(absl::ToUnixMicros(row.until));
+  if (row.removed) stored.set_removed_us(absl::ToUnixMicros(*row.removed));
+  stored.set_forgotten(row.forgotten);
+  return stored.SerializeAsString();
+}
+
+bool Matches(const Suppression& row, const SuppressionFilter& filter, absl::Time now) {
+  return (filter.inactive || row.IsActive(now)) && (!filter.owner || row.owner == *filter.owner) &&
+         (!filter.stream || row.stream == *filter.stream) &&
+         (!filter.reason || row.reason == *filter.reason);
+}
+
+// Records a mailing's result among the last ones, in the order of time. A DSN follows the delivery
+// that it is about, so a bounce replaces the delivery of the same mailing.
+void AddMailingResult(const command::PendingSuppression& pending,
+                      suppression_rows::FullMailboxRow& counted) {
+  auto& results = *counted.mutable_results();
+  const auto known = std::find_if(results.begin(), results.end(), [&](const MailingResult& one) {
+    return one.mailing() == pending.mailing();
+  });
+  MailingResult& result = known == results.end() ? *results.Add() : *known;
+  if (result.mailing().empty()) result.set_at_us(pending.stamped_us());
+  result.set_mailing(pending.mailing());
+  if (pending.cause() == command::PendingSuppression::MAILBOX_FULL) result.set_full(true);
+  std::sort(results.begin(), results.end(), [](const MailingResult& a, const MailingResult& b) {
+    return std::pair(a.at_us(), a.mailing()) < std::pair(b.at_us(), b.mailing());
+  });
+  const int excess = results.size() - static_cast<int>(kFullMailboxMailings);
+  if (excess > 0) results.DeleteSubrange(0, excess);
+}
+
+}  // namespace
+
+std::string_view ToString(SuppressionReason reason) {
+  return kReasonNames.at(static_cast<size_t>(reason));
+}
+
+std::optional<SuppressionReason> ParseSuppressionReason(std::string_view name) {
+  const auto found = std::find(kReasonNames.begin(), kReasonNames.end(), name);
+  if (found == kReasonNames.end()) return std::nullopt;
+  return static_cast<SuppressionReason>(found - kReasonNames.begin());
+}
+
+absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
+                                                           std::string_view address_hash,
+                                                           const MailOrigin& origin,
+                                                           absl::Time now) {
+  // Point lookups use the Bloom filters, which a scan of the hash's rows would not.
+  for (const std::string_view owner : {std::string_view(origin.owner), kEverybody}) {
+    for (const std::string_view stream : {std::string_view(), std::string_view(origin.stream)}) {
+      const std::string key = RowKey(address_hash, owner, stream);
+      HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kSuppressionTable, "", key));
+      if (!found.list) return std::optional<Suppression>();
+      if (!found.row) continue;
+      HOLDFAST_ASSIGN_OR_RETURN(Suppression row, DecodeSuppression(key, found.row->value));
+      if (row.IsActive(now)) return std::optional(std::move(row));
+    }
+  }
+  return std::optional<Suppression>();
+}
+
+absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
+                                       const MailOrigin& origin) {
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const TableLookup found,
+      tables.Find(kFullMailboxTable, "", RowKey(address_hash, origin.owner, origin.stream)));
+  return found.row.has_value();
+}
+
+absl::StatusOr<std::optional<MailOrigin>> FindOrigin(const TableReader& tables,
+                                                     std::string_view origin_id) {
+  HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kOriginTable, "", origin_id));
+  if (!found.row) return std::optional<MailOrigin>();
+  suppression_rows::OriginRow row;
+  if (!row.ParseFromString(found.row->value)) return DamagedRow(kOriginTable);
+  return std::optional(MailOrigin{row.owner(), row.stream(), row.mailing(), row.bulk()});
+}
+
+void PutOrigin(const MailOrigin& origin, TableBatch& batch) {
+  suppression_rows::OriginRow row;
+  row.set_owner(origin.owner);
+  row.set_stream(origin.stream);
+  row.set_mailing(origin.mailing);
+  row.set_bulk(origin.bulk);
+  batch.Put(kOriginTable, "", origin.Id(), row.SerializeAsString());
+}
+
+absl::StatusOr<SuppressionPage> ListSuppressions(const TableReader& tables,
+                                                 const SuppressionFilter& filter,
+                                                 std::string_view cursor, size_t rows_max,
+                                                 absl::Time now) {
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const TablePage stored,
+      tables.Scan(kSuppressionTable, "", {filter.address_hash, std::string(cursor)}));
+  SuppressionPage page;
+  if (stored.next) {
+    const std::string prefix = stored.next->substr(0, kCursorPrefixBytes);
+    page.next = prefix > stored.rows.front().key ? prefix : *stored.next;
+  }
+  for (const TableRow& one : stored.rows) {
+    if (page.next && one.key >= *page.next) break;
+    HOLDFAST_ASSIGN_OR_RETURN(Suppression row, DecodeSuppression(one.key, one.value));
+    if (!Matches(row, filter, now)) continue;
+    if (page.rows.size() >= rows_max) {
+      page.next = one.key;
+      break;
+    }
+    page.rows.push_back(std::move(row));
+  }
+  return page;
+}
+
+absl::StatusOr<SuppressionPlan::Slot*> SuppressionPlan::Load(Rows& rows, const std::string& key) {
+  const auto [found, is_new] = rows.slots.try_emplace(key);
+  Slot& slot = found->second;
+  if (!is_new) return &slot;
+  // One read for each row. If the list is replaced meanwhile, the batch's conditions fail.
+  if (!rows.prefix) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto list, tables_.FindList(rows.table, ""));
+    rows.prefix =
+        list ? table_rows::RowsPrefix(list->generation, table_rows::ListId(rows.table, "")) : "";
+  }
+  if (rows.prefix->empty()) return &slot;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto stored, tables_.stored().Get(*rows.prefix + key));
+  if (!stored) return &slot;
+  slot.version = table_rows::VersionOf(*stored);
+  slot.stored = table_rows::ValueOf(*stored);
+  slot.planned = slot.stored;
+  return &slot;
+}
+
+absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& row,
+                                                            bool overrides_removal) {
+  const std::string key = RowKey(row);
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
+  if (!slot->planned) {
+    slot->planned = EncodeSuppression(row);
+    return Added::kNew;
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const Suppression old, DecodeSuppression(key, *slot->planned));
+  if (old.removed && *old.removed >= row.since && !overrides_removal) return Added::kRemovedLater;
+  const bool replaces = old.removed || row.until > old.until;
+  Suppression merged = replaces ? row : old;
+  merged.address = old.address.empty() ? row.address : old.address;
+  merged.forgotten = old.forgotten || row.forgotten;
+  slot->planned = EncodeSuppression(merged);
+  return replaces && !old.IsActive(now_) ? Added::kNew : Added::kExisted;
+}
+
+absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pending) {
+  if (pending.address_hash().size() != kAddressHashBytes) return absl::OkStatus();
+  Suppression row;
+  row.address_hash = pending.address_hash();
+  if (AddressHash(pending.address()) == row.address_hash) {
+    row.address = smtp::ToLowerAscii(pending.address());
+  }
+  row.owner = pending.user();
+  row.stream = pending.stream();
+  row.since = absl::FromUnixMicros(pending.stamped_us());
+  row.note = CutUtf8(pending.note(), kSuppressionNoteBytesMax);
+  switch (pending.cause()) {
+    case command::PendingSuppression::UNKNOWN_RECIPIENT:
+      row.reason = SuppressionReason::kUnknownRecipient;
+      row.stream.clear();
+      break;
+    case command::PendingSuppression::COMPLAINT:
+      row.reason = SuppressionReason::kComplaint;
+      break;
+    case command::PendingSuppression::UNSUBSCRIBE:
+      row.reason = SuppressionReason::kUnsubscribe;
+      break;
+    default:
+      return CountMailing(pending, std::move(row));
+  }
+  return Add(row, /*overrides_removal=*/false).status();
+}
+
+absl::Status SuppressionPlan::CountMailing(const command::PendingSuppression& pending,
+                                           Suppression row) {
+  if (pending.mailing().empty()) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(full_mailboxes_, RowKey(row)));
+  suppression_rows::FullMailboxRow counted;
+  if (!counted.ParseFromString(slot->planned.value_or(""))) return DamagedRow(kFullMailboxTable);
+  AddMailingResult(pending, counted);
+  const auto full =
+      static_cast<size_t>(std::count_if(counted.results().begin(), counted.results().end(),
+                                        [](const auto& one) { return one.full(); }));
+  slot->planned = counted.SerializeAsString();
+  if (full == 0) slot->planned.reset();
+  if (full < kFullMailboxMailings) return absl::OkStatus();
+  row.reason = SuppressionReason::kMailboxFull;
+  row.since = absl::FromUnixMicros(counted.results().rbegin()->at_us());
+  row.until = row.since + kFullMailboxPeriod;
+  return Add(row, /*overrides_removal=*/false).status();
+}
+
+absl::Status SuppressionPlan::Remove(const Suppression& row) {
+  const std::string key = RowKey(row);
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
+  if (!slot->planned) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(Suppression changed, DecodeSuppression(key, *slot->planned));
+  // The node that stamped the row may have a clock that is ahead.
+  if (!changed.removed) changed.removed = std::max(now_, changed.since);
+  slot->planned = EncodeSuppression(changed);
+  // Otherwise the next full mailbox would suppress the address again.
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const counted, Load(full_mailboxes_, key));
+  counted->planned.reset();
+  return absl::OkStatus();
+}
+
+absl::Status SuppressionPlan::Forget(const Suppression& row) {
+  const std::string key = RowKey(row);
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
+  if (!slot->planned) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(Suppression changed, DecodeSuppression(key, *slot->planned));
+  changed.forgotten = true;
+  slot->planned = EncodeSuppression(changed);
+  return absl::OkStatus();
+}
+
+TableBatch SuppressionPlan::MakeBatch() const {
+  TableBatch batch;
+  for (const Rows* rows : {&suppressions_, &full_mailboxes_}) {
+    for (const auto& [key, slot] : rows->slots) {
+      if (slot.planned == slot.stored) continue;
+      batch.Expect(rows->table, "", key, slot.version);
+      if (slot.planned) {
+        batch.Put(rows->table, "", key, *slot.planned);
+      } else {
+        batch.Delete(rows->table, "", key);
+      }
+    }
+  }
+  return batch;
+}
+
+}  // namespace holdfast::node

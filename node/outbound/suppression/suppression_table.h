@@ -1,0 +1,148 @@
+// node/outbound/suppression/suppression_table.h
+// The suppression table: addresses that mail in streams is not sent to. It is stored in the
+// replicated tables (node/replication/tables), with two companions:
+//
+//   suppressions       address hash, owner, NUL, stream   one suppression, or its removal
+//   full-mailboxes     the same key                       the results of the last mailings
+//   mail-origins       origin id                          what tokens refer to (token.h)
+//
+// A row applies to the mail of one owner or of everybody, in one stream or in all. A removal leaves
+// a row with its time, so that an event from before it cannot suppress the address again.
+//
+// Changes are planned against this node's replica, as a batch that fails with kAborted if a row
+// that was read has changed. Planning the same change twice has no further effect.
+//
+// Threads: thread-safe, except SuppressionPlan. Calls may read the disk.
+// Errors:  those of TableReader. kDataLoss: a row cannot be parsed.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "node/outbound/suppression/token.h"
+
+namespace holdfast::command {
+class PendingSuppression;
+}
+
+namespace holdfast::node {
+
+class TableBatch;
+class TableReader;
+
+inline constexpr std::string_view kSuppressionTable = "suppressions";
+inline constexpr std::string_view kFullMailboxTable = "full-mailboxes";
+// As the owner: the mail of all users and trusted clients. Only operators write such rows.
+inline constexpr std::string_view kEverybody = "*";
+inline constexpr size_t kSuppressionNoteBytesMax = 200;
+// After so many mailings in a row have bounced with a full mailbox, it is suppressed for so long.
+inline constexpr size_t kFullMailboxMailings = 5;
+inline constexpr absl::Duration kFullMailboxPeriod = absl::Hours(30 * 24);
+
+// The numbers are stored.
+enum class SuppressionReason {
+  kManual = 0,
+  kUnknownRecipient = 1,
+  kMailboxFull = 2,
+  kComplaint = 3,
+  kUnsubscribe = 4,
+};
+// "manual", "unknown_recipient", "mailbox_full", "complaint", "unsubscribe".
+std::string_view ToString(SuppressionReason reason);
+std::optional<SuppressionReason> ParseSuppressionReason(std::string_view name);
+
+struct Suppression {
+  std::string address_hash;
+  std::string address;  // In lower case. Empty: it was erased, or never known.
+  std::string owner;    // A user, empty for trusted clients, or kEverybody.
+  std::string stream;   // Empty: all streams.
+  SuppressionReason reason = SuppressionReason::kManual;
+  absl::Time since = absl::UnixEpoch();
+  absl::Time until = absl::InfiniteFuture();
+  std::string note;                   // The remote's reply, or the operator's words.
+  std::optional<absl::Time> removed;  // Set if it was removed.
+  bool forgotten = false;  // Address and note are erased, and events do not restore them.
+
+  bool IsActive(absl::Time now) const { return !removed && now < until; }
+  bool operator==(const Suppression&) const = default;
+};
+
+// The row that stops mail of `origin` to the address; nullopt: it may be sent.
+absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
+                                                           std::string_view address_hash,
+                                                           const MailOrigin& origin,
+                                                           absl::Time now);
+// Whether full-mailbox bounces are being counted, so that a delivery must be reported.
+absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
+                                       const MailOrigin& origin);
+absl::StatusOr<std::optional<MailOrigin>> FindOrigin(const TableReader& tables,
+                                                     std::string_view origin_id);
+void PutOrigin(const MailOrigin& origin, TableBatch& batch);
+
+struct SuppressionFilter {
+  std::string address_hash = {};  // Empty: all addresses.
+  std::optional<std::string> owner = std::nullopt;
+  std::optional<std::string> stream = std::nullopt;
+  std::optional<SuppressionReason> reason = std::nullopt;
+  bool inactive = false;  // Also rows that were removed or have expired.
+};
+struct SuppressionPage {
+  std::vector<Suppression> rows;    // By address hash, owner and stream.
+  std::optional<std::string> next;  // The next page's cursor; nullopt after the last page.
+};
+// Examines a bounded number of rows from `cursor` on, so a page may be empty and not the last.
+absl::StatusOr<SuppressionPage> ListSuppressions(const TableReader& tables,
+                                                 const SuppressionFilter& filter,
+                                                 std::string_view cursor, size_t rows_max,
+                                                 absl::Time now);
+
+// Collects changes. Each sees the earlier ones.
+class SuppressionPlan {
+ public:
+  enum class Added { kNew, kExisted, kRemovedLater };
+
+  // `tables` outlives it.
+  SuppressionPlan(const TableReader& tables, absl::Time now) : tables_(tables), now_(now) {}
+
+  // An active row keeps its reason and time, unless it would expire earlier than `row`. A removal
+  // at or after `row.since` prevails, unless `overrides_removal` is set.
+  absl::StatusOr<Added> Add(const Suppression& row, bool overrides_removal);
+  // The effect of a bounce, a delivery, a complaint or an unsubscribe.
+  absl::Status AddPending(const command::PendingSuppression& pending);
+  // These take the key from `row`, and do nothing if there is no such row.
+  absl::Status Remove(const Suppression& row);
+  absl::Status Forget(const Suppression& row);
+
+  // Empty if nothing changes.
+  TableBatch MakeBatch() const;
+
+ private:
+  struct Slot {
+    uint64_t version = 0;
+    std::optional<std::string> stored;
+    std::optional<std::string> planned;
+  };
+  struct Rows {
+    std::string_view table;
+    std::optional<std::string> prefix = std::nullopt;  // Of its keys in the store; empty: no list.
+    std::map<std::string, Slot> slots = {};
+  };
+
+  absl::StatusOr<Slot*> Load(Rows& rows, const std::string& key);
+  absl::Status CountMailing(const command::PendingSuppression& pending, Suppression row);
+
+  const TableReader& tables_;
+  const absl::Time now_;
+  Rows suppressions_{kSuppressionTable};
+  Rows full_mailboxes_{kFullMailboxTable};
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,140 @@
+#include "node/outbound/suppression/suppression_table.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "base/text.h"
+#include "node/replication/tables/fake_tables.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+using Pending = command::PendingSuppression;
+constexpr char kPerson[] = "anna@example.com";
+
+class SuppressionTableTest : public testing::Test {
+ protected:
+  SuppressionPlan Plan() { return {tables_.store.reader(), tables_.clock.Now()}; }
+  absl::Status Commit(const SuppressionPlan& plan) {
+    return tables_.store.WriteAndWait(plan.MakeBatch(), absl::InfiniteFuture());
+  }
+  // An event in the stream "news" of the user "shop", a second after the previous one.
+  Pending Event(Pending::Cause cause, const std::string& mailing = "") {
+    tables_.clock.Advance(absl::Seconds(1));
+    Pending event;
+    event.set_cause(cause);
+    event.set_address(kPerson);
+    event.set_address_hash(AddressHash(kPerson));
+    event.set_user("shop");
+    event.set_stream("news");
+    event.set_mailing(mailing);
+    event.set_stamped_us(absl::ToUnixMicros(tables_.clock.Now()));
+    return event;
+  }
+  void Record(const Pending& event) {
+    SuppressionPlan plan = Plan();
+    ASSERT_TRUE(plan.AddPending(event).ok());
+    ASSERT_TRUE(Commit(plan).ok());
+  }
+  std::optional<Suppression> Find(const std::string& owner = "shop",
+                                  const std::string& stream = "news") {
+    return FindSuppression(tables_.store.reader(), AddressHash(kPerson), {owner, stream, ""},
+                           tables_.clock.Now())
+        .value();
+  }
+  void Change(absl::Status (SuppressionPlan::*change)(const Suppression&)) {
+    SuppressionPlan plan = Plan();
+    ASSERT_TRUE((plan.*change)(Find().value()).ok());
+    ASSERT_TRUE(Commit(plan).ok());
+  }
+
+  FakeTables tables_;
+};
+
+TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {
+  Record(Event(Pending::COMPLAINT));
+  EXPECT_TRUE(Find() && !Find("shop", "resets"));
+  Record(Event(Pending::UNKNOWN_RECIPIENT));
+  EXPECT_TRUE(Find("shop", "resets") && !Find("other") && !Find(""));
+}
+
+TEST_F(SuppressionTableTest, OnlyALaterEventUndoesARemoval) {
+  const Pending first = Event(Pending::UNSUBSCRIBE);
+  const Pending delayed = Event(Pending::COMPLAINT);
+  Record(first);
+  Change(&SuppressionPlan::Remove);
+  Record(first);
+  Record(delayed);
+  EXPECT_FALSE(Find());
+  Record(Event(Pending::COMPLAINT));
+  EXPECT_EQ(Find().value().reason, SuppressionReason::kComplaint);
+}
+
+TEST_F(SuppressionTableTest, APlanFailsIfItsRowsHaveChanged) {
+  SuppressionPlan stale = Plan();
+  const Pending event = Event(Pending::UNSUBSCRIBE);
+  ASSERT_TRUE(stale.AddPending(event).ok());
+  Record(event);
+  Change(&SuppressionPlan::Remove);
+  EXPECT_TRUE(absl::IsAborted(Commit(stale)));
+}
+
+TEST_F(SuppressionTableTest, EventsDoNotRestoreAForgottenAddress) {
+  Record(Event(Pending::UNSUBSCRIBE));
+  Change(&SuppressionPlan::Forget);
+  Change(&SuppressionPlan::Remove);
+  Record(Event(Pending::UNSUBSCRIBE));
+  EXPECT_EQ(Find().value().address, "");
+}
+
+TEST_F(SuppressionTableTest, FiveFullMailingsInARowSuppressForThirtyDays) {
+  for (const char* mailing : {"a", "b", "c", "d"}) Record(Event(Pending::MAILBOX_FULL, mailing));
+  Record(Event(Pending::DELIVERED, "e"));
+  for (const char* mailing : {"f", "g", "g", "h", "i", "j"}) {
+    EXPECT_FALSE(Find()) << mailing;
+    // A DSN follows the delivery.
+    Record(Event(Pending::DELIVERED, mailing));
+    Record(Event(Pending::MAILBOX_FULL, mailing));
+  }
+  tables_.clock.Advance(kFullMailboxPeriod - absl::Minutes(1));
+  EXPECT_TRUE(Find() && !Find("shop", "resets"));
+  tables_.clock.Advance(absl::Minutes(1));
+  EXPECT_FALSE(Find());
+}
+
+TEST_F(SuppressionTableTest, ATemporaryRowNeverReplacesAPermanentOne) {
+  Record(Event(Pending::UNSUBSCRIBE));
+  for (const char* name : {"a", "b", "c", "d", "e"}) Record(Event(Pending::MAILBOX_FULL, name));
+  EXPECT_EQ(Find().value().until, absl::InfiniteFuture());
+}
+
+TEST_F(SuppressionTableTest, PagesHaveEachRowOnceAndTheCursorShowsNoOtherOwner) {
+  for (int part = 0; part < 6; ++part) {
+    SuppressionPlan plan = Plan();
+    for (int i = 0; i < 2000; ++i) {
+      Suppression row;
+      row.address_hash = AddressHash(format("{}.{}@example.com", part, i));
+      row.owner = i % 100 == 0 ? "shop" : "other";
+      ASSERT_TRUE(plan.Add(row, false).ok());
+    }
+    ASSERT_TRUE(Commit(plan).ok());
+  }
+  for (const size_t rows_max : {size_t{50}, size_t{1000}}) {
+    std::set<std::string> seen;
+    for (std::optional<std::string> cursor = ""; cursor;) {
+      const auto page = ListSuppressions(tables_.store.reader(), {.owner = "shop"}, *cursor,
+                                         rows_max, tables_.clock.Now());
+      for (const Suppression& row : page.value().rows) {
+        EXPECT_TRUE(seen.insert(row.address_hash).second);
+      }
+      cursor = page->next;
+      EXPECT_EQ(cursor.value_or("").find("other"), std::string::npos);
+    }
+    EXPECT_EQ(seen.size(), 120u);
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::node

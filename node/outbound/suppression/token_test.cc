@@ -1,0 +1,91 @@
+#include "node/outbound/suppression/token.h"
+
+#include <absl/strings/ascii.h>
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "node/outbound/suppression/recipient_failure.h"
+#include "node/outbound/suppression/recipient_tokens.h"
+#include "node/outbound/suppression/suppressions.h"
+#include "smtp/dkim/dkim_header.h"
+
+namespace holdfast::node {
+namespace {
+
+const absl::Time kQueued = absl::FromUnixSeconds(1'800'000'000);
+
+class TokenTest : public testing::Test {
+ protected:
+  const std::vector<TokenKey> keys_ = {{kQueued, 7, "another key"}, {kQueued, 7, "the key"}};
+  Token token_ = TokenFor(queue::QueueId::FromParts(1'800'000'000'000, 3, 99),
+                          {"shop", "news", "01MAILING0000000", true}, "Anna@Example.com");
+};
+
+// Links in mail that was sent must stay valid in every later release.
+TEST_F(TokenTest, TheFormatIsFixed) {
+  EXPECT_EQ(HashText(token_.address_hash), "f7d54c22dda5b1780276601c");
+  EXPECT_EQ(EncodeToken(token_, TokenPurpose::kUnsubscribe, keys_[1]),
+            "06hhgq2g00030033yzamr8pxmprqg0kpc0ee536rddj07wfm003xzrwsxxvff736"
+            "8skp3rsw4rhz4d8c14cqp3zper");
+}
+
+TEST_F(TokenTest, AReturnPathFitsALocalPartAndIsReadInAnyCase) {
+  token_.days_queued = 3;
+  const std::string text = EncodeToken(token_, TokenPurpose::kReturnPath, keys_[1]);
+  EXPECT_EQ(text.size(), 64u);
+  const auto read = DecodeToken(absl::AsciiStrToUpper(text), TokenPurpose::kReturnPath, keys_);
+  ASSERT_TRUE(read);
+  EXPECT_EQ(read->queue_id, token_.queue_id);
+  EXPECT_EQ(read->origin_id, token_.origin_id);
+  EXPECT_TRUE(read->address.empty() && read->IsFor("anna@example.COM"));
+  EXPECT_FALSE(read->IsExpired(kQueued + absl::Hours(34 * 24)));
+  EXPECT_TRUE(read->IsExpired(kQueued + absl::Hours(34 * 24 + 1)));
+}
+
+TEST_F(TokenTest, AnyChangeMakesALinkInvalid) {
+  const std::string text = EncodeToken(token_, TokenPurpose::kUnsubscribe, keys_[1]);
+  EXPECT_EQ(DecodeToken(text, TokenPurpose::kUnsubscribe, keys_).value().address,
+            "Anna@Example.com");
+  EXPECT_FALSE(DecodeToken(text, TokenPurpose::kFeedback, keys_));
+  EXPECT_FALSE(DecodeToken(text, TokenPurpose::kUnsubscribe, {keys_.data(), 1}));
+  for (size_t i = 0; i < text.size(); ++i) {
+    std::string changed = text;
+    changed[i] = text[i] == '0' ? '1' : '0';
+    EXPECT_FALSE(DecodeToken(changed, TokenPurpose::kUnsubscribe, keys_)) << i;
+    EXPECT_FALSE(DecodeToken(text.substr(0, i), TokenPurpose::kUnsubscribe, keys_)) << i;
+  }
+}
+
+TEST(AddressHashTest, SpellingsOfOneMailboxAreEqual) {
+  EXPECT_EQ(AddressHash("\"Ed\"@bücher.example"), AddressHash("ed@xn--bcher-kva.example"));
+  EXPECT_NE(AddressHash("ed+news@example.com"), AddressHash("ed@example.com"));
+}
+
+TEST(RecipientTokensTest, OwnFieldsAndSignaturesAreRespected) {
+  RecipientTokens tokens;
+  tokens.fields = {{{"list-unsubscribe", "list-unsubscribe-post"}, "A"}, {{"feedback-id"}, "B"}};
+  EXPECT_EQ(tokens.FieldsFor({{"subject", "Subject: list-unsubscribe\r\n"}}), "AB");
+  EXPECT_EQ(tokens.FieldsFor({{"list-unsubscribe", "List-Unsubscribe: <x>\r\n"}}), "B");
+  EXPECT_EQ(tokens.FieldsFor({{"dkim-signature", "DKIM-Signature: h=From:Feedback-ID\r\n"}}), "A");
+}
+
+TEST(RecipientFailureTest, OnlyClearRepliesCount) {
+  using enum RecipientFailure;
+  const std::pair<smtp::ReplyFacts, RecipientFailure> replies[] = {
+      {{550, {5, 1, 1}, "no such user"}, kUnknownRecipient},
+      {{0, {5, 1, 1}, ""}, kUnknownRecipient},
+      {{450, {4, 1, 1}, "user unknown"}, kNone},
+      {{550, {5, 1, 1}, "Sender address rejected: User unknown"}, kNone},
+      {{550, {5, 1, 8}, "Domain of sender address does not exist"}, kNone},
+      {{550, {5, 1, 1}, "blocked using zen.spamhaus.org"}, kNone},
+      {{452, {4, 2, 2}, "over quota"}, kMailboxFull},
+      {{552, {5, 0, 0}, "refused"}, kNone},
+  };
+  for (const auto& [reply, expected] : replies) {
+    EXPECT_EQ(RecipientFailureOf(reply), expected) << reply.text;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::node

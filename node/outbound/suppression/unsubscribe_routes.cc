@@ -1,0 +1,123 @@
+#include "node/outbound/suppression/unsubscribe_routes.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "base/text.h"
+#include "node/inbound/api/form.h"
+#include "node/inbound/api/router.h"
+#include "node/outbound/suppression/suppressions.h"
+#include "node/outbound/suppression/token_keys.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kUnsubscribeStyle =
+    ":root{color-scheme:light dark}"
+    "body{font:1.1rem/1.5 system-ui,sans-serif;max-width:32rem;margin:4rem auto;padding:0 1rem}"
+    "button{font:inherit;padding:.6rem 1.4rem;border:0;border-radius:.3rem;color:#fff;"
+    "background:#1a56b0;cursor:pointer}";
+
+// `title` and `content` are our own HTML. Nothing from the request or the token is shown.
+ApiResponse UnsubscribePage(int status, std::string_view title, std::string_view content) {
+  ApiResponse page(
+      status, "text/html; charset=utf-8",
+      format("<!DOCTYPE html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
+             "<meta name=\"viewport\" content=\"width=device-width,initial-scale=1\">\n"
+             "<title>{0}</title>\n<style>{1}</style>\n"
+             "<main>\n<h1>{0}</h1>\n{2}\n</main>\n</html>\n",
+             title, kUnsubscribeStyle, content));
+  page.headers = {{"Content-Security-Policy",
+                   "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; "
+                   "frame-ancestors 'none'"},
+                  {"Referrer-Policy", "no-referrer"},
+                  {"X-Robots-Tag", "noindex"}};
+  return page;
+}
+
+// Recipients read it, so it does not describe the cluster's state.
+ApiResponse UnsubscribeProblem(const ApiProblem& problem) {
+  if (problem.status == 404) {
+    return UnsubscribePage(404, "This link is not valid",
+                           "<p>Check that the whole link was copied from the message.</p>");
+  }
+  if (problem.status >= 500 || problem.status == 429) {
+    return UnsubscribePage(problem.status, "Please try again later",
+                           "<p>Your request could not be recorded at the moment.</p>");
+  }
+  return UnsubscribePage(problem.status, "This request is not valid",
+                         "<p>Open the link in the message again, and press the button.</p>");
+}
+
+ApiProblem TokenProblem(const absl::Status& status) {
+  return ProblemOf(absl::IsNotFound(status) ? status : absl::UnavailableError(status.message()));
+}
+
+absl::StatusOr<ResolvedToken> ResolveLink(Suppressions& suppressions, const ApiRequest& request) {
+  return suppressions.Resolve(std::string(request.Parameter("token")), TokenPurpose::kUnsubscribe);
+}
+
+ApiResponse ShowUnsubscribeButton(Suppressions& suppressions, const ApiRequest& request) {
+  const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
+  if (!resolved.ok()) return TokenProblem(resolved.status());
+  return UnsubscribePage(
+      200, "Unsubscribe",
+      "<p>Press the button to stop receiving these messages.</p>\n<form method=\"post\">\n"
+      "<input type=\"hidden\" name=\"List-Unsubscribe\" value=\"One-Click\">\n"
+      "<button>Unsubscribe</button>\n</form>");
+}
+
+std::optional<ApiProblem> CheckOneClickBody(const ApiRequest& request) {
+  // The example in RFC 8058 8.3 is not a valid form: its delimiters lack the two leading hyphens.
+  constexpr std::string_view kPart = "name=\"List-Unsubscribe\"\r\n\r\nOne-Click";
+  if (request.body.find(kPart) != std::string::npos) return std::nullopt;
+  ApiFields form;
+  if (auto problem = ParseFormBody(request, &form)) return problem;
+  const ApiField* const field = FindField(form, "List-Unsubscribe");
+  if (field != nullptr && field->value.starts_with("One-Click")) return std::nullopt;
+  return InvalidField("List-Unsubscribe", "must be One-Click");
+}
+
+ApiResponse RecordUnsubscribe(Suppressions& suppressions, const CommitFeedback& record,
+                              const ApiRequest& request) {
+  const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
+  if (!resolved.ok()) return TokenProblem(resolved.status());
+  if (auto problem = CheckOneClickBody(request)) return *std::move(problem);
+  command::Feedback feedback;
+  feedback.set_kind(command::Feedback::UNSUBSCRIBE);
+  feedback.set_suppress(true);
+  feedback.set_queue_id(resolved->token.queue_id.ToString());
+  feedback.set_address_hash(resolved->token.address_hash);
+  feedback.set_address(resolved->token.address);
+  feedback.set_user(resolved->origin.owner);
+  feedback.set_stream(resolved->origin.stream);
+  feedback.set_mailing(resolved->origin.mailing);
+  if (const absl::Status recorded = record(feedback, request.deadline); !recorded.ok()) {
+    return ProblemOf(absl::UnavailableError(recorded.message()));
+  }
+  return UnsubscribePage(200, "You are unsubscribed",
+                         "<p>You will no longer receive these messages.</p>");
+}
+
+}  // namespace
+
+void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, CommitFeedback record) {
+  ApiRoute route{.method = "GET",
+                 .path = format("{}{{token}}", kUnsubscribePath),
+                 .scope = ApiScope::kPublic,
+                 .body_bytes_max = 8 << 10,
+                 .format_problem = UnsubscribeProblem};
+  route.handler = [&suppressions](const ApiRequest& request) {
+    return ShowUnsubscribeButton(suppressions, request);
+  };
+  router.Add(route);
+  route.method = "POST";
+  route.handler = [&suppressions, record = std::move(record)](const ApiRequest& request) {
+    return RecordUnsubscribe(suppressions, record, request);
+  };
+  router.Add(std::move(route));
+}
+
+}  // namespace holdfast::node

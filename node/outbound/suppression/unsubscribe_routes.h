@@ -1,0 +1,29 @@
+// node/outbound/suppression/unsubscribe_routes.h
+// The endpoint for one-click unsubscribe (RFC 8058): /unsubscribe/TOKEN, without a key. GET only
+// shows a button, because scanners follow links. POST answers after the commit.
+//
+// Threads:  see ApiRouter. Lifetime: `suppressions` and what `record` refers to outlive the server.
+// Errors:   404 for a wrong token, 503 without a quorum; both as HTML.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <functional>
+
+#include "base/status.h"
+
+namespace holdfast::command {
+class Feedback;
+}
+
+namespace holdfast::node {
+
+class ApiRouter;
+class Suppressions;
+
+// Blocks until the feedback is committed. A repeat is OK.
+using CommitFeedback = std::function<absl::Status(const command::Feedback&, absl::Time deadline)>;
+
+void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, CommitFeedback record);
+
+}  // namespace holdfast::node

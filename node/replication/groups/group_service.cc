@@ -1,0 +1,42 @@
+#include "node/replication/groups/group_service.h"
+
+#include <string_view>
+#include <utility>
+
+#include "node/replication/control/control_state.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/replication/peers/peer_calls.h"
+#include "proto/command.pb.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+absl::Status CheckCommand(GroupId group, std::string_view bytes) {
+  const absl::StatusOr<command::Command> command = queue::DecodeCommand(bytes);
+  HOLDFAST_RETURN_IF_ERROR(command.status());
+  if (ControlState::Knows(*command) == (group == kControlGroup)) return absl::OkStatus();
+  return absl::InvalidArgumentError("the command is for another type of group");
+}
+
+}  // namespace
+
+void ServeGroups(Groups& groups, PeerGate& gate) {
+  gate.Serve(peer_call::Request::kPropose,
+             [&groups](NodeId, peer_call::Request request, auto reply) {
+               const GroupId group{request.propose().group()};
+               // Once committed, a command that cannot be applied would crash every node.
+               const absl::Status known = CheckCommand(group, request.propose().command());
+               if (!known.ok()) return reply(known);
+               groups.ProposeHere(group, TakeProposal(*request.mutable_propose()),
+                                  [reply = std::move(reply)](const raft::ProposeResult& result) {
+                                    reply(ProposedAnswer(result));
+                                  });
+             });
+  gate.Serve(peer_call::Request::kReadPoint,
+             [&groups](NodeId, peer_call::Request request, auto reply) {
+               AnswerReadPoint(groups, GroupId{request.read_point().group()}, std::move(reply));
+             });
+}
+
+}  // namespace holdfast::node

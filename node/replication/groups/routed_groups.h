@@ -1,0 +1,66 @@
+// node/replication/groups/routed_groups.h
+// RoutedGroups implements Groups for a running node. It reads the local replicas and forwards
+// proposals to their leaders (ProposeRouter).
+//
+// Threads:  thread-safe; Tick() from the node's ticker.
+// Lifetime: everything in Parts outlives End(). Callbacks of calls may come after Stop().
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/groups/propose_router.h"
+#include "node/replication/peers/peers.h"
+#include "raft/host/group_host.h"
+#include "raft/storage/store.h"
+
+namespace holdfast::node {
+
+class RoutedGroups final : public Groups {
+ public:
+  struct Parts {
+    raft::GroupHost& host;
+    const raft::Store& store;
+    Peers& peers;
+    const Clock& clock;
+    NodeId self;
+  };
+
+  RoutedGroups(const Parts& parts, const ProposeRouterOptions& options);
+
+  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
+                    raft::ProposeCallback done) override;
+  void ProposeHere(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) override;
+  void Read(GroupId group, raft::ReadCallback done, raft::PointCallback confirmed) override;
+  void LeaveTerm(GroupId group, raft::LeaveCallback done) override;
+  absl::StatusOr<std::vector<raft::Entry>> Entries(GroupId group, raft::LogIndex low,
+                                                   raft::LogIndex high,
+                                                   uint64_t bytes_max) const override;
+  KnownLeader LeaderOf(GroupId group) const override;
+  std::optional<raft::GroupStatus> Status(GroupId group) const override;
+  std::vector<raft::GroupStatus> Statuses() const override;
+  raft::Leadership LeadershipOf(GroupId group) const override;
+  std::unique_ptr<raft::StateReader> Rows(GroupId group) const override;
+
+  // Retries proposals that are waiting for a leader.
+  void Tick() { router_.Tick(); }
+  // Fails the waiting proposals, and keeps new ones from waiting.
+  void Stop() { router_.Stop(); }
+  // Call before the host is destroyed. Later requests are dropped without a callback.
+  void End() { ended_.store(true); }
+  // Drops the waiting proposals and their callbacks. Call after End().
+  void Forget() { router_.Forget(); }
+
+  size_t waiting() const { return router_.waiting(); }
+
+ private:
+  const Parts parts_;
+  std::atomic<bool> ended_{false};
+  ProposeRouter router_;
+};
+
+}  // namespace holdfast::node

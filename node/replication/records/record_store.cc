@@ -1,0 +1,136 @@
+#include "node/replication/records/record_store.h"
+
+#include <map>
+#include <utility>
+
+#include "base/text.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "proto/command.pb.h"
+#include "proto/record.pb.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+std::string SealName(std::string_view kind, std::string_view name) {
+  return format("{}/{}", kind, name);
+}
+
+record::Value ValueOf(const RecordRow& row) {
+  record::Value value;
+  // An unparsable value is empty, and Secret() reports it as damaged.
+  (void)value.ParseFromString(row.value);
+  return value;
+}
+
+// The sealed value of the most recently changed record that has one.
+std::string NewestSealed(const RecordSnapshot& records) {
+  std::string sealed;
+  uint64_t version = 0;
+  for (const RecordRow& row : records.All()) {
+    if (row.version < version) continue;
+    std::string found = ValueOf(row).sealed();
+    if (found.empty()) continue;
+    version = row.version;
+    sealed = std::move(found);
+  }
+  return sealed;
+}
+
+}  // namespace
+
+RecordEdit RecordStore::EditOf(std::string_view kind, std::string_view name) const {
+  RecordEdit edit;
+  edit.kind = kind;
+  edit.name = name;
+  if (const RecordRow* const row = Current()->Find(kind, name))
+    edit.expected_version = row->version;
+  return edit;
+}
+
+absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const ChangeNote& note,
+                                 absl::Time deadline) {
+  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRecordsLevel));
+  HOLDFAST_RETURN_IF_ERROR(parts_.may_stamp());
+  const std::shared_ptr<const RecordSnapshot> before = Current();
+  const size_t records = before->All().size();
+  const std::string like = NewestSealed(*before);
+  command::Command command;
+  command::SetRecords& set = *command.mutable_set_records();
+  size_t added = 0;
+  for (const RecordEdit& edit : edits) {
+    command::RecordChange& change = *set.add_changes();
+    change.set_kind(edit.kind);
+    change.set_name(edit.name);
+    change.set_expected_version(edit.expected_version);
+    if (edit.remove) continue;
+    if (edit.expected_version == 0) ++added;
+    if (edit.secret.size() > kSecretBytesMax) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument, "{} has {} bytes; the limit is {}",
+                        edit.name, edit.secret.size(), kSecretBytesMax);
+    }
+    record::Value value;
+    value.set_open(edit.open);
+    if (edit.author) {
+      value.set_actor(edit.author->actor);
+      value.set_changed_us(absl::ToUnixMicros(edit.author->changed));
+    }
+    if (!edit.secret.empty()) {
+      HOLDFAST_ASSIGN_OR_RETURN(*value.mutable_sealed(),
+                                parts_.keys.Seal(edit.secret, SealName(edit.kind, edit.name),
+                                                 edit.with_newest_key ? std::string() : like));
+    }
+    change.set_value(value.SerializeAsString());
+  }
+  if (added > 0 && records + added > kRecordsMax) {
+    return MakeStatus(absl::StatusCode::kResourceExhausted,
+                      "the cluster keeps at most {} secrets, users and keys", kRecordsMax);
+  }
+  set.set_actor(note.actor);
+  set.set_verb(note.verb);
+  set.set_reason(note.reason);
+  set.set_detail(note.detail);
+  set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+  if (set.ByteSizeLong() > kChangeBytesMax) {
+    return absl::InvalidArgumentError("the change is too large: split it into several");
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
+  return ProposeAndWait(parts_.groups, parts_.clock, kControlGroup, {std::move(bytes), {}},
+                        deadline)
+      .status;
+}
+
+std::string RecordStore::OpenPart(const RecordRow& row) { return ValueOf(row).open(); }
+
+bool RecordStore::HasSecret(const RecordRow& row) { return !ValueOf(row).sealed().empty(); }
+
+RecordAuthor RecordStore::AuthorOf(const RecordRow& row) {
+  const record::Value value = ValueOf(row);
+  if (value.changed_us() != 0) return {value.actor(), absl::FromUnixMicros(value.changed_us())};
+  return {row.actor, absl::FromUnixMicros(row.stamped_us)};
+}
+
+absl::StatusOr<std::string> RecordStore::Secret(const RecordRow& row, SecretKeys& keys) {
+  return keys.Open(ValueOf(row).sealed(), SealName(row.kind, row.name));
+}
+
+absl::Status RecordStore::CheckKeys() {
+  const std::shared_ptr<const RecordSnapshot> records = Current();
+  MutexLock lock(mutex_);
+  if (records != checked_) {
+    std::map<std::string, std::string> samples;
+    for (const RecordRow& row : records->All()) {
+      const std::string sealed = ValueOf(row).sealed();
+      if (!sealed.empty()) samples.emplace(SecretKeys::KeyOf(sealed), sealed);
+    }
+    samples_.clear();
+    for (auto& [key, sealed] : samples) samples_.push_back(std::move(sealed));
+    checked_ = records;
+  }
+  for (const std::string& sealed : samples_) {
+    HOLDFAST_RETURN_IF_ERROR(parts_.keys.MayOpen(sealed));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,191 @@
+#include "node/replication/records/secret_keys.h"
+
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/characters.h"
+#include "base/check.h"
+#include "base/text.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kLookInterval = absl::Seconds(1);
+// Copying over the file truncates it first, and it may be read at that moment.
+constexpr absl::Duration kKeptFor = absl::Seconds(3);
+constexpr char kFormat = 1;
+constexpr size_t kNonceBytes = 12;
+constexpr size_t kTagBytes = 16;
+constexpr size_t kKeysMax = 100;
+
+struct FreeCipher {
+  void operator()(EVP_CIPHER_CTX* context) const { EVP_CIPHER_CTX_free(context); }
+};
+using Cipher = std::unique_ptr<EVP_CIPHER_CTX, FreeCipher>;
+
+const unsigned char* Bytes(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
+unsigned char* Bytes(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
+
+template <size_t N>
+bool FromHex(std::string_view text, std::array<unsigned char, N>& out) {
+  if (text.size() != 2 * N) return false;
+  for (size_t i = 0; i < N; ++i) {
+    const int high = HexDigitValue(text[2 * i]);
+    const int low = HexDigitValue(text[2 * i + 1]);
+    if (high < 0 || low < 0) return false;
+    out[i] = static_cast<unsigned char>(high << 4 | low);
+  }
+  return true;
+}
+
+}  // namespace
+
+SecretKeys::SecretKeys(std::string path, const Clock& clock)
+    : clock_(clock), file_(std::move(path), kLookInterval) {}
+
+void SecretKeys::Look() {
+  const absl::Duration now = clock_.SinceBoot();
+  if (file_.Look(now)) {
+    Found found = ReadKeys();
+    if (found.keys.empty() && !keys_.empty()) {
+      gone_at_ = now + kKeptFor;
+    } else {
+      keys_ = std::move(found.keys);
+      gone_at_.reset();
+    }
+    problem_ = std::move(found.problem);
+  }
+  if (gone_at_ && now >= *gone_at_) {
+    keys_.clear();
+    gone_at_.reset();
+  }
+}
+
+SecretKeys::Found SecretKeys::ReadKeys() const {
+  Found found;
+  std::string_view rest = file_.text();
+  for (int line = 1; !rest.empty() && found.keys.size() < kKeysMax; ++line) {
+    const size_t end = rest.find('\n');
+    const std::string_view text = Trimmed(rest.substr(0, end));
+    rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
+    if (text.empty() || text.starts_with('#')) continue;
+    Key key;
+    if (!FromHex(text, key.bytes)) {
+      return {{},
+              format("line {} of {} is not a key of 64 hexadecimal digits", line, file_.path())};
+    }
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    SHA256(key.bytes.data(), key.bytes.size(), digest);
+    std::copy_n(digest, kIdBytes, key.id.begin());
+    found.keys.push_back(key);
+  }
+  const bool hidden =
+      access(file_.path().c_str(), F_OK) == 0 && access(file_.path().c_str(), R_OK) != 0;
+  found.problem =
+      hidden ? format("this node has no permission to read the secrets key in {}", file_.path())
+             : format("this node has no secrets key in {}", file_.path());
+  return found;
+}
+
+absl::StatusOr<std::string> SecretKeys::Seal(std::string_view plain, std::string_view name,
+                                             std::string_view like) {
+  Key key;
+  {
+    MutexLock lock(mutex_);
+    Look();
+    if (keys_.empty()) {
+      return MakeStatus(
+          absl::StatusCode::kFailedPrecondition,
+          "{}: copy the file from another node, or create the cluster's first key with "
+          "`holdfast secret key create --file {}`",
+          problem_, file_.path());
+    }
+    key = keys_.front();
+    if (!like.empty()) {
+      HOLDFAST_ASSIGN_OR_RETURN(key, Find(like));
+    }
+  }
+  std::string nonce(kNonceBytes, '\0');
+  HOLDFAST_CHECK(RAND_bytes(Bytes(nonce), kNonceBytes) == 1) << "no randomness";
+  std::string text(plain.size(), '\0');
+  std::string tag(kTagBytes, '\0');
+  const Cipher cipher(EVP_CIPHER_CTX_new());
+  int size = 0;
+  const bool done =
+      EVP_EncryptInit_ex(cipher.get(), EVP_aes_256_gcm(), nullptr, key.bytes.data(),
+                         Bytes(nonce)) == 1 &&
+      EVP_EncryptUpdate(cipher.get(), nullptr, &size, Bytes(name), static_cast<int>(name.size())) ==
+          1 &&
+      EVP_EncryptUpdate(cipher.get(), Bytes(text), &size, Bytes(plain),
+                        static_cast<int>(plain.size())) == 1 &&
+      EVP_EncryptFinal_ex(cipher.get(), nullptr, &size) == 1 &&
+      EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_GET_TAG, kTagBytes, Bytes(tag)) == 1;
+  HOLDFAST_CHECK(done) << "OpenSSL cannot encrypt";
+  std::string sealed(1, kFormat);
+  sealed.append(key.id.begin(), key.id.end());
+  return sealed + nonce + tag + text;
+}
+
+absl::StatusOr<SecretKeys::Key> SecretKeys::Find(std::string_view sealed) {
+  Look();
+  if (sealed.size() < 1 + kIdBytes + kNonceBytes + kTagBytes || sealed[0] != kFormat) {
+    return absl::DataLossError("a secret of the cluster is damaged, or a newer build wrote it");
+  }
+  if (keys_.empty()) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition, "{}: copy the file from another node",
+                      problem_);
+  }
+  const unsigned char* const id = Bytes(sealed) + 1;
+  const auto found = std::find_if(keys_.begin(), keys_.end(), [id](const Key& key) {
+    return std::equal(key.id.begin(), key.id.end(), id);
+  });
+  if (found == keys_.end()) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "{} does not contain the key that encrypted the cluster's secrets: copy the "
+                      "file from another node",
+                      file_.path());
+  }
+  return *found;
+}
+
+absl::Status SecretKeys::MayOpen(std::string_view sealed) {
+  MutexLock lock(mutex_);
+  return Find(sealed).status();
+}
+
+absl::StatusOr<std::string> SecretKeys::Open(std::string_view sealed, std::string_view name) {
+  absl::StatusOr<Key> key;
+  {
+    MutexLock lock(mutex_);
+    key = Find(sealed);
+  }
+  HOLDFAST_RETURN_IF_ERROR(key.status());
+  const std::string nonce(sealed.substr(1 + kIdBytes, kNonceBytes));
+  std::string tag(sealed.substr(1 + kIdBytes + kNonceBytes, kTagBytes));
+  const std::string_view text = sealed.substr(1 + kIdBytes + kNonceBytes + kTagBytes);
+  std::string plain(text.size(), '\0');
+  const Cipher cipher(EVP_CIPHER_CTX_new());
+  int size = 0;
+  const bool done =
+      EVP_DecryptInit_ex(cipher.get(), EVP_aes_256_gcm(), nullptr, key->bytes.data(),
+                         Bytes(nonce)) == 1 &&
+      EVP_DecryptUpdate(cipher.get(), nullptr, &size, Bytes(name), static_cast<int>(name.size())) ==
+          1 &&
+      EVP_DecryptUpdate(cipher.get(), Bytes(plain), &size, Bytes(text),
+                        static_cast<int>(text.size())) == 1 &&
+      EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes, Bytes(tag)) == 1 &&
+      EVP_DecryptFinal_ex(cipher.get(), nullptr, &size) == 1;
+  if (!done) return absl::DataLossError("a secret of the cluster is damaged");
+  return plain;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,125 @@
+#include "node/runtime/cluster/cluster_gauges.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/mutex.h"
+#include "proto/admin.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+// All metrics of one scrape come from one snapshot.
+constexpr absl::Duration kGaugeInterval = absl::Milliseconds(500);
+
+class Looker {
+ public:
+  Looker(const Clock& clock, std::function<absl::Status(admin::ClusterStatusResponse*)> read)
+      : clock_(clock), read_(std::move(read)) {}
+
+  ClusterCounts Counts() {
+    MutexLock lock(mutex_);
+    const absl::Duration now = clock_.SinceBoot();
+    if (looked_ && now < *looked_ + kGaugeInterval) return counts_;
+    admin::ClusterStatusResponse status;
+    // A partial result is fine: only message counts may be missing.
+    (void)read_(&status);
+    counts_ = CountCluster(status);
+    looked_ = now;
+    return counts_;
+  }
+
+ private:
+  const Clock& clock_;
+  const std::function<absl::Status(admin::ClusterStatusResponse*)> read_;
+  Mutex mutex_;
+  std::optional<absl::Duration> looked_ ABSL_GUARDED_BY(mutex_);
+  ClusterCounts counts_ ABSL_GUARDED_BY(mutex_);
+};
+
+// How many more failures the group tolerates. Its members are known only while its leader is
+// reachable.
+uint32_t MayFail(const admin::ClusterGroup& group) {
+  int voters = 0;
+  int active = 0;
+  for (const admin::ClusterMember& member : group.members()) {
+    if (member.learner()) continue;
+    ++voters;
+    active += member.active() ? 1 : 0;
+  }
+  return static_cast<uint32_t>(std::max(active - (voters / 2 + 1), 0));
+}
+
+// Nodes that are not yet a voter of any group.
+std::set<uint64_t> Learners(const admin::ClusterStatusResponse& status) {
+  std::set<uint64_t> learners;
+  std::set<uint64_t> voters;
+  for (const admin::ClusterGroup& group : status.groups()) {
+    for (const admin::ClusterMember& member : group.members()) {
+      (member.learner() ? learners : voters).insert(member.node_id());
+    }
+  }
+  for (const uint64_t node : voters) learners.erase(node);
+  return learners;
+}
+
+}  // namespace
+
+ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
+  ClusterCounts counts;
+  const std::set<uint64_t> learners = Learners(status);
+  for (const admin::ClusterNode& node : status.nodes()) {
+    if (learners.contains(node.node_id())) continue;
+    const bool heard = node.state() != admin::SILENT;
+    ++counts.nodes;
+    counts.heard += heard ? 1 : 0;
+    if (node.node_id() != status.node_id()) counts.others[node.node_id()] = heard;
+  }
+  std::optional<uint32_t> may_fail;
+  for (const admin::ClusterGroup& group : status.groups()) {
+    if (group.members().empty()) ++counts.groups_without_leader;
+    may_fail = std::min(may_fail.value_or(counts.nodes), MayFail(group));
+  }
+  counts.may_fail = may_fail.value_or(0);
+  return counts;
+}
+
+void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
+                      std::function<absl::Status(admin::ClusterStatusResponse*)> read) {
+  const auto looker = std::make_shared<Looker>(clock, std::move(read));
+  const auto add = [&](std::string_view name, std::string_view help, uint32_t ClusterCounts::*of) {
+    registry.AddGaugeFunction(name, help,
+                              [looker, of] { return static_cast<double>(looker->Counts().*of); });
+  };
+  add("holdfast_nodes", "Voting nodes in the cluster. Take the maximum over the nodes.",
+      &ClusterCounts::nodes);
+  add("holdfast_nodes_heard",
+      "Voting nodes that this node can reach, including itself. Take the maximum over the nodes.",
+      &ClusterCounts::heard);
+  add("holdfast_nodes_may_fail",
+      "Further node failures that the cluster tolerates without losing its quorum. Take the "
+      "maximum over the nodes.",
+      &ClusterCounts::may_fail);
+  add("holdfast_groups_without_leader",
+      "Raft groups for which this node knows no leader; their mail is not delivered. Take the "
+      "minimum over the nodes.",
+      &ClusterCounts::groups_without_leader);
+  registry.AddSeriesFunction(
+      "holdfast_peer_heard",
+      "For each other node, 1 while this node receives its heartbeats. Take the average over the "
+      "nodes: below 0.5, the cluster has lost that node.",
+      MetricKind::kGauge, [looker] {
+        std::vector<MetricSample> samples;
+        for (const auto& [node, heard] : looker->Counts().others) {
+          samples.push_back({{{"node", std::to_string(node)}}, heard ? 1.0 : 0.0});
+        }
+        return samples;
+      });
+}
+
+}  // namespace holdfast::node

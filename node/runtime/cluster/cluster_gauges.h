@@ -1,0 +1,39 @@
+// node/runtime/cluster/cluster_gauges.h
+// Cluster health metrics: reachable nodes, groups without a leader, and failure tolerance. Each
+// node reports its own view. A partitioned node sees the others as lost, so alerts follow the
+// majority of the reports (ops/monitoring/alerts.yml).
+// Threads:  thread-safe.
+// Lifetime: whatever `read` uses outlives the registry's last Render().
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+
+#include "base/clock.h"
+#include "base/status.h"
+#include "node/common/metrics.h"
+
+namespace holdfast::admin {
+class ClusterStatusResponse;
+}
+
+namespace holdfast::node {
+
+struct ClusterCounts {
+  // Voters including this node, and how many of them are reachable.
+  uint32_t nodes = 0;
+  uint32_t heard = 0;
+  // The other nodes, and whether each is reachable.
+  std::map<uint64_t, bool> others = {};
+  uint32_t groups_without_leader = 0;
+  // Further failures that all groups tolerate without losing their quorum.
+  uint32_t may_fail = 0;
+};
+
+ClusterCounts CountCluster(const admin::ClusterStatusResponse& status);
+
+void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
+                      std::function<absl::Status(admin::ClusterStatusResponse*)> read);
+
+}  // namespace holdfast::node

@@ -1,0 +1,147 @@
+// The part of GroupDuties that applies the suppression table to mail in streams, and that reports
+// failed recipients to it.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "node/config/stream_settings.h"
+#include "node/outbound/delivery/route_options.h"
+#include "node/outbound/suppression/recipient_failure.h"
+#include "node/outbound/suppression/send_check.h"
+#include "node/runtime/dispatch/group_duties.h"
+
+namespace holdfast::node {
+namespace {
+
+using PendingCause = command::PendingSuppression::Cause;
+
+// `alone`: the recipient was the only one of its transaction.
+std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& recorded,
+                                           const smtp::RecipientOutcome& said, bool alone) {
+  const bool bounced = recorded.result() == command::RESULT_BOUNCED;
+  if (!bounced && recorded.result() != command::RESULT_EXPIRED) return std::nullopt;
+  // A reply to MAIL is about the sender, and one to the content does not say which recipient.
+  const bool at_rcpt = said.phase == smtp::Phase::kRcpt;
+  if (!said.answer.from_remote || !(at_rcpt || (alone && said.phase == smtp::Phase::kFinalDot))) {
+    return std::nullopt;
+  }
+  const RecipientFailure failure = RecipientFailureOf(
+      {said.answer.code, said.answer.enhanced, recorded.text(),
+       at_rcpt ? smtp::ReplyStage::kBeforeContent : smtp::ReplyStage::kAfterContent});
+  if (failure == RecipientFailure::kMailboxFull) return command::PendingSuppression::MAILBOX_FULL;
+  if (failure == RecipientFailure::kNone || !bounced) return std::nullopt;
+  return command::PendingSuppression::UNKNOWN_RECIPIENT;
+}
+
+void AddPendingRows(const AttemptTask& task, const AttemptReport& report,
+                    command::AttemptOutcome* outcome) {
+  const MailOrigin& origin = task.stream->origin;
+  // The outcome begins with the attempt's recipients, in their order.
+  for (size_t i = 0; i < task.recipients.size(); ++i) {
+    const AttemptRecipient& recipient = task.recipients[i];
+    command::RecipientOutcome& recorded = *outcome->mutable_recipients(static_cast<int>(i));
+    const bool alone = task.recipients.size() == 1 ||
+                       (recipient.tokens != nullptr && recipient.tokens->own_transaction);
+    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i], alone);
+    if (recorded.result() == command::RESULT_DELIVERED &&
+        task.stream->counted.contains(recipient.index)) {
+      cause = command::PendingSuppression::DELIVERED;
+    }
+    if (!cause || (cause == command::PendingSuppression::MAILBOX_FULL && origin.mailing.empty())) {
+      continue;
+    }
+    command::PendingSuppression& pending = *recorded.mutable_suppression();
+    pending.set_cause(*cause);
+    pending.set_queue_id(task.queue_id);
+    pending.set_address_hash(AddressHash(recipient.recipient.mailbox));
+    pending.set_address(recipient.recipient.mailbox);
+    pending.set_user(origin.owner);
+    pending.set_stream(origin.stream);
+    pending.set_mailing(origin.mailing);
+    pending.set_stamped_us(outcome->ended_us());
+    pending.set_note(format("{} {}", recorded.code(), recorded.text()));
+  }
+}
+
+}  // namespace
+
+void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const queue::UnitKey& key,
+                                const std::string& failed_already, bool may_start) {
+  // It may have waited long, and has permits for the route of that time.
+  const auto policy = parts_.policy.Current();
+  const bool is_rerouted =
+      IsRerouted(*task->policy, *policy, task->destination, task->transaction.reverse_path);
+  task->policy = policy;
+  LeaveOutSuppressed(task.get());
+  const absl::Status checked =
+      may_start ? CheckSuppressionTable(key.queue_id, *task) : absl::OkStatus();
+  parts_.notes.Begin(key);
+  const bool is_paused = next_hop_entry_.IsPaused(task->destination, task->mailer);
+  if (!may_start || !MayStart(*task) || is_rerouted || task->recipients.empty() ||
+      (is_paused && failed_already.empty())) {
+    ReportNotSent(task);
+  } else if (!checked.ok()) {
+    DeferUnchecked(task, checked);
+  } else if (failed_already.empty()) {
+    Launch(task);
+  } else {
+    FailWithoutAttempt(task, failed_already);
+  }
+}
+
+void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task,
+                                        std::function<void(bool)> done) {
+  if (task->stream == nullptr || parts_.send_check == nullptr) return done(true);
+  const MailOrigin& origin = task->stream->origin;
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  parts_.send_check->Await(origin, FindStream(policy->settings(), origin.stream), std::move(done));
+}
+
+absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const {
+  if (task.stream == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
+  StreamAttempt& found = *task.stream;
+  const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
+  absl::Status status;
+  for (AttemptRecipient& one : task.recipients) {
+    absl::StatusOr<SendCheck::Verdict> verdict =
+        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox);
+    status.Update(verdict.status());
+    if (!verdict.ok()) continue;
+    if (!verdict->suppressed.empty()) found.suppressed[one.index] = std::move(verdict->suppressed);
+    if (verdict->counted) found.counted.insert(one.index);
+    one.tokens = std::move(verdict->tokens);
+  }
+  std::erase_if(task.recipients,
+                [&found](const auto& one) { return found.suppressed.contains(one.index); });
+  return status;
+}
+
+void GroupDuties::DeferUnchecked(const std::shared_ptr<AttemptTask>& task,
+                                 const absl::Status& why) {
+  AttemptReport report;
+  report.started = report.ended = parts_.clock.Now();
+  smtp::RecipientOutcome outcome;
+  outcome.outcome = smtp::OutcomeClass::kTemporary;
+  outcome.answer.enhanced = {4, 3, 5};
+  outcome.answer.lines = {std::string(Message(why))};
+  report.outcomes.assign(task->recipients.size(), outcome);
+  // Posted: the gate may still be in the middle of Enter().
+  parts_.apply.Post([this, task, report] { OnAttemptDone(task, report); });
+}
+
+void GroupDuties::AddSuppressions(const AttemptTask& task, const AttemptReport& report,
+                                  command::AttemptOutcome* outcome) {
+  if (task.stream == nullptr) return;
+  AddPendingRows(task, report, outcome);
+  for (const auto& [index, text] : task.stream->suppressed) {
+    const auto is_same = [index = index](const auto& one) { return one.recipient() == index; };
+    // The policy may have begun to suppress it during the attempt.
+    if (std::any_of(outcome->recipients().begin(), outcome->recipients().end(), is_same)) continue;
+    command::RecipientOutcome& one = *outcome->add_recipients();
+    one.set_recipient(index);
+    one.set_result(command::RESULT_SUPPRESSED);
+    one.set_text(text);
+  }
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,62 @@
+// node/runtime/dispatch/outbound_monitor.h
+// OutboundMonitor runs an OutboundCheck: it reports attempts to it, carries out its probes here and
+// on other nodes, and probes for the other nodes in turn. On a single node it does nothing.
+// Threads:  thread-safe.
+// Lifetime: what Parts refers to outlives it, and it outlives the callbacks of calls and probes.
+// Limits:   kProbesForPeersMax probes for other nodes at a time.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "node/inbound/health/outbound_check.h"
+#include "node/outbound/delivery/attempt.h"
+#include "node/outbound/delivery/route_probe.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/peers/peers.h"
+
+namespace holdfast::node {
+
+class OutboundMonitor {
+ public:
+  struct Parts {
+    Peers& peers;
+    const PolicyHolder& policy;
+    const Clock& clock;
+    // AttemptRunner::ProbeConnection(). Null: nothing is probed.
+    std::function<void(RouteProbeTask, std::function<void(bool)>)> probe;
+  };
+  static constexpr uint32_t kProbesForPeersMax = 48;
+
+  OutboundMonitor(NodeId self, Parts parts) : self_(self), parts_(std::move(parts)), check_(self) {}
+
+  // Returns OutboundCheck::ExpiryDelay(); zero unless the attempt reached no host and `expired`.
+  absl::Duration OnAttempt(const AttemptTask& task, const AttemptReport& report,
+                           const std::function<bool()>& expired);
+  void OnHandedOver(GroupId group);
+  OutboundState State() const;
+
+  // Call at every tick of the node.
+  void Tick();
+  // Serves another node's probe request.
+  void Answer(const peer_call::Probe& asked, PeerAnswer reply);
+
+ private:
+  bool IsOff() const { return parts_.probe == nullptr || parts_.peers.alone(); }
+  void Start(const ProbeOrder& order);
+  void Finish(const ProbeOrder& order, ProbeResult result);
+
+  const NodeId self_;
+  const Parts parts_;
+  std::atomic<uint32_t> probes_for_peers_{0};
+  mutable Mutex mutex_;
+  OutboundCheck check_ ABSL_GUARDED_BY(mutex_);
+  absl::Duration next_tick_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,66 @@
+// node/runtime/dispatch/source_entry.h
+// SourceEntry gives attempts with mail in a stream their source address, and translates their
+// reports for the SourceSelector. If no address may send, it bars the stream's route to that
+// receiver in the scheduler, so the mail waits without attempts and without writes.
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it, and it outlives the attempts.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/clock.h"
+#include "node/outbound/delivery/attempt.h"
+#include "node/outbound/limits/next_hops.h"
+#include "node/outbound/pools/source.h"
+#include "queue/schedule/attempt_permits.h"
+
+namespace holdfast::node {
+
+class Pools;
+
+class SourceEntry {
+ public:
+  struct Parts {
+    Pools& pools;
+    queue::AttemptPermits& permits;
+    const NextHops& next_hops;
+    const Clock& clock;
+  };
+  explicit SourceEntry(const Parts& parts) : parts_(parts) {}
+
+  // Decides `task.source` now if the next hop is known, and otherwise when the attempt has looked
+  // it up. False: the attempt must not begin.
+  bool Prepare(AttemptTask& task);
+  // Fills the source's `outcome`. Returns the report to record instead, if the mail is to be tried
+  // from another address.
+  std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report);
+
+ private:
+  // What the decision needs of a task, which the task's own callback must not keep alive.
+  struct Mail {
+    std::shared_ptr<const PolicySnapshot> policy;
+    std::string stream;
+    std::string destination;
+    std::string sender;
+    AttemptSlot slot;
+  };
+  struct SlotUse {
+    smtp::IpAddress ip;
+    uint32_t messages = 0;
+    absl::Duration since;  // Clock::SinceBoot().
+  };
+
+  // nullopt: no pool applies to this mail.
+  std::optional<SourceRequest> RequestFor(const Mail& mail, const NextHopSite& site);
+  // kResourceExhausted: no address may send now.
+  absl::Status Decide(const Mail& mail, const NextHopSite& site, Source* source);
+
+  const Parts parts_;
+  std::map<std::string, SlotUse> slots_;  // The address that each slot used last.
+};
+
+}  // namespace holdfast::node

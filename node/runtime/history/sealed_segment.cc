@@ -1,0 +1,142 @@
+#include "node/runtime/history/sealed_segment.h"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/env.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "node/runtime/history/event_run.h"
+#include "raft/storage/byte_codec.h"
+#include "raft/storage/rocksdb_status.h"
+
+namespace holdfast::node {
+namespace {
+
+using raft::FromRocksDb;
+using raft::FromSlice;
+using raft::ToSlice;
+
+constexpr std::string_view kStateKey = "s";
+constexpr int kGroupBytes = 1;
+
+std::string RunKey(GroupId group, uint64_t last) {
+  std::string key = "e";
+  raft::AppendBigEndian(group.value(), kGroupBytes, key);
+  raft::AppendBigEndian(last, 8, key);
+  return key;
+}
+
+std::string PageKey(const IndexEntry& last) { return "i" + BytesOf(last); }
+
+rocksdb::Options TableOptions(std::shared_ptr<rocksdb::Cache> cache) {
+  rocksdb::BlockBasedTableOptions table;
+  table.block_cache = std::move(cache);
+  table.block_size = 16 << 10;
+  table.format_version = 5;
+  // A search reads every segment. With a partitioned index it reads a few kilobytes of each,
+  // instead of the whole index.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.cache_index_and_filter_blocks = true;
+  rocksdb::Options options;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.compression = rocksdb::kZSTD;
+  options.compression_opts.level = 1;
+  return options;
+}
+
+}  // namespace
+
+SealedSegment::SealedSegment(std::string path, history::SegmentFacts facts, uint64_t bytes,
+                             std::shared_ptr<rocksdb::Cache> cache)
+    : path_(std::move(path)), facts_(std::move(facts)), bytes_(bytes), cache_(std::move(cache)) {}
+
+SealedSegment::~SealedSegment() = default;
+
+absl::Status SealedSegment::Write(const Journal& journal, const history::StoreState& state,
+                                  const std::string& path, const std::atomic<bool>& stop) {
+  const std::string part = path + ".part";
+  rocksdb::EnvOptions file;
+  file.bytes_per_sync = 1 << 20;  // One long sync at the end would delay the syncs of mail.
+  rocksdb::SstFileWriter writer(file, TableOptions(nullptr), nullptr,
+                                /*invalidate_page_cache=*/false);
+  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(writer.Open(part), "sealing history"));
+  const auto put = [&](const std::string& key, std::string_view value) {
+    if (stop) return absl::CancelledError("history is stopping");
+    return FromRocksDb(writer.Put(key, ToSlice(value)), "sealing history");
+  };
+  HOLDFAST_RETURN_IF_ERROR(journal.VisitRuns([&](GroupId group, const Segment::Run& run) {
+    return put(RunKey(group, run.last), run.events);
+  }));
+  HOLDFAST_RETURN_IF_ERROR(journal.VisitIndex([&](const std::vector<IndexEntry>& page) {
+    return put(PageKey(page.back()), PageOf(page));
+  }));
+  HOLDFAST_RETURN_IF_ERROR(put(std::string(kStateKey), state.SerializeAsString()));
+  // Synced, because the journal is deleted next.
+  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(writer.Finish(), "sealing history"));
+  return FromRocksDb(rocksdb::Env::Default()->RenameFile(part, path), "sealing history");
+}
+
+absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> SealedSegment::Seek(std::string_view key) const {
+  std::unique_ptr<rocksdb::Iterator> row;
+  {
+    MutexLock lock(mutex_);
+    if (reader_ == nullptr) {
+      auto reader = std::make_unique<rocksdb::SstFileReader>(TableOptions(cache_));
+      HOLDFAST_RETURN_IF_ERROR(FromRocksDb(reader->Open(path_), path_));
+      reader_ = std::move(reader);
+    }
+    row.reset(reader_->NewIterator({}));
+  }
+  row->Seek(ToSlice(key));
+  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(row->status(), path_));
+  return row;
+}
+
+absl::StatusOr<history::StoreState> SealedSegment::ReadState() const {
+  HOLDFAST_ASSIGN_OR_RETURN(const auto row, Seek(kStateKey));
+  history::StoreState state;
+  if (row->Valid() && state.ParseFromArray(row->value().data(), row->value().size())) return state;
+  return MakeStatus(absl::StatusCode::kDataLoss, "{} has no state record", path_);
+}
+
+absl::StatusOr<std::vector<IndexEntry>> SealedSegment::Find(IndexEntry from, size_t max) const {
+  std::vector<IndexEntry> found;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto row, Seek(PageKey(from)));
+  for (; row->Valid() && row->key().starts_with("i"); row->Next()) {
+    for (const IndexEntry& entry : EntriesOf(FromSlice(row->value()))) {
+      if (entry < from) continue;
+      if (!entry.SharesKeyWith(from) || found.size() >= max) return found;
+      found.push_back(entry);
+    }
+  }
+  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(row->status(), path_));
+  return found;
+}
+
+absl::StatusOr<std::optional<Segment::Run>> SealedSegment::ReadRun(GroupId group,
+                                                                   uint64_t index) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const auto row, Seek(RunKey(group, index)));
+  const std::string prefix = RunKey(group, 0).substr(0, 1 + kGroupBytes);
+  if (!row->Valid() || !row->key().starts_with(prefix)) return std::nullopt;
+  std::optional<Run> run(std::in_place);
+  run->events = row->value().ToString();
+  raft::ByteReader key(FromSlice(row->key()));
+  (void)key.Take(prefix.size());
+  run->last = key.BigEndian(8);
+  HOLDFAST_ASSIGN_OR_RETURN(run->first, FirstEntryOf(run->events));
+  return run;
+}
+
+history::GroupRange SealedSegment::RangeOf(GroupId group) const {
+  for (const history::GroupRange& range : facts_.groups()) {
+    if (range.group() == group.value()) return range;
+  }
+  return {};
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,208 @@
+#include "node/runtime/relay/relay.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/bulk/expansion/mailing_duties.h"
+#include "node/inbound/replay/find_replay.h"
+#include "node/replication/groups/group_service.h"
+#include "node/runtime/relay/node_options.h"
+
+namespace holdfast::node {
+namespace {
+
+RoutedGroups::Parts GroupParts(const NodeSettings& settings, const RelayEdges& edges) {
+  return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id};
+}
+
+TableStore::Parts TableParts(const NodeSettings& settings, const RelayState& state,
+                             const RelayEdges& edges, Groups& groups, Context* reads) {
+  const auto may_grow = [&state] {
+    if (state.health.disk().Room() >= kUndeclaredBytes) return absl::OkStatus();
+    return absl::ResourceExhaustedError(
+        "this node's disk is almost full; free some space and repeat the load");
+  };
+  return {.groups = groups,
+          .peers = edges.peers,
+          .level = state.level,
+          .clock = edges.clock,
+          .self = settings.node_id,
+          .seed = edges.boot_id,
+          .may_stamp = [&state] { return state.health.MayStamp(); },
+          .may_grow = may_grow,
+          .reads = reads};
+}
+
+ProposeRouterOptions RoutingOf(const NodeSettings& settings) {
+  ProposeRouterOptions options;
+  options.timeout = settings.timing.commit_timeout;
+  return options;
+}
+
+std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const RelayState& state,
+                                         const RelayEdges& edges, const RelayOptions& relay,
+                                         Groups& groups) {
+  // Index i belongs to queue group i + 1.
+  auto rows = std::make_shared<std::vector<std::unique_ptr<raft::StateReader>>>();
+  for (uint32_t group = 1; group <= relay.queue_groups; ++group) {
+    rows->push_back(groups.Rows(GroupId{group}));
+  }
+  auto find = [rows, &clock = edges.clock](GroupId group, std::string_view sha256) {
+    return FindReplay(*rows, group, sha256, clock.Now());
+  };
+  ReplayGuardOptions options;
+  options.questions.self = settings.node_id;
+  options.questions.queue_groups = relay.queue_groups;
+  // The other half is for the proposal that follows.
+  options.questions.timeout = settings.timing.commit_timeout / 2;
+  options.forwards = relay.mutation != NodeMutation::kNoForwarding;
+  auto guard = std::make_unique<ReplayGuard>(
+      ReplayGuard::Parts{groups, edges.peers, edges.apply, state.health, std::move(find),
+                         state.policy, edges.clock},
+      options);
+  if (relay.restarted) guard->SetRestarted();
+  return guard;
+}
+
+QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdges& edges,
+                                    const RelayOptions& relay) {
+  QueueGroups::Options options;
+  options.self = settings.node_id;
+  options.hostname = settings.hostname;
+  options.queue_groups = relay.queue_groups;
+  options.boot_id = edges.boot_id;
+  options.attempts = settings.attempts;
+  // Receiving content may take up to message_timeout, and clocks may differ.
+  options.submission_max =
+      std::max(settings.sessions.session_timeout, settings.sessions.message_timeout) +
+      kClockDifferenceMax;
+  options.lease = edges.peers.alone() ? absl::InfiniteDuration()
+                                      : settings.timing.election_min * 0.8 - settings.timing.tick;
+  options.mutation = relay.mutation;
+  options.watch_intents = relay.watch_intents;
+  return options;
+}
+
+}  // namespace
+
+Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
+             const RelayOptions& options)
+    : groups_(GroupParts(settings, edges), RoutingOf(settings)),
+      tables_(TableParts(settings, state, edges, groups_, options.table_reads), options.tables),
+      recipients_({tables_, state.policy, state.level, state.hosted_hooks}),
+      hosted_watch_(CacheHostedDomains(tables_, state.policy)),
+      replays_(MakeReplays(settings, state, edges, options, groups_)),
+      submit_({groups_, state.leaders, state.policy, edges.clock, state.metrics, state.health,
+               replays_.get(), settings.timing.commit_timeout, options.mutation, &state.level,
+               settings.storage.compress_bodies},
+              settings.node_id, settings.sessions.memory_bytes_max, edges.rng.Next()),
+      control_(std::make_unique<ControlMachine>(
+          edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
+          state.admission, state.level, tables_,
+          [this](std::vector<NodeRow> nodes, uint64_t version) {
+            cluster_->SetNodes(std::move(nodes), version);
+          })),
+      queues_(
+          {edges.host, groups_, edges.peers, edges.store, edges.apply, state.policy, state.records,
+           state.level, state.leaders, edges.clock, state.metrics, edges.notes, edges.own_hosts,
+           [this] { return submit_.NextQueueId(); }, edges.applied, &tables_, &state.outages},
+          QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
+      copies_(std::make_unique<CopySweeper>(CopySweeper::Parts{
+          groups_, edges.apply, state.health, state.level, edges.clock, options.queue_groups})),
+      mailings_(std::make_unique<MailingDuties>(MailingDuties::Parts{
+          groups_, edges.host, edges.store, edges.apply, state.health, state.level, state.policy,
+          edges.clock, [this] { return submit_.NextQueueId(); }, settings.hostname,
+          options.queue_groups})),
+      cluster_(std::make_unique<ClusterDuties>(
+          ClusterDuties::Parts{edges.host, groups_, edges.peers, state.leaders, state.health,
+                               edges.load, state.metrics, state.policy, state.level, queues_,
+                               edges.clock, edges.guard},
+          ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
+                                 settings.policy_file, SheddingOptionsOf(settings),
+                                 options.first_level, options.on_begun, [this, &state] {
+                                   return state.policy.Current()->hosted_domains()->empty() ||
+                                          tables_.CheckCurrent().ok();
+                                 }})) {}
+
+Relay::~Relay() = default;
+
+raft::StateMachine& Relay::Machine(GroupId group) {
+  if (group == kControlGroup) return *control_;
+  return queues_.Machine(group);
+}
+
+absl::Status Relay::Load() {
+  HOLDFAST_RETURN_IF_ERROR(control_->Load());
+  return queues_.Load();
+}
+
+void Relay::Serve(PeerGate& gate) {
+  ServeGroups(groups_, gate);
+  queues_.Serve(gate);
+  gate.Serve(peer_call::Request::kDidYouSee,
+             [this](NodeId, peer_call::Request request, auto reply) {
+               replays_->Answer(std::move(*request.mutable_did_you_see()),
+                                [reply = std::move(reply)](peer_call::DidYouSee said) {
+                                  peer_call::Answer answer;
+                                  *answer.mutable_did_you_see() = std::move(said);
+                                  reply(std::move(answer));
+                                });
+             });
+  gate.Serve(peer_call::Request::kForward, [this](NodeId, peer_call::Request request, auto reply) {
+    replays_->Forward(std::move(*request.mutable_forward()), std::move(reply));
+  });
+  gate.Serve(peer_call::Request::kHandOver,
+             [this](NodeId peer, peer_call::Request request, auto reply) {
+               const peer_call::HandOver& asked = request.hand_over();
+               const absl::Status begun =
+                   cluster_->HandOverOnRequest(GroupId{asked.group()}, NodeId{asked.to_node_id()},
+                                               format("node {} asked for it", peer.value()));
+               if (!begun.ok()) return reply(begun);
+               peer_call::Answer answer;
+               answer.mutable_hand_over();
+               reply(std::move(answer));
+             });
+  gate.Listen(*replays_);
+}
+
+void Relay::Tick() {
+  groups_.Tick();
+  tables_.Tick();
+  replays_->Tick();
+  cluster_->Tick();
+  queues_.Tick();
+  copies_->Tick();
+  mailings_->Tick();
+}
+
+peer_call::Beat Relay::MakeBeat() const {
+  peer_call::Beat beat = cluster_->MakeBeat();
+  replays_->AddToBeat(beat);
+  queues_.AddToBeat(&beat);
+  return beat;
+}
+
+void Relay::Stop() {
+  replays_->Stop();
+  tables_.Stop();
+  groups_.Stop();
+}
+
+void Relay::End() { groups_.End(); }
+
+void Relay::Close() {
+  groups_.End();
+  cluster_.reset();
+  mailings_.reset();
+  copies_.reset();
+  queues_.Close();
+  groups_.Forget();
+  replays_.reset();
+  control_.reset();
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,321 @@
+#include "node/security/auth/logins.h"
+
+#include <absl/strings/escaping.h>
+#include <gsasl.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/check.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "node/config/trust_settings.h"
+#include "node/replication/records/record_store.h"
+#include "node/security/auth/password.h"
+#include "node/security/auth/user_keys.h"
+#include "node/security/auth/users.h"
+#include "proto/record.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kSaltBytes = 16;
+constexpr size_t kUnknownUserHashBytes = 20;
+
+std::string TextOf(const char* text) { return text == nullptr ? std::string() : text; }
+
+// The value of "p=..." and the like in a SCRAM message.
+std::string_view Attribute(std::string_view message, std::string_view name) {
+  const size_t at = message.rfind(name);
+  return at == std::string_view::npos ? "" : message.substr(at + name.size());
+}
+
+// Whether the first message of SCRAM asks for a type of channel binding that we do not have.
+bool AsksForOtherBinding(std::string_view first, const smtp::ChannelBindings& bindings) {
+  if (first.starts_with("p=tls-exporter,")) return bindings.tls_exporter.empty();
+  if (first.starts_with("p=tls-unique,")) return bindings.tls_unique.empty();
+  return first.starts_with("p=");
+}
+
+}  // namespace
+
+// One SASL exchange. libgsasl runs the mechanism and calls On() for the properties that it needs.
+class Logins::Exchange final : public smtp::LoginExchange {
+ public:
+  Exchange(Logins& logins, std::string_view mechanism, const smtp::ClientFacts& client,
+           const smtp::ChannelBindings& bindings)
+      : logins_(logins),
+        mechanism_(mechanism),
+        bindings_(bindings),
+        records_(logins.records_.Current()) {
+    const int begun = gsasl_server_start(logins.sasl_, mechanism_.c_str(), &session_);
+    HOLDFAST_CHECK(begun == GSASL_OK) << mechanism_ << ": " << gsasl_strerror(begun);
+    gsasl_session_hook_set(session_, this);
+    try_.client = client.address;
+    try_.unnamed = client.unnamed;
+  }
+  ~Exchange() override { gsasl_finish(session_); }
+
+  smtp::LoginStep Next(std::optional<std::string_view> response) override;
+  int On(Gsasl_property wanted);
+
+ private:
+  // Looks up the user. False: the client is throttled for this user.
+  bool Learn(const std::string& user);
+  bool CheckPassword();
+  int Step(const std::string& input, std::string* output);
+  // SCRAM: the keys that the client's proof was made with; the newest ones if none fit.
+  const record::PasswordKeys& ProvenKeys() const;
+  smtp::LoginStep Finish(bool proven);
+  smtp::LoginStep Fail(std::string_view why);
+  smtp::LoginStep DeclineBinding() const;
+  smtp::LoginStep Refuse(std::string_view why, const smtp::Reply& reply) const;
+
+  Logins& logins_;
+  const std::string mechanism_;
+  const smtp::ChannelBindings bindings_;
+  const std::shared_ptr<const RecordSnapshot> records_;
+  Gsasl_session* session_ = nullptr;
+  std::vector<std::string> messages_;  // From both sides, in order; no empty ones.
+  bool accepted_ = false;              // The server's signature is still to be sent.
+
+  // Set once the client has sent the user name.
+  AuthThrottle::Try try_;
+  absl::Duration wait_;
+  std::string name_;  // Empty: no such user.
+  std::optional<record::User> user_;
+  record::UserKeys keys_;
+  absl::Status unreadable_;
+};
+
+smtp::LoginStep Logins::Exchange::Next(std::optional<std::string_view> response) {
+  if (accepted_) return Finish(true);
+  const std::string input(response.value_or(""));
+  // libgsasl would ask for it again and again.
+  if (response && input.empty() && mechanism_ == "PLAIN") return Fail("an empty login");
+  if (mechanism_.ends_with("-PLUS") && messages_.empty() && AsksForOtherBinding(input, bindings_)) {
+    return DeclineBinding();
+  }
+  std::string challenge;
+  // Some clients send the user name as the initial response, but libgsasl prompts first.
+  if (mechanism_ == "LOGIN" && messages_.empty() && !input.empty()) Step("", &challenge);
+  if (!input.empty()) messages_.push_back(input);
+  const int code = Step(input, &challenge);
+  const bool may_go_on = code == GSASL_OK || code == GSASL_NEEDS_MORE;
+  if (!may_go_on || wait_ > absl::ZeroDuration()) return Finish(false);
+  // A 235 reply cannot carry additional data (RFC 4954 section 4), so it is sent as a challenge.
+  accepted_ = code == GSASL_OK;
+  if (accepted_ && challenge.empty()) return Finish(true);
+  // Some devices expect these exact prompts.
+  if (mechanism_ == "LOGIN") {
+    challenge = challenge.starts_with("User") ? "Username:" : "Password:";
+  }
+  if (!challenge.empty()) messages_.push_back(challenge);
+  smtp::LoginStep step;
+  step.challenge = std::move(challenge);
+  return step;
+}
+
+int Logins::Exchange::Step(const std::string& input, std::string* output) {
+  char* bytes = nullptr;
+  size_t count = 0;
+  const int code = gsasl_step(session_, input.data(), input.size(), &bytes, &count);
+  *output = bytes == nullptr ? "" : std::string_view(bytes, count);
+  gsasl_free(bytes);
+  return code;
+}
+
+int Logins::Exchange::On(Gsasl_property wanted) {
+  const auto set = [this](Gsasl_property property, const std::string& value) {
+    return gsasl_property_set(session_, property, value.c_str());
+  };
+  switch (wanted) {
+    case GSASL_VALIDATE_SIMPLE:
+      return CheckPassword() ? GSASL_OK : GSASL_AUTHENTICATION_ERROR;
+    case GSASL_SCRAM_ITER:
+    case GSASL_SCRAM_SALT:
+      if (!Learn(TextOf(gsasl_property_fast(session_, GSASL_AUTHID)))) {
+        return GSASL_AUTHENTICATION_ERROR;
+      }
+      set(GSASL_SCRAM_ITER, std::to_string(keys_.iterations()));
+      return set(GSASL_SCRAM_SALT, Base64(keys_.salt()));
+    case GSASL_SCRAM_STOREDKEY:
+    case GSASL_SCRAM_SERVERKEY: {
+      const record::PasswordKeys& proven = ProvenKeys();
+      set(GSASL_SCRAM_STOREDKEY, Base64(proven.stored_key()));
+      return set(GSASL_SCRAM_SERVERKEY, Base64(proven.server_key()));
+    }
+    case GSASL_CB_TLS_EXPORTER:
+      if (bindings_.tls_exporter.empty()) return GSASL_NO_CALLBACK;
+      return set(wanted, Base64(bindings_.tls_exporter));
+    case GSASL_CB_TLS_UNIQUE:
+      if (bindings_.tls_unique.empty()) return GSASL_NO_CALLBACK;
+      return set(wanted, Base64(bindings_.tls_unique));
+    default:
+      return GSASL_NO_CALLBACK;
+  }
+}
+
+// An unknown user takes the same code path, with random keys that no password matches.
+bool Logins::Exchange::Learn(const std::string& user) {
+  const std::string name = UserName(user);
+  user_ = FindUser(*records_, name);
+  if (user_) {
+    name_ = name;
+    try_.user = name;
+    const RecordRow& row = *records_->Find(kUserKind, name);
+    try_.version = row.version;
+    const absl::StatusOr<std::string> secret = RecordStore::Secret(row, logins_.keys_);
+    unreadable_ = secret.status();
+    if (secret.ok() && keys_.ParseFromString(*secret)) {
+      DropEndedPasswords(logins_.clock_.Now(), &keys_);
+    }
+  }
+  if (keys_.salt().empty()) {
+    const RecordRow* const row = records_->Find(kSaltsKind, kSaltsName);
+    const absl::StatusOr<std::string> salts =
+        row == nullptr ? logins_.own_salts_ : RecordStore::Secret(*row, logins_.keys_);
+    keys_.set_salt(HmacSha256(salts.ok() ? *salts : logins_.own_salts_, name.empty() ? user : name)
+                       .substr(0, kSaltBytes));
+    keys_.set_iterations(kScramIterations);
+  }
+  if (name_.empty()) {
+    try_.user = kNobodysMark + absl::BytesToHexString(ToAbsl(HmacSha256(keys_.salt(), "guard")))
+                                   .substr(0, kUnknownUserHashBytes);
+  }
+  if (keys_.passwords().empty()) {
+    record::PasswordKeys& decoy = *keys_.add_passwords();
+    decoy.set_stored_key(RandomBytes(32));
+    decoy.set_server_key(RandomBytes(32));
+  }
+  wait_ = logins_.throttle_.WaitOf(try_, logins_.clock_.Now());
+  return wait_ == absl::ZeroDuration();
+}
+
+bool Logins::Exchange::CheckPassword() {
+  const std::string user = TextOf(gsasl_property_fast(session_, GSASL_AUTHID));
+  if (!Learn(user)) return false;
+  const absl::StatusOr<std::string> password =
+      PreparedPassword(TextOf(gsasl_property_fast(session_, GSASL_PASSWORD)));
+  const ScramKeys keys = KeysOf(password.value_or("-"), keys_.salt(), keys_.iterations());
+  bool fits = false;
+  for (const record::PasswordKeys& one : keys_.passwords()) {
+    fits |= SameBytes(one.stored_key(), keys.stored_key);
+  }
+  return fits && password.ok();
+}
+
+const record::PasswordKeys& Logins::Exchange::ProvenKeys() const {
+  if (keys_.passwords_size() > 1 && messages_.size() == 3) {
+    // RFC 5802 section 3: client-first-message-bare, server-first-message, the final one without
+    // its proof.
+    std::string_view first = messages_[0];
+    for (int i = 0; i < 2; ++i) first.remove_prefix(std::min(first.find(',') + 1, first.size()));
+    const std::string_view last = messages_[2];
+    const std::string said =
+        format("{},{},{}", first, messages_[1], last.substr(0, last.rfind(",p=")));
+    std::string proof;
+    absl::Base64Unescape(ToAbsl(Attribute(last, ",p=")), &proof);
+    for (const record::PasswordKeys& one : keys_.passwords()) {
+      if (ProofFits(proof, said, one.stored_key())) return one;
+    }
+  }
+  return keys_.passwords(0);
+}
+
+smtp::LoginStep Logins::Exchange::Finish(bool proven) {
+  if (wait_ > absl::ZeroDuration()) {
+    const int64_t minutes = absl::ToInt64Minutes(wait_ + absl::Seconds(59));
+    return Refuse("too many failures", {454,
+                                        {4, 7, 0},
+                                        format("Too many failed logins from your address; try "
+                                               "again in {} minute{}",
+                                               minutes, minutes == 1 ? "" : "s")});
+  }
+  if (!name_.empty() && !unreadable_.ok()) {
+    return Refuse(
+        Message(unreadable_),
+        {454, {4, 7, 0}, "Temporary authentication failure: this node cannot verify passwords"});
+  }
+  if (!proven || !user_) return Fail("wrong user or password");
+  const std::string acts_for = TextOf(gsasl_property_fast(session_, GSASL_AUTHZID));
+  if (!acts_for.empty() && UserName(acts_for) != name_)
+    return Fail("authorization identity differs from the user");
+  const bool is_allowed_network =
+      user_->networks().empty() ||
+      std::any_of(user_->networks().begin(), user_->networks().end(), [&](const std::string& text) {
+        const std::optional<Network> network = Network::Parse(text);
+        return network && Covers(*network, try_.client);
+      });
+  // Only the log gives the reason: a thief must not learn that the password is correct.
+  if (!is_allowed_network) return Fail("not from this network");
+  if (user_->stopped()) {
+    return Refuse("the user is stopped",
+                  {454, {4, 7, 0}, format("{} is stopped; contact your postmaster", name_)});
+  }
+  ++logins_.accepted_;
+  logins_.throttle_.OnSuccess(try_, logins_.clock_.Now());
+  smtp::LoginStep step;
+  step.user = name_;
+  return step;
+}
+
+smtp::LoginStep Logins::Exchange::Fail(std::string_view why) {
+  logins_.throttle_.OnFailure(try_, logins_.clock_.Now());
+  return Refuse(why, {535, {5, 7, 8}, "Authentication failed: user or password is wrong"});
+}
+
+// SMTP cannot advertise binding types, so clients try theirs and then fall back to another
+// mechanism. No password was checked: this is not a failed login (RFC 5802 section 7).
+smtp::LoginStep Logins::Exchange::DeclineBinding() const {
+  Log(LogLevel::kInfo, "login_binding_unsupported",
+      {{try_.unnamed ? "proxy" : "client", try_.client.ToString()}, {"mechanism", mechanism_}});
+  smtp::LoginStep step;
+  step.refusal = smtp::Reply(
+      504, {5, 5, 4}, "Unsupported channel binding type; use tls-exporter or another mechanism");
+  return step;
+}
+
+// Unknown user names are not logged, because they may be mistyped passwords. A load balancer is
+// logged as `proxy`, so that fail2ban does not ban it.
+smtp::LoginStep Logins::Exchange::Refuse(std::string_view why, const smtp::Reply& reply) const {
+  ++logins_.refused_;
+  Log(LogLevel::kWarn, "login_failed",
+      {{try_.unnamed ? "proxy" : "client", try_.client.ToString()},
+       {"user", name_},
+       {"mechanism", mechanism_},
+       {"reason", why}});
+  smtp::LoginStep step;
+  step.refusal = reply;
+  return step;
+}
+
+Logins::Logins(const RecordHolder& records, SecretKeys& keys, const Clock& clock)
+    : records_(records), keys_(keys), clock_(clock), own_salts_(RandomBytes(32)) {
+  HOLDFAST_CHECK(gsasl_init(&sasl_) == GSASL_OK) << "libgsasl doesn't start";
+  gsasl_callback_set(sasl_, [](Gsasl*, Gsasl_session* session, Gsasl_property wanted) {
+    auto* const exchange = static_cast<Exchange*>(gsasl_session_hook_get(session));
+    return exchange == nullptr ? static_cast<int>(GSASL_NO_CALLBACK) : exchange->On(wanted);
+  });
+}
+
+Logins::~Logins() { gsasl_done(sasl_); }
+
+std::vector<std::string> Logins::Mechanisms(bool bound) const {
+  if (records_.Current()->All(kUserKind).empty()) return {};
+  std::vector<std::string> mechanisms;
+  for (const std::string_view name : kAuthMechanisms) {
+    if (bound || !name.ends_with("-PLUS")) mechanisms.emplace_back(name);
+  }
+  return mechanisms;
+}
+
+std::unique_ptr<smtp::LoginExchange> Logins::Begin(std::string_view mechanism,
+                                                   const smtp::ClientFacts& client,
+                                                   const smtp::ChannelBindings& bindings) {
+  return std::make_unique<Exchange>(*this, mechanism, client, bindings);
+}
+
+}  // namespace holdfast::node

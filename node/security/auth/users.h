@@ -1,0 +1,63 @@
+// node/security/auth/users.h
+// The cluster's users (proto/record.proto) and their permissions. An authenticated client has the
+// permissions of its user; any other has those of its entry in the policy's `clients`, by address.
+// Threads: pure functions and values.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/config/settings.h"
+#include "node/replication/control/records.h"
+#include "proto/record.pb.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/reply.h"
+#include "smtp/server/envelope.h"
+
+namespace holdfast::node {
+
+inline constexpr std::string_view kUserKind = "user";
+
+// The canonical form of a user name: lower case and trimmed. Empty: the name is not valid (1 to 128
+// characters of a-z 0-9 - _ . + @).
+std::string UserName(std::string_view text);
+std::optional<record::User> FindUser(const RecordSnapshot& records, std::string_view name);
+
+// Whether `network` contains `address`.
+bool Covers(const Network& network, const smtp::IpAddress& address);
+
+// The user or policy client that is sending, with its restrictions.
+struct SenderIdentity {
+  std::string name;
+  std::string key;  // "user/billing", "client/shop": the key of its rate limits.
+  SendLimits limits;
+  std::set<std::string> senders;  // Results of SenderKey(); empty: any sender.
+  // Set if all mail is refused, whatever the sender address.
+  std::optional<smtp::Reply> refusal;
+  // From the policy: `senders` also cover their address extensions.
+  std::string recipient_delimiter = {};
+
+  // Absent: accepted. The null sender is always allowed, because bounces and read receipts use it.
+  // Their From field is still checked.
+  std::optional<smtp::Reply> CheckReversePath(const smtp::Path& path) const;
+  // Checks all addresses in the From fields of a header section.
+  std::optional<smtp::Reply> CheckHeader(std::string_view fields) const;
+
+ private:
+  bool MaySendAs(std::string_view address) const;
+  smtp::Reply MayNot(std::string_view address) const;
+};
+
+// nullopt: no identity, so only the relay rules apply. Among the policy's clients and trusted
+// networks that contain the address, the smallest network applies; on a tie, the client's.
+std::optional<SenderIdentity> IdentityOf(const smtp::ClientFacts& client,
+                                         const PolicySettings& policy,
+                                         const RecordSnapshot& records);
+SenderIdentity IdentityOf(const ClientSettings& client);
+SenderIdentity IdentityOf(const std::string& name, const record::User& user);
+SendLimits LimitsOf(const record::User& user);
+
+}  // namespace holdfast::node

@@ -1,0 +1,586 @@
+#include "node/security/domains/domain_check.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "base/characters.h"
+#include "base/text.h"
+#include "node/config/network_address.h"
+#include "node/security/domains/spf_advice.h"
+#include "smtp/dns/dmarc_record.h"
+#include "smtp/dns/mta_sts_policy.h"
+#include "smtp/dns/public_suffix.h"
+#include "smtp/dns/spf_check.h"
+#include "smtp/dns/spf_record.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+using record::DkimKey;
+using smtp::DnsStatus;
+using smtp::SpfResult;
+
+// RFC 6698 and 7672 3.1: other certificate usages do not apply to SMTP.
+constexpr uint8_t kIssuer = 2;
+constexpr uint8_t kOwn = 3;
+constexpr uint8_t kWhole = 0;  // Selects the full certificate, not only its key.
+constexpr uint8_t kSha256 = 1;
+// RFC 8301 3.2.
+constexpr uint32_t kDkimBitsAdvised = 2048;
+
+bool Failed(DnsStatus status) {
+  return status == DnsStatus::kFailed || status == DnsStatus::kBogus;
+}
+
+std::string AddressList(const std::vector<smtp::IpAddress>& addresses) {
+  return absl::StrJoin(addresses, ", ", [](std::string* text, const smtp::IpAddress& one) {
+    text->append(one.ToString());
+  });
+}
+
+bool IsReachable(const smtp::IpAddress& address) {
+  const auto bytes = ParseIpAddress(address.ToString());
+  return bytes && !IsPrivate(*bytes) && !IsLoopback(*bytes);
+}
+
+// An outbound address and the EHLO names used from it.
+struct Outgoing {
+  smtp::IpAddress address;
+  std::vector<std::string> names;
+};
+
+std::vector<Outgoing> OutgoingOf(const ClusterIdentity& identity) {
+  std::vector<Outgoing> all;
+  std::vector<std::string> names;
+  for (const RelayNode& node : identity.nodes) names.push_back(node.name);
+  for (const smtp::IpAddress& address : identity.public_addresses) all.push_back({address, names});
+  if (!all.empty()) return all;
+  for (const RelayNode& node : identity.nodes) {
+    for (const smtp::IpAddress& address : node.addresses) {
+      if (IsReachable(address)) all.push_back({address, {node.name}});
+    }
+  }
+  return all;
+}
+
+std::vector<smtp::IpAddress> AddressesOf(const std::vector<Outgoing>& all) {
+  std::vector<smtp::IpAddress> addresses;
+  for (const Outgoing& one : all) addresses.push_back(one.address);
+  return addresses;
+}
+
+// Why some outbound addresses are unknown. Empty if all are known.
+std::string WhatIsHidden(const ClusterIdentity& identity) {
+  if (!identity.public_addresses.empty()) return "";
+  constexpr std::string_view kAdvice =
+      "set the public addresses in the policy: outbound { public_addresses: \"...\" }";
+  for (const RelayNode& node : identity.nodes) {
+    if (node.addresses.empty()) {
+      return format("the outbound address of node {} is unknown: {}", node.id, kAdvice);
+    }
+    for (const smtp::IpAddress& address : node.addresses) {
+      if (IsReachable(address)) continue;
+      return format("node {} connects from {}, which is not a public address: {}", node.id,
+                    address.ToString(), kAdvice);
+    }
+  }
+  return "";
+}
+
+// ---- SPF
+
+std::string CoveredText(const ClusterIdentity& identity, const SpfOfAll& spf, size_t addresses) {
+  const std::string whose =
+      !identity.public_addresses.empty() || identity.nodes.size() == 1
+          ? format("{} outgoing address{}", addresses == 1 ? "the" : format("all {}", addresses),
+                   addresses == 1 ? "" : "es")
+          : format("the outgoing addresses of all {} nodes", identity.nodes.size());
+  return format("covers {}, {} of {} lookups used", whose, spf.lookups, smtp::kSpfLookupsMax);
+}
+
+Finding Spf(const DomainFacts& facts, const ClusterIdentity& identity, smtp::DnsNotes& dns) {
+  if (!facts.smarthost.empty()) return CheckSpfOfAnySender(facts.domain, facts.smarthost, dns);
+  const std::vector<smtp::IpAddress> addresses = AddressesOf(OutgoingOf(identity));
+  const std::string hidden = WhatIsHidden(identity);
+  if (addresses.empty()) return {Verdict::kUnknown, "SPF", hidden, {}};
+  const std::string helo = identity.nodes.empty() ? "" : identity.nodes.front().name;
+  const SpfOfAll spf = CheckSpfOf(facts.domain, helo, addresses, dns);
+  Finding finding{Verdict::kFail, "SPF", "", {}};
+  switch (spf.result) {
+    case SpfResult::kPass:
+      return {hidden.empty() ? Verdict::kOk : Verdict::kUnknown,
+              "SPF",
+              hidden.empty() ? CoveredText(identity, spf, addresses.size()) : hidden,
+              {}};
+    case SpfResult::kTempError:
+      return {Verdict::kUnknown, "SPF", spf.why, {}};
+    case SpfResult::kNone:
+      finding.text = "no record that authorizes " + AddressList(spf.not_named);
+      break;
+    case SpfResult::kPermError:
+      finding.text = "invalid record: " + spf.why;
+      break;
+    default:
+      finding.text = format("does not authorize {} ({}: {})", AddressList(spf.not_named),
+                            smtp::ToString(spf.result), spf.why);
+  }
+  // The suggestion keeps existing terms and ends in ~all, since other senders may exist.
+  const SpfAdvice advice = AdviseSpfRecord(facts.domain, spf.not_named, "~all", dns);
+  finding.text += advice.remark;
+  finding.publish = {advice.record};
+  return finding;
+}
+
+// Only a warning, because the domain may send no mail in the streams that use the pools. The
+// suggested record covers the nodes too, so it replaces that of `of_nodes`.
+std::optional<Finding> SpfOfPools(const DomainFacts& facts, const ClusterIdentity& identity,
+                                  Finding* of_nodes, smtp::DnsNotes& dns) {
+  std::vector<smtp::IpAddress> addresses;
+  for (const PooledAddress& one : identity.pooled) {
+    if (IsReachable(one.address)) addresses.push_back(one.address);
+  }
+  if (addresses.empty() || !facts.smarthost.empty()) return std::nullopt;
+  const std::string& helo = identity.pooled.front().ehlo_name;
+  const SpfOfAll spf = CheckSpfOf(facts.domain, helo, addresses, dns);
+  if (spf.result == SpfResult::kPass) {
+    return Finding{Verdict::kOk, "SPF", "covers the addresses of all pools", {}};
+  }
+  if (spf.result == SpfResult::kTempError) return Finding{Verdict::kUnknown, "SPF", spf.why, {}};
+  for (const smtp::IpAddress& own : AddressesOf(OutgoingOf(identity))) {
+    if (std::count(addresses.begin(), addresses.end(), own) == 0) addresses.push_back(own);
+  }
+  const SpfAdvice advice = AdviseSpfRecord(
+      facts.domain, CheckSpfOf(facts.domain, helo, addresses, dns).not_named, "~all", dns);
+  of_nodes->publish.clear();
+  return Finding{Verdict::kWarn,
+                 "SPF",
+                 format("does not authorize the pool addresses {}: the domain's mail fails SPF in "
+                        "the streams that use them{}",
+                        AddressList(spf.not_named), advice.remark),
+                 {advice.record}};
+}
+
+// ---- DKIM
+
+const DomainKey* KeyIn(const std::vector<DomainKey>& keys, DkimKey::State state) {
+  const auto found = std::find_if(keys.begin(), keys.end(), [state](const DomainKey& one) {
+    return one.key.state() == state && one.key.algorithm() == DkimKey::RSA;
+  });
+  return found == keys.end() ? nullptr : &*found;
+}
+
+// RFC 6376 3.6.1: with the flag t=y, verifiers treat signed mail like unsigned mail.
+bool IsDkimTestRecord(std::string record) {
+  std::erase_if(record, IsBlankOrLineEnd);
+  for (const absl::string_view tag : absl::StrSplit(record, ';')) {
+    if (!FromAbsl(tag).starts_with("t=")) continue;
+    const std::vector<std::string> flags = absl::StrSplit(tag.substr(2), ':');
+    return std::find(flags.begin(), flags.end(), "y") != flags.end();
+  }
+  return false;
+}
+
+Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
+  const DomainKey* const signing = KeyIn(facts.keys, DkimKey::SIGNING);
+  const DomainKey* const waiting = KeyIn(facts.keys, DkimKey::WAITING);
+  const DomainKey* const key = signing != nullptr ? signing : waiting;
+  if (key == nullptr) {
+    if (!facts.smarthost.empty()) {
+      return {Verdict::kUnknown,
+              "DKIM",
+              format("no key in this cluster: {} must sign", facts.smarthost),
+              {}};
+    }
+    return {
+        Verdict::kFail,
+        "DKIM",
+        format("its mail is not signed: create a key with `holdfast dkim add {}`", facts.domain),
+        {}};
+  }
+  const std::string of = facts.signer == facts.domain ? "" : " of " + facts.signer;
+  Finding finding{Verdict::kOk, "DKIM", "", {}};
+  if (key->key.shown_us() == 0) {
+    finding.verdict = Verdict::kFail;
+    finding.text = format("{}{}: {}", key->selector, of, DescribeKey(*key, facts.keys, now));
+    finding.publish = RecordsToPublish({facts.signer, key->selector}, key->key);
+    for (DnsRecord& record : finding.publish) record.replaces = !key->key.found().empty();
+    return finding;
+  }
+  finding.text = format("{}{}, {} bits", key->selector, of, key->key.bits());
+  if (key->key.bits() < kDkimBitsAdvised) {
+    finding.verdict = Verdict::kWarn;
+    finding.text += format("; {} are recommended: run `holdfast dkim rotate {}`", kDkimBitsAdvised,
+                           facts.signer);
+  }
+  const smtp::TextAnswer* const texts =
+      dns.Txt(format("{}._domainkey.{}", key->selector, facts.signer));
+  if (texts != nullptr &&
+      std::any_of(texts->records.begin(), texts->records.end(), IsDkimTestRecord)) {
+    finding.verdict = Verdict::kWarn;
+    finding.text += "; remove t=y from its record, or receivers may treat the mail as unsigned";
+  }
+  return finding;
+}
+
+// ---- DMARC
+
+struct Dmarc {
+  std::string at;                    // The domain that has the record.
+  std::vector<std::string> records;  // Includes those that only RepairedDmarc() makes valid.
+  bool known = true;
+};
+
+// The record with its beginning as receivers expect it. Empty: it is not meant as a DMARC record.
+std::string RepairedDmarc(std::string_view text) {
+  constexpr std::string_view kVersion = "v=DMARC1";
+  text = WithoutPastedQuotes(text);
+  if (smtp::IsDmarcRecord(text)) return std::string(text);
+  if (!smtp::EqualsIgnoreCase(text.substr(0, kVersion.size()), kVersion)) return "";
+  text.remove_prefix(std::min(text.find_first_not_of("; \t", kVersion.size()), text.size()));
+  return format("{}; {}", kVersion, text);
+}
+
+Dmarc FindDmarc(const std::string& domain, smtp::DnsNotes& dns) {
+  Dmarc found;
+  for (const std::string& at : {domain, smtp::OrganisationalDomain(domain)}) {
+    const smtp::TextAnswer* const texts = dns.Txt("_dmarc." + at);
+    if (texts == nullptr || Failed(texts->status)) {
+      found.known = false;
+      return found;
+    }
+    found.at = at;
+    std::copy_if(texts->records.begin(), texts->records.end(), std::back_inserter(found.records),
+                 [](const std::string& text) { return !RepairedDmarc(text).empty(); });
+    if (!found.records.empty()) break;
+  }
+  return found;
+}
+
+std::string WhatPolicyMeans(const std::string& policy) {
+  if (policy == "none") return "receivers only report spoofed mail";
+  if (policy == "quarantine") return "receivers treat spoofed mail as spam";
+  return "receivers reject spoofed mail";
+}
+
+std::string FirstDmarcRecord(const std::string& domain) {
+  return format("v=DMARC1; p=none; rua=mailto:postmaster@{}", domain);
+}
+
+Finding UnusableDmarc(const Dmarc& found) {
+  std::string why = format("there are {} DMARC records", found.records.size());
+  std::string advice = FirstDmarcRecord(found.at);
+  if (found.records.size() == 1) {
+    why = Message(smtp::ParseDmarcRecord(found.records.front()).status());
+    if (WithoutPastedQuotes(found.records.front()).data() != found.records.front().data()) {
+      why = "a space or a quote precedes v=DMARC1";
+    }
+  }
+  // Lenient receivers apply such a record already, and strict ones apply the valid one of two. The
+  // advice keeps that policy and its report addresses.
+  std::vector<std::string> kept;
+  std::copy_if(found.records.begin(), found.records.end(), std::back_inserter(kept),
+               smtp::IsDmarcRecord);
+  if (found.records.size() == 1) kept = {RepairedDmarc(found.records.front())};
+  if (kept.size() == 1 && smtp::ParseDmarcRecord(kept.front()).ok()) advice = kept.front();
+  return {Verdict::kFail,
+          "DMARC",
+          "receivers ignore the record: " + why,
+          {{"_dmarc." + found.at, "TXT", advice, true}}};
+}
+
+Finding DmarcOf(const DomainFacts& facts, const Finding& spf, const Finding& dkim,
+                smtp::DnsNotes& dns) {
+  const Dmarc found = FindDmarc(facts.domain, dns);
+  if (!found.known) {
+    return {Verdict::kUnknown, "DMARC", "DNS lookup failed for _dmarc." + facts.domain, {}};
+  }
+  if (found.records.empty()) {
+    return {Verdict::kFail,
+            "DMARC",
+            "no record: Gmail, Yahoo and Outlook reject bulk mail",
+            {{"_dmarc." + facts.domain, "TXT", FirstDmarcRecord(facts.domain), false}}};
+  }
+  const auto record = smtp::ParseDmarcRecord(found.records.front());
+  if (found.records.size() > 1 || !record.ok()) return UnusableDmarc(found);
+  const std::string& policy = found.at == facts.domain ? record->policy : record->subdomain_policy;
+  const bool signed_by_parent = facts.signer != facts.domain;
+  const bool strict = record->strict_dkim && signed_by_parent;
+  const bool stands = dkim.verdict == Verdict::kOk || dkim.verdict == Verdict::kWarn;
+  std::string text = format("p={}{}: {}", policy, found.at == facts.domain ? "" : " of " + found.at,
+                            WhatPolicyMeans(policy));
+  if (stands && strict) {
+    return {Verdict::kWarn,
+            "DMARC",
+            format("{}; adkim=s requires a key for this exact domain: `holdfast dkim add {}`", text,
+                   facts.domain),
+            {}};
+  }
+  if (dkim.verdict == Verdict::kFail && spf.verdict == Verdict::kFail) {
+    const bool harmless = policy == "none";
+    return {harmless ? Verdict::kWarn : Verdict::kFail,
+            "DMARC",
+            format("p={}: the domain's own mail {}, because both SPF and DKIM fail", policy,
+                   harmless ? "does not pass" : "is treated as spoofed"),
+            {}};
+  }
+  return {Verdict::kOk, "DMARC", text, {}};
+}
+
+// ---- Domains whose MX is this cluster
+
+std::vector<std::string> OurMxOf(const std::string& domain, const ClusterIdentity& identity,
+                                 smtp::DnsNotes& dns) {
+  std::vector<std::string> ours;
+  const smtp::MxAnswer* const mx = dns.Mx(domain);
+  if (mx == nullptr) return ours;
+  for (const smtp::MxRecord& one : mx->records) {
+    if (identity.mx_names.contains(one.host)) ours.push_back(one.host);
+  }
+  std::sort(ours.begin(), ours.end());
+  return ours;
+}
+
+Finding MtaStsOf(const DomainFacts& facts, const std::vector<std::string>& hosts) {
+  Finding finding{Verdict::kWarn, "MTA-STS", "", {}};
+  const std::string url = MtaStsUrl(facts.domain);
+  const absl::StatusOr<std::string>& text = *facts.mta_sts_policy;
+  if (!text.ok()) {
+    finding.text =
+        format("cannot fetch the domain's policy from {}: {}", url, Message(text.status()));
+    return finding;
+  }
+  const absl::StatusOr<smtp::MtaStsPolicy> policy = smtp::ParseMtaStsPolicy(*text);
+  if (!policy.ok()) {
+    finding.text = format("the domain's policy is invalid: {}", Message(policy.status()));
+    return finding;
+  }
+  for (const std::string& host : hosts) {
+    if (policy->mode == smtp::MtaStsPolicy::kNone || policy->Lists(host)) continue;
+    finding.text = format(
+        "the domain's policy does not list its MX {0}: Gmail and others {1} deliver here. Add the "
+        "line `mx: {0}` to {2}, and change the id in the TXT record _mta-sts.{3}",
+        host, policy->mode == smtp::MtaStsPolicy::kEnforce ? "do not" : "will soon not", url,
+        facts.domain);
+    return finding;
+  }
+  finding.verdict = Verdict::kOk;
+  finding.text = "the domain's policy lists this cluster";
+  return finding;
+}
+
+// kUnknown: the record is not a SHA-256 hash, the only kind that nodes exchange.
+enum class Fit { kNo, kUnknown, kUntilRenewed, kYes };
+
+Fit FitOf(const smtp::TlsaRecord& record, const std::vector<ServedCertificate>& served) {
+  if (record.usage != kOwn && record.usage != kIssuer) return Fit::kNo;
+  if (record.matching_type != kSha256) return Fit::kUnknown;
+  // A trust anchor record may also match the node's own certificate.
+  const size_t end = record.usage == kOwn ? std::min<size_t>(served.size(), 1) : served.size();
+  for (size_t i = 0; i < end; ++i) {
+    const std::string& hash =
+        record.selector == kWhole ? served[i].certificate_sha256 : served[i].key_sha256;
+    if (record.association != hash) continue;
+    return record.usage == kOwn && record.selector == kWhole ? Fit::kUntilRenewed : Fit::kYes;
+  }
+  return Fit::kNo;
+}
+
+DnsRecord TlsaFor(const std::string& name, const std::string& key_sha256) {
+  return {name, "TLSA", format("3 1 1 {}", FromAbsl(absl::BytesToHexString(ToAbsl(key_sha256)))),
+          true};
+}
+
+std::optional<Finding> DaneOf(const std::string& host, const ClusterIdentity& identity,
+                              smtp::DnsNotes& dns) {
+  const std::string name = "_25._tcp." + host;
+  const smtp::TlsaAnswer* const records = dns.Tlsa(name);
+  if (records == nullptr || records->records.empty()) return std::nullopt;
+  Finding finding{Verdict::kOk, "DANE", format("the TLSA record of {} matches", host), {}};
+  std::set<std::string> keys;
+  for (const RelayNode& node : identity.nodes) {
+    const bool named = std::any_of(identity.nodes.begin(), identity.nodes.end(),
+                                   [&](const RelayNode& one) { return one.name == host; });
+    if ((named && node.name != host) || node.certificates.empty()) continue;
+    keys.insert(node.certificates.front().key_sha256);
+    Fit best = Fit::kNo;
+    for (const smtp::TlsaRecord& one : records->records) {
+      best = std::max(best, FitOf(one, node.certificates));
+    }
+    if (best == Fit::kNo) {
+      finding.verdict = Verdict::kFail;
+      finding.text = format(
+          "the TLSA record of {} does not match the certificate of node {}: senders that "
+          "enforce DANE cannot deliver here",
+          host, node.id);
+    } else if (best == Fit::kUnknown && finding.verdict == Verdict::kOk) {
+      finding.verdict = Verdict::kUnknown;
+      finding.text = format("the TLSA record of {} has no SHA-256 hash, and is not compared", host);
+    } else if (best == Fit::kUntilRenewed && finding.verdict == Verdict::kOk) {
+      finding.verdict = Verdict::kWarn;
+      finding.text = format(
+          "the TLSA record of {} matches only until the certificate is renewed, before {}: "
+          "publish the hash of the key, and renew with the same key (certbot: --reuse-key)",
+          host, absl::FormatTime("%d %b %Y", node.certificates.front().ends, absl::UTCTimeZone()));
+    }
+  }
+  if (keys.empty()) return std::nullopt;
+  if (finding.verdict == Verdict::kOk || finding.verdict == Verdict::kUnknown) return finding;
+  for (const std::string& key : keys) finding.publish.push_back(TlsaFor(name, key));
+  return finding;
+}
+
+// ---- Nodes
+
+bool LeadsTo(const smtp::AddressAnswer* answer, const smtp::IpAddress& address) {
+  return answer != nullptr &&
+         std::count(answer->records.begin(), answer->records.end(), address) > 0;
+}
+
+DnsRecord AddressRecord(const std::string& name, const smtp::IpAddress& address) {
+  return {name, address.is_v4() ? "A" : "AAAA", address.ToString(), false};
+}
+
+// Whether this is a fully qualified host name, as opposed to a literal such as "[192.0.2.1]".
+bool IsName(const std::string& name) {
+  const std::optional<std::string> key = smtp::DomainKey(name);
+  return key && !key->starts_with('[') && name.find('.') != std::string::npos;
+}
+
+Finding PtrOf(const Outgoing& one, smtp::DnsNotes& dns) {
+  const std::string address = one.address.ToString();
+  const smtp::NameAnswer* const names = dns.Ptr(one.address);
+  if (names == nullptr || Failed(names->status)) {
+    return {Verdict::kUnknown, "PTR", "reverse DNS lookup failed for " + address, {}};
+  }
+  std::string other;
+  for (const std::string& name : names->records) {
+    if (LeadsTo(dns.Addresses(name, one.address), one.address)) {
+      return {Verdict::kOk, "PTR", format("{} is {} (forward-confirmed)", address, name), {}};
+    }
+    other = name;
+  }
+  Finding finding{Verdict::kFail, "PTR", "", {}};
+  finding.text =
+      other.empty() ? format("{} has no PTR record: receivers may reject its mail", address)
+                    : format("{} is {}, which does not resolve back: receivers may reject its mail",
+                             address, other);
+  const auto name = std::find_if(one.names.begin(), one.names.end(), IsName);
+  if (name == one.names.end()) return finding;
+  finding.text += ". Ask the provider of the address to set the PTR record";
+  finding.publish.push_back({smtp::ReverseName(one.address), "PTR", *name, !other.empty()});
+  if (!LeadsTo(dns.Addresses(*name, one.address), one.address)) {
+    finding.publish.push_back(AddressRecord(*name, one.address));
+  }
+  return finding;
+}
+
+Finding PtrOfPooled(const PooledAddress& one, smtp::DnsNotes& dns) {
+  Finding finding = PtrOf({one.address, {one.ehlo_name}}, dns);
+  finding.text = format("pool {}: {}", one.pool, finding.text);
+  if (finding.verdict != Verdict::kOk) return finding;
+  const std::vector<std::string>& names = dns.Ptr(one.address)->records;
+  if (std::count(names.begin(), names.end(), one.ehlo_name) > 0) return finding;
+  finding.verdict = Verdict::kWarn;
+  finding.text += format(", but its ehlo_name is {}: make them equal", one.ehlo_name);
+  return finding;
+}
+
+Finding EhloOf(const std::string& name, const std::vector<smtp::IpAddress>& addresses,
+               smtp::DnsNotes& dns) {
+  if (!IsName(name)) {
+    return {Verdict::kWarn,
+            "EHLO",
+            format("a node uses {} as its EHLO name: set `hostname` in its node file", name),
+            {}};
+  }
+  const SpfOfAll spf = CheckSpfOf(name, name, addresses, dns);
+  if (spf.result == SpfResult::kPass) {
+    return {Verdict::kOk, "EHLO", name + " passes SPF, which applies to bounces", {}};
+  }
+  if (spf.result == SpfResult::kTempError) return {Verdict::kUnknown, "EHLO", spf.why, {}};
+  const bool none = spf.result == SpfResult::kNone;
+  // No other host may use this name.
+  const SpfAdvice advice = AdviseSpfRecord(name, spf.not_named, "-all", dns);
+  const std::string text =
+      none ? name + " has no SPF record, which applies to bounces"
+           : format("bounces fail SPF: the record of {} does not authorize {} ({})", name,
+                    AddressList(spf.not_named), spf.why);
+  return {none ? Verdict::kWarn : Verdict::kFail, "EHLO", text + advice.remark, {advice.record}};
+}
+
+}  // namespace
+
+std::string_view ToString(Verdict verdict) {
+  switch (verdict) {
+    case Verdict::kOk:
+      return "ok";
+    case Verdict::kUnknown:
+      return "unknown";
+    case Verdict::kWarn:
+      return "warn";
+    case Verdict::kFail:
+      return "fail";
+  }
+  return "?";
+}
+
+std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
+                                 absl::Time now, smtp::DnsNotes& dns) {
+  Finding spf = Spf(facts, identity, dns);
+  Finding dkim = Dkim(facts, now, dns);
+  Finding dmarc = DmarcOf(facts, spf, dkim, dns);
+  std::optional<Finding> pools = SpfOfPools(facts, identity, &spf, dns);
+  std::vector<Finding> findings = {std::move(spf), std::move(dkim), std::move(dmarc)};
+  if (pools) findings.insert(findings.begin() + 1, *std::move(pools));
+  const std::vector<std::string> hosts = OurMxOf(facts.domain, identity, dns);
+  if (facts.mta_sts_policy && !hosts.empty()) findings.push_back(MtaStsOf(facts, hosts));
+  for (const std::string& host : hosts) {
+    if (std::optional<Finding> dane = DaneOf(host, identity, dns))
+      findings.push_back(*std::move(dane));
+  }
+  return findings;
+}
+
+bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identity,
+                       smtp::DnsNotes& dns) {
+  if (OurMxOf(domain, identity, dns).empty()) return false;
+  const smtp::TextAnswer* const texts = dns.Txt("_mta-sts." + domain);
+  return texts != nullptr &&
+         std::any_of(texts->records.begin(), texts->records.end(),
+                     [](const std::string& text) { return smtp::IsMtaStsRecord(text); });
+}
+
+std::string MtaStsUrl(const std::string& domain) { return smtp::MtaStsUrl(domain); }
+
+std::vector<Finding> CheckNodes(const ClusterIdentity& identity, smtp::DnsNotes& dns) {
+  std::vector<Finding> findings;
+  std::map<std::string, std::vector<smtp::IpAddress>> by_name;
+  for (const Outgoing& one : OutgoingOf(identity)) {
+    findings.push_back(PtrOf(one, dns));
+    for (const std::string& name : one.names) by_name[name].push_back(one.address);
+  }
+  for (const PooledAddress& one : identity.pooled) {
+    if (IsReachable(one.address)) findings.push_back(PtrOfPooled(one, dns));
+  }
+  for (const auto& [name, addresses] : by_name) findings.push_back(EhloOf(name, addresses, dns));
+  if (std::string hidden = WhatIsHidden(identity); !hidden.empty()) {
+    findings.push_back({Verdict::kWarn, "PTR", std::move(hidden), {}});
+  }
+  return findings;
+}
+
+Verdict WorstOf(const std::vector<Finding>& findings) {
+  Verdict worst = Verdict::kOk;
+  for (const Finding& one : findings) worst = std::max(worst, one.verdict);
+  return worst;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,93 @@
+// node/security/domains/domain_check.h
+// Deliverability checks based on DNS: a domain's SPF, DKIM and DMARC records, the nodes' PTR
+// records and EHLO names, and MTA-STS and DANE where this cluster is the domain's MX. A failed
+// check comes with the records that fix it.
+//
+//   dns.Answer(...) until dns.complete();   findings = CheckDomain(facts, identity, dns);
+//
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "node/security/dkim/dkim_life.h"
+#include "node/security/dkim/dkim_publish.h"
+#include "smtp/dns/dns_notes.h"
+#include "smtp/protocol/ip_address.h"
+
+namespace holdfast::node {
+
+enum class Verdict {
+  kOk,
+  kUnknown,  // A DNS lookup failed, or the configuration lacks a needed fact.
+  kWarn,
+  kFail,  // Receivers may reject mail.
+};
+std::string_view ToString(Verdict verdict);
+
+struct Finding {
+  Verdict verdict = Verdict::kOk;
+  std::string subject;  // "SPF".
+  std::string text;
+  std::vector<DnsRecord> publish;  // Records that fix the problem.
+};
+
+struct ServedCertificate {
+  std::string certificate_sha256;
+  std::string key_sha256;
+  absl::Time ends;
+};
+
+struct RelayNode {
+  uint64_t id = 0;
+  std::string name;                             // EHLO name.
+  std::vector<smtp::IpAddress> addresses;       // Outbound source addresses.
+  std::vector<ServedCertificate> certificates;  // Served chain, leaf first.
+};
+
+struct PooledAddress {
+  std::string pool;
+  smtp::IpAddress address;
+  std::string ehlo_name;
+};
+
+// The cluster's identity as seen by other mail servers.
+struct ClusterIdentity {
+  std::vector<RelayNode> nodes;
+  // Source addresses after NAT. If empty, the nodes' own addresses apply.
+  std::vector<smtp::IpAddress> public_addresses;
+  std::set<std::string> mx_names;  // Host names under which it receives mail.
+  std::vector<PooledAddress> pooled = {};
+};
+
+struct DomainFacts {
+  std::string domain;
+  // The signing domain, itself or a parent, and its keys in use. Empty if there is none.
+  std::string signer;
+  std::vector<DomainKey> keys;
+  // The smarthost that relays the domain's mail. Empty for direct delivery.
+  std::string smarthost;
+  // The text at MtaStsUrl(), or the fetch error. Absent if it has not been fetched.
+  std::optional<absl::StatusOr<std::string>> mta_sts_policy;
+};
+
+std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
+                                 absl::Time now, smtp::DnsNotes& dns);
+// Whether the domain has a policy and this cluster is its MX. `dns` as for CheckDomain().
+bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identity,
+                       smtp::DnsNotes& dns);
+std::string MtaStsUrl(const std::string& domain);
+// The checks common to all domains: the nodes' PTR records and EHLO names.
+std::vector<Finding> CheckNodes(const ClusterIdentity& identity, smtp::DnsNotes& dns);
+
+Verdict WorstOf(const std::vector<Finding>& findings);
+
+}  // namespace holdfast::node

@@ -1,0 +1,216 @@
+#include "node/security/domains/domain_watch.h"
+
+#include <algorithm>
+#include <future>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/security/auth/users.h"
+#include "node/security/dkim/dkim_records.h"
+#include "node/security/domains/domain_signer.h"
+#include "proto/record.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kCheckKind = "domain-check";
+constexpr std::string_view kCheckName = "last";
+constexpr std::string_view kByItself = "the node that leads the control group";
+constexpr absl::Duration kTickInterval = absl::Minutes(1);
+constexpr absl::Duration kChangeTime = absl::Seconds(5);
+// An answer can require further lookups; no valid chain is this long.
+constexpr int kRoundsMax = 60;
+constexpr size_t kNamedMax = 3;
+constexpr absl::Duration kPolicyTime = absl::Seconds(10);
+constexpr int kHttpOk = 200;
+// Stands for a typical destination: the policy is unlikely to route it specially.
+constexpr std::string_view kBigReceiver = "gmail.com";
+
+record::DomainCheck LastCheck(const RecordSnapshot& records) {
+  record::DomainCheck last;
+  const RecordRow* const row = records.Find(kCheckKind, kCheckName);
+  // An unparsable record counts as absent; the next check rewrites it.
+  if (row != nullptr) (void)last.ParseFromString(RecordStore::OpenPart(*row));
+  return last;
+}
+
+void AddDomain(std::string_view sender, std::set<std::string>* domains) {
+  const size_t at = sender.rfind('@');
+  if (at != std::string_view::npos) domains->emplace(sender.substr(at + 1));
+}
+
+DomainFacts FactsOf(const std::string& domain, const RecordSnapshot& records,
+                    const PolicySnapshot& policy) {
+  DomainFacts facts;
+  facts.domain = domain;
+  facts.signer = SignerOf(records, domain);
+  facts.keys = KeysInUse(DomainKeys(records, facts.signer));
+  const RouteSettings& route = policy.RouteFor(kBigReceiver, "postmaster@" + domain);
+  if (route.kind != NextHopKind::kMx) facts.smarthost = route.host;
+  return facts;
+}
+
+}  // namespace
+
+DomainWatch::DomainWatch(Parts parts) : parts_(std::move(parts)), context_("hf-domains", 1) {
+  next_ = parts_.clock.SinceBoot() + kFirstAfter;
+}
+
+DomainWatch::~DomainWatch() { Stop(); }
+
+void DomainWatch::Stop() {
+  stopping_ = true;
+  parts_.dns.Stop();
+  context_.Stop();
+}
+
+void DomainWatch::Tick() {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  if (now < next_ || !parts_.leads() || checking_) return;
+  next_ = now + kTickInterval;
+  const record::DomainCheck last = LastCheck(*parts_.records.Current());
+  if (parts_.clock.Now() < absl::FromUnixMicros(last.checked_us()) + kInterval) return;
+  checking_ = true;
+  if (!context_.TryPost([this] {
+        InspectAll();
+        checking_ = false;
+      })) {
+    checking_ = false;
+  }
+}
+
+void DomainWatch::InspectAll() {
+  const std::vector<std::string> all = Sending();
+  std::vector<DomainReport> reports;
+  for (size_t begin = 0; begin < all.size(); begin += kDomainsMax) {
+    const size_t end = std::min(begin + kDomainsMax, all.size());
+    absl::StatusOr<DomainReports> some = Look({all.begin() + static_cast<std::ptrdiff_t>(begin),
+                                               all.begin() + static_cast<std::ptrdiff_t>(end)});
+    if (!some.ok()) return;  // The node is stopping.
+    std::move(some->domains.begin(), some->domains.end(), std::back_inserter(reports));
+  }
+  if (all.empty() && LastCheck(*parts_.records.Current()).checked_us() == 0) return;
+  const absl::Status written = Remember(reports, /*all=*/true, std::string(kByItself));
+  if (written.ok() || stopping_) return;
+  Log(LogLevel::kWarn, "domains_not_noted", {{"reason", Message(written)}});
+}
+
+bool DomainWatch::FetchPolicies(const ClusterIdentity& identity, smtp::DnsNotes& notes,
+                                std::vector<DomainFacts>* facts) {
+  using Text = absl::StatusOr<std::string>;
+  std::vector<std::pair<DomainFacts*, std::future<Text>>> fetched;
+  for (DomainFacts& one : *facts) {
+    if (one.mta_sts_policy || !WantsMtaStsPolicy(one.domain, identity, notes)) continue;
+    const auto text = std::make_shared<std::promise<Text>>();
+    fetched.emplace_back(&one, text->get_future());
+    HttpsRequest request{.url = MtaStsUrl(one.domain)};
+    request.timeout = kPolicyTime;
+    parts_.https.Fetch(std::move(request), [text](absl::StatusOr<HttpsAnswer> answer) {
+      if (!answer.ok()) return text->set_value(answer.status());
+      if (answer->code == kHttpOk) return text->set_value(std::move(answer->body));
+      text->set_value(MakeStatus(absl::StatusCode::kNotFound, "HTTP status {}", answer->code));
+    });
+  }
+  for (auto& [of, text] : fetched) of->mta_sts_policy = text.get();
+  return !fetched.empty() && !stopping_;
+}
+
+absl::StatusOr<DomainReports> DomainWatch::Look(const std::vector<std::string>& domains) {
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const ClusterIdentity identity = parts_.identity();
+  const absl::Time now = parts_.clock.Now();
+  std::vector<DomainFacts> facts;
+  for (const std::string& domain : domains) facts.push_back(FactsOf(domain, *records, *policy));
+  const bool direct = std::any_of(facts.begin(), facts.end(),
+                                  [](const DomainFacts& one) { return one.smarthost.empty(); });
+  smtp::DnsNotes notes;
+  for (int round = 0;; ++round) {
+    DomainReports reports;
+    for (const DomainFacts& one : facts) {
+      reports.domains.push_back({one.domain, CheckDomain(one, identity, now, notes)});
+    }
+    if (direct) reports.nodes = CheckNodes(identity, notes);
+    std::set<smtp::DnsQuestion> wanted = notes.TakeWanted();
+    if (wanted.empty() && FetchPolicies(identity, notes, &facts)) continue;
+    wanted.merge(notes.TakeWanted());
+    if (wanted.empty() || round >= kRoundsMax) return reports;
+    if (!parts_.dns.Answer(wanted, &notes)) return absl::CancelledError("the node is stopping");
+  }
+}
+
+absl::StatusOr<DomainReports> DomainWatch::Check(const std::vector<std::string>& domains,
+                                                 const std::string& actor) {
+  HOLDFAST_ASSIGN_OR_RETURN(DomainReports reports, Look(domains));
+  const std::vector<std::string> sending = Sending();
+  std::vector<DomainReport> known;
+  for (const DomainReport& one : reports.domains) {
+    if (std::binary_search(sending.begin(), sending.end(), one.domain)) known.push_back(one);
+  }
+  // The result is valid even if it cannot be committed, for example without a quorum.
+  (void)Remember(known, /*all=*/false, actor);
+  return reports;
+}
+
+absl::Status DomainWatch::Remember(const std::vector<DomainReport>& reports, bool all,
+                                   const std::string& actor) {
+  const record::DomainCheck before = LastCheck(*parts_.records.Current());
+  const DomainCheckUpdate updates = NextDomainCheck(before, reports, all, parts_.clock.Now());
+  if (updates.now.SerializeAsString() == before.SerializeAsString()) return absl::OkStatus();
+  RecordEdit edit = parts_.records.EditOf(kCheckKind, kCheckName);
+  edit.open = updates.now.SerializeAsString();
+  HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
+      {edit}, {actor, "domain check", "", format("{} with problems", updates.now.problems_total())},
+      parts_.clock.Now() + kChangeTime));
+  for (const record::DomainProblem& one : updates.broken) {
+    Log(LogLevel::kWarn, "domain_refused", {{"domain", one.domain()}, {"reason", one.text()}});
+  }
+  for (const std::string& domain : updates.recovered) {
+    Log(LogLevel::kInfo, "domain_mended", {{"domain", domain}});
+  }
+  return absl::OkStatus();
+}
+
+std::vector<std::string> DomainWatch::Sending() const {
+  return SendingDomains(*parts_.records.Current(), parts_.policy.Current()->settings());
+}
+
+std::vector<std::string> SendingDomains(const RecordSnapshot& records,
+                                        const PolicySettings& policy) {
+  const std::vector<std::string> signing = DomainsOf(records.All(kDkimKind));
+  std::set<std::string> domains(signing.begin(), signing.end());
+  for (const ClientSettings& client : policy.clients) {
+    for (const std::string& sender : client.senders) AddDomain(sender, &domains);
+  }
+  for (const RecordRow& row : records.All(kUserKind)) {
+    record::User user;
+    // A user with an unparsable record cannot send.
+    if (!user.ParseFromString(RecordStore::OpenPart(row))) continue;
+    for (const std::string& sender : user.senders()) AddDomain(sender, &domains);
+  }
+  return {domains.begin(), domains.end()};
+}
+
+std::vector<std::string> DomainWarnings(const RecordSnapshot& records) {
+  const record::DomainCheck last = LastCheck(records);
+  if (last.problems_total() == 0) return {};
+  std::string names;
+  for (int i = 0; i < std::min<int>(last.problems_size(), kNamedMax); ++i) {
+    names += format("{}{}", names.empty() ? "" : ", ", last.problems(i).domain());
+  }
+  const bool more = last.problems_total() > kNamedMax;
+  return {
+      format("the domain check fails for {}{}; large receivers may reject the mail: see "
+             "`holdfast domain check {}`",
+             names, more ? format(" and {} more", last.problems_total() - kNamedMax) : "",
+             last.problems_total() == 1 ? last.problems(0).domain() : "--all --problems")};
+}
+
+uint32_t DomainsWithProblems(const RecordSnapshot& records) {
+  return LastCheck(records).problems_total();
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,251 @@
+#include "node/security/outbound_auth/provider_auth_gate.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "node/security/outbound_auth/login_name.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kLookInterval = absl::Milliseconds(250);
+
+std::string InWords(const RouteSettings& route, LoginEnd end, std::string_view answer) {
+  if (end == LoginEnd::kRefused && route.login->oauth) {
+    return format(
+        "{}:{} rejected the OAuth token of {} ({}); check that the application may send "
+        "as that user",
+        route.host, route.port, route.login->user, answer);
+  }
+  if (end == LoginEnd::kRefused) {
+    return format(
+        "{}:{} rejected SMTP AUTH for {} ({}); update the password with `holdfast secret set {}`",
+        route.host, route.port, route.login->user, answer, route.login->password_secret);
+  }
+  return format("cannot authenticate at {}:{} as {}: {}", route.host, route.port, route.login->user,
+                answer);
+}
+
+}  // namespace
+
+ProviderAuthGate::ProviderAuthGate(const Clock& clock, ReadSecret read,
+                                   std::function<size_t()> nodes, TokenSource* tokens)
+    : clock_(clock), read_(std::move(read)), nodes_(std::move(nodes)), tokens_(tokens) {}
+
+absl::StatusOr<LoginSecret> ProviderAuthGate::Read(const std::string& name) const {
+  if (!read_) return absl::UnavailableError("this node has no secrets");
+  return read_(name);
+}
+
+void ProviderAuthGate::Refuse(const std::string& name, Login* login, std::string why) {
+  const absl::Duration now = clock_.SinceBoot();
+  // Concurrent attempts report the same rejection.
+  if (login->state == Login::State::kRefused && now < login->until) return;
+  // Log only when the reason changes.
+  if (login->why != why) Log(LogLevel::kWarn, "login_refused", {{"reason", why}});
+  login->state = Login::State::kRefused;
+  login->why = std::move(why);
+  login->until = now + kPause * static_cast<double>(std::max<size_t>(nodes_(), 1));
+  updates_.push_back({name, login->until, login->why});
+  has_updates_.store(true);
+}
+
+void ProviderAuthGate::Open(const std::string& name, Login* login) {
+  if (login->state == Login::State::kRefused) {
+    updates_.push_back({name, -absl::InfiniteDuration(), ""});
+    has_updates_.store(true);
+  }
+  login->state = Login::State::kUnknown;
+}
+
+LoginPass ProviderAuthGate::MakePass(const RouteSettings& route, Login* login,
+                                     const absl::StatusOr<LoginSecret>& secret) {
+  const std::string name = LoginName(route);
+  LoginPass pass;
+  const uint64_t version = secret.ok() ? secret->version : 0;
+  if (std::exchange(login->version, version) != version) Open(name, login);
+  if (!secret.ok()) {
+    Refuse(name, login,
+           format("cannot authenticate at {}:{} as {}: {}", route.host, route.port,
+                  route.login->user, Message(secret.status())));
+    pass.status = absl::UnavailableError(ToAbsl(login->why));
+    return pass;
+  }
+  if (login->state == Login::State::kRefused && clock_.SinceBoot() < login->until) {
+    pass.status = absl::UnavailableError(ToAbsl(login->why));
+    return pass;
+  }
+  pass.finds_out = login->state != Login::State::kOpen;
+  pass.secret = *secret;
+  return pass;
+}
+
+void ProviderAuthGate::Enter(const RouteSettings& route, std::function<void(LoginPass)> done) {
+  if (!route.login->oauth) {
+    return EnterWith(route, Read(route.login->password_secret), std::move(done));
+  }
+  HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
+  LoginPass pass;
+  TokenSource::Want want;
+  {
+    MutexLock lock(mutex_);
+    const Login& login = logins_[LoginName(route)];
+    want.refused = login.refused;
+    // Do not fetch a token for a paused login.
+    if (login.state == Login::State::kRefused && clock_.SinceBoot() < login.until) {
+      pass.status = absl::UnavailableError(ToAbsl(login.why));
+    }
+  }
+  if (!pass.status.ok()) return done(std::move(pass));
+  tokens_->Ask(*route.login, want,
+               [this, route, done = std::move(done)](const absl::StatusOr<LoginSecret>& token) {
+                 EnterWith(route, token, done);
+               });
+}
+
+void ProviderAuthGate::EnterWith(const RouteSettings& route,
+                                 const absl::StatusOr<LoginSecret>& secret,
+                                 std::function<void(LoginPass)> done) {
+  LoginPass pass;
+  {
+    MutexLock lock(mutex_);
+    Login& login = logins_[LoginName(route)];
+    login.settings = *route.login;
+    if (closed_ || absl::IsCancelled(secret.status())) {
+      pass.status = absl::CancelledError("the node is stopping");
+    } else {
+      pass = MakePass(route, &login, secret);
+    }
+    if (pass.finds_out && std::exchange(login.trying, true)) {
+      login.waiting.push_back({route, std::move(done)});
+      return;
+    }
+  }
+  done(std::move(pass));
+}
+
+void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(LoginPass)> done) {
+  const auto tell = [done = std::move(done)](const absl::StatusOr<LoginSecret>& secret) {
+    LoginPass pass;
+    pass.status = secret.status();
+    if (secret.ok()) pass.secret = *secret;
+    done(std::move(pass));
+  };
+  if (!route.login->oauth) return tell(Read(route.login->password_secret));
+  HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
+  tokens_->Ask(*route.login, {.refused = 0, .by_person = true}, tell);
+}
+
+void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
+                             std::string_view answer) {
+  std::vector<Waiting> waiting;
+  {
+    MutexLock lock(mutex_);
+    const std::string name = LoginName(route);
+    Login& login = logins_[name];
+    if (pass.secret.version == login.version) {
+      const bool by_token = route.login->oauth.has_value();
+      if (end == LoginEnd::kAccepted) login.refused = 0;
+      if (end == LoginEnd::kRefused && by_token) login.refused = login.version;
+      if (end == LoginEnd::kRefused && by_token && tokens_->IsOld(*route.login, login.version)) {
+        Open(name, &login);
+      } else if (end == LoginEnd::kRefused || end == LoginEnd::kImpossible) {
+        Refuse(name, &login, InWords(route, end, answer));
+      } else if (end == LoginEnd::kAccepted || pass.finds_out) {
+        // The host was unreachable, which is no reason to hold back other attempts here.
+        Open(name, &login);
+        login.state = Login::State::kOpen;
+      }
+      if (end == LoginEnd::kAccepted && !std::exchange(login.why, "").empty()) {
+        Log(LogLevel::kInfo, "login_accepted",
+            {{"user", route.login->user}, {"remote", format("{}:{}", route.host, route.port)}});
+      }
+    }
+    if (pass.finds_out) {
+      login.trying = false;
+      waiting.swap(login.waiting);
+    }
+  }
+  for (Waiting& one : waiting) Enter(one.route, std::move(one.done));
+}
+
+bool ProviderAuthGate::HasUpdates(const LoginSettings& settings, uint64_t version) const {
+  if (settings.oauth) return tokens_->HasUpdates(settings, version);
+  const absl::StatusOr<LoginSecret> found = Read(settings.password_secret);
+  return version != (found.ok() ? found->version : 0);
+}
+
+void ProviderAuthGate::Tick() {
+  struct Refused {
+    std::string name;
+    LoginSettings settings;
+    uint64_t version;
+  };
+  const absl::Duration now = clock_.SinceBoot();
+  std::vector<Refused> refused;
+  {
+    MutexLock lock(mutex_);
+    if (now < looked_ + kLookInterval) return;
+    looked_ = now;
+    for (const auto& [name, login] : logins_) {
+      if (login.state != Login::State::kRefused) continue;
+      refused.push_back({name, login.settings, login.version});
+    }
+  }
+  for (const Refused& one : refused) {
+    if (!HasUpdates(one.settings, one.version)) continue;
+    MutexLock lock(mutex_);
+    Login& login = logins_[one.name];
+    if (login.version == one.version) Open(one.name, &login);
+  }
+}
+
+std::vector<LoginPause> ProviderAuthGate::TakeUpdates() {
+  if (!has_updates_.exchange(false)) return {};
+  MutexLock lock(mutex_);
+  return std::exchange(updates_, {});
+}
+
+const ProviderAuthGate::Login* ProviderAuthGate::FindRefused(const RouteSettings& route) const {
+  if (!route.login) return nullptr;
+  const auto found = logins_.find(LoginName(route));
+  const bool refused = found != logins_.end() && found->second.state == Login::State::kRefused;
+  return refused ? &found->second : nullptr;
+}
+
+std::set<std::string> ProviderAuthGate::RefusingServers(const PolicySnapshot& policy) const {
+  std::set<std::string> servers;
+  MutexLock lock(mutex_);
+  for (const auto& [key, route] : policy.settings().routes) {
+    if (FindRefused(route) != nullptr) servers.insert(format("{}:{}", route.host, route.port));
+  }
+  return servers;
+}
+
+RefusedLoginMap ProviderAuthGate::Refused(const PolicySnapshot& policy) const {
+  RefusedLoginMap refused;
+  MutexLock lock(mutex_);
+  for (const auto& [key, route] : policy.settings().routes) {
+    if (const Login* const login = FindRefused(route)) refused[LoginName(route)] = login->why;
+  }
+  return refused;
+}
+
+void ProviderAuthGate::Close() {
+  std::vector<Waiting> waiting;
+  {
+    MutexLock lock(mutex_);
+    closed_ = true;
+    for (auto& [name, login] : logins_) {
+      std::move(login.waiting.begin(), login.waiting.end(), std::back_inserter(waiting));
+      login.waiting.clear();
+    }
+  }
+  for (Waiting& one : waiting) one.done({absl::CancelledError("the node is stopping"), {}, false});
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,175 @@
+#include "node/security/outbound_auth/tokens.h"
+
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/security/outbound_auth/basic_auth.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kStoresMax = 1000;
+constexpr int kPausesBetweenStores = 20;
+constexpr std::chrono::milliseconds kPause(50);
+
+std::string KeyOf(const LoginSettings& login) {
+  const OAuthSettings& oauth = *login.oauth;
+  return format("{}\n{}\n{}\n{}\n{}\n{}\n{}", oauth.token_url, oauth.scope, oauth.client_id,
+                oauth.client_secret, oauth.refresh_token, oauth.service_account,
+                oauth.service_account.empty() ? "" : login.user);
+}
+
+}  // namespace
+
+absl::StatusOr<Tokens::Secrets> Tokens::Read(const OAuthSettings& oauth) const {
+  Secrets secrets;
+  const auto read = [&](const std::string& name, std::string* value) -> absl::StatusOr<uint64_t> {
+    if (name.empty()) return 0;
+    HOLDFAST_ASSIGN_OR_RETURN(LoginSecret found, parts_.read(name));
+    *value = std::move(found.value);
+    secrets.versions += format("{} ", found.version);
+    return found.version;
+  };
+  HOLDFAST_RETURN_IF_ERROR(read(oauth.client_secret, &secrets.values.client_secret).status());
+  HOLDFAST_RETURN_IF_ERROR(read(oauth.service_account, &secrets.values.service_account).status());
+  HOLDFAST_ASSIGN_OR_RETURN(secrets.refresh_version,
+                            read(oauth.refresh_token, &secrets.values.refresh_token));
+  return secrets;
+}
+
+void Tokens::Ask(const LoginSettings& login, const Want& want, Done done) {
+  absl::StatusOr<Secrets> secrets = Read(*login.oauth);
+  if (!secrets.ok()) return done(secrets.status());
+  TokenLife::Step step;
+  absl::StatusOr<LoginSecret> answer = absl::CancelledError("the node is stopping");
+  {
+    MutexLock lock(mutex_);
+    if (!stopping_) {
+      Token& token = tokens_[KeyOf(login)];
+      const bool is_replaced = token.refresh_instead_of == secrets->refresh_version;
+      if (!token.refresh.empty() && is_replaced) secrets->values.refresh_token = token.refresh;
+      step = token.life.OnWanted(parts_.clock.SinceBoot(),
+                                 {secrets->versions, want.refused, want.by_person});
+      if (step.answer == TokenLife::Step::Answer::kWait) {
+        token.waiting.push_back(std::exchange(done, nullptr));
+      } else if (step.answer == TokenLife::Step::Answer::kUse) {
+        answer = LoginSecret{token.value, token.life.Number(parts_.clock.SinceBoot())};
+      } else {
+        answer = absl::UnavailableError(ToAbsl(token.why));
+      }
+    }
+  }
+  if (step.fetch) Fetch(login, *secrets);
+  if (done) done(std::move(answer));
+}
+
+void Tokens::Fetch(const LoginSettings& login, const Secrets& secrets) {
+  const OAuthSettings& oauth = *login.oauth;
+  absl::StatusOr<std::string> form =
+      MakeTokenForm(oauth, login.user, secrets.values, parts_.clock.Now());
+  if (!form.ok()) return OnAnswer(login, secrets, form.status());
+  HttpsRequest request{.url = oauth.token_url, .body = *std::move(form)};
+  request.headers = {"Accept: application/json"};
+  request.plain_on_loopback = true;  // If the policy has such a URL.
+  const auto finish = [this, login, secrets](const absl::StatusOr<HttpsAnswer>& answer) {
+    if (!answer.ok())
+      return OnAnswer(login, secrets, Annotate(answer.status(), "token request failed"));
+    OnAnswer(login, secrets,
+             ReadTokenAnswer(*login.oauth, secrets.values, answer->code, answer->body));
+  };
+  const std::optional<HttpsRequest> basic = WithBasicAuth(request);
+  parts_.fetch(std::move(request), [this, finish, basic](absl::StatusOr<HttpsAnswer> first) {
+    if (!basic || !first.ok() || !RejectsClient(*first)) return finish(first);
+    parts_.fetch(*basic, [finish, first](absl::StatusOr<HttpsAnswer> second) {
+      // If both are rejected, the secret is wrong, and the first answer is likelier to say so.
+      finish(second.ok() && RejectsClient(*second) ? first : second);
+    });
+  });
+}
+
+void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
+                      const absl::StatusOr<TokenAnswer>& answer) {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  std::vector<Done> waiting;
+  absl::StatusOr<LoginSecret> told = absl::UnavailableError("");
+  {
+    MutexLock lock(mutex_);
+    Token& token = tokens_[KeyOf(login)];
+    waiting.swap(token.waiting);
+    if (answer.ok()) {
+      token.life.OnFetched(now, answer->lifetime);
+      token.value = answer->token;
+      token.why.clear();
+      told = LoginSecret{token.value, token.life.Number(now)};
+      if (!answer->refresh_token.empty() && !stopping_) {
+        token.refresh = answer->refresh_token;
+        token.refresh_instead_of = secrets.refresh_version;
+        if (storing_ == nullptr) {
+          storing_ = std::make_unique<ThreadContext>("hf-tokens", kStoresMax);
+        }
+        storing_->TryPost([this, name = login.oauth->refresh_token,
+                           version = secrets.refresh_version,
+                           value = answer->refresh_token] { Store(name, version, value); });
+      }
+    } else {
+      told = answer.status();
+      token.life.OnNotFetched(now, parts_.nodes());
+      token.why = Message(answer.status());
+    }
+  }
+  // If a login was waiting, ProviderAuthGate logs the failure.
+  if (!answer.ok() && waiting.empty() && !absl::IsCancelled(answer.status())) {
+    Log(LogLevel::kWarn, "token_not_renewed",
+        {{"user", login.user}, {"reason", Message(answer.status())}});
+  }
+  for (Done& done : waiting) done(told);
+}
+
+void Tokens::Store(const std::string& name, uint64_t version, const std::string& value) {
+  std::string said;
+  while (!stopping_) {
+    const absl::Status stored = parts_.replace(name, version, value);
+    // Aborted: a newer value has been stored, and it takes precedence.
+    if (stored.ok() || absl::IsAborted(stored)) return;
+    if (said != Message(stored)) {
+      said = Message(stored);
+      Log(LogLevel::kWarn, "refresh_token_not_stored", {{"secret", name}, {"reason", said}});
+    }
+    for (int i = 0; i < kPausesBetweenStores && !stopping_; ++i)
+      std::this_thread::sleep_for(kPause);
+  }
+}
+
+bool Tokens::IsOld(const LoginSettings& login, uint64_t version) {
+  MutexLock lock(mutex_);
+  return tokens_[KeyOf(login)].life.IsOld(parts_.clock.SinceBoot(), version);
+}
+
+bool Tokens::HasUpdates(const LoginSettings& login, uint64_t version) {
+  const absl::StatusOr<Secrets> secrets = Read(*login.oauth);
+  MutexLock lock(mutex_);
+  const TokenLife& life = tokens_[KeyOf(login)].life;
+  const uint64_t number = life.Number(parts_.clock.SinceBoot());
+  if (version != 0) return number > version;
+  return number != 0 || (secrets.ok() && secrets->versions != life.secrets());
+}
+
+void Tokens::Stop() {
+  std::unique_ptr<ThreadContext> storing;
+  std::vector<Done> waiting;
+  {
+    MutexLock lock(mutex_);
+    stopping_ = true;
+    storing.swap(storing_);
+    for (auto& [key, token] : tokens_) {
+      for (Done& done : token.waiting) waiting.push_back(std::move(done));
+      token.waiting.clear();
+    }
+  }
+  for (Done& done : waiting) done(absl::CancelledError("the node is stopping"));
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,135 @@
+"""DNS blocklists, served by rbldnsd, with the policy of docs/guides/blocklists.md.
+
+  tests/e2e/backup_mx/blocklists.py [--only NAME]
+"""
+
+import argparse
+import contextlib
+import pathlib
+import smtplib
+import sys
+import tempfile
+import time
+
+import common  # It also finds the modules of the next ones.
+import harness
+import rbldnsd
+from cases import Cases, expect, expect_equal, wait_until
+
+sys.path.insert(0, str(harness.ROOT / "tests/e2e/guides"))
+import guide  # noqa: E402
+
+GUIDE = harness.ROOT / "docs/guides/blocklists.md"
+KEY = "k3y0fthecustomer"
+PAID = f"{KEY}.zen.paid.test"
+LISTED, OTHER_CODE, ERROR_CODE, CLEAN, EXEMPT, PAID_LISTED = (f"127.0.1.{number}" for number in range(1, 7))
+TRUSTED = "127.0.2.1"
+ZONES = {
+    "bl.example.net": "".join(f"{client} :127.0.0.2:\n" for client in (LISTED, EXEMPT, TRUSTED)),
+    PAID: f"{PAID_LISTED} :127.0.0.11:\n{OTHER_CODE} :127.0.0.12:\n{ERROR_CODE} :127.255.255.254:\n",
+    "expired.test": "0.0.0.0/0 :127.0.0.2:\n",
+}
+BASE = f'trusted_networks: "{TRUSTED}"\nrelay_domains {{ domain: "example.com" }}\n'
+
+
+def documented_policy():
+    exceptions = guide.block(GUIDE, "blocklist_exceptions").replace("192.0.2.0/24", EXEMPT)
+    return BASE + guide.block(GUIDE, "zone_secret") + exceptions
+
+
+def rcpt(node, client, recipient="anna@example.com"):
+    """(code, text) of the reply to RCPT."""
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", 60, (client, 0)) as session:
+        session.ehlo()
+        expect_equal(session.mail("a@sender.test")[0], 250, "MAIL")
+        code, text = session.rcpt(recipient)
+        return code, text.decode()
+
+
+def metric(node, series):
+    lines = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(series + " ")]
+    return float(lines[0].split()[-1]) if lines else None
+
+
+def listed_client_is_refused(node, _server):
+    expect_equal(rcpt(node, LISTED),
+                 (554, f"5.7.1 Client address [{LISTED}] is listed in the DNS blocklist free"), "RCPT")
+    expect_equal(rcpt(node, CLEAN)[0], 250, "a client that is not listed")
+    expect(metric(node, 'holdfast_blocklist_lookups_total{list="free",result="listed"}'), "the listing is not counted")
+
+
+def only_configured_codes_count(node, _server):
+    expect_equal(rcpt(node, PAID_LISTED)[0], 554, "the last code of the range")
+    expect_equal(rcpt(node, OTHER_CODE)[0], 250, "a code outside the range")
+    expect_equal(rcpt(node, ERROR_CODE)[0], 250, "an error code")
+    expect_equal(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="ignored_code"}'), 2, "ignored codes")
+
+
+def exceptions_pass(node, server):
+    for recipient in ("Postmaster@example.com", "abuse@example.com"):
+        expect_equal(rcpt(node, LISTED, recipient)[0], 250, recipient)
+    expect_equal(rcpt(node, LISTED, "postmaster@foreign.test"), (550, "5.7.1 Relaying denied"), "a foreign postmaster")
+    for client in (EXEMPT, TRUSTED):
+        expect_equal(rcpt(node, client)[0], 250, client)
+        expect(".".join(reversed(client.split("."))) + ".bl" not in server.log_text(), f"{client} was looked up")
+
+
+def list_of_everybody_is_disabled(node, _server):
+    disabled = 'holdfast_blocklist_disabled{list="zen"}'
+    for value, reason in (("expired.test", "it answers for 127.0.0.1"), (f"{KEY} !", "is not a DNS zone")):
+        node.cli("secret", "set", "zen-zone", input_text=value + "\n")
+        wait_until(lambda reason=reason: rcpt(node, CLEAN)[0] != 250 or reason in node.log_text(), 30, reason)
+        expect(reason in node.log_text(), "a client was refused by a list that lists everybody")
+        expect_equal(metric(node, disabled), 1, disabled)
+        expect_equal(rcpt(node, LISTED)[0], 554, "the other list")
+    node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
+    wait_until(lambda: metric(node, disabled) == 0, 30, "the list is enabled again")
+    expect_equal(rcpt(node, PAID_LISTED)[0], 554, "a listed client")
+
+
+def silence_is_acceptance(node, server):
+    node.apply_policy(policy_extra=BASE + 'blocklists { name: "zen" zone_secret: "zen-zone" timeout: "2s" }')
+    server.freeze()
+    begin = time.monotonic()
+    expect_equal(rcpt(node, "127.0.1.99")[0], 250, "RCPT")
+    seconds = time.monotonic() - begin
+    expect(seconds < 15, f"RCPT waited for {seconds:.1f} s")
+    expect(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "silence is not counted")
+    return f"after {seconds:.1f} s"
+
+
+def key_is_never_shown(node, server):
+    said = [rcpt(node, PAID_LISTED)[1], node.log_text(), node.http("/metrics")[1], node.cli("policy", "show").stdout,
+            node.cli("audit", "list").stdout]
+    expect(KEY in server.log_text(), "the zone with the key was never queried")
+    expect_equal([text for text in said if KEY in text], [], "texts with the key")
+
+
+@contextlib.contextmanager
+def world():
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, rbldnsd.Rbldnsd(ZONES) as server:
+        key = pathlib.Path(folder) / "secrets.key"
+        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", str(key)])
+        extra = f'secrets_key_file: "{key}"\nresolver {{ forwarders: "127.0.0.1:{server.port}" }}\n'
+        with harness.node_with_sink(node_extra=extra) as (node, _sink):
+            node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
+            node.apply_policy(policy_extra=documented_policy())
+            yield node, server
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only")
+    counter = Cases(parser.parse_args().only)
+    with world() as parts:
+        counter.run("a listed client is refused at RCPT", listed_client_is_refused, *parts)
+        counter.run("only the configured codes count", only_configured_codes_count, *parts)
+        counter.run("postmaster, exceptions and trusted clients pass", exceptions_pass, *parts)
+        counter.run("a list that lists 127.0.0.1 is disabled", list_of_everybody_is_disabled, *parts)
+        counter.run("a list that does not answer refuses nobody", silence_is_acceptance, *parts)
+        counter.run("the key in a zone is never shown", key_is_never_shown, *parts)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

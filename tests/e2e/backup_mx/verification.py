@@ -1,0 +1,323 @@
+"""Recipient verification at the primary: Postfix, Exim, and a scripted primary that counts its connections.
+
+  tests/e2e/backup_mx/verification.py [--only NAME]
+"""
+
+import concurrent.futures
+import contextlib
+import itertools
+import re
+import socketserver
+import sys
+import tempfile
+import threading
+import time
+
+import common
+import cases
+import cluster
+import exim
+import harness
+import postfix
+import talk
+from cases import expect, expect_equal
+
+SECONDS = 60
+# Clients on loopback are untrusted here.
+POLICY = 'postmaster_address: "admin@relay.test"\ntrusted_networks: "192.0.2.0/24"\n'
+RATE_LIMITED = "451 4.4.3"
+
+
+def options(profile="", policy="", **more):
+    return harness.NodeOptions(
+        policy_extra=f'{POLICY}{policy}\ndomain_profiles {{ name: "asks" verify: ASK_PRIMARY probe_interval: "1s" '
+                     f'{profile} }}\n', **more)
+
+
+def host(nodes, domain, primary):
+    nodes[0].cli("hosted", "add", domain, "--primary", primary, "--profile", "asks")
+    for node in nodes[1:]:
+        cases.wait_until(lambda node=node: node.cli("hosted", "show", domain, check=False).returncode == 0, SECONDS,
+                         f"{domain} on every node")
+
+
+@contextlib.contextmanager
+def transaction(node):
+    with talk.Talk(node.smtp_port, SECONDS) as client:
+        client.say("EHLO client.test")
+        cases.wait_until(lambda: client.say("MAIL FROM:<sender@back.test>").startswith("250"), SECONDS, "MAIL", 0.3)
+        yield client
+
+
+def rcpt(node, address):
+    with transaction(node) as client:
+        return client.say(f"RCPT TO:<{address}>")
+
+
+def expect_reply(node, address, start):
+    """The first reply that is not due to the probe rate must begin with `start`."""
+    def decided():
+        reply = rcpt(node, address)
+        return None if reply.startswith(RATE_LIMITED) else reply
+    reply = cases.wait_until(decided, SECONDS, lambda: explanation(node, address), 0.3)
+    expect(reply.startswith(start), f"{address}: {reply}")
+
+
+def wait_reply(node, address, start):
+    cases.wait_until(lambda: rcpt(node, address).startswith(start), SECONDS,
+                     lambda: f"{start} for {address}: {explanation(node, address)}", 0.3)
+
+
+def explanation(node, address):
+    return node.cli("recipients", "check", address, check=False).stdout
+
+
+def state(node, domain="one.test"):
+    return node.cli_json("hosted", "show", domain)["state"]
+
+
+def wait_verified(nodes, count, domain="one.test"):
+    for node in nodes:
+        cases.wait_until(lambda node=node: int(state(node, domain).get("verified_recipients", 0)) == count, SECONDS,
+                         lambda node=node: f"{count} verified addresses: {state(node, domain)}", 0.2)
+
+
+def outlives(primary, port, known, unknown_words):
+    """Known addresses pass after the primary and the node that asked it are stopped. Others have a limit."""
+    with cluster.Cluster(3, options("unverified_per_hour_max: 4")) as three:
+        three.start()
+        first, *others = three.nodes
+        with primary:
+            host(three.nodes, "one.test", f"[127.0.0.1]:{port}")
+            for address in known:
+                expect_reply(first, address, "250")
+            expect_reply(first, "nobody@one.test", "550 5.1.1")
+            cases.wait_until(lambda: unknown_words in explanation(first, "nobody@one.test"), SECONDS,
+                             lambda: f"the primary's words: {explanation(first, 'nobody@one.test')}", 0.3)
+            wait_verified(three.nodes, len(known))
+            log = primary.log_text()
+        first.kill()
+        replies = []
+        for number in itertools.count():
+            replies.append(rcpt(others[number % 2], f"new{number}@one.test"))
+            # A 451 may also mean that the counting node was the killed one, and has no successor yet.
+            if replies[-1].startswith("451") and all(
+                    re.search("hour had [4-9]", explanation(node, "next@one.test")) for node in others):
+                break
+            expect(number < 40, f"the limit is not reached: {replies}")
+        # One count may be lost or repeated when the counting node changes. Counts by node would allow eight.
+        expect(3 <= sum(reply.startswith("250") for reply in replies) <= 5, f"unverified recipients: {replies}")
+        expect(not any(reply.startswith("5") for reply in replies), f"refused for good: {replies}")
+        for node in others:
+            expect_reply(node, "another@one.test", "451 4.4.1")
+            for address in known:
+                expect_reply(node, address, "250")
+            expect("confirmed the address" in explanation(node, known[0]), explanation(node, known[0]))
+    return log
+
+
+def with_postfix():
+    known = ["ann@one.test", "Bob@one.test"]
+    primary = postfix.Postfix(harness.free_port(), extra="mynetworks = 192.0.2.1\nrelay_domains = one.test\n"
+                              "relay_recipient_maps = inline:{ann@one.test=x, bob@one.test=x}\n")
+    log = outlives(primary, primary.port, known, "User unknown in relay recipient table")
+    expect("from=<admin@relay.test>" in log and " data=" not in log, log)
+
+
+def with_exim():
+    """The primary accepts recipients only over TLS, so probes must use the route's TLS."""
+    with tempfile.TemporaryDirectory() as directory:
+        primary = exim.Exim(*common.self_signed(directory), parts=exim.Parts(recipient="  deny !encrypted = *"))
+        outlives(primary, primary.port, ["user1@one.test", "user2@one.test"], "Unrouteable address")
+
+
+def unclear_refusals():
+    """Postfix refuses our sender, lacks TLS or does not know the domain. None of this is about the address."""
+    extra = ("mynetworks = 192.0.2.1\nrelay_domains = one.test, all.test, tls.test\n"
+             "relay_recipient_maps = inline:{ann@one.test=x, @all.test=x, ann@tls.test=x}\n"
+             "smtpd_relay_restrictions = reject_unauth_destination\n"
+             "smtpd_sender_restrictions = check_sender_access inline:{banned@relay.test=REJECT}\n")
+    profiles = ('domain_profiles { name: "banned" verify: ASK_PRIMARY verify_sender: "banned@relay.test" }\n'
+                'domain_profiles { name: "tls" verify: ASK_PRIMARY tls: TLS_ENCRYPT unverified_per_hour_max: 0 }')
+    with postfix.Postfix(harness.free_port(), extra=extra) as primary, harness.Node(options(policy=profiles)) as node:
+        node.start()
+        hop = f"[127.0.0.1]:{primary.port}"
+        for domain, profile, words in (("one.test", "banned", "Sender address rejected"),
+                                       ("foreign.test", "asks", "Relay access denied"),
+                                       ("tls.test", "tls", "TLS is required")):
+            node.cli("hosted", "add", domain, "--primary", hop, "--profile", profile)
+            cases.wait_until(lambda: words in explanation(node, f"ann@{domain}"), SECONDS,
+                             lambda: explanation(node, f"ann@{domain}"), 0.3)
+            reply = rcpt(node, f"ann@{domain}")
+            expect(reply.startswith("451") and words not in reply, reply)
+        # The TLS requirement of one profile says nothing about the primary's other domains.
+        host([node], "all.test", hop)
+        expect_reply(node, "anything@all.test", "250")
+        cases.wait_until(lambda: state(node, "all.test").get("primary_accepts_all"), SECONDS, "the catch-all", 0.3)
+        expect_reply(node, "more@all.test", "250")
+        expect("recipients load" in node.cli("hosted", "show", "all.test").stdout, "no advice")
+        expect("event=primary_accepts_all" in node.log_text(), "no warning")
+        wait_verified([node], 0, "all.test")
+
+
+class Primary(socketserver.ThreadingTCPServer):
+    """An SMTP server that knows `users`, and records when it was asked about whom."""
+
+    daemon_threads = True
+    allow_reuse_address = True
+
+    def __init__(self, users, port=0, delay=0.0):
+        super().__init__(("127.0.0.1", port), Session)
+        self.users = set(users)
+        self.delay = delay  # Before the reply to MAIL.
+        self.silent = False
+        self.lock = threading.Lock()
+        self.open = self.most_open = self.connections = 0
+        self.asked = []
+        self.delivered = []
+        self.port = self.server_address[1]
+        self.hop = f"[127.0.0.1]:{self.port}"
+
+    def __enter__(self):
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+class Session(socketserver.StreamRequestHandler):
+    def handle(self):
+        primary = self.server
+        with primary.lock:
+            primary.connections += 1
+            primary.open += 1
+            primary.most_open = max(primary.most_open, primary.open)
+        try:
+            with contextlib.suppress(OSError):
+                self.rfile.read() if primary.silent else self.converse(primary)
+        finally:
+            with primary.lock:
+                primary.open -= 1
+        with contextlib.suppress(OSError):
+            self.wfile.write(b"221 bye\r\n")
+
+    def converse(self, primary):
+        self.wfile.write(b"220 primary.test\r\n")
+        accepted = []
+        for line in self.rfile:
+            reply = b"250 ok\r\n"
+            if line.startswith(b"QUIT"):
+                return
+            if line.startswith(b"MAIL"):
+                accepted = []
+                time.sleep(primary.delay)
+            elif line.startswith(b"RCPT"):
+                user = re.search(rb"<(.*)@", line).group(1).decode()
+                primary.asked.append(user)
+                if user in primary.users:
+                    accepted.append(user)
+                else:
+                    reply = b"550 5.1.1 no such user\r\n"
+            elif line.startswith(b"DATA"):
+                self.wfile.write(b"354 go on\r\n")
+                while self.rfile.readline() not in (b".\r\n", b""):
+                    pass
+                primary.delivered += accepted
+            self.wfile.write(reply)
+
+
+def dictionary_run():
+    """At most five probes a second, within the connection limit, and nothing of it in the table."""
+    limit = 'next_hops { host: "127.0.0.1" connections_max: 2 }'
+    with Primary(["ann"]) as primary, harness.Node(options(policy=limit)) as node:
+        node.start()
+        host([node], "one.test", primary.hop)
+        expect_reply(node, "ann@one.test", "250")
+        before, began = primary.connections, time.monotonic()
+        replies = {}
+        numbers = itertools.count()
+        while sum(reply.startswith("550") for reply in replies.values()) < 15:
+            expect(time.monotonic() - began < SECONDS, f"too few refusals among {len(replies)} replies")
+            with transaction(node) as client:
+                for user in [f"guess{next(numbers)}" for _ in range(3)]:
+                    replies[user] = client.say(f"RCPT TO:<{user}@one.test>")
+                expect(client.say("RCPT TO:<ann@one.test>").startswith("250"), "a known address is held up")
+        probes, seconds = primary.connections - before, time.monotonic() - began
+        expect(probes <= 5 * (seconds + 1), f"{probes} probes in {seconds:.1f} s")
+        expect_equal({reply[:9] for reply in replies.values()}, {"550 5.1.1", RATE_LIMITED}, "replies")
+        refused = next(user for user, reply in replies.items() if reply.startswith("550"))
+        expect_reply(node, f"{refused}@one.test", "550")
+        expect_equal(primary.asked.count(refused), 1, "probes for a refused address")
+        wait_verified([node], 1)
+
+        # `recipients check` asks again, and the confirmation ends the cached refusal.
+        primary.users.add(refused)
+        cases.wait_until(lambda: "accepts the address" in explanation(node, f"{refused}@one.test"), SECONDS,
+                         "a new mailbox is found", 0.3)
+        expect_reply(node, f"{refused}@one.test", "250")
+
+        primary.delay = 1.0
+        with concurrent.futures.ThreadPoolExecutor(5) as pool:
+            list(pool.map(lambda number: expect_reply(node, f"slow{number}@one.test", "550"), range(5)))
+        expect_equal(primary.most_open, 2, "connections at once")
+
+
+def silent_primary():
+    """A primary that never greets delays one client by ten seconds, and the next one not at all."""
+    with Primary([]) as primary, harness.Node(options(drain_deadline="1s")) as node:
+        primary.silent = True
+        node.start()
+        host([node], "one.test", primary.hop)
+        began = time.monotonic()
+        expect_reply(node, "ann@one.test", "250")
+        expect(time.monotonic() - began < 20, "the probe has no deadline")
+        expect_reply(node, "bob@one.test", "250")
+        expect("holdfast_recipient_verifications_total{result=\"unverified\"} 2" in node.http("/metrics")[1], "metrics")
+        expect(primary.connections <= 3, f"{primary.connections} connections")
+
+        # The node stops cleanly while a probe is under way.
+        with Primary([]) as other, transaction(node) as client:
+            other.silent = True
+            host([node], "two.test", other.hop)
+            client.write(b"RCPT TO:<ann@two.test>\r\n")
+            cases.wait_until(lambda: other.connections, SECONDS, "a probe")
+            expect_equal(node.terminate(), 0, "exit code")
+
+
+def learning_and_refresh():
+    """Addresses are learned from deliveries, and forgotten when their mailbox is gone, but not after an outage."""
+    port = harness.free_port()
+    users = ["ann", "bob", "carl"]
+    with harness.Node(options('verify_refresh: "2s"')) as node:
+        node.start()
+        host([node], "one.test", f"[127.0.0.1]:{port}")
+        common.send(node.smtp_port, [f"{user}@one.test" for user in users], b"Subject: x\r\n\r\nx\r\n")
+        with Primary(users, port) as primary:
+            wait_verified([node], 3)
+            expect_equal(sorted(primary.delivered), users, "delivered")
+            primary.users.remove("carl")
+            wait_verified([node], 2)
+            wait_reply(node, "carl@one.test", "550")
+        # An idle connection of the stopped server would still take mail.
+        cases.wait_until(lambda: primary.open == 0, SECONDS, "the idle connection is closed")
+        common.send(node.smtp_port, ["ann@one.test", "bob@one.test"], b"Subject: y\r\n\r\ny\r\n")
+        cases.wait_until(lambda: state(node).get("primary_state") == "unreachable", SECONDS, lambda: state(node), 0.2)
+        with Primary([], port):
+            cases.wait_until(lambda: state(node).get("paused_reason"), SECONDS, lambda: state(node), 0.2)
+            began = time.monotonic()
+            while time.monotonic() - began < 4:  # Two refresh intervals.
+                expect(not rcpt(node, "dora@one.test").startswith("5"), "refused on the word of an empty primary")
+                expect_equal(int(state(node).get("verified_recipients", 0)), 2, "verified addresses")
+
+
+CASES = [("Postfix: known addresses outlive the primary and a node", with_postfix),
+         ("Exim: known addresses outlive the primary and a node", with_exim),
+         ("Postfix: unclear refusals and a catch-all", unclear_refusals),
+         ("a dictionary run", dictionary_run),
+         ("a silent primary", silent_primary),
+         ("learning from deliveries, and refreshing", learning_and_refresh)]
+
+if __name__ == "__main__":
+    sys.exit(cases.main(__doc__, CASES))

@@ -1,0 +1,344 @@
+"""docs/guides/ip-pools.md on three nodes in network namespaces. Postfix logs address and EHLO name of each message, and
+an aiosmtpd server throttles and blocks single addresses. Mail that it defers waits an hour, unless it is greylisted.
+
+  tests/e2e/bulk/ip_pools.py [--only NAME]
+"""
+
+import argparse
+import asyncio
+import collections
+import contextlib
+import itertools
+import pathlib
+import re
+import smtplib
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from aiosmtpd.controller import Controller
+
+import bulk_world
+
+sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent / "guides"))
+
+import cases  # noqa: E402
+import chaos_world  # noqa: E402
+import common  # noqa: E402
+import dns_responder  # noqa: E402
+import guide as guide_module  # noqa: E402
+import harness  # noqa: E402
+import netns  # noqa: E402
+import postfix as postfix_module  # noqa: E402
+import sink as sink_module  # noqa: E402
+from cases import expect, expect_equal  # noqa: E402
+
+PATIENCE = 120
+RATE = 1  # The full rate of an address that was hardly used, in messages per second.
+POLICY_FILE = "/etc/holdfast/policy.textproto"
+FIRST, SECOND, WARMING, SOLO = "192.0.2.41", "192.0.2.42", "192.0.2.43", "192.0.2.44"
+NAMES = {FIRST: "m1.shop.example", SECOND: "m2.shop.example", WARMING: "m3.shop.example"}
+# Each is a receiver of its own, on a port of the strict server.
+STRICT = {"throttle.test": 2501, "block.test": 2502, "grey.test": 2503, "slow.test": 2504, "own.test": 2505}
+POLICY = "\n".join([
+    f'trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@people.test"',
+    'destinations { destination: "people.test" retry { waits: "1s" } }',
+    'destinations { destination: "grey.test" retry { waits: "1s" } }',
+    'destinations { destination: "slow.test" retry { waits: "1s" } }',
+    f'pools {{ name: "solo" addresses {{ ip: "{SOLO}" ehlo_name: "solo.shop.example" }} }}',
+    'streams { name: "receipts" kind: TRANSACTIONAL pool: "solo" }', ""])
+POSTFIX = """mynetworks = 192.0.2.0/24 10.231.0.0/24
+smtpd_peername_lookup = no
+smtpd_data_restrictions = check_client_access static:{{INFO seen}}
+smtpd_tls_security_level = encrypt
+smtpd_tls_cert_file = {0}
+smtpd_tls_key_file = {1}
+"""
+SEEN = re.compile(r"DATA from unknown\[(\S+)\]: seen; from=<\S*> to=<(\S+)> proto=ESMTP helo=<(\S+)>")
+BLOCKED = "554 5.7.1 Service unavailable; Client host [{}] blocked using zen.spamhaus.org"
+
+
+class StrictServer:
+    """aiosmtpd's hooks. `rule(address, recipient)` gives the reply to RCPT, or None to accept."""
+
+    def __init__(self):
+        self.rule = lambda address, recipient: None
+        self.asked = []  # (address, recipient)
+        self.taken = []
+        self.may_answer = threading.Event()
+        self.may_answer.set()
+
+    async def handle_RCPT(self, _server, session, envelope, recipient, _options):
+        self.asked.append((session.peer[0], recipient))
+        refusal = self.rule(session.peer[0], recipient)
+        if not refusal:
+            envelope.rcpt_tos.append(recipient)
+        return refusal or "250 2.1.5 ok"
+
+    async def handle_DATA(self, _server, session, envelope):
+        self.taken.extend((session.peer[0], recipient) for recipient in envelope.rcpt_tos)
+        released = await asyncio.to_thread(self.may_answer.wait, PATIENCE)
+        return "250 2.0.0 taken" if released else "451 4.3.0 the test did not release the reply"
+
+
+class World:
+    def __init__(self, cluster, postfix, sink, strict, guide):
+        self.cluster, self.postfix, self.sink, self.strict, self.guide = cluster, postfix, sink, strict, guide
+        self.numbers = itertools.count()
+        self.node = cluster.node(1)
+        self.policy = self.node.directory / "guide.textproto"
+        self.began = time.monotonic()
+
+    def address(self, verb, address, number):
+        subprocess.run([*self.cluster.links.host(number).enter, "ip", "address", verb, f"{address}/32", "dev", "eth0"],
+                       check=True)
+
+    def send(self, count, domain="people.test", stream="news", number=1, body=b"Hello\r\n"):
+        recipients = [f"r{next(self.numbers)}@{domain}" for _ in range(count)]
+        node = self.cluster.node(number)
+        field = f"X-Holdfast-Stream: {stream}\r\n" if stream else ""
+        with smtplib.SMTP(node.options.address, node.smtp_port, "client.test", PATIENCE) as client:
+            for recipient in recipients:
+                client.sendmail(bulk_world.SENDER, [recipient], f"{field}Subject: x\r\n\r\n".encode() + body)
+        return recipients
+
+    def wait(self, condition, what):
+        cases.wait_until(condition, PATIENCE, lambda: f"{what}:\n{self.node.cli('pool', 'list').stdout}"
+                                                      f"{self.node.log_tail(15)}", poll=0.1)
+
+    def at_postfix(self, recipients):
+        """Waits for the messages, and counts them by (address, EHLO name) in Postfix's log."""
+        def logged():
+            return {to: (address, name) for address, to, name in SEEN.findall(self.postfix.log_text())}
+        self.wait(lambda: set(recipients) <= {one.recipients[0] for one in self.sink.records()} & set(logged()),
+                  "Postfix has passed on all mail")
+        found = logged()
+        return collections.Counter(found[recipient] for recipient in recipients)
+
+    def at_strict(self, recipients):
+        """Waits for the messages, and returns the addresses from which they came."""
+        self.wait(lambda: set(recipients) <= {to for _, to in self.strict.taken}, "the strict server has all mail")
+        return {address for address, to in self.strict.taken if to in recipients}
+
+    def state(self, address, number=1):
+        pools = self.cluster.node(number).cli_json("pool", "list")["pools"]
+        return next((one for pool in pools for one in pool.get("addresses", []) if one["ip"] == address), {})
+
+    def receiver(self, address, name, number=1):
+        return next((one for one in self.state(address, number).get("receivers", []) if one["receiver"] == name), {})
+
+    def wait_held(self, address, *holders):
+        for number in self.cluster.numbers():
+            if self.cluster.node(number) in self.cluster.running():
+                self.wait(lambda: tuple(map(int, self.state(address, number).get("node_ids", []))) == holders,
+                          f"node {number} sees {address} on {holders}")
+
+    def restart(self, number):
+        self.cluster.node(number).spawn()
+        self.wait(self.cluster.node(number).accepts, f"node {number} is ready")
+        self.cluster.node(number).wait_admin_service()
+
+
+def the_guide_sends_from_the_pool(world):
+    world.policy.write_text(world.node.cli("policy", "show").stdout + world.guide.files[""][POLICY_FILE])
+    program = f"{harness.find_binary('ops/cli/holdfast')} --socket {world.node.socket} "
+    for block in world.guide.commands:
+        script = block.replace("holdfast ", program).replace(POLICY_FILE, str(world.policy))
+        common.run_client(["sh", "-ec", script])
+    expect('".yahoodns.net"' in world.node.cli("policy", "show").stdout, "the providers' limits are in the policy")
+    for number, address in enumerate(NAMES, 1):
+        world.wait_held(address, number)
+    seen = world.at_postfix([to for number in (1, 2, 3) for to in world.send(20, number=number)])
+    world.wait(lambda: len(seen) >= len(NAMES) or seen.update(world.at_postfix(world.send(5))), "all are used")
+    expect_equal(set(seen), set(NAMES.items()), "addresses and EHLO names")
+    world.wait(lambda: sum(int(world.state(address).get("sent_today", 0)) for address in NAMES) >= 60, "60 are counted")
+    expect_equal(int(world.receiver(WARMING, "mx.people.test")["allowance_today"]), 200, "the allowance")
+    check = " ".join(world.node.cli("domain", "check", bulk_world.DOMAIN, check=False).stdout.split())
+    for text in (f"pool marketing: {FIRST} has no PTR record", f"does not authorize the pool addresses {FIRST}"):
+        expect(text in check, check)
+    return ", ".join(f"{count} from {address} as {name}" for (address, name), count in sorted(seen.items()))
+
+
+def large_mail_passes_the_tunnel_and_other_mail_does_not(world):
+    world.wait_held(SOLO, 3)
+    body = b"".join(b".%078d\r\n" % line for line in range(20_000))
+    sent = world.send(1, stream="receipts", body=body)
+    expect_equal(world.at_postfix(sent), {(SOLO, "solo.shop.example"): 1}, "the source")
+    expect(next(one for one in world.sink.records() if sent[0] in one.recipients).content.endswith(body), "the content")
+    expect_equal(world.at_postfix(world.send(5, stream="")), {("10.231.0.1", "node1.test"): 5}, "mail in no stream")
+
+
+def a_throttled_address_is_halved_and_gives_way(world):
+    world.strict.rule = lambda address, _: "451 4.7.28 Rate limit exceeded, slow down" if address == FIRST else None
+    name = f"{netns.HUB}:{STRICT['throttle.test']}"
+
+    def throttled():
+        expect(FIRST not in world.at_strict(world.send(15, "throttle.test")), "all came from other addresses")
+        return 0 < world.receiver(FIRST, name, 2).get("rate_percent", 100) <= 50
+    world.wait(throttled, "node 2 knows the level")
+    expect_equal(world.receiver(SECOND, name).get("rate_percent", 100), 100, "the other address")
+    world.strict.rule = lambda *_: None
+    start, before = time.monotonic(), len(world.strict.taken)
+    world.at_strict(world.send(30, "throttle.test", number=2))
+    sent = sum(address == FIRST for address, _ in world.strict.taken[before:])
+    expect(sent <= 4 + (time.monotonic() - start) * RATE / 2, f"{sent} messages from the throttled address")
+
+
+def a_blocked_address_is_paused_and_nothing_bounces(world):
+    world.strict.rule = lambda address, _: BLOCKED.format(address) if address == SECOND else None
+    name = f"{netns.HUB}:{STRICT['block.test']}"
+
+    def paused():
+        expect(SECOND not in world.at_strict(world.send(20, "block.test")), "all came from other addresses")
+        return "paused_until" in world.receiver(SECOND, name, 3)
+    world.wait(paused, "node 3 knows the pause")
+    before = len(world.strict.asked)
+    world.at_strict(world.send(10, "block.test", number=3))
+    expect(SECOND not in dict(world.strict.asked[before:]), "the paused address is not tried")
+    expect("spamhaus" in world.node.cli("pool", "list").stdout, "pool list has the reply")
+
+
+def greylisted_mail_keeps_its_address(world):
+    def tries(recipient):
+        return [address for address, to in world.strict.asked if to == recipient]
+    world.strict.rule = lambda _, to: "450 4.2.0 Greylisted, try again later" if len(tries(to)) < 3 else None
+    world.at_strict(world.send(10, "grey.test"))  # Uses up the warm-up allowance.
+    sent = world.send(10, "grey.test")
+    world.at_strict(sent)
+    moved = [tries(to) for to in sent if tries(to)[0] != WARMING and len(set(tries(to))) > 1]
+    expect_equal(moved, [], "retries from another address")
+
+
+def without_a_pool_the_other_nodes_take_over(world):
+    world.strict.rule = lambda address, _: BLOCKED.format(address) if address == "10.231.0.1" else None
+    sources = world.at_strict(world.send(10, "own.test", "bulk"))
+    expect(sources <= {"10.231.0.2", "10.231.0.3"}, f"sources: {sources}")
+
+
+def hold_a_dot(world):
+    """Returns the recipient of a message whose dot has gone from node 1 through node 3, and has no reply yet."""
+    world.wait_held(SOLO, 3)
+    world.strict.rule = lambda *_: None
+    world.strict.may_answer.clear()
+    sent = world.send(1, "slow.test", "receipts")
+    world.at_strict(sent)
+    return sent[0]
+
+
+def a_holder_that_stops_finishes_its_tunnels(world):
+    recipient = hold_a_dot(world)
+    holder = world.cluster.node(3)
+    holder.process.terminate()
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        holder.process.wait(3)
+    expect(holder.process.poll() is None, "node 3 waits for the reply")
+    world.strict.may_answer.set()
+    holder.wait(PATIENCE)
+    world.wait(world.node.queue_empty, "the message is delivered")
+    expect_equal([to for _, to in world.strict.taken].count(recipient), 1, "copies")
+    world.restart(3)
+
+
+def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
+    since = len(world.node.log_text())
+    recipient = hold_a_dot(world)
+    world.cluster.node(3).kill()
+    world.strict.may_answer.set()
+    world.wait(lambda: re.search(r"event=attempt .*in doubt", world.node.log_text()[since:]), "it is in doubt")
+    expect(re.search(r"event=outcome_unknown .*, in doubt", world.node.log_text()[since:], re.DOTALL),
+           "the node logs that before the outcome is committed")
+    world.wait(lambda: "holdfast_pools_without_address 1" in str(world.node.http("/metrics")[1]), "the gauge")
+    waiting = world.send(1, stream="receipts")
+    queue_id = re.findall(rf"event=accepted .*?queue_id=(\w+).*{waiting[0]}", "".join(
+        node.log_text() for node in world.cluster.running()))[0]
+    world.wait(lambda: "no node holds an address of pool solo" in " ".join(
+        world.node.cli("queue", "why", queue_id).stdout.split()), "queue why")
+    expect(not re.search(rf"event=attempt .*{queue_id}", world.node.log_text()), "it waits without attempts")
+    world.node.cli("policy", "apply", "-", input_text=world.node.cli("policy", "show").stdout.replace(
+        'pools { name: "solo"', 'pools { name: "solo" fallback_pool: "marketing"'))
+    expect(set(world.at_postfix(waiting)) <= set(NAMES.items()), "the fallback pool sends it")
+    world.wait(lambda: [to for _, to in world.strict.taken].count(recipient) == 2, "the message in doubt is repeated")
+    world.restart(3)
+
+
+def a_dead_nodes_address_is_dropped_and_can_move(world):
+    sent = world.send(15) + world.send(15, number=2)
+    world.cluster.node(2).kill()
+    world.wait_held(SECOND)
+    world.at_postfix(sent)
+    expect(SECOND not in dict(world.at_postfix(world.send(10)).keys()), "the others continue")
+    world.address("del", SECOND, 2)
+    world.address("add", SECOND, 3)
+    subprocess.run(["ip", "neighbour", "flush", "all"], check=True)
+    world.wait_held(SECOND, 3)
+    world.wait(lambda: (SECOND, NAMES[SECOND]) in world.at_postfix(world.send(10)), "the address is used on node 3")
+    world.address("add", SECOND, 1)
+    world.wait_held(SECOND, 1, 3)
+    expect("nodes 1 and 3 both have it" in world.node.cli("pool", "list").stdout, "pool list names the conflict")
+    expect(SECOND not in dict(world.at_postfix(world.send(10)).keys()), "an address on two nodes is not used")
+
+
+def the_warm_up_held_across_restarts(world):
+    sent = sum(address == WARMING for address, _, _ in SEEN.findall(world.postfix.log_text()))
+    # An hour's part of 200 at once, one more on each other node, and six times the even pace.
+    most = 200 / 24 + 3 + (time.monotonic() - world.began) * 6 * 200 / 86400
+    expect(0 < sent <= most, f"{sent} messages from the new address, at most {most:.0f} may be")
+    expect_equal([one.recipients for one in world.sink.records() if not one.sender], [], "bounces")
+    return f"{sent} of {len(world.sink.records())} messages"
+
+
+def start(stack):
+    links = stack.enter_context(netns.Links())
+    folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    subprocess.run(["ip", "route", "add", "192.0.2.0/24", "dev", "hub"], check=True)
+    sink = stack.enter_context(sink_module.Sink())
+    postfix = stack.enter_context(postfix_module.Postfix(sink.port, POSTFIX.format(*common.self_signed(folder)),
+                                                         f"{netns.HUB}:25 inet n - n - - smtpd\n"))
+    strict = StrictServer()
+    for port in STRICT.values():
+        server = Controller(strict, hostname=netns.HUB, port=port, server_hostname="strict.test", ready_timeout=60)
+        server.start()
+        stack.callback(server.stop)
+    mx = dns_responder.Answer(records=((dns_responder.MX, "10 mx.people.test"),))
+    zone = {"people.test": mx, bulk_world.DOMAIN: mx,
+            "mx.people.test": dns_responder.Answer(records=((dns_responder.A, netns.HUB),))}
+    stack.enter_context(dns_responder.Responder(zone, netns.HUB, 53, ttl=60))
+    options = harness.NodeOptions(
+        routes={domain: f"[{netns.HUB}]:{port}" for domain, port in STRICT.items()}, retry_waits=("1h",), expiry="5d",
+        drain_deadline="60s", policy_extra=POLICY, node_extra=f'resolver {{ forwarders: "{netns.HUB}" }}\n')
+    cluster = stack.enter_context(chaos_world.Cluster(3, options, links, folder))
+    world = World(cluster, postfix, sink, strict, guide_module.read(harness.ROOT / "docs/guides/ip-pools.md"))
+    for number, address in (*enumerate(NAMES, 1), (3, SOLO)):
+        world.address("add", address, number)
+    for number in cluster.numbers():
+        subprocess.run([*links.host(number).enter, "ip", "route", "add", "default", "via", netns.HUB], check=True)
+    cluster.start()
+    cluster.wait_spread()
+    return world
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only")
+    arguments = parser.parse_args()
+    if not netns.inside():
+        why = netns.impossible() or postfix_module.available()
+        expect(not why, f"this test needs network namespaces and Postfix: {why}")
+        netns.enter(sys.argv)
+    counter = cases.Cases(arguments.only)
+    with contextlib.ExitStack() as stack:
+        world = start(stack)
+        for case in (the_guide_sends_from_the_pool, large_mail_passes_the_tunnel_and_other_mail_does_not,
+                     a_throttled_address_is_halved_and_gives_way, a_blocked_address_is_paused_and_nothing_bounces,
+                     greylisted_mail_keeps_its_address, without_a_pool_the_other_nodes_take_over,
+                     a_holder_that_stops_finishes_its_tunnels,
+                     a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits,
+                     a_dead_nodes_address_is_dropped_and_can_move, the_warm_up_held_across_restarts):
+            counter.run(case.__name__.replace("_", " "), case, world)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,214 @@
+"""Templates, judged by the Mustache specification, mustache.js, Python's email parser and the DKIM verifiers; also
+follows docs/guides/templates.md. The specification's cases are read from $HOLDFAST_ORACLE/mustache, if it is set."""
+
+import argparse
+import base64
+import email
+import email.policy
+import json
+import os
+import pathlib
+import random
+import re
+import subprocess
+import sys
+
+import bulk_world
+import cases
+import dkim_oracles
+import harness
+import npm
+from bulk_world import SECONDS, SENDER
+from cases import expect, expect_equal, wait_until
+
+POLICY = 'streams { name: "news" kind: BULK unsubscribe_url: "https://mail.shop.example/u" }'
+PLAIN_POLICY = 'streams { name: "news" kind: BULK }'
+# mustache.js escapes three more characters, which are harmless in text and in quoted attributes.
+MUSTACHE_JS = """
+const mustache = require("mustache");
+const all = JSON.parse(require("fs").readFileSync(0, "utf8"));
+const plain = (text) => text.replace(/&#x(2F|60|3D);/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
+console.log(JSON.stringify(all.map(([source, values]) => plain(mustache.render(source, values)))));
+"""
+AWKWARD = ["Zoë", "Berg, Anna", '"<b>" & \\', "=?utf-8?Q?x?=", "{{email}}", "a  b\tc", "名前" * 7, "x" * 1200,
+           "a@b.example, <c@d.example>", "word " * 40 + "end", "--=_1_ =3D ."]
+
+
+def counted(data):
+    """A string as in smtp/compose/wire.h."""
+    size, prefix = len(data), b""
+    while size >= 0x80:
+        size, prefix = size >> 7, prefix + bytes([size & 0x7f | 0x80])
+    return prefix + bytes([size]) + data
+
+
+def stored(value):
+    """A value as in smtp/compose/variables.h."""
+    if value is None or isinstance(value, bool):
+        return bytes([{None: 0, False: 1, True: 2}[value], 0])
+    if isinstance(value, list):
+        return b"\5" + counted(b"".join(map(stored, value)))
+    if isinstance(value, dict):
+        return b"\6" + counted(b"".join(counted(name.encode()) + stored(item) for name, item in value.items()))
+    return (b"\3" if isinstance(value, str) else b"\4") + counted(str(value).encode())
+
+
+def rendered(pairs):
+    """The text for each (template, values). Mustache shows nothing for a missing variable, where a mailing refuses."""
+    given = b"".join(counted(source.encode()) + counted(stored(values)) for source, values in pairs)
+    rest = subprocess.run([harness.find_binary("tests/e2e/bulk/run_mustache")], input=given, capture_output=True,
+                          check=True, timeout=SECONDS).stdout
+    strings = []
+    while rest:
+        length = next(at for at, byte in enumerate(rest) if byte < 0x80) + 1
+        end = length + sum((byte & 0x7f) << 7 * at for at, byte in enumerate(rest[:length]))
+        strings.append(rest[length:end].decode())
+        rest = rest[end:]
+    return [text if not error or "is missing" in error else error for text, error in zip(strings[::2], strings[1::2])]
+
+
+def specification(folder):
+    tests = [test for path in sorted(folder.glob("*.json")) for test in json.loads(path.read_text())["tests"]]
+    expect_equal(len(tests), 110, "cases")
+    for test, text in zip(tests, rendered([(test["template"], test["data"]) for test in tests]), strict=True):
+        expect_equal(text, test["expected"], test["name"])
+    return f"{len(tests)} cases"
+
+
+def random_template(choose, depth=0):
+    pieces = []
+    for _ in range(choose.randrange(6)):
+        name = choose.choice(["flag", "text", "number", "list", "object", "absent"])
+        if depth < 3 and choose.random() < 0.3:
+            blank = choose.choice(["", "\n"])
+            inside = f"x{blank}{random_template(choose, depth + 1)}x{blank}"
+            pieces.append(f"{{{{{choose.choice('#^')}{name}}}}}{blank}{inside}{{{{/{name}}}}}x")
+        else:
+            pieces.append(choose.choice(["\n", "\r\n", "  ", "é<", "}", "{{text}}", "{{{text}}}", "{{& text }}",
+                                         "{{ number }}", "{{flag}}", "{{absent}}", "{{object.inner}}", "{{! c }}\n"]))
+    return "".join(pieces)
+
+
+def random_values(choose, depth=0):
+    values = {"flag": choose.choice([True, False]), "text": choose.choice(["", "0", "<a href='/?x=1'>&\"", "{{flag}}"]),
+              "number": choose.choice([0, -3, 2.5]), "inner": choose.choice(["<in>", None])}
+    if depth == 0:
+        values.update(list=[random_values(choose, 1) for _ in range(choose.randrange(3))],
+                      object=random_values(choose, 1))
+    return {name: value for name, value in values.items() if choose.random() < 0.8}
+
+
+def mustache_js():
+    choose = random.Random(1)
+    pairs = [(random_template(choose), random_values(choose)) for _ in range(3000)]
+    theirs = json.loads(subprocess.run(["node", "-e", MUSTACHE_JS], input=json.dumps(pairs), env=npm.environment(),
+                                       capture_output=True, text=True, check=True, timeout=SECONDS).stdout)
+    for pair, ours, expected in zip(pairs, rendered(pairs), theirs, strict=True):
+        expect_equal(ours, expected, f"{pair}")
+    return f"{len(pairs)} templates"
+
+
+def send(world, recipients, **content):
+    answer = world.request("POST", "/v1/mailings", {"from": SENDER, "subject": "x", "stream": "news", "summary": False,
+                                                    "recipients": recipients, **content})
+    expect_equal(answer.status, 202, f"{answer.body}")
+
+
+def parsed(record):
+    message = email.message_from_bytes(record.content, policy=email.policy.default)
+    for part in message.walk():
+        expect_equal([*part.defects, *(one for value in part.values() for one in value.defects)], [], "defects")
+    return message
+
+
+def values_arrive_signed(world):
+    keys = world.add_dkim()
+    attachment = random.Random(1).randbytes(1_500_000)  # The template has several bodies.
+    people = [{"email": f"value{number}@people.test", "name": value[:200] if value.isascii() else value[:14],
+               "variables": {"v": value}} for number, value in enumerate(AWKWARD)]
+    send(world, people, subject="{{v}}", headers={"X-Value": "is {{v}}"}, text="{{v}} \n.\n{{v}}",
+         html='<a href="{{unsubscribe_url}}">{{v}}</a>',
+         attachments=[{"filename": "Größe.bin", "content": base64.b64encode(attachment).decode()}])
+    records = [world.wait_for(person["email"])[0] for person in people]
+    for person, value, record in zip(people, AWKWARD, records):
+        message = parsed(record)
+        expect_equal([message["Subject"], message["X-Value"], message.get_body(("plain",)).get_content()],
+                     [value, f"is {value}", f"{value} \r\n.\r\n{value}"], "subject, field and text")
+        expect_equal([(one.display_name, one.addr_spec) for one in message["To"].addresses],
+                     [(person["name"].strip(), person["email"])], "To")
+        link = re.fullmatch('<a href="([^"]*)">[^<>"]*</a>', message.get_body().get_content())
+        expect_equal(f"<{link and link[1]}>", message["List-Unsubscribe"].strip(), "the link in the HTML")
+        expect_equal([(one.get_filename(), one.get_content() == attachment) for one in message.iter_attachments()],
+                     [("Größe.bin", True)], "the attachment")
+        expect(record.content.isascii() and f"SIZE={len(record.content)}" in record.options, f"{record.options}")
+    send(world, people[:2], subject="{{v}}", text="{{v}}")
+    small = {person["email"]: world.wait_for(person["email"], 2)[1].content for person in people[:2]}
+    return dkim_oracles.verify(keys, {**small, "attachment": records[0].content})
+
+
+def international_address(world):
+    send(world, [{"email": "zoë@people.test"}], text="{{email}}")
+    record = world.wait_for("zoë@people.test")[0]
+    expect("SMTPUTF8" in record.options and "To: zoë@people.test\r\n".encode() in record.content, f"{record}")
+
+
+def the_same_bytes_everywhere(world):
+    """A message waits, and is shown by each node. Without its unsubscribe URL it is deferred, never sent without."""
+    address = "anna@held.test"
+    route = f'routes {{ destination: "held.test" next_hop: "[127.0.0.1]" port: {harness.free_port()} }}'
+    world.set_policy(f"{POLICY}\n{route}")
+    send(world, [{"email": address, "variables": {"v": "Zoë"}}], text="{{v}} {{unsubscribe_url}}", html="{{v}}")
+
+    def waiting():
+        return world.node.cli_json("queue", "list", "--destination", "held.test").get("messages", [])
+    wait_until(waiting, SECONDS, "the message is queued")
+    queue_id = waiting()[0]["queue_id"]
+    shown = {node.cli("queue", "cat", queue_id, "--body").stdout for node in world.nodes}
+    world.node.cli("queue", "export", "--recipient", address, "--maildir", str(world.folder / "anna"))
+    shown.update(path.read_text() for path in (world.folder / "anna").glob("*/*"))
+    expect_equal((len(shown), len(list((world.folder / "anna").glob("*/*")))), (1, 1), f"versions: {shown}")
+
+    world.set_policy(PLAIN_POLICY)
+
+    def is_deferred():
+        world.node.cli("queue", "retry", queue_id, check=False)
+        return "there is no unsubscribe URL" in world.node.cli("queue", "show", queue_id).stdout
+    wait_until(is_deferred, SECONDS, "it cannot be rendered", poll=0.5)
+    expect_equal(world.arrived(address), [], "mail without its link")
+    world.set_policy(POLICY)
+    wait_until(lambda: world.node.cli("queue", "retry", queue_id, check=False) and world.arrived(address), SECONDS,
+               "it arrives", poll=0.5)
+    content = world.arrived(address)[0].content.decode().replace("\r\n", "\n")
+    expect(content.endswith(shown.pop()) and "https://mail.shop.example/u" in content, f"what arrived: {content}")
+
+
+def the_guide(world):
+    source, values, result, error = (harness.ROOT / "docs/guides/templates.md").read_text().split("```\n")[1::2]
+    address = "anna+shop@example.com"
+    send(world, [{"email": address, "variables": json.loads(values)}], html=source)
+    expect_equal(parsed(world.wait_for(address)[0]).get_content().replace("\r\n", "\n"), result, "the HTML")
+    refusal = world.request("POST", "/v1/mailings", {"from": SENDER, "subject": "x", "html": source,
+                                                     "recipients": [{"email": address}]})
+    expect(refusal.status == 400 and json.dumps(error.strip())[1:-1] in refusal.body.decode(), f"{refusal.body}")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", metavar="PART", help="of a case's name")
+    counter = cases.Cases(parser.parse_args().only)
+    if os.environ.get("HOLDFAST_ORACLE"):
+        folder = pathlib.Path(os.environ["HOLDFAST_ORACLE"], "mustache")
+        counter.run("the Mustache specification", specification, folder)
+    else:
+        print("skipped: the Mustache specification, which needs `ops/dev test --oracle DIR`")
+    counter.run("mustache.js renders the same", mustache_js)
+    with bulk_world.World(nodes=3, policy=POLICY) as world:
+        counter.run("values arrive as they were given, signed", values_arrive_signed, world)
+        counter.run("an international address", international_address, world)
+        counter.run("queue cat, queue export and delivery have the same bytes", the_same_bytes_everywhere, world)
+        counter.run("the guide", the_guide, world)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,234 @@
+"""Webhooks and GET /v1/events, by the commands of docs/guides/webhooks.md, through outages of both sides."""
+
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import sys
+import tempfile
+
+import bulk_world
+import reports_world as reports
+
+import cases
+import common
+import django
+import django.conf
+import jsonschema
+from cases import expect, expect_equal
+
+ROOT = pathlib.Path(__file__).absolute().parents[3]
+sys.path.insert(0, str(ROOT / "tests/e2e/guides"))
+import guide  # noqa: E402
+
+GUIDE = ROOT / "docs/guides/webhooks.md"
+SECONDS = reports.SECONDS
+
+
+def from_guide(world, words, url=""):
+    line = next(line for line in guide.block(GUIDE, words).splitlines() if words in line)
+    return world.node.cli(*shlex.split(line.replace("https://crm.example", url))[1:]).stdout
+
+
+def listed(world, name):
+    return next(one for one in world.node.cli_json("webhook", "list")["webhooks"] if one["name"] == name)
+
+
+def wait_state(world, name, state, problem=""):
+    def reached():
+        now = listed(world, name)
+        return now["state"] == state and problem in now["problem"]
+    cases.wait_until(reached, SECONDS, lambda: f"{state}: {listed(world, name)}", poll=0.2)
+
+
+def send(world, prefix, count, key=None):
+    """Returns when the sink has all of them."""
+    addresses = [f"{prefix}{number}@people.test" for number in range(count)]
+    message = {"from": bulk_world.SENDER, "to": addresses, "subject": "x", "text": "y", "tags": [prefix],
+               "metadata": {"order": "7"}}
+    cases.wait_until(lambda: world.request("POST", "/v1/messages", message, key,
+                                           headers={"Idempotency-Key": prefix}).status == 202, SECONDS, "202")
+    if prefix.startswith("reject"):
+        reports.wait_event(world, "bounced", addresses[-1])
+    else:
+        reports.wait_event(world, "delivered", addresses[-1])
+
+
+def by_the_guide(world):
+    with reports.Receiver() as crm:
+        send(world, "reject-before", 1)
+        secret = re.search(r"whsec_\S+", from_guide(world, "webhook add", crm.url))[0]
+        expect(secret not in from_guide(world, "webhook list"), "the list shows the secret")
+        send(world, "reject-first", 1)
+        event = cases.wait_until(crm.events, SECONDS, "the bounce")[0]
+        expect_equal((event["recipients"], event["tags"], event["metadata"]),
+                     (["reject-first0@people.test"], ["reject-first"], {"order": "7"}), "the first event")
+        expect_equal(list(event), list(json.loads(guide.block(GUIDE, "mail.events"))["data"][0]), "the guide's fields")
+        from_guide(world, "webhook pause")
+        wait_state(world, "crm", "paused", "CRM maintenance")
+        send(world, "reject-paused", 1)
+        expect_equal(len({one["id"] for one in crm.events()}), 1, "events while it is paused")
+        crm.status = 307
+        from_guide(world, "webhook resume")
+        wait_state(world, "crm", "failing", "redirect")
+        crm.status = 410
+        wait_state(world, "crm", "paused", "410")
+        expect('holdfast_webhook_gone{webhook="crm"} 1' in world.node.http("/metrics")[1], "no metric for the alert")
+        crm.status = 200
+        from_guide(world, "webhook resume")
+        cases.wait_until(lambda: len({one["id"] for one in crm.events()}) == 2, SECONDS, "the waiting event")
+        expect_equal({post.path for post in crm.posts}, {"/hook"}, "paths: a redirect is not followed")
+        expect_equal(reports.verify(secret, crm.posts), {"ok"}, "signatures")
+        expect("ok" not in reports.verify("whsec_" + "A" * 44, crm.posts), "another secret verifies")
+        crm.posts.clear()
+        from_guide(world, "webhook replay")
+        cases.wait_until(lambda: len({one["id"] for one in crm.events()}) == 3, SECONDS, "all three bounces")
+        world.node.cli("webhook", "remove", "crm")
+    expect_equal(world.node.cli_json("webhook", "list")["webhooks"], [], "webhooks after the removal")
+
+
+def bad_input(world):
+    url = "http://127.0.0.1:1/"
+    for arguments, words in ((["add", "a", "http://crm.invalid/"], "only https"), (["add", "a", "file:///x"], "URL"),
+                             (["add", "a b", url], "name"), (["add", "a", url, "--types", "opened"], "event type"),
+                             (["add", "a", url, "--user", "nobody"], "no user"),
+                             (["add", "a", url, "--format", "xml"], "format"), (["resume", "a"], "no webhook")):
+        run = world.node.cli("webhook", *arguments, check=False)
+        expect(run.returncode != 0 and words in run.stderr, f"{arguments}: {run.stderr}")
+    for query in ("after=x", "limit=0", "since=2026-12-17", "types=opened", "user=other"):
+        answer = world.request("GET", f"/v1/events?{query}")
+        expect(answer.status == 400 and query.split("=")[0].encode() in answer.body, f"{query}: {answer.body}")
+
+
+def pages(world):
+    other = world.add_user("other")
+    send(world, "theirs", 2, other)
+    send(world, "ours", 20)
+    description = world.request("GET", "/v1/openapi.json").json()
+    schema = {**description, "$ref": "#/components/schemas/EventPage"}
+    expected = sorted(event["id"] for event in reports.events(world) if event["user"] == "shop")
+    ids, query = [], "limit=7"
+    for turn in range(len(expected)):
+        page = world.request("GET", f"/v1/events?{query}", node=world.nodes[turn % 3]).json()
+        jsonschema.validate(page, schema)
+        ids += [event["id"] for event in page["events"]]
+        query = f"limit=7&after={page['cursor']}"
+        if len(ids) >= len(expected):
+            break
+    expect_equal(sorted(ids), expected, "ids on all pages")
+    for query, key, count in (("tag=ours&types=delivered", None, 20), ("tag=ours", other, 0),
+                              ("recipient=THEIRS1@people.test", other, 2), ("since=2200-01-01T00:00:00Z", None, 0)):
+        expect_equal(len(world.request("GET", f"/v1/events?{query}", key=key).json()["events"]), count, query)
+    sender = world.add_user("sender", scopes="send")
+    expect_equal(world.request("GET", "/v1/events", key=sender).status, 403, "without the scope")
+
+
+def mailgun_format(world):
+    django.conf.settings.configure()
+    django.setup()
+    from anymail.webhooks.mailgun import MailgunTrackingWebhookView
+    from django.test import RequestFactory
+    with reports.Receiver() as application:
+        secret = world.node.cli_json("webhook", "add", "anymail", application.url, "--format", "mailgun", "--user",
+                                     "shop")["secret"]
+        send(world, "gun", 1)
+        send(world, "reject-gun", 1)
+        cases.wait_until(lambda: len({post.body for post in application.taken()}) >= 4, SECONDS, "four events")
+        world.node.cli("webhook", "remove", "anymail")
+    view, seen = MailgunTrackingWebhookView(webhook_signing_key=secret), set()
+    for post in application.taken():
+        request = RequestFactory().post("/", post.body, content_type=post.headers["content-type"])
+        view.validate_request(request)
+        event = view.parse_events(request)[0]
+        expect_equal(event.metadata, {"order": "7"}, "metadata")
+        seen.add((event.event_type, event.recipient, event.reject_reason))
+    expect_equal(seen, {("queued", "gun0@people.test", None), ("delivered", "gun0@people.test", None),
+                        ("queued", "reject-gun0@people.test", None),
+                        ("bounced", "reject-gun0@people.test", "bounced")}, "what Anymail understands")
+
+
+def outages(world):
+    def sending_node():
+        number = cases.wait_until(lambda: int(listed(world, "all")["node_id"]), SECONDS, "a leader")
+        return world.nodes[number - 1]
+
+    def wait_for_all():
+        def missing():
+            return ({event["id"] for event in reports.events(world)} - before) ^ {one["id"] for one in crm.events()}
+        cases.wait_until(lambda: not missing(), SECONDS, lambda: f"the same ids; they differ in {missing()}", poll=0.3)
+
+    cases.wait_until(world.cluster.queue_empty, SECONDS, "an empty queue")
+    world.node.cli("trace", "--to", "nobody@people.test")  # Waits until this node's history is current.
+    before = {event["id"] for event in reports.events(world)}
+    with reports.Receiver() as crm:
+        secret = world.node.cli_json("webhook", "add", "all", crm.url)["secret"]
+        send(world, "early", 60)
+        wait_for_all()
+        crm.status = 503
+        for number in range(3):
+            send(world, f"during{number}-", 90)
+        wait_state(world, "all", "failing", "503")
+        cases.wait_until(lambda: any(re.search(r'failing_seconds\{webhook="all"\} [1-9]', node.http("/metrics")[1])
+                                     for node in world.nodes), SECONDS, "the metric for the alert")
+        victim = sending_node()
+        victim.kill()
+        send(world, "after", 50)
+        crm.status = 204
+        wait_for_all()
+        victim.start()
+        send(world, "last", 10)
+        wait_for_all()
+        wait_state(world, "all", "active")
+    expect_equal(reports.verify(secret, crm.posts), {"ok"}, "signatures")
+    expect(max(len(json.loads(post.body)["data"]) for post in crm.posts) <= 100, "a batch has over 100 events")
+    distinct = len({event["id"] for event in crm.events()})
+    expect(len(crm.events()) - distinct <= 200, "the cursor was lost: too many repeats")
+    return f"{distinct} events, {len(crm.events()) - distinct} repeats"
+
+
+def lost_history():
+    with bulk_world.World() as world, reports.Receiver() as crm:
+        world.node.cli("webhook", "add", "crm", crm.url, "--types", "delivered")
+        world.node.cli("webhook", "pause", "crm")
+        send(world, "lost", 1)
+        node = world.node
+        node.terminate()
+        shutil.rmtree(node.data / "history")
+        node.start()
+        node.wait_admin_service()
+        node.cli("webhook", "resume", "crm")
+        send(world, "kept", 1)
+        cases.wait_until(lambda: {event["type"] for event in crm.events()} == {"missing", "delivered"}, SECONDS,
+                         lambda: f"a missing event among {crm.events()}")
+
+
+def https():
+    with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
+        trusted, untrusted = common.self_signed(first), common.self_signed(second)
+        with (bulk_world.World(environment={"SSL_CERT_FILE": str(trusted[0])}) as world,
+              reports.Receiver(trusted) as crm, reports.Receiver(untrusted) as other):
+            secret = world.node.cli_json("webhook", "add", "crm", crm.url)["secret"]
+            world.node.cli("webhook", "add", "other", other.url)
+            send(world, "secure", 1)
+            cases.wait_until(lambda: "delivered" in {event["type"] for event in crm.events()}, SECONDS, "the event")
+            wait_state(world, "other", "failing", "certificate")
+    expect_equal(reports.verify(secret, crm.posts), {"ok"}, "signatures")
+    expect_equal(other.posts, [], "posts to the untrusted receiver")
+
+
+def main():
+    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    with bulk_world.World(nodes=3) as world:
+        counter.run("docs/guides/webhooks.md", by_the_guide, world)
+        counter.run("bad input", bad_input, world)
+        counter.run("pages of /v1/events have each of a user's events once", pages, world)
+        counter.run("Anymail accepts the mailgun format", mailgun_format, world)
+        counter.run("no event is lost in outages of both sides", outages, world)
+    counter.run("what the history has lost arrives as missing", lost_history)
+    counter.run("an HTTPS receiver needs a trusted certificate", https)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,291 @@
+"""All machines are lost, and a new cluster goes on with what people had made: from a backup and the secrets key, by the
+commands of docs/guides/backup.md.
+
+  tests/e2e/cluster/backup.py [--only NAME]
+"""
+
+import argparse
+import pathlib
+import shlex
+import shutil
+import smtplib
+import ssl
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).absolute().parents[3]
+sys.path[:0] = [str(ROOT / "ops" / "lib"), str(ROOT / "tests/e2e/interop")]
+
+import dkim  # noqa: E402
+
+import cases  # noqa: E402
+import cluster as cluster_module  # noqa: E402
+import common  # noqa: E402
+import dns_responder  # noqa: E402
+import harness  # noqa: E402
+import sink as sink_module  # noqa: E402
+from cases import expect, expect_equal, wait_until  # noqa: E402
+
+PAGE = ROOT / "docs" / "guides" / "backup.md"
+ACCOUNT = "apikey"
+MARKER = "zebrafink-4711"  # The secret; nothing else would say this word.
+SENDER = "news@shop.example"
+KEY_FILE = "secrets.key"  # In each node's own directory.
+POLICY = """# {number} {remark}
+mail_name: "mail{number}.shop.example"
+postmaster_address: "ops@shop.example"
+outbound {{ public_addresses: "192.0.2.7" }}
+routes {{ destination: "*" next_hop: "[127.0.0.1]:{port}" login {{ user: "{account}" password_secret: "provider" }} }}
+"""
+VERSIONS = 6  # With the one that was seeded.
+# So long that they come back in several steps.
+REMARK = "why it is so " * 40_000
+
+
+class World:
+    """What outlives the machines: the provider, DNS, what people know by heart, and what they have copied elsewhere."""
+
+    def __init__(self, folder: pathlib.Path, provider: sink_module.Sink, zone: dict, options: harness.NodeOptions):
+        self.folder = folder
+        self.provider = provider
+        self.zone = zone
+        self.options = options
+        self.password = ""
+        self.record = {"name": "", "value": ""}
+        self.old = cluster_module.Cluster(3, options, cluster_id="old")
+        self.new = cluster_module.Cluster(3, options, cluster_id="new")
+
+    @property
+    def backup(self) -> pathlib.Path:
+        return self.folder / "holdfast.backup"
+
+    @property
+    def key(self) -> pathlib.Path:
+        return self.folder / KEY_FILE
+
+
+def guided(world: World, verb: str) -> list[list[str]]:
+    """The guide's commands that begin so, for our file."""
+    lines = [line for line in PAGE.read_text().splitlines() if line.startswith(f"holdfast {verb} ")]
+    return [[str(world.backup) if word == world.backup.name else word for word in shlex.split(line)[1:]]
+            for line in lines]
+
+
+def holdfast(*arguments: str | pathlib.Path) -> subprocess.CompletedProcess[str]:
+    """What needs no node."""
+    return subprocess.run([harness.find_binary("ops/cli/holdfast"), *arguments], capture_output=True, text=True,
+                          check=False)
+
+
+def refusal(node: harness.Node, *arguments: str) -> str:
+    run = node.cli(*arguments, check=False)
+    expect_equal(run.returncode, 1, f"exit code of {arguments}; it said {run.stdout}{run.stderr}")
+    return run.stderr.strip()
+
+
+def send(node: harness.Node, password: str, recipient: str) -> None:
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=common.SECONDS) as client:
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        client.starttls(context=context)
+        client.login("billing", password)
+        client.sendmail(SENDER, [recipient], f"From: {SENDER}\r\nTo: {recipient}\r\nSubject: Hello\r\n\r\nHi.\r\n")
+
+
+def expect_end_to_end(world: World, nodes: list[harness.Node], name: str) -> None:
+    """A user logs in, the message is signed, and the provider takes it after a login of ours."""
+    before = world.provider.logins()["accepted"]
+    for number, node in enumerate(nodes):
+        send(node, world.password, f"{name}{number}@far.example")
+
+    def arrived() -> list[bytes]:
+        return [one.content for one in world.provider.records() if one.recipients[0].startswith(name)]
+
+    wait_until(lambda: len(arrived()) == len(nodes), common.SECONDS,
+               lambda: f"{len(arrived())} of {len(nodes)} messages; {nodes[0].status().get('warnings')}")
+    expect(world.provider.logins()["accepted"] > before, f"no login at the provider: {world.provider.logins()}")
+    asked: set[str] = set()
+
+    def look_up(record: bytes, timeout: int = 5) -> bytes:
+        asked.add(record.decode().rstrip("."))
+        return str(world.record["value"]).encode()
+
+    for content in arrived():
+        expect(dkim.verify(content, dnsfunc=look_up), f"a signature that holds: {content!r}")
+    expect_equal(asked, {world.record["name"]}, "where the keys are looked up")
+
+
+def people_make_something(world: World) -> None:
+    first, second, third = world.old.nodes
+    holdfast("secret", "key", "create", "--file", world.key)
+    for node in world.old.nodes:
+        shutil.copy(world.key, node.directory / KEY_FILE)
+    world.old.start()
+    world.password = first.cli("user", "add", "billing", "--senders", "@shop.example").stdout.split()[-1]
+    second.cli("secret", "set", "provider", input_text=MARKER + "\n")
+    world.record = third.cli_json("dkim", "add", "shop.example")["key"]["records"][0]
+    world.zone[world.record["name"]] = dns_responder.Answer(
+        records=((dns_responder.TXT, world.record["value"]),))
+    for number in range(2, VERSIONS + 1):
+        text = POLICY.format(number=number, remark=REMARK, port=world.provider.port, account=ACCOUNT)
+        first.cli("policy", "apply", "-", "--comment", f"reason {number}", input_text=text)
+    first.cli("destination", "pause", "closed.example", "--for", "4h", "--reason", "they asked for it")
+    wait_until(lambda: first.dkim_check("shop.example")[0]["state"] == "signing", 30,
+               lambda: f"the key signs: {first.cli('dkim', 'list').stdout}", poll=0.3)
+    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.old.nodes), 10,
+               "all nodes have the policy")
+    expect_end_to_end(world, world.old.nodes, "before")
+
+
+def a_backup_has_no_secret(world: World) -> str:
+    node = world.old.nodes[2]
+    make, show = guided(world, "backup")
+    node.cli(*make)
+    expect_equal(world.backup.stat().st_mode & 0o7777, 0o600, "mode of the file")
+    expect("already exists" in refusal(node, *make), "another backup is not overwritten")
+    for word in (MARKER, world.password):
+        expect(word.encode() not in world.backup.read_bytes(), f"`{word}` stands in the file")
+    shown = holdfast(*show).stdout
+    for word in ("billing", "provider", "shop.example/", "6, 5, 4, 3, 2, 1", "destination/closed.example",
+                 "node2.test"):
+        expect(word in shown, f"`{word}` in {shown}")
+    [name] = holdfast("secret", "key", "list", "--file", world.key).stdout.split()
+    expect(name in shown, f"the key {name} in {shown}")
+    text = holdfast("backup", "show", world.backup, "--policy", "3").stdout
+    expect(text.startswith("# 3 why"), f"the text of a version: {text[:100]}")
+    return shown.splitlines()[0]
+
+
+def every_night_a_file_comes_and_the_oldest_goes(world: World) -> str:
+    """As the unit does it."""
+    node = world.old.nodes[0]
+    folder = world.folder / "nights"
+    folder.mkdir()
+    for day in (20, 21, 22):
+        (folder / f"holdfast-202012{day}-030000.backup").touch()
+    (folder / "notes").touch()
+    node.cli("backup", "--into", str(folder), "--keep", "3")
+    names = sorted(path.name for path in folder.iterdir())
+    expect_equal(names[:2] + names[3:], ["holdfast-20201221-030000.backup", "holdfast-20201222-030000.backup", "notes"],
+                 f"what stays of {names}")
+    unreachable = holdfast("--socket", world.folder / "none", "backup", "--into", folder)
+    expect_equal(unreachable.returncode, 3, f"exit code without a node, as the unit knows it: {unreachable.stderr}")
+    return names[2]
+
+
+def another_key_is_refused_by_name(world: World) -> str:
+    for node in world.old.nodes:
+        node.kill()
+        shutil.rmtree(node.data)
+    for node in world.new.nodes:
+        holdfast("secret", "key", "create", "--file", node.directory / KEY_FILE)
+    world.new.start()
+    said = refusal(world.new.nodes[1], "restore", str(world.backup))
+    [name] = holdfast("secret", "key", "list", "--file", world.key).stdout.split()
+    expect(f"needs the secrets key {name}" in said, said)
+    expect("users" not in str(world.new.nodes[1].cli_json("user", "list").get("users") or ""), "nothing was restored")
+    for node in world.new.nodes:
+        shutil.copy(world.key, node.directory / KEY_FILE)
+    return said
+
+
+def broken_files_are_named(world: World) -> str:
+    node = world.new.nodes[0]
+    whole = world.backup.read_bytes()
+    broken = world.folder / "broken"
+    for content, why in ((b"", "is empty"), (whole[:-100], "is truncated: "), (whole[:-1] + b"?", "is damaged: "),
+                         (b"postmaster_address: 'me'\n", "is not a Holdfast backup"),
+                         (b"holdfast backup 3 x\n", "was created by a newer version of Holdfast")):
+        broken.write_bytes(content)
+        for verb in (("restore",), ("backup", "show")):
+            said = refusal(node, *verb, str(broken))
+            expect(f"{broken} {why}" in said, f"{verb}: {said}")
+    return said
+
+
+def a_restore_that_was_killed_is_finished(world: World) -> str:
+    """The node ends as soon as another one has heard of the first part; another node goes on with the rest."""
+    first, second, _ = world.new.nodes
+    look, restore = guided(world, "restore")
+    wait_until(lambda: first.cli(*look, check=False).returncode == 0, 10, "the changed key file is read")
+    would = first.cli(*look).stdout
+    # Both clusters began with the same first version.
+    expect(f"version {VERSIONS}, and {VERSIONS - 2} earlier" in would and "192.0.2.7" in would, would)
+    expect("verb=restore" not in second.log_text(), "a dry run changes nothing")
+    command = [harness.find_binary("ops/cli/holdfast"), "--socket", str(first.socket), *restore]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as restoring:
+        wait_until(lambda: "verb=restore" in second.log_text(), 30, "a first part", poll=0.001)
+        first.kill()
+        restoring.wait(30)
+    parts = second.log_text().count("verb=restore")
+    said: list[subprocess.CompletedProcess[str]] = []
+
+    def finished() -> bool:
+        said.append(second.cli(*restore, check=False))
+        return said[-1].returncode == 0
+
+    # Nobody may lead for a moment.
+    wait_until(finished, 30, lambda: f"the rest is restored: {said[-1].stderr}")
+    first.start()
+    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.new.nodes), 20,
+               "all nodes have the policy")
+    again = second.cli(*restore).stdout
+    expect("already present" in again, f"nothing is left to restore: {again}")
+    return f"{parts} parts before the end of the node"
+
+
+def all_is_as_it_was(world: World) -> str:
+    node = world.new.nodes[2]
+    history = [(int(one["version"]), one["comment"]) for one in node.cli_json("policy", "history")["versions"]]
+    expect_equal(history[:-1], [(number, f"reason {number}") for number in range(VERSIONS, 1, -1)], "the history")
+    expect_equal(history[-1][0], 1, "the oldest version")
+    node.cli("destination", "resume", "closed.example")  # It would say if that were not paused.
+    wait_until(lambda: all(one.status()["ready"] for one in world.new.nodes), 20, "all nodes take mail")
+    expect_end_to_end(world, world.new.nodes, "after")
+    node.cli("policy", "rollback", "3")
+    expect(node.cli("policy", "show").stdout.startswith("# 3 why"), "the policy after a rollback")
+    said = refusal(node, "restore", str(world.backup))
+    expect(f"is not empty (policy version {VERSIONS + 1})" in said, said)
+    node.cli("restore", str(world.backup), "--force")
+    expect(node.cli("policy", "show").stdout.startswith(f"# {VERSIONS} why"), "the policy after another restore")
+    lines = node.cli_json("audit", "list", "--verb", "restore")["lines"]
+    expect(lines and all(line["detail"].startswith("backup of old, ") for line in lines), f"audit lines: {lines}")
+    return lines[-1]["detail"]
+
+
+CASES = (
+    ("people make something", people_make_something),
+    ("a backup has no secret", a_backup_has_no_secret),
+    ("every night a file comes, and the oldest goes", every_night_a_file_comes_and_the_oldest_goes),
+    ("another key is refused by name", another_key_is_refused_by_name),
+    ("broken files are named", broken_files_are_named),
+    ("a restore that was killed is finished", a_restore_that_was_killed_is_finished),
+    ("all is as it was", all_is_as_it_was),
+)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only")
+    counter = cases.Cases(parser.parse_args().only)
+    zone: dict = {}
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, \
+            dns_responder.Responder(zone, ttl=1) as dns:
+        certificate, key = common.self_signed(name)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        options = harness.NodeOptions(
+            listener_extra="roles: SUBMISSION", environment={"SSL_CERT_FILE": str(certificate)},
+            node_extra=f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'
+                       f'secrets_key_file: "{KEY_FILE}"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
+        with sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={ACCOUNT: MARKER})) as provider:
+            world = World(pathlib.Path(name), provider, zone, options)
+            with world.old, world.new:
+                for title, case in CASES:
+                    counter.run(title, case, world)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

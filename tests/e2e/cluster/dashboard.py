@@ -1,0 +1,123 @@
+"""The dashboard of a real cluster: any node shows all nodes, and only authorized clients see mail addresses.
+
+  tests/e2e/cluster/dashboard.py [--only NAME] [--pictures FOLDER]
+"""
+
+import argparse
+import base64
+import pathlib
+import sys
+import tempfile
+import urllib.error
+import urllib.request
+
+import lifecycle  # It also finds ops/lib for the next ones.
+
+import browser as browser_module
+import cases
+import cluster as cluster_module
+import harness
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
+
+SECONDS = 60
+STUCK = "stuck.test"
+LOGIN = 'page_login { user: "ops" password_secret: "page" }\n'
+
+
+def ask(node: harness.Node, login: str = "", client: str = "192.0.2.1") -> tuple[int, str]:
+    """As a proxy on the node's machine asks for somebody else."""
+    request = urllib.request.Request(f"http://127.0.0.1:{node.http_port}/overview.json",
+                                     headers={"X-Forwarded-For": client} if client else {})
+    if login:
+        request.add_header("Authorization", "Basic " + base64.b64encode(login.encode()).decode())
+    try:
+        with urllib.request.urlopen(request, timeout=20) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def who_may_look(cluster: cluster_module.Cluster, key_file: pathlib.Path) -> str:
+    first, second, third = cluster.nodes
+    expect_equal(ask(first, client="")[0], 200, "at the machine itself")
+    code, text = ask(second)
+    expect(code == 403 and "ssh " in text and "page_login" in text, f"{code} {text}")
+    policy = (first.directory / "policy.textproto").read_text()
+    unknown = first.cli("policy", "apply", "-", input_text=policy + LOGIN, check=False)
+    expect("there is no secret `page`" in unknown.stderr, unknown.stderr)
+    first.cli("secret", "key", "create", "--file", str(key_file))
+    wait_until(lambda: first.cli("secret", "set", "page", input_text="hush", check=False).returncode == 0, SECONDS,
+               "the key is read")
+    first.cli("policy", "apply", "-", input_text=policy + LOGIN)
+    secret = first.cli_json("secret", "list")["secrets"][0]
+    expect_equal(secret["used_by"], ["page_login"], "who uses the secret")
+    wait_until(lambda: ask(second)[0] == 401, SECONDS, lambda: f"it wants a login: {ask(second)}")
+    expect_equal(ask(third, "ops:hush", "192.0.2.2")[0], 200, "with the login")
+    for _ in range(5):
+        expect_equal(ask(second, "ops:guess")[0], 401, "with a guess")
+    expect_equal(ask(second, "ops:hush")[0], 429, "after five guesses")
+    # The nodes tell each other.
+    wait_until(lambda: third.cli_json("auth", "blocks", "list").get("blocks"), SECONDS, "the other nodes know")
+    expect_equal(ask(third, "ops:hush")[0], 429, "at another node")
+    return text.splitlines()[0]
+
+
+def logs_in_by_browser(cluster: cluster_module.Cluster, browser: browser_module.Browser) -> None:
+    """Once the policy has its login."""
+    url = f"http://127.0.0.1:{cluster.nodes[0].http_port}/"
+    remote = {"extraHTTPHeaders": {"X-Forwarded-For": "192.0.2.3"}}
+    # Who gives up at the browser's question for a password.
+    page = browser.open(url, httpCredentials={"username": "ops", "password": "wrong"}, **remote)
+    page.wait("document.getElementById('headline').textContent === 'Login required'")
+    expect_equal(page.eval("document.querySelector('#notice > button').textContent"), "Log in", "its button")
+    expect_equal(page.check(), [], "what axe-core finds")
+    page = browser.open(url, httpCredentials={"username": "ops", "password": "hush"}, **remote)
+    page.wait("!document.getElementById('figures').hidden")
+
+
+def says_how_all_are(cluster: cluster_module.Cluster, browser: browser_module.Browser,
+                     pictures: pathlib.Path | None) -> str:
+    first, second, third = cluster.nodes
+    page = browser.open(f"http://127.0.0.1:{second.http_port}/")
+    page.wait("!document.getElementById('figures').hidden")
+    page.wait("document.getElementById('nodes').children.length === 3")
+    wait_until(lambda: "accepts mail" in page.text(), SECONDS, page.text)
+    for number in range(20):
+        lifecycle.send(first, f"user@{STUCK}" if number < 5 else "user@good.test", f"seen{number}")
+    page.wait(f"document.getElementById('destinations').textContent.includes('{STUCK}')")
+    if pictures:
+        page.picture(pictures / "cluster.png")
+    calm = str(page.eval("document.getElementById('headline').textContent"))
+    third.kill()
+    page.wait(f"document.getElementById('headline').textContent !== {calm!r}")
+    page.wait("document.querySelector('#nodes > :nth-child(3) .mark').dataset.mood !== 'well'")
+    expect_equal(page.check(), [], "what axe-core finds")
+    expect_equal(page.problems(), [], "problems in the page")
+    if pictures:
+        page.picture(pictures / "cluster-node-lost.png")
+    return f"{calm} {page.eval('document.getElementById(`headline`).textContent')}"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only")
+    parser.add_argument("--pictures", type=pathlib.Path)
+    options = parser.parse_args()
+    counter = cases.Cases(options.only)
+    with tempfile.TemporaryDirectory(prefix="holdfast-key-") as directory, sink_module.Sink() as sink:
+        key_file = pathlib.Path(directory) / "secrets.key"
+        routes = {"*": f"[127.0.0.1]:{sink.port}", STUCK: f"[127.0.0.1]:{harness.free_port()}"}
+        node_options = harness.NodeOptions(routes=routes, retry_waits=("1s", "5s"),
+                                           node_extra=f"secrets_key_file: {harness.text_string(str(key_file))}\n")
+        with cluster_module.Cluster(3, node_options) as cluster, browser_module.Browser() as browser:
+            cluster.start()
+            wait_until(cluster.all_led, SECONDS, "each group has a leader")
+            counter.run("who may look", who_may_look, cluster, key_file)
+            counter.run("somebody logs in by browser", logs_in_by_browser, cluster, browser)
+            counter.run("how all nodes and the mail are", says_how_all_are, cluster, browser, options.pictures)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,270 @@
+"""`ops/dev soak roll`: a cluster of a release is upgraded under load, with that release's own programs.
+
+Node by node gets today's build, as docs/runbooks/upgrade.md has it; one goes back to the release and forth again; then
+the feature level is raised, one level at a time. A part of the mail waits from the first step to the last, so that each
+build reads what the other wrote. After each step all replicas must be equal, whoever built their nodes. At the end
+nothing that was accepted may be missing, changed or there twice.
+
+No client may be refused. The clients are mail servers to whom the nodes are hosts of one domain, all alike. Before it
+has taken MAIL, the node whose build changes may send them on to another one: by 4yz, by hanging up or by taking no
+connection. Everything else counts as a refusal: the same from any other node, 5yz, whatever is no success between RCPT
+and the answer to the final dot, and no node that takes MAIL within 10 seconds.
+
+  tests/e2e/cluster/roll.py [--release VERSION] [--old DIR]
+"""
+
+import argparse
+import asyncio
+import collections
+import dataclasses
+import functools
+import pathlib
+import subprocess
+import sys
+import time
+
+import three_nodes  # It also finds ops/lib for the next ones.
+import upgrade
+
+import account
+import cases
+import cluster as cluster_module
+import harness
+import released
+import sink as sink_module
+import smtp_client
+
+PATIENCE_SECONDS = 10.0
+PAUSE_SECONDS = 0.15  # Of each client after a message; there are twelve.
+MESSAGES_PER_CONNECTION = 15
+SETTLE_SECONDS = 180
+# Nothing listens where its mail goes, until the end.
+WAITING = "waiting.test"
+SUPPRESSED = "nobody@one.test"
+# Leaders of 0.1.0 deliver to who is suppressed, and apply what others make of that.
+SUPPRESSION = f'suppressions {{ address: "{SUPPRESSED}" reason: "asked us to" }}\n'
+
+
+@dataclasses.dataclass(frozen=True)
+class Build:
+    name: str
+    daemon: str
+    client: str
+    level: int  # The highest that it speaks.
+
+
+TODAY = Build("today's build", upgrade.TODAY, "ops/cli/holdfast", harness.NEWEST_LEVEL)
+
+
+def install(node, build):
+    """For its next start."""
+    node.program, node.client = build.daemon, build.client
+
+
+class Client(smtp_client.Load):
+    """Several connections, each to a node by chance; see the text above for what they take as a refusal.
+
+    `changing`: port of the node whose build changes, or None."""
+
+    def __init__(self, ports, changing, port, prefix, seed, options):
+        super().__init__(port, prefix, seed, options)
+        self.sent_on = collections.Counter()  # Why a node was left for another one -> times.
+        self._ports = ports
+        self._changing = changing
+
+    async def _work(self):
+        port = connection = None
+        try:
+            while self._more():
+                for _ in range(MESSAGES_PER_CONNECTION):
+                    identity, sender, recipient, content = self._take_message()
+                    port, connection = await self._begin(port, connection, sender)
+                    await connection.command(f"RCPT TO:<{recipient}>".encode(), b"2")
+                    await connection.command(b"DATA", b"3")
+                    await connection.command(smtp_client.stuff(content) + b".", b"2")
+                    self.acknowledged.append(
+                        account.Acknowledged(identity, sender, recipient, smtp_client.digest(content)))
+                    await asyncio.sleep(self.options.pause_seconds)
+                    if not self._more():
+                        break
+                await connection.quit()
+                await connection.close()
+                connection = None
+        except (smtp_client.Refused, OSError, EOFError) as error:
+            self.refused.append(f"by the node at port {port}: {error!r}")
+        finally:
+            if connection is not None:
+                await connection.close()
+
+    async def _begin(self, port, connection, sender):
+        """(port, connection) where a node has taken MAIL: those given if it still does."""
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while True:
+            try:
+                if connection is None:
+                    port = self._random.choice(self._ports)
+                    connection = await smtp_client.Connection.open(port)
+                await connection.command(f"MAIL FROM:<{sender}>".encode(), b"2")
+                return port, connection
+            except (smtp_client.Refused, OSError, EOFError) as error:
+                if port != self._changing or str(error).startswith("5") or time.monotonic() > deadline:
+                    raise
+                self.sent_on[str(error) if isinstance(error, smtp_client.Refused) else "no connection"] += 1
+            if connection is not None:
+                await connection.close()
+                connection = None
+            await asyncio.sleep(0.05)
+
+
+class World(three_nodes.World):
+    def __init__(self, cluster, sink):
+        super().__init__(cluster, sink)
+        self.acknowledged = []
+        self.sent_on = collections.Counter()
+        self._steps = 0
+
+    def clients(self, changing=None):
+        """At all nodes, until they are given to done(). `changing`: the node whose build changes."""
+        self._steps += 1
+        ports = [node.smtp_port for node in self.cluster.nodes]
+        load = functools.partial(Client, ports, changing.smtp_port if changing else None)
+        return three_nodes.Loads(f"roll{self._steps}x", self.cluster.nodes, load=load,
+                                 domains=("one.test", "two.test", "three.test", "four.test", WAITING),
+                                 large_every=100, small_bytes_max=10_000, pause_seconds=PAUSE_SECONDS)
+
+    def done(self, clients):
+        """They end, and nobody refused them; what it was, in words."""
+        clients.stop()
+        refused = [text for load in clients.loads for text in load.refused]
+        cases.expect(not refused, f"{len(refused)} clients were refused, for example: {refused[:3]}")
+        sent_on = sum((load.sent_on for load in clients.loads), collections.Counter())
+        self.acknowledged += clients.acknowledged()
+        self.sent_on += sent_on
+        return f"{len(clients.acknowledged())} messages accepted, clients sent on {sent_on.total()} times"
+
+
+def operate(node):
+    """Verbs of an operator, who asks this node: builds of both kinds must apply what it proposes."""
+    waiting = node.cli_json("queue", "list", "--destination", WAITING, "--limit", "3")["messages"]
+    ids = [entry["queue_id"] for entry in waiting]
+    node.cli("queue", "hold", *ids, "--reason", "a test")
+    node.cli("queue", "release", *ids, "--reason", "a test")
+    node.cli("queue", "reroute", ids[0], "--to", "one.test", "--reason", "a test")
+    node.cli("queue", "retry", *ids[1:])
+    path = node.directory / "next.textproto"
+    path.write_text(node.cli_json("policy", "show")["policy_text"] + f"# by {node.program}\n")
+    node.cli("policy", "apply", str(path), "--comment", "a test")
+    asyncio.run(send_to_suppressed(node.smtp_port))
+    if node.cli_json("cluster", "status")["feature_level"] >= 2:
+        node.cli("destination", "pause", "two.test", "--for", "1h", "--reason", "a test")
+        node.cli("destination", "resume", "two.test")
+
+
+async def send_to_suppressed(port):
+    connection = await smtp_client.Connection.open(port)
+    for number in range(3):
+        await connection.send("", [SUPPRESSED], smtp_client.make_message(f"nobody-{number}", "", SUPPRESSED, 300))
+    await connection.quit()
+    await connection.close()
+
+
+def change_build(world, number, build):
+    node = world.node(number)
+    clients = world.clients(changing=node)
+    clients.wait_for(20)
+    out = node.cli("node", "drain", "--deadline", "20")
+    cases.expect("drained" in out.stdout, out.stdout + out.stderr)
+    cases.expect_equal(node.terminate(), 0, "exit code of the stop")
+    clients.wait_for(5)
+    install(node, build)
+    node.spawn()
+    cases.wait_until(node.ready, upgrade.READY_SECONDS, lambda: f"ready with {build.name}:\n{node.log_tail()}")
+    cases.wait_until(lambda: upgrade.hear_each_other(world.cluster, number, build.level), 20,
+                     lambda: f"all nodes know that node {number} speaks {build.level}")
+    world.cluster.wait_spread()
+    operate(node)
+    clients.wait_for(20)
+    text = world.done(clients)
+    upgrade.wait_whole(world.cluster)
+    return f"{text}; equal replicas: {world.cluster.compare_replicas()}"
+
+
+def raise_the_level(world, level):
+    clients = world.clients()
+    clients.wait_for(20)
+    flags = ["--unreleased"] if level > max(release.level for release in released.RELEASES.values()) else []
+    upgrade.raised_by(world.node(2), "--to", str(level), *flags)
+    upgrade.wait_level(world.cluster, level)
+    operate(world.node(1))
+    clients.wait_for(20)
+    text = world.done(clients)
+    return f"{text}; equal replicas: {world.cluster.compare_replicas()}"
+
+
+def all_has_arrived(world):
+    """What waited, too."""
+    node = world.node(1)
+    waited = collections.Counter(entry.recipient.endswith(WAITING) for entry in world.acknowledged)[True]
+    path = node.directory / "last.textproto"
+    path.write_text(harness.policy_text(harness.NodeOptions(
+        routes={"*": f"[127.0.0.1]:{world.sink.port}"}, expiry="5h")))
+    node.cli("policy", "apply", str(path))
+    node.cli("queue", "retry", "--all")
+    cases.wait_until(world.cluster.queue_empty, SETTLE_SECONDS,
+                     lambda: f"queue empty: {node.cli('queue', 'summary').stdout}")
+    copies, notices = world.sink.account_parts()
+    result = account.account(world.acknowledged, [copy for copy in copies if copy.id.startswith("roll")], notices)
+    cases.expect(not result.faults(), f"{'; '.join(result.faults())} ({result.line()})")
+    cases.expect_equal((result.duplicates, result.unacknowledged), (0, 0), "copies too many, and without a 250")
+    rejected = sum(1 for entry in world.acknowledged if entry.recipient.startswith("reject"))
+    cases.expect_equal(result.bounced, rejected, "bounces of refused recipients")
+    return f"{result.line()}; clients refused 0; {waited} messages had waited"
+
+
+def run(counter, old):
+    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
+        closed = harness.free_port()
+        options = harness.NodeOptions(
+            routes={"*": f"[127.0.0.1]:{sink.port}", WAITING: f"[127.0.0.1]:{closed}"}, expiry="5h",
+            policy_extra=f'{SUPPRESSION}destinations {{ destination: "{WAITING}" retry {{ waits: "1h" }} }}\n')
+        with cluster_module.Cluster(3, options, cluster_id="roll") as cluster:
+            world = World(cluster, sink)
+            for node in cluster.nodes:
+                install(node, old)
+            cluster.start()
+            cluster.wait_spread()
+            steps = [(f"node {number} gets {build.name}", change_build, number, build)
+                     for number, build in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY))]
+            steps += [(f"the feature level is raised to {level}", raise_the_level, level)
+                      for level in range(old.level + 1, TODAY.level + 1)]
+            steps += [("all mail has arrived, once", all_has_arrived)]
+            for name, step, *arguments in steps:
+                if not counter.run(name, step, world, *arguments):
+                    for node in cluster.nodes:
+                        print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+                    break
+            for why, times in world.sent_on.most_common():
+                print(f"sent on {times} times: {why}", flush=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="ops/dev soak roll", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--release", choices=list(released.RELEASES), default=released.EARLIER[-1],
+                        help="the release to begin with; default: %(default)s")
+    parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
+                        help="has that release's programs, as build/bin does; default: they are built from the history "
+                             "of this clone")
+    options = parser.parse_args()
+    try:
+        folder = options.old.absolute() if options.old else released.programs(options.release)
+    except (released.NotThere, subprocess.CalledProcessError) as error:
+        sys.exit(f"ops/dev soak roll: {error}")
+    counter = cases.Cases()
+    run(counter, Build(str(options.old or f"release {options.release}"), str(folder / "node/holdfastd"),
+                       str(folder / "ops/cli/holdfast"), released.RELEASES[options.release].level))
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,320 @@
+"""Three real nodes on loopback: forming, fail-over, quorum loss, rolling restart, with an account each time.
+
+  tests/e2e/cluster/three_nodes.py [--only NAME] [--rounds N]
+"""
+
+import argparse
+import asyncio
+import concurrent.futures
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
+
+import account  # noqa: E402
+import cases  # noqa: E402
+import cluster as cluster_module  # noqa: E402
+import doubts as doubts_module  # noqa: E402
+import harness  # noqa: E402
+import node_work  # noqa: E402
+import sink as sink_module  # noqa: E402
+import smtp_client  # noqa: E402
+import talk  # noqa: E402
+
+CONNECTIONS = 4
+
+
+class Loads:
+    """One load at each of some nodes, in threads. `load`: makes one, as smtp_client.Load does."""
+
+    def __init__(self, prefix, nodes, messages_max=1_000_000, load=smtp_client.Load, **more):
+        options = smtp_client.LoadOptions(connections=CONNECTIONS, messages_max=messages_max, **more)
+        self.loads = [load(node.smtp_port, f"{prefix}n{place}", place, options) for place, node in enumerate(nodes)]
+        self._threads = [threading.Thread(target=lambda load=load: asyncio.run(load.run()), daemon=True)
+                         for load in self.loads]
+        for thread in self._threads:
+            thread.start()
+
+    def acknowledged(self):
+        return [entry for load in self.loads for entry in load.acknowledged]
+
+    def wait_for(self, more):
+        """Until each load that still runs got so many more acknowledgements."""
+        before = [len(load.acknowledged) for load in self.loads]
+        cases.wait_until(lambda: all(len(load.acknowledged) >= have + more or not thread.is_alive()
+                                     for load, have, thread in zip(self.loads, before, self._threads)),
+                         60, lambda: f"{more} more messages at each node")
+
+    def stop(self):
+        for load in self.loads:
+            load.stop()
+        for thread in self._threads:
+            thread.join(60)
+            cases.expect(not thread.is_alive(), "a load did not end within 60 s")
+
+
+class World:
+    def __init__(self, cluster, sink):
+        self.cluster = cluster
+        self.sink = sink
+
+    def node(self, number):
+        return self.cluster.nodes[number - 1]
+
+    def heal(self):
+        """For the next case, whatever this one did."""
+        for node in self.cluster.nodes:
+            if node.process.poll() is not None:
+                node.spawn()
+        for node in self.cluster.nodes:
+            cases.wait_until(node.ready, 30, lambda node=node: f"ready again:\n{node.log_tail()}")
+        self.cluster.wait_spread()
+
+    def settle(self, acknowledged, prefix):
+        """Waits for the empty queue; the account, whose only faults are duplicates of what was in doubt."""
+        harness.wait_empty(self.cluster.running())
+        copies, notices = self.sink.account_parts()
+        result = account.account(acknowledged, [copy for copy in copies if copy.id.startswith(prefix)],
+                                 [notice for notice in notices if notice.id.startswith(prefix)])
+        faults = result.faults()
+        cases.expect(not faults, "; ".join(faults) + f" ({result.line()})")
+        rejected = sum(1 for entry in acknowledged if entry.recipient.startswith("reject"))
+        cases.expect(result.bounced == rejected, f"{result.bounced} bounces for {rejected} refused recipients")
+        unexplained = self.doubts().unexplained(result.repeated, time.time() - time.monotonic())
+        cases.expect(not unexplained, f"{len(unexplained)} duplicates that no event=in_doubt explains, for example "
+                                      f"{unexplained[:3]} ({result.line()})")
+        return result
+
+    def doubts(self):
+        return doubts_module.Doubts(node.log_text() for node in self.cluster.nodes)
+
+
+def ready_means_mail(cluster):
+    """Fresh nodes: who waits for `event=ready` and sends at once hears no 451."""
+    for node in cluster.nodes:
+        node.spawn()
+    for node in cluster.nodes:
+        cases.wait_until(lambda node=node: "event=ready" in node.said(), 30, node.log_tail, poll=0.005)
+        with talk.Talk(node.smtp_port) as client:
+            client.say("EHLO client.test")
+            cases.expect_equal(client.say("MAIL FROM:<a@back.test>")[:3], "250", "MAIL just after `event=ready`")
+    for node in cluster.nodes:
+        cases.wait_until(node.ready, 10, node.log_tail)
+
+
+def forms_and_spreads(world):
+    counts = {1: 4, 2: 4, 3: 4}
+    # For good only once they are at home: a slow node may be late, and lead one less until then.
+    cases.wait_until(lambda: world.cluster.led() == counts, 60, lambda: f"leaders at home: {world.cluster.led()}")
+    ids = {world.cluster.status(node)["cluster_id"] for node in world.cluster.nodes}
+    cases.expect_equal(ids, {"trial"}, "cluster ids")
+    return f"leaders {counts}"
+
+
+def any_node_accepts(world):
+    loads = Loads("any", world.cluster.nodes, messages_max=60)
+    loads.wait_for(60)
+    loads.stop()
+    result = world.settle(loads.acknowledged(), "any")
+    cases.expect_equal(result.accepted, 180, "acknowledged")
+    work = node_work.read(world.cluster.nodes)
+    cases.expect(all(work.get(title) for title in node_work.METRICS.values()), f"the nodes count their work: {work}")
+    cases.expect_equal(result.duplicates, 0, "duplicates without any fault")
+    return result.line()
+
+
+def a_follower_forwards(world):
+    """A node that leads nothing (drained of leadership by a transfer of all its groups) still takes mail."""
+    def leads_nothing():
+        # As node 1 sees it, which hears a moment later, and may be elected again where a busy machine is slow.
+        for group in world.cluster.status(world.node(1))["groups"]:
+            if int(group.get("leader_node_id", 0)) == 1:
+                world.cluster.transfer(group.get("group", 0), 2)
+        return world.cluster.led(world.node(1)).get(1, 0) == 0
+
+    cases.wait_until(leads_nothing, 30, lambda: f"node 1 leads nothing: {world.cluster.led(world.node(1))}")
+    loads = Loads("fwd", [world.node(1)], messages_max=100)
+    loads.wait_for(100)
+    loads.stop()
+    result = world.settle(loads.acknowledged(), "fwd")
+    cases.expect_equal(result.accepted, 100, f"acknowledged (refused: {loads.loads[0].refused[:2]})")
+    cases.expect_equal(result.duplicates, 0, "duplicates without any fault")
+    return result.line()
+
+
+def any_node_administers(world):
+    node = world.node(3)
+    before = int(node.cli_json("policy", "show")["version"]["version"])
+    text = node.cli_json("policy", "show")["policy_text"] + "\n# changed by node 3\n"
+    path = node.directory / "changed.textproto"
+    path.write_text(text + 'destinations { destination: "slow.test" connections_max: 1 }\n')
+    node.cli("policy", "apply", str(path))
+    cases.wait_until(lambda: all(int(one.cli_json("policy", "show")["version"]["version"]) == before + 1
+                                 for one in world.cluster.nodes), 10, lambda: "the policy on all nodes")
+    for number in (1, 2, 3):
+        refused = world.node(number).cli("queue", "remove", "01AAAAAAAAAAAA10", "--reason", "test", check=False)
+        cases.expect_equal(refused.returncode, 1, "exit code for an unknown message")
+    return f"policy version {before + 1} everywhere"
+
+
+def one_dies(world, number, round_name):
+    """kill -9 of one node under load at all of them: nothing is lost, the others go on."""
+    loads = Loads(round_name, world.cluster.nodes)
+    loads.wait_for(20)
+    killed_at = time.monotonic()
+    world.node(number).kill()
+    loads.wait_for(40)
+    loads.stop()
+    others = [load for place, load in enumerate(loads.loads, 1) if place != number]
+    cases.wait_until(lambda: all(world.cluster.all_led(node) for node in world.cluster.running()), 20,
+                     lambda: "a leader for every group")
+    result = world.settle(loads.acknowledged(), round_name)
+    # Units whose intent was open at the kill may have been delivered: they alone may come twice, each once more.
+    for key, times in result.repeated.items():
+        cases.expect(len(times) == 2 and times[0] < killed_at + 1.0,
+                     f"a duplicate that the kill does not explain: {key}, seconds after it: "
+                     f"{[round(at - killed_at, 2) for at in times]}")
+    refused = [text for load in others for text in load.refused]
+    cases.expect(not any(text.startswith("5") for text in refused), f"refused for good: {refused[:3]}")
+    world.heal()
+    return f"{result.line()}; refused for a moment {len(refused)}"
+
+
+def without_a_majority(world):
+    """Two of three away: 451 at MAIL, not ready; back: it works again. Nothing that was acknowledged is lost."""
+    loads = Loads("maj", world.cluster.nodes, messages_max=30)
+    loads.wait_for(30)
+    loads.stop()
+    world.node(1).kill()
+    world.node(2).kill()
+    last = world.node(3)
+    cases.wait_until(lambda: last.http("/readyz")[0] == 503, 15, lambda: "not ready without a majority")
+    reply = asyncio.run(mail_reply(last.smtp_port))
+    cases.expect(reply.startswith("451 4.3.2 "), f"reply to MAIL: {reply}")
+    world.heal()
+    result = world.settle(loads.acknowledged(), "maj")
+    # Two nodes' attempts at once are cut short here: each duplicate has been held against this list by settle().
+    in_doubt = sum(len(times) for identity, times in world.doubts().settled.items() if identity.startswith("maj"))
+    return f"{reply}; {result.line()}, settled in doubt {in_doubt}"
+
+
+async def mail_reply(port):
+    connection = await smtp_client.Connection.open(port)
+    try:
+        await connection.command(b"MAIL FROM:<a@b.example>", b"2")
+    except smtp_client.Refused as refused:
+        return str(refused)
+    finally:
+        await connection.close()
+    return "accepted"
+
+
+def restart_by_command(node):
+    """`holdfast node restart` with a systemctl that leaves the work to this function."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-") as name, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        folder = pathlib.Path(name)
+        systemctl = folder / "systemctl"
+        systemctl.write_text(f"#!/bin/sh\n>{folder}/asked\nuntil [ -e {folder}/done ]; do sleep 0.05; done\n")
+        systemctl.chmod(0o700)
+        command = pool.submit(
+            subprocess.run, [harness.find_binary("ops/cli/holdfast"), "--socket", str(node.socket), "node", "restart"],
+            env={**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}, capture_output=True, text=True, check=False)
+        cases.wait_until(lambda: (folder / "asked").exists() or command.done(), 60, "the node is drained")
+        if not command.done():
+            cases.expect_equal(node.terminate(), 0, "exit code of the stop")
+            node.spawn()
+            cases.wait_until(node.ready, 30, lambda: "ready after the restart")
+            (folder / "done").touch()
+        run = command.result()
+        cases.expect(run.returncode == 0 and "accepts mail" in run.stdout, f"node restart: {run.stdout}{run.stderr}")
+
+
+def rolling_restart(world):
+    """All nodes in turn, gracefully, under load at the others: no failed transaction, no repeat, no loss. Two of them
+    are stopped and started by hand, the third as an operator would do it."""
+    acknowledged = []
+    for number in (1, 2, 3):
+        others = [node for place, node in enumerate(world.cluster.nodes, 1) if place != number]
+        loads = Loads(f"roll{number}", others)
+        loads.wait_for(10)
+        if number == 3:
+            restart_by_command(world.node(number))
+        else:
+            cases.expect_equal(world.node(number).terminate(), 0, "exit code of the stop")
+            loads.wait_for(10)
+            world.node(number).spawn()
+            cases.wait_until(world.node(number).ready, 30, lambda: "ready after the restart")
+        world.cluster.wait_spread()
+        loads.stop()
+        for load in loads.loads:
+            cases.expect(not load.refused and not load.broken,
+                         f"transactions failed while node {number} restarted: {load.refused[:3]}, broken {load.broken}")
+        acknowledged += loads.acknowledged()
+    result = world.settle(acknowledged, "roll")
+    cases.expect_equal(result.duplicates, 0, "duplicates")
+    return result.line()
+
+
+def drain_and_return(world):
+    node = world.node(2)
+    out = node.cli("node", "drain", "--deadline", "20")
+    cases.expect("drained" in out.stdout, out.stdout + out.stderr)
+    cases.expect_equal(world.cluster.led(node).get(2, 0), 0, "groups led by a drained node")
+    cases.expect_equal(node.http("/readyz")[0], 503, "/readyz of a drained node")
+    node.cli("node", "undrain")
+    world.cluster.wait_spread()
+    return f"leaders {world.cluster.led()}"
+
+
+def a_lost_directory_does_not_return(world):
+    node = world.node(3)
+    node.terminate()
+    kept = node.directory / "kept"
+    shutil.move(node.data, kept)
+    node.spawn()
+    code = node.wait(30)
+    said = node.said()
+    shutil.rmtree(node.data)
+    shutil.move(kept, node.data)
+    cases.expect_equal(code, 2, "exit code with an empty directory")
+    cases.expect("remove node 3" in said, f"it said: {said}")
+    world.heal()
+    return "exit 2"
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only")
+    parser.add_argument("--rounds", type=int, default=3, help="of kill -9")
+    options = parser.parse_args()
+    counter = cases.Cases(options.only)
+    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
+        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
+        with cluster_module.Cluster(3, node_options) as cluster:
+            if counter.run("fresh nodes take mail when they say ready", ready_means_mail, cluster) is None:
+                cluster.start()
+            world = World(cluster, sink)
+            counter.run("forms and spreads its leaders", forms_and_spreads, world)
+            counter.run("any node accepts", any_node_accepts, world)
+            counter.run("a node that leads nothing forwards", a_follower_forwards, world)
+            counter.run("any node administers", any_node_administers, world)
+            for number in range(options.rounds):
+                counter.run(f"kill -9 of one node, round {number + 1}", one_dies, world, number % 3 + 1, f"kill{number}x")
+            counter.run("without a majority", without_a_majority, world)
+            counter.run("rolling restart", rolling_restart, world)
+            counter.run("drain and return", drain_and_return, world)
+            counter.run("a lost directory does not return", a_lost_directory_does_not_return, world)
+            if counter.failed:
+                for node in cluster.nodes:
+                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

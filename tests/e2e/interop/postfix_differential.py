@@ -1,0 +1,378 @@
+"""`holdfast import postfix` against a private Postfix, with random configurations.
+
+Postfix and a node with the imported files get the same clients, senders and recipients, and deliver to the same hosts.
+The node may accept or deliver more than Postfix only in the cases that docs/guides/from-postfix.md lists, and less only
+if the import printed a NOT POSSIBLE line about it. Everything runs in a network namespace of its own, so the ports are
+fixed.
+
+  tests/e2e/interop/postfix_differential.py [--count N] [--seed FIRST]
+"""
+
+import argparse
+import base64
+import collections
+import contextlib
+import dataclasses
+import ipaddress
+import json
+import os
+import pathlib
+import re
+import smtplib
+import socket
+import socketserver
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator
+
+import common  # It finds ops/lib for the next ones.
+
+import dns_responder
+import harness
+import netns
+import postfix
+import postfix_configurations as configurations
+import sasl
+from cases import Cases, expect, wait_until
+from postfix_configurations import Configuration, Offer
+
+SECONDS = 60
+MAIN = """inet_interfaces = all
+relayhost =
+smtp_host_lookup = dns
+notify_classes =
+smtp_tls_CAfile = /etc/ssl/certs/ca-certificates.crt
+smtp_sasl_security_options =
+smtp_connection_cache_on_demand = no
+default_destination_concurrency_failed_cohort_limit = 1000
+minimal_backoff_time = 1h
+maximal_backoff_time = 1h
+in_flow_delay = 0
+smtpd_tls_security_level = may
+smtpd_tls_cert_file = {folder}/self-signed.pem
+smtpd_tls_key_file = {folder}/self-signed.key
+smtpd_peername_lookup = no
+smtpd_error_sleep_time = 0
+smtpd_hard_error_limit = 1000
+"""
+# Settings whose NOT POSSIBLE lines can explain that the node refuses what Postfix accepted.
+ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_security_level|relay_domains|\d+")
+# The reply for a recipient whose transport is `error` or `retry`.
+NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
+CLOSED_PORT = "trusted clients refused on the submission port"
+EXTENSION = "extensions accepted where there is a recipient list"
+OTHER_LOGIN = "own login is used|its login is not used|login needs a host"
+
+
+@dataclasses.dataclass(frozen=True)
+class Arrival:
+    address: str
+    port: int
+    ehlo: str
+    user: str
+    tls: bool
+
+
+class Receiver(socketserver.BaseRequestHandler):
+    """One SMTP session of a receiving host. It offers AUTH with and without TLS, and accepts everything."""
+
+    server: "Receivers"
+
+    def handle(self) -> None:
+        with contextlib.suppress(OSError):  # A client that rejects the certificate hangs up.
+            self.converse(self.request)
+
+    def converse(self, stream: socket.socket) -> None:
+        address, port = stream.getsockname()
+        context = self.server.contexts.get(address)
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        stream.sendall(b"220 receiver.test\r\n")
+        lines, ehlo, user, tls = stream.makefile("rb"), "", "", False
+        while words := lines.readline().decode().split():
+            verb, reply = words[0].upper(), "250 ok"
+            if verb == "EHLO":
+                ehlo = words[1]
+                reply = "250-receiver.test\r\n" + ("250-STARTTLS\r\n" if context and not tls else "") + "250 AUTH PLAIN"
+            elif verb == "STARTTLS" and context:
+                stream.sendall(b"220 go on\r\n")
+                stream = context.wrap_socket(stream, server_side=True)
+                lines, tls = stream.makefile("rb"), True
+                continue
+            elif verb == "AUTH":
+                user, reply = base64.b64decode(words[2]).decode().split("\0", 1)[1], "235 ok"
+            elif verb == "DATA":
+                stream.sendall(b"354 go on\r\n")
+                content = b""
+                while (line := lines.readline()) not in (b".\r\n", b""):
+                    content += line
+                # A bounce quotes the subject in its body.
+                if found := re.search(rb"^Subject: (offer \S+)", content.partition(b"\r\n\r\n")[0], re.M):
+                    self.server.arrivals[found[1].decode()] = Arrival(address, port, ehlo, user, tls)
+            stream.sendall(b"221 bye\r\n" if verb == "QUIT" else reply.encode() + b"\r\n")
+
+
+class Receivers(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+    request_queue_size = 200
+    contexts: dict[str, ssl.SSLContext]
+    arrivals: dict[str, Arrival]
+
+
+@dataclasses.dataclass
+class World:
+    folder: pathlib.Path
+    old: postfix.Postfix
+    settings: dict[str, str]  # Of every main.cf.
+    arrivals: dict[str, Arrival]  # By subject.
+    totals: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
+
+
+@dataclasses.dataclass(frozen=True)
+class Outcome:
+    reply: str  # Empty: accepted.
+    arrival: Arrival | None
+
+
+def make_certificate(folder: pathlib.Path, name: str, hosts: list[str]) -> ssl.SSLContext:
+    names = ",".join(f"DNS:{host}" for host in hosts)
+    common.run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                       "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}",
+                       "-keyout", str(folder / f"{name}.key"), "-out", str(folder / f"{name}.pem")])
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(folder / f"{name}.pem", folder / f"{name}.key")
+    return context
+
+
+def zone() -> dict[str, dns_responder.Answer]:
+    records = collections.defaultdict(list)
+    for host, (address, _) in configurations.HOSTS.items():
+        records[host].append((dns_responder.A, address))
+    for domain, host in configurations.MX.items():
+        records[domain].append((dns_responder.MX, f"10 {host}"))
+    return {name: dns_responder.Answer(tuple(found)) for name, found in records.items()}
+
+
+@contextlib.contextmanager
+def private_world() -> Iterator[World]:
+    """Inside the namespaces, where every IPv4 address is local."""
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "route", "add", "local", "0.0.0.0/0", "dev", "lo"], check=True)
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, contextlib.ExitStack() as stack:
+        folder = pathlib.Path(name)
+        contexts = {}
+        for kind in ("trusted", "self-signed"):
+            hosts = {host: address for host, (address, own) in configurations.HOSTS.items() if own == kind}
+            contexts.update(dict.fromkeys(hosts.values(), make_certificate(folder, kind, list(hosts))))
+        (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+        for own, path in (("resolv.conf", "/etc/resolv.conf"), ("trusted.pem", "/etc/ssl/certs/ca-certificates.crt")):
+            subprocess.run(["mount", "--bind", str(folder / own), os.path.realpath(path)], check=True)
+        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
+                           str(folder / "secrets.key")])
+        stack.enter_context(dns_responder.Responder(zone(), port=53))
+        arrivals: dict[str, Arrival] = {}
+        for port in configurations.HOP_PORTS:
+            receivers = stack.enter_context(Receivers(("0.0.0.0", port), Receiver))
+            receivers.contexts, receivers.arrivals = contexts, arrivals
+            threading.Thread(target=receivers.serve_forever, daemon=True).start()
+            stack.callback(receivers.shutdown)
+        passwords = stack.enter_context(sasl.Passwords(configurations.USER, configurations.PASSWORD))
+        lines = [line for line in passwords.settings().splitlines(True) if "_type" in line or "_path" in line]
+        old = stack.enter_context(postfix.Postfix(0, MAIN.format(folder=folder) + "".join(lines)))
+        # Each name once: with many warnings about repeated ones, postlogd blocks on its own socket.
+        settings = dict(re.findall(r"^(\w+) = ?(.*)", (old.directory / "config" / "main.cf").read_text(), re.M))
+        del settings["mynetworks"]
+        yield World(folder, old, settings, arrivals)
+
+
+def send(client: smtplib.SMTP, offer: Offer, subject: str) -> str:
+    for command in ("RSET", f"MAIL FROM:<{offer.sender}>", f"RCPT TO:<{offer.recipient}>"):
+        code, text = client.docmd(command)
+        if code != 250:
+            return f"{code} {text.decode()}"
+    code, text = client.data(f"From: <{offer.sender or 'nobody@client.test'}>\r\nSubject: {subject}\r\n\r\nx\r\n")
+    return "" if code == 250 else f"{code} {text.decode()}"
+
+
+def offer_all(offers: list[Offer], name: str) -> list[str]:
+    """The refusal of each offer, or "". Offers of one client share a connection."""
+    replies = []
+    sessions: dict[tuple[int, str, bool], smtplib.SMTP] = {}
+    with contextlib.ExitStack() as stack:
+        for number, offer in enumerate(offers):
+            key = (offer.port, offer.client, offer.logs_in)
+            try:
+                if key not in sessions:
+                    stack.close()
+                    client = smtplib.SMTP(configurations.LISTEN, offer.port, "client.test", SECONDS, (offer.client, 0))
+                    stack.callback(client.close)
+                    if offer.logs_in:
+                        client.starttls()
+                        client.login(configurations.USER, configurations.PASSWORD)
+                    client.ehlo_or_helo_if_needed()
+                    sessions[key] = client
+                replies.append(send(sessions[key], offer, f"offer {name}-{number}"))
+            except (smtplib.SMTPResponseException, smtplib.SMTPNotSupportedError) as refusal:
+                replies.append(str(refusal))
+    return replies
+
+
+def outcomes(world: World, name: str, replies: list[str]) -> list[Outcome]:
+    return [Outcome(reply, world.arrivals.pop(f"offer {name}-{number}", None)) for number, reply in enumerate(replies)]
+
+
+def through_postfix(world: World, seed: int, configuration: Configuration) -> list[Outcome]:
+    old = world.old
+    services = "".join(line for line in postfix.MASTER.splitlines(True) if not line.endswith(("smtp\n", "smtpd\n")))
+    with old.running_with({"main.cf": configuration.main_text(world.settings),
+                           "master.cf": services + configuration.master_text(), **configuration.tables}):
+        replies = offer_all(configuration.offers, f"postfix-{seed}")
+        wait_until(lambda: len(re.findall(r" to=<(?:user|nobody).* status=", old.log_text())) >= replies.count(""),
+                   SECONDS, lambda: f"Postfix tries every message:\n{old.log_text()[-3000:]}", poll=0.01)
+    return outcomes(world, f"postfix-{seed}", replies)
+
+
+def has_failed(entry: dict) -> bool:
+    """It was attempted, or its next hop is in backoff. A wait for a limit ends by itself, so it does not count."""
+    reason = entry.get("state_reason", "")
+    return bool(entry.get("last_status")) or (" until " in reason and " limit of " not in reason)
+
+
+def is_settled(node: harness.Node) -> bool:
+    pages = node.cli("--output", "json", "queue", "list", "--limit", "0").stdout.splitlines()
+    return all(has_failed(entry) for page in pages for entry in json.loads(page).get("messages", []))
+
+
+def through_node(world: World, seed: int, configuration: Configuration) -> tuple[list[Outcome], list[dict], str]:
+    """Also the NOT POSSIBLE lines of the import, and the files that it wrote."""
+    with harness.Node(harness.NodeOptions()) as node:
+        policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
+        policy.unlink()
+        report = json.loads(common.run_client([
+            harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
+            str(world.old.directory / "config"), "--out", str(policy), "--node-file", str(imported), "--secrets",
+            str(secrets), "--postmaster", "ops@client.test"]))
+        own = re.sub(r"^(data_dir|user|policy_file|secrets_key_file):.*\n", "", imported.read_text(), flags=re.M)
+        for_tests = re.sub(r"^(listeners|sessions) .*\n", "", node.config.read_text(), flags=re.M)
+        node.config.write_text(f'{for_tests}{own}secrets_key_file: "{world.folder}/secrets.key"\n'
+                               'resolver { trust_anchor_file: "off" }\n')
+        node.start()
+        for secret in secrets.iterdir():
+            node.cli("secret", "set", secret.name, input_text=secret.read_text())
+        if any(offer.logs_in for offer in configuration.offers):
+            node.cli("user", "add", configurations.USER, "--senders", "@client.test", "--password-stdin",
+                     input_text=configurations.PASSWORD + "\n")
+        replies = offer_all(configuration.offers, f"node-{seed}")
+        wait_until(lambda: is_settled(node), SECONDS,
+                   lambda: f"the node tries every message:\n{node.cli('queue', 'list').stdout}")
+        lost = [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
+        return outcomes(world, f"node-{seed}", replies), lost, policy.read_text() + own
+
+
+def names_client(said: str, client: str, words: str) -> bool:
+    """A line "NETWORKS: WORDS ..." covers the client, or is abridged."""
+    return any(network.endswith("more") or ipaddress.ip_address(client) in ipaddress.ip_network(network)
+               for networks in re.findall(f"^(.*): {words}", said, re.M) for network in networks.split(", "))
+
+
+def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], relays: bool) -> str:
+    """For an offer that only one side accepted: the documented reason, or "". `relays`: the client may relay anyway."""
+    said = "\n".join(setting["text"] for setting in lost)
+    if new.reply:
+        is_reported = "not trusted" in said or any(ACCESS_SETTING.fullmatch(one["name"]) for one in lost)
+        return "refused, as reported" if is_reported else ""
+    if "User unknown in relay recipient table" in old.reply and relays:
+        return "recipient lists are for strangers"
+    if NO_TRANSPORT.search(old.reply) and not new.arrival:
+        return "accepted but not sent" if "held" in said or (relays and old.reply.startswith("5")) else ""
+    if configurations.BLOCKED in old.reply and "checks are not made: " in said:
+        return "block list, as reported"
+    if offer.logs_in:
+        return "user, as reported" if "restricts clients after SMTP AUTH" in said else ""
+    if offer.recipient.endswith(("corp.test", "partner.test")) and names_client(said, offer.client, "may send to the"):
+        return "block list, as reported"
+    return ""
+
+
+def judge_delivery(old: Arrival | None, new: Arrival | None, lost: list[dict]) -> str:
+    """For a message that both sides accepted."""
+    said = "\n".join(setting["text"] for setting in lost)
+    if old == new or (old and new and dataclasses.replace(old, tls=True) == new):
+        return "same"
+    if new is None:
+        return "held, as reported" if re.search("is held|and held|or mail waits", said) else ""
+    if new.user and new.tls and new.address == configurations.HOSTS["provider.test"][0]:
+        return "login without MX lookup, as reported" if "MX records of provider.test" in said else ""
+    if old and old.user and old.user != new.user and old.tls <= new.tls and re.search(OTHER_LOGIN, said):
+        return "other login, as reported" if dataclasses.replace(old, user=new.user, tls=new.tls) == new else ""
+    return ""
+
+
+def compare(world: World, seed: int) -> str:
+    configuration = configurations.generate(seed)
+    before = through_postfix(world, seed, configuration)
+    after, lost, files = through_node(world, seed, configuration)
+    rows = list(zip(configuration.offers, before, after))
+    # Whom Postfix let past its restrictions for a domain that it never relays for strangers.
+    relaying = {offer.client for offer, old, _ in rows
+                if offer.recipient.endswith(("far.test", "bank.test")) and not offer.logs_in
+                and (not old.reply or NO_TRANSPORT.search(old.reply) or configurations.BLOCKED in old.reply)}
+    verdicts: collections.Counter[str] = collections.Counter()
+    wrong = []
+    for offer, old, new in rows:
+        if old.reply and new.reply:
+            verdict = "both refuse"
+        elif old.reply or new.reply:
+            verdict = judge_access(offer, old, new, lost, offer.logs_in or offer.client in relaying)
+        else:
+            verdict = judge_delivery(old.arrival, new.arrival, lost)
+        verdicts[verdict] += 1
+        if not verdict:
+            wrong.append(f"{offer}\n  Postfix: {old}\n  node:    {new}")
+    text_of_both = configuration.main_text({}) + configuration.master_text()
+    tables = "".join(f"--- {name}\n{text}" for name, text in configuration.tables.items()
+                     if f"/{name}" in text_of_both)
+    expect(not wrong, "\n".join([f"{len(wrong)} differences; repeat with --seed {seed} --count 1", *wrong[:5],
+                                 text_of_both + tables,
+                                 *(f"NOT POSSIBLE {one['name']}: {one['text']}" for one in lost), files]))
+    world.totals.update(verdicts)
+    world.totals[CLOSED_PORT] += sum(offer.port == configurations.SUBMISSION_PORT and offer.client in relaying
+                                     and not offer.logs_in and bool(new.reply) for offer, _, new in rows)
+    world.totals[EXTENSION] += sum("+" in offer.recipient and not new.reply for offer, _, new in rows
+                                   if "relay_recipient_maps" in configuration.main and offer.client not in relaying)
+    world.totals["delivered by both"] += sum(bool(old.arrival and new.arrival) for _, old, new in rows)
+    return f"{len(rows)} offers"
+
+
+def says_enough(totals: collections.Counter[str]) -> str:
+    """An import that refused or held everything, and said so, would pass every comparison."""
+    figures = ", ".join(f"{count} {verdict}" for verdict, count in totals.most_common())
+    expect(totals["delivered by both"] > totals["refused, as reported"] + totals["held, as reported"], figures)
+    expect(totals[CLOSED_PORT] > 0 and totals[EXTENSION] > 0, figures)
+    return figures
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--count", type=int, default=30, help="of configurations")
+    parser.add_argument("--seed", type=int, default=1, help="of the first configuration")
+    options = parser.parse_args()
+    counter = Cases()
+    reason = "" if netns.inside() else postfix.available() or netns.impossible()
+    if reason:
+        counter.fail("Postfix in a network namespace", reason)
+        return counter.finish()
+    if not netns.inside():
+        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    with private_world() as world:
+        for seed in range(options.seed, options.seed + options.count):
+            counter.run(f"configuration {seed}", compare, world, seed)
+        if options.count >= 30:
+            counter.run("most mail takes the same way", says_enough, world.totals)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

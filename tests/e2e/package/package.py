@@ -1,0 +1,320 @@
+"""What is installed does its job outside the clone: from the Debian package, in a Debian that has nothing but what the
+package asks for, and from `ops/dev install`. An upgrade leaves a running node alone.
+
+In namespaces of its own: port 25 is that of a loopback interface that nobody else sees.
+
+  tests/e2e/package/package.py [WORDS OF A CASE]
+"""
+
+import json
+import os
+import pathlib
+import re
+import signal
+import smtplib
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+FOLDER = pathlib.Path(__file__).absolute().parent
+ROOT = FOLDER.parents[2]
+sys.path[:0] = [str(ROOT / "ops" / "lib"), str(ROOT / "ops" / "package")]
+
+import cases  # noqa: E402
+import clean_tree  # noqa: E402
+import deb  # noqa: E402
+import harness  # noqa: E402
+import install  # noqa: E402
+import manual  # noqa: E402
+import netns  # noqa: E402
+import sendmail_package  # noqa: E402
+import sink as sink_module  # noqa: E402
+from cases import expect, expect_equal, wait_until  # noqa: E402
+from clean_tree import ROOT as TREE  # noqa: E402
+
+PROGRAMS = pathlib.Path(harness.find_binary("node/holdfastd")).parent.parent
+# Notes what it is asked. Of that it only starts and restarts our service, as the unit says it.
+SYSTEMCTL = """\
+#!/bin/sh
+echo "$@" >>/asked
+case "$*" in
+  "enable --now holdfastd") ;;
+  "restart holdfastd")
+    kill "$(cat /pid)"
+    while grep -q '^State:[^Z]*$' "/proc/$(cat /pid)/status" 2>/dev/null; do sleep 0.05; done;;
+  *) exit 0;;
+esac
+# The former one said so, too.
+: >/log
+setsid $(sed -n 's/^ExecStart=//p' /lib/systemd/system/holdfastd.service) </dev/null >/log 2>&1 &
+echo $! >/pid
+until grep -q event=ready /log; do
+  grep -q '^State:[^Z]*$' "/proc/$!/status" 2>/dev/null || exit 1
+  sleep 0.05
+done
+"""
+NODE_FILE = """\
+data_dir: "{data}"
+hostname: "relay.example.com"
+listeners {{ address: "127.0.0.1:25" }}
+http_address: "off"
+storage {{ disk_reserve_bytes: 16777216 }}
+policy_file: "{policy}"
+"""
+POLICY = """\
+postmaster_address: "ops@example.com"
+routes {{ destination: "*" next_hop: "[127.0.0.1]:{port}" }}
+"""
+SECONDS = 30
+
+
+def must(run: subprocess.CompletedProcess[str]) -> str:
+    expect(run.returncode == 0, f"{run.args} ended with {run.returncode}:\n{run.stdout}{run.stderr}")
+    return run.stdout
+
+
+def write_settings(folder: pathlib.Path, port: int, data: str, policy: str) -> None:
+    """A relay that gives all its mail to `port`. `data` and `policy` are where the node finds them."""
+    (folder / "node.textproto").write_text(NODE_FILE.format(data=data, policy=policy))
+    (folder / "policy.textproto").write_text(POLICY.format(port=port))
+
+
+@contextmanager
+def running(command: list[str], log: pathlib.Path, cwd: pathlib.Path) -> Iterator[subprocess.Popen[bytes]]:
+    with open(log, "wb") as out:
+        process = subprocess.Popen(command, stdout=out, stderr=out, cwd=cwd)
+    try:
+        wait_until(lambda: process.poll() is not None or "event=ready" in log.read_text(), SECONDS, log.read_text)
+        expect(process.poll() is None, f"the node ended: {log.read_text()}")
+        yield process
+    finally:
+        process.terminate()
+        process.wait(SECONDS)
+
+
+def end(pid: str) -> None:
+    """Of a process that is not ours to wait for."""
+    process = pathlib.Path("/proc", pid.strip())
+    os.kill(int(pid), signal.SIGTERM)
+    wait_until(lambda: not process.exists() or "\nState:\tZ" in (process / "status").read_text(), SECONDS, "its end")
+
+
+def relay(sink: sink_module.Sink, subject: str) -> None:
+    with smtplib.SMTP("127.0.0.1", 25, timeout=SECONDS) as client:
+        client.sendmail("me@example.com", ["you@example.org"], f"Subject: {subject}\r\n\r\nHello.\r\n")
+    wait_until(lambda: any(subject.encode() in record.content for record in sink.records()), SECONDS,
+               f"`{subject}` arrives")
+
+
+class Installed:
+    """The package, and the tree that it is installed in."""
+
+    def __init__(self, folder: pathlib.Path):
+        self.folder = folder
+        os.environ["DEB_BUILD_OPTIONS"] = "noautodbgsym"
+        os.environ["DPKG_DEB_COMPRESSOR_LEVEL"] = "1"
+        packages = {path.name.partition("_")[0]: path for path in deb.build(PROGRAMS, folder)}
+        self.package, self.sendmail = packages["holdfast"], packages["holdfast-sendmail"]
+        self.fields = clean_tree.read_stanzas("Status: install ok installed\n" + must(subprocess.run(
+            ["dpkg-deb", "--field", self.package], capture_output=True, text=True, check=False)))["holdfast"]
+        self.tree = clean_tree.CleanTree()
+
+    def lintian_finds_nothing(self) -> None:
+        run = subprocess.run(["lintian", "--allow-root", "--fail-on", "warning", "--tag-display-limit", "0",
+                              self.package, self.sendmail], capture_output=True, text=True, check=False)
+        expect_equal((run.returncode, run.stdout), (0, ""), f"lintian, which says {run.stderr}")
+
+    def dpkg_installs_it(self) -> str:
+        there = self.tree.fill(self.fields)
+        expect("libgrpc++1.51" in there, f"its libraries are found: {self.fields['Depends']}")
+        systemctl = TREE / "usr/bin/systemctl"
+        systemctl.write_text(SYSTEMCTL)
+        systemctl.chmod(0o755)
+        (TREE / "run/systemd/system").mkdir(parents=True)
+        self.dpkg_install(self.package)
+        rights = must(self.tree.run("stat", "-c", "%U:%G %a", "/etc/holdfast", "/var/lib/holdfast")).splitlines()
+        expect_equal(rights, ["root:holdfast 750", "holdfast:holdfast 700"], "rights")
+        return f"beside {len(there)} packages"
+
+    def dpkg_install(self, package: pathlib.Path) -> None:
+        """Nothing may be started, stopped or restarted by it."""
+        (TREE / "asked").write_text("")
+        (TREE / "tmp/new.deb").write_bytes(package.read_bytes())
+        must(self.tree.run("dpkg", "--install", "/tmp/new.deb"))
+        asked = (TREE / "asked").read_text().splitlines()
+        expect_equal(set(asked), {"--system daemon-reload"}, "what systemctl was asked")
+
+    @contextmanager
+    def set_up(self) -> Iterator[tuple[sink_module.Sink, tuple[str, ...]]]:
+        """By `holdfast setup`; also gives the command. Nothing of it stays."""
+        with sink_module.Sink() as sink:
+            command = ("holdfast", "setup", "--role", "smarthost", "--hostname", "relay.example.com",
+                       "--postmaster", "ops@example.org", "--next-hop", f"127.0.0.1:{sink.port}", "--yes",
+                       "--try-way-out", "--test-mail")
+            try:
+                said = must(self.tree.run(*command))
+                expect("delivered in " in said, said + (TREE / "log").read_text())
+                yield sink, command
+            finally:
+                if (TREE / "pid").exists():
+                    end((TREE / "pid").read_text())
+        for place in ("etc/holdfast", "var/lib/holdfast"):
+            must(self.tree.run("find", f"/{place}", "-mindepth", "1", "-delete"))
+
+    def setup_leads_to_a_relayed_message(self) -> str:
+        """With nothing but the package, as its user would, and again."""
+        begin = time.monotonic()
+        with self.set_up() as (sink, command):
+            took = time.monotonic() - begin
+            expect(any(record.recipients == ("ops@example.org",) for record in sink.records()), "the test mail")
+            relay(sink, "after setup")
+            rights = must(self.tree.run("stat", "-c", "%U:%G %a", "/etc/holdfast/secrets.key")).strip()
+            expect_equal(rights, "root:holdfast 640", "rights of the key")
+            # One more option: all that was said before still counts.
+            more = must(self.tree.run("holdfast", "setup", "--trust", "192.0.2.10/24", "--yes"))
+            expect(more.endswith("Not in effect yet. Run `holdfast node restart`.\n"), more)
+            expect("192.0.2.0/24" in must(self.tree.run("holdfast", "policy", "show")), more)
+            policy = (TREE / "etc/holdfast/policy.textproto").read_text()
+            expect(f":{sink.port}" in policy and '"192.0.2.0/24"' in policy, policy)
+            with open(TREE / "etc/holdfast/node.textproto", "a") as file:
+                file.write("# Mine.\n")
+            report = json.loads(must(self.tree.run(*command, "--output", "json")))
+            steps = {step["what"]: step["ok"] for step in report["steps"]}
+            expect(any("node.textproto was edited and is kept" in what for what in steps), str(report))
+            expect(any("delivered in " in what and ok for what, ok in steps.items()), str(report))
+        return f"{took:.1f} s from the package to the first delivered mail"
+
+    def start_command(self) -> list[str]:
+        """As the unit has it."""
+        unit = (TREE / "lib/systemd/system/holdfastd.service").read_text()
+        # The unit's filter of system calls doesn't let the program say so itself.
+        expect("\nCPUSchedulingPolicy=batch\n" in unit, "the unit's scheduling")
+        found = re.search(r"^ExecStart=(.*)$", unit, re.M)
+        assert found
+        return self.tree.command(*found[1].split())
+
+    def newer(self) -> pathlib.Path:
+        parts = self.folder / "newer"
+        must(subprocess.run(["dpkg-deb", "-R", self.package, parts], capture_output=True, text=True, check=False))
+        control = parts / "DEBIAN/control"
+        control.write_text(re.sub(r"^Version: .*$", "Version: 99", control.read_text(), flags=re.M))
+        must(subprocess.run(["dpkg-deb", "--build", parts, self.folder / "newer.deb"], capture_output=True, text=True,
+                            check=False))
+        return self.folder / "newer.deb"
+
+    def it_relays_and_an_upgrade_leaves_it_alone(self) -> None:
+        with sink_module.Sink() as sink:
+            etc = TREE / "etc/holdfast"
+            write_settings(etc, sink.port, "/var/lib/holdfast", "/etc/holdfast/policy.textproto")
+            with open(etc / "node.textproto", "a") as file:
+                file.write('user: "holdfast"\n')
+            with running(self.start_command(), self.folder / "log", self.folder) as process:
+                relay(sink, "before")
+                # Without an option or a variable: it knows where an installed node has its socket.
+                expect("accepts mail" in must(self.tree.run("holdfast", "status")), "holdfast status")
+                self.dpkg_install(self.newer())
+                expect(process.poll() is None, "the node goes on")
+                said = must(self.tree.run("holdfast", "cluster", "status"))
+                expect("another version is installed there" in said, said)
+                relay(sink, "after")
+                self.nightly_backup()
+                status = json.loads(must(self.tree.run("holdfast", "status", "--output", "json")))
+                expect_equal(status["traffic"]["messages_accepted"], "2", "messages since its start")
+
+    def mail_of_its_machine_comes_by_sendmail(self) -> None:
+        """The second package, beside the first."""
+        must(self.tree.run("find", "/var/lib/holdfast", "-mindepth", "1", "-delete"))  # And its policy.
+        with sink_module.Sink() as sink:
+            write_settings(TREE / "etc/holdfast", sink.port, "/var/lib/holdfast", "/etc/holdfast/policy.textproto")
+            with running(self.start_command(), self.folder / "log", self.folder):
+                sendmail_package.install(self.tree, self.sendmail)
+                with sendmail_package.keeper(self.tree):
+                    must(self.tree.run("sh", "-c", "echo Hello. | sendmail you@example.org"))
+                    wait_until(lambda: any(b"Hello." in record.content for record in sink.records()), SECONDS,
+                               "a message by sendmail")
+                    expect("for the relay: 0" in must(self.tree.run("mailq")), "mailq")
+
+    def another_mail_server_takes_sendmails_place(self) -> None:
+        sendmail_package.replace(self.tree)
+
+    def nightly_backup(self) -> None:
+        """As systemd would start it."""
+        units = TREE / "lib/systemd/system"
+        expect("Wants=holdfast-backup.timer\n" in (units / "holdfastd.service").read_text(), "the node's unit wants it")
+        expect((units / "holdfast-backup.timer").exists(), "the timer")
+        unit = dict(line.split("=", 1) for line in (units / "holdfast-backup.service").read_text().splitlines()
+                    if re.match("[A-Z]", line))
+        must(self.tree.run("setpriv", f"--reuid={unit['User']}", f"--regid={unit['Group']}", "--clear-groups", "env",
+                           "-C", unit["WorkingDirectory"], *unit["Environment"].split(), "sh", "-c",
+                           f"umask {unit['UMask']}; exec {unit['ExecStart']}"))
+        [backup] = (TREE / "var/lib/holdfast/backups").iterdir()
+        expect("policy versions" in must(self.tree.run("holdfast", "backup", "show", f"/{backup.relative_to(TREE)}")),
+               "what is in it")
+
+    def needrestart_leaves_it_alone(self) -> None:
+        """As needrestart reads its settings: each file is Perl that changes %nrconf."""
+        rule = ('my %nrconf; local $/; open(my $file, "<", "/etc/needrestart/conf.d/holdfast.conf") or die; '
+                'eval <$file>; die $@ if $@; '
+                'print grep { "holdfastd.service" =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}}')
+        expect("holdfastd" in must(self.tree.run("perl", "-e", rule)), "a rule for our service")
+
+    def purge_keeps_the_queue(self) -> None:
+        run = self.tree.run("dpkg", "--purge", "holdfast")
+        expect("may contain queued mail" in must(run) + run.stderr, f"it says so: {run.stderr}")
+        expect((TREE / "var/lib/holdfast/store").exists(), "the store")
+        expect(not (TREE / "usr/sbin/holdfastd").exists(), "the program is gone")
+        expect("stop holdfastd.service" in (TREE / "asked").read_text(), "the node was stopped")
+
+
+def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
+    place = folder / "place"
+    must(subprocess.run([sys.executable, ROOT / "ops/package/install.py", "--programs", PROGRAMS, "--prefix", place],
+                        capture_output=True, text=True, check=False, cwd=folder))
+    with sink_module.Sink() as sink:
+        command = [str(place / "bin/holdfast"), "setup", "--role", "smarthost", "--hostname", "relay.example.com",
+                   "--postmaster", "ops@example.org", "--next-hop", f"127.0.0.1:{sink.port}", "--yes",
+                   "--directory", str(folder / "etc"), "--data", str(folder / "data")]
+        said = must(subprocess.run(command, capture_output=True, text=True, check=False, cwd=folder))
+        start = re.search(r"Start it with: (.*)", said)
+        expect(start and start[1].startswith(f"{place}/sbin/holdfastd "), said)
+        assert start
+        with open(folder / "etc/node.textproto", "a") as file:
+            file.write("storage { disk_reserve_bytes: 16777216 }\n")
+        with running(start[1].split(), folder / "log", folder):
+            relay(sink, "from a prefix")
+            said = must(subprocess.run([*command, "--test-mail"], capture_output=True, text=True, check=False,
+                                       cwd=folder))
+            expect("delivered in " in said, said)
+    unit = (place / "lib/systemd/system/holdfastd.service").read_text()
+    expect(f"ExecStart={place}/sbin/holdfastd " in unit, "the unit starts it")
+    page = (place / "share/man/man8/holdfastd.8").read_text()
+    expect(manual.escape(install.version_of(PROGRAMS)) in page, f"the manual page of that version: {page[:200]}")
+
+
+def main() -> int:
+    if not netns.inside():
+        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    counter = cases.Cases(" ".join(sys.argv[1:]))
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
+        counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name))
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
+        try:
+            installed = Installed(pathlib.Path(name))
+        except (cases.CaseFailed, OSError, subprocess.CalledProcessError) as error:
+            counter.fail("the package is built", str(error))
+            return counter.finish()
+        for case in (installed.lintian_finds_nothing, installed.dpkg_installs_it,
+                     installed.setup_leads_to_a_relayed_message,
+                     installed.it_relays_and_an_upgrade_leaves_it_alone, installed.needrestart_leaves_it_alone,
+                     installed.mail_of_its_machine_comes_by_sendmail,
+                     installed.another_mail_server_takes_sendmails_place, installed.purge_keeps_the_queue):
+            counter.run("Debian package: " + case.__name__.replace("_", " "), case)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

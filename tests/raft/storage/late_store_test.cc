@@ -1,0 +1,391 @@
+// Tests the store contract with a LateStore over RocksDB, and the behaviour specific to LateStore.
+#include "raft/storage/late_store.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <utility>
+
+#include "base/clock.h"
+#include "base/random.h"
+#include "tests/raft/storage/rocksdb_world.h"
+#include "tests/raft/storage/sim_store.h"
+#include "tests/raft/storage/store_contract.h"
+
+namespace holdfast::raft {
+namespace {
+
+// Every commit passes through the young rows, and is written before it returns.
+class EagerWorld final : public StoreWorld {
+ public:
+  EagerWorld() {
+    late_.clock = &clock_;
+    late_.bytes_max = 1;
+  }
+  absl::StatusOr<std::unique_ptr<Store>> Create(const StoreIdentity& identity,
+                                                const std::vector<GroupSeed>& groups) override {
+    return Cover(below_->Create(identity, groups));
+  }
+  absl::StatusOr<std::unique_ptr<Store>> Open() override { return Cover(below_->Open()); }
+  void CutPower() override { below_->CutPower(); }
+
+ private:
+  absl::StatusOr<std::unique_ptr<Store>> Cover(absl::StatusOr<std::unique_ptr<Store>> below) {
+    HOLDFAST_RETURN_IF_ERROR(below.status());
+    return std::make_unique<LateStore>(*std::move(below), late_);
+  }
+
+  const std::unique_ptr<StoreWorld> below_ = MakeRocksDbWorld();
+  ManualClock clock_{absl::UnixEpoch()};
+  LateStoreOptions late_;
+};
+
+std::unique_ptr<StoreWorld> MakeEagerWorld() { return std::make_unique<EagerWorld>(); }
+
+INSTANTIATE_TEST_SUITE_P(Late, StoreContractTest, testing::Values(&MakeEagerWorld));
+INSTANTIATE_TEST_SUITE_P(Late, StoreInstallTest, testing::Values(&MakeEagerWorld));
+
+constexpr GroupId kLateGroup{3};
+constexpr GroupId kUrgent{4};
+const std::string kRow = "row";
+
+class LateStoreTest : public testing::Test {
+ protected:
+  LateStoreTest() {
+    below_.clock = &clock_;
+    late_.clock = &clock_;
+    late_.at_once = {kUrgent};
+    std::vector<GroupSeed> seeds;
+    for (const GroupId group : {kLateGroup, kUrgent}) {
+      seeds.push_back({group, 1, {}});
+      seeds.back().conf_state.voters = {NodeId(7)};
+    }
+    EXPECT_TRUE(CreateSimStore(disk_, below_, {"cluster", NodeId(7)}, seeds).ok());
+    Open();
+  }
+
+  void Open() { store_ = std::make_unique<LateStore>(*OpenSimStore(disk_, below_), late_); }
+  void Crash() {
+    store_.reset();
+    disk_.CutPower(/*kept=*/0);
+    Open();
+  }
+  // Entries up to `last`, each with a body that is its index.
+  void Log(GroupId group, LogIndex last, bool bodies_wanted = false) {
+    LogWrite write;
+    write.bodies_wanted = bodies_wanted;
+    write.group = group;
+    write.hard_state = HardState{1, NodeId(7), 0};
+    for (LogIndex index = store_->LoadGroup(group)->last + 1; index <= last; ++index) {
+      Entry entry;
+      entry.index = index;
+      entry.term = 1;
+      entry.command = CommandOf(index, 1);
+      entry.bodies.push_back(MakePayload(std::to_string(index)));
+      write.entries.push_back(std::move(entry));
+    }
+    ASSERT_TRUE(store_->Write({write}).ok());
+  }
+  std::unique_ptr<StateBatch> Batch(GroupId group = kLateGroup) {
+    return store_->NewStateBatch(group);
+  }
+  void Commit(std::unique_ptr<StateBatch> batch, LogIndex applied) {
+    ASSERT_TRUE(store_->CommitState(std::move(batch), {applied, 1, std::nullopt}).ok());
+  }
+  void Put(GroupId group, LogIndex applied, const std::string& value) {
+    std::unique_ptr<StateBatch> batch = Batch(group);
+    batch->Put(kRow, value);
+    Commit(std::move(batch), applied);
+  }
+  std::string Seen(GroupId group = kLateGroup) const {
+    return store_->Reader(group)->Get(kRow)->value_or("");
+  }
+  std::string OnDisk(GroupId group = kLateGroup) const {
+    return NewSimReader(disk_, group)->Get(kRow)->value_or("");
+  }
+  bool HasBody(LogIndex index) const {
+    return disk_.now().groups.at(kLateGroup).bodies.contains({1, BodyKey{kLateGroup, index, 1, 0}});
+  }
+
+  ManualClock clock_{absl::UnixEpoch()};
+  SimDisk disk_;
+  SimStoreOptions below_;
+  LateStoreOptions late_;
+  std::unique_ptr<LateStore> store_;
+};
+
+TEST_F(LateStoreTest, RowsAreReadAtOnceAndWrittenLater) {
+  Log(kLateGroup, 2);
+  Put(kLateGroup, 1, "one");
+  EXPECT_EQ(Seen(), "one");
+  EXPECT_EQ(OnDisk(), "");
+  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 1u);
+  EXPECT_EQ(store_->RowsWritten(kLateGroup), 0u);
+  EXPECT_GT(store_->Counters().unflushed_bytes, 0u);
+
+  ASSERT_TRUE(store_->WriteOldRows().ok());
+  EXPECT_EQ(OnDisk(), "");
+  clock_.Advance(late_.interval);
+  ASSERT_TRUE(store_->WriteOldRows().ok());
+  EXPECT_EQ(OnDisk(), "one");
+  EXPECT_EQ(Seen(), "one");
+  EXPECT_EQ(store_->RowsWritten(kLateGroup), 1u);
+  EXPECT_EQ(store_->Counters().unflushed_bytes, 0u);
+}
+
+TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
+  const auto rows_in = [this](std::string_view from, std::string_view to) {
+    return Batch()->Scan(from, to, 10, [](auto, auto) { return true; })->rows;
+  };
+  Log(kLateGroup, 1);
+  EXPECT_EQ(rows_in("a", "z"), 0u);
+  Put(kLateGroup, 1, "one");
+  EXPECT_EQ(rows_in("a", "z"), 1u);
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  EXPECT_EQ(rows_in("a", "z"), 1u);
+  EXPECT_EQ(rows_in("a", "b"), 0u);
+  EXPECT_EQ(rows_in("a", "s"), 1u);
+  EXPECT_EQ(rows_in("a", ""), 1u);
+  EXPECT_EQ(rows_in("s", "z"), 0u);
+  EXPECT_EQ(rows_in("r", "z"), 1u);
+}
+
+TEST_F(LateStoreTest, RowsAboveAllOthersOfTheirKindAreFoundOnceTheyAreWritten) {
+  const auto found = [this](std::string_view key) { return Batch()->Get(key)->value_or("none"); };
+  Log(kLateGroup, 2);
+  EXPECT_EQ(found("ra"), "none");
+  Put(kLateGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  EXPECT_EQ(found(kRow), "one");
+
+  Log(kLateGroup, 3);  // Its sync covers the rows.
+  Crash();
+  EXPECT_EQ(found("ra"), "none");
+  EXPECT_EQ(found("rz"), "none");
+  EXPECT_EQ(found(kRow), "one");
+
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  ASSERT_TRUE(install->PutRows({{"rz", "nine"}}).ok());
+  LogWrite write;
+  write.group = kLateGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_EQ(found("rz"), "nine");
+}
+
+TEST_F(LateStoreTest, ABodyThatIsWantedIsReadOnceFromMemory) {
+  Entry entry{1, 1, EntryType::kNormal, CommandOf(1, 1), {MakePayload("mail")}};
+  const Body given = entry.bodies[0].bytes;
+  LogWrite write;
+  write.group = kLateGroup;
+  write.entries = {entry};
+  write.bodies_wanted = true;
+  ASSERT_TRUE(store_->Write({write}).ok());
+  const long holders = given.use_count();
+  EXPECT_EQ(*store_->ReadBody({kLateGroup, 1, 1, 0}), given);
+  EXPECT_EQ(given.use_count(), holders - 1);
+  EXPECT_EQ(**store_->ReadBody({kLateGroup, 1, 1, 0}), "mail");
+}
+
+TEST_F(LateStoreTest, AWantedBodyIsGoneWhenItHasEndedOrItsEntryWasReplaced) {
+  Log(kLateGroup, 3, /*bodies_wanted=*/true);
+  LogWrite write;
+  write.group = kLateGroup;
+  write.hard_state = HardState{2, NodeId(7), 0};
+  write.entries = {{3, 2, EntryType::kNormal, CommandOf(3, 2), {}}};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 3, 1, 0}).status()));
+
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  Commit(std::move(batch), 2);
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
+  EXPECT_EQ(**store_->ReadBody({kLateGroup, 2, 1, 0}), "2");
+}
+
+TEST_F(LateStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
+  Log(kLateGroup, 2);
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->PutNew(kRow, "one");
+  batch->PutNew("short", "two");
+  batch->Delete("short");
+  Commit(std::move(batch), 1);
+  EXPECT_EQ(Seen(), "one");
+  batch = Batch();
+  batch->Delete(kRow);
+  Commit(std::move(batch), 2);
+  EXPECT_EQ(Seen(), "");
+  EXPECT_EQ(store_->Counters().unflushed_bytes, 0u);
+}
+
+TEST_F(LateStoreTest, ANewRowInThePlaceOfAWrittenOneTakesThatAlongWhenItEnds) {
+  Log(kLateGroup, 3);
+  Put(kLateGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->Delete(kRow);
+  batch->PutNew(kRow, "two");
+  Commit(std::move(batch), 2);
+  batch = Batch();
+  batch->Delete(kRow);
+  Commit(std::move(batch), 3);
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  EXPECT_EQ(OnDisk(), "");
+  EXPECT_EQ(Seen(), "");
+}
+
+TEST_F(LateStoreTest, MembersAndUrgentGroupsAreWrittenAtOnce) {
+  Log(kLateGroup, 1);
+  Log(kUrgent, 1);
+  Put(kUrgent, 1, "policy");
+  EXPECT_EQ(OnDisk(kUrgent), "policy");
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->Put(kRow, "one");
+  ConfState members;
+  members.voters = {NodeId(7), NodeId(8)};
+  ASSERT_TRUE(store_->CommitState(std::move(batch), {1, 1, members}).ok());
+  EXPECT_EQ(OnDisk(), "one");
+  EXPECT_EQ(disk_.now().groups.at(kLateGroup).record.conf_state, members);
+}
+
+TEST_F(LateStoreTest, ACrashTakesRowsAndEndedBodiesBackTogether) {
+  Log(kLateGroup, 2);
+  Put(kLateGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  Log(kLateGroup, 3);  // Its sync covers the rows.
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->Delete(kRow);
+  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  Commit(std::move(batch), 2);
+  EXPECT_EQ(Seen(), "");
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
+  EXPECT_TRUE(HasBody(1));
+
+  Crash();
+  EXPECT_EQ(Seen(), "one");
+  EXPECT_EQ(**store_->ReadBody({kLateGroup, 1, 1, 0}), "1");
+  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 1u);
+  EXPECT_EQ(store_->LoadGroup(kLateGroup)->last, 3u);
+}
+
+TEST_F(LateStoreTest, AStopWritesWhatIsYoung) {
+  Log(kLateGroup, 1);
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->Put(kRow, "one");
+  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  Commit(std::move(batch), 1);
+  ASSERT_TRUE(store_->Close().ok());
+  Crash();
+  EXPECT_EQ(Seen(), "one");
+  EXPECT_FALSE(HasBody(1));
+}
+
+TEST_F(LateStoreTest, ASnapshotIsOfWrittenRowsAndTakesThePlaceOfYoungOnes) {
+  Log(kLateGroup, 2);
+  Put(kLateGroup, 1, "one");
+  const absl::StatusOr<std::unique_ptr<StateView>> view = store_->OpenStateView(kLateGroup);
+  ASSERT_TRUE(view.ok());
+  EXPECT_EQ((*view)->mark().index, 1u);
+  EXPECT_EQ(*(*view)->Next(1000), (std::vector<StateView::Row>{{kRow, "one"}}));
+
+  std::unique_ptr<StateBatch> batch = Batch();
+  batch->Put("young", "gone with the snapshot");
+  Commit(std::move(batch), 2);
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  ASSERT_TRUE(install->PutRows({{kRow, "nine"}}).ok());
+  LogWrite write;
+  write.group = kLateGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_EQ(Seen(), "nine");
+  EXPECT_EQ(*store_->Reader(kLateGroup)->Get("young"), std::nullopt);
+  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 9u);
+}
+
+TEST_F(LateStoreTest, AFailedStoreTakesNoMoreRows) {
+  Log(kLateGroup, 2);
+  disk_.FailAt(0, /*takes_effect=*/false);
+  Put(kLateGroup, 1, "one");
+  EXPECT_FALSE(store_->WriteRows(kLateGroup).ok());
+  EXPECT_FALSE(store_->CommitState(Batch(), {2, 1, std::nullopt}).ok());
+}
+
+using Model = std::map<std::string, std::string>;
+
+// What a scan must visit, and its end.
+std::string Expected(const Model& rows, const std::string& from, const std::string& to,
+                     size_t rows_max) {
+  std::string text;
+  size_t count = 0;
+  for (auto row = rows.lower_bound(from); row != rows.end(); ++row) {
+    if (!to.empty() && row->first >= to) break;
+    if (count++ == rows_max) return text + "more";
+    text += row->first + "=" + row->second + " ";
+  }
+  return text + "all";
+}
+
+std::string Scanned(const StateReader& reader, const std::string& from, const std::string& to,
+                    size_t rows_max) {
+  std::string text;
+  size_t count = 0;
+  const auto end =
+      reader.Scan(from, to, rows_max, [&](std::string_view key, std::string_view value) {
+        text += holdfast::format("{}={} ", key, value);
+        ++count;
+        return true;
+      });
+  EXPECT_TRUE(end.ok()) << end.status();
+  EXPECT_EQ(end->rows, count);
+  return text + (end->complete ? "all" : "more");
+}
+
+// Rows of three ages, the newest in a batch that is not committed, look like one table.
+TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
+  Random rng(7);
+  Model committed;
+  LogIndex applied = 0;
+  // Keys with the same first byte are grouped in memory; some of these bytes share a slot.
+  const auto any_key = [&rng] {
+    return holdfast::format("{}{:02}", "0123PQRp"[rng.Below(8)], rng.Below(90));
+  };
+  for (int round = 0; round < 60; ++round) {
+    std::unique_ptr<StateBatch> batch = Batch();
+    Model changed = committed;
+    for (uint64_t change = rng.Below(80); change > 0; --change) {
+      const std::string key = any_key();
+      if (rng.OneIn(3)) {
+        batch->Delete(key);
+        changed.erase(key);
+      } else {
+        const bool is_new = !changed.contains(key);
+        changed[key] = std::to_string(rng.Below(1000));
+        is_new ? batch->PutNew(key, changed[key]) : batch->Put(key, changed[key]);
+      }
+    }
+    for (int look = 0; look < 40; ++look) {
+      const std::string key = any_key();
+      EXPECT_EQ(batch->Get(key)->value_or(""), changed.contains(key) ? changed.at(key) : "");
+    }
+    for (int scan = 0; scan < 8; ++scan) {
+      const std::string from = rng.OneIn(3) ? "" : any_key();
+      std::string to = rng.OneIn(3) ? "" : any_key();
+      if (!from.empty() && rng.OneIn(4)) to = static_cast<char>(from[0] + 1);
+      const size_t rows_max = rng.OneIn(2) ? 1000 : rng.Below(400);
+      EXPECT_EQ(Scanned(*batch, from, to, rows_max), Expected(changed, from, to, rows_max));
+      EXPECT_EQ(Scanned(*store_->Reader(kLateGroup), from, to, rows_max),
+                Expected(committed, from, to, rows_max));
+    }
+    Log(kLateGroup, ++applied);
+    Commit(std::move(batch), applied);
+    committed = changed;
+    if (rng.OneIn(6)) {
+      ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+    }
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::raft
