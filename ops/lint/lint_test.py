@@ -11,7 +11,7 @@ import linters
 import local_names
 from build_files import add_dep, short_label
 from functions import check_functions
-from tidy import check_floors
+from tidy import check_order, read_layers
 
 sys.path.insert(0, str(linters.ROOT / "ops" / "lib"))
 import cases  # noqa: E402
@@ -51,11 +51,22 @@ def entries_must_mean_one_file() -> None:
 
 
 def rooms_stand_on_those_before_them() -> None:
-    found: list[tuple[str, int]] = []
-    lines = ['#include "node/a/x.h"', '#include "node/b/y.h"', '#include "node/c/z.h"', '#include "node/node.h"']
-    for path in ("node/b/y.cc", "node/node.cc", "node/new/n.cc"):
-        check_floors(path, lines, {"node": ["a", "b", "c"]}, lambda where, number, text: found.append((where, number)))
-    expect_equal(found, [("node/b/y.cc", 3), ("node/b/y.cc", 4), ("node/new/n.cc", 1)], "places of findings")
+    order = read_layers()[3]
+    for path, header, findings in (
+            ("node/inbound/submit/x.cc", "node/inbound/submit/x.h", 0),
+            ("node/inbound/submit/x.cc", "node/inbound/quota/x.h", 0),
+            ("node/inbound/submit/x.cc", "node/common/x.h", 0),
+            ("node/node.cc", "node/admin/overview/x.h", 0),
+            ("node/inbound/quota/x.cc", "node/inbound/submit/x.h", 1),  # Upward within a group.
+            ("node/inbound/filter/x.cc", "node/outbound/limits/x.h", 1),  # Upward between groups.
+            ("node/common/x.cc", "node/http/monitor/dashboard.h", 1),
+            ("node/common/x.cc", "node/http/monitor/dashboard/x.h", 1),
+            ("node/admin/overview/x.cc", "node/node.h", 1),
+            ("node/inbound/unlisted/x.cc", "base/x.h", 1),
+            ("node/inbound/x.cc", "base/x.h", 1)):
+        found: list[str] = []
+        check_order(path, [f'#include "{header}"'], order, lambda _path, _number, text: found.append(text))
+        expect_equal(len(found), findings, f"findings for {header} in {path}")
 
 
 def places(found: Iterable[str]) -> list[str]:

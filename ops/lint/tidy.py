@@ -29,7 +29,7 @@ def tracked(*patterns):
 
 
 def read_layers():
-    rooms, pure, only, floors = {}, [], [], {}
+    rooms, pure, only, order = {}, [], [], []
     for line in (ROOT / "ops/lint/layers.txt").read_text().splitlines():
         line = line.split("#")[0].strip()
         if not line:
@@ -40,12 +40,12 @@ def read_layers():
         elif key == "only":
             header, places = rest.rsplit(":", 1)
             only.append((header.strip(), places.split()))
-        elif key == "floors":
-            house, names = rest.split(":", 1)
-            floors[house.strip()] = names.split()
+        elif key == "order":
+            group, names = rest.strip().split(":", 1)
+            order += [f"{group}/{name}" for name in names.split()] or [group]
         else:
             rooms[key] = set(rest.split())
-    return rooms, pure, only, floors
+    return rooms, pure, only, order
 
 
 def is_test(path):
@@ -53,7 +53,7 @@ def is_test(path):
 
 
 def check_includes(path, lines, layers, report):
-    rooms, pure, only, floors = layers
+    rooms, pure, only, _ = layers
     room = max((name for name in rooms if path.startswith(f"{name}/")), key=len, default="")
     impure = not any(path.startswith(p) for p in pure) or is_test(path)
     for number, line in enumerate(lines, 1):
@@ -72,20 +72,20 @@ def check_includes(path, lines, layers, report):
                     report(path, number, f"<{header}...> belongs in {' '.join(places)} only")
 
 
-def check_floors(path, lines, floors, report):
-    """A room of a house stands on the rooms before it in the list, and knows nothing of those after it."""
-    house, _, rest = path.partition("/")
-    if house not in floors or "/" not in rest:
+def check_order(path, lines, order, report):
+    """A directory of `order` includes, of its own module, only itself and the directories before it."""
+    directory = path.rpartition("/")[0]
+    module = path.partition("/")[0]
+    if directory == module or not any(name.startswith(f"{module}/") for name in order):
         return
-    names = floors[house]
-    room = rest.split("/")[0]
-    if room not in names:
-        report(path, 1, f"{house}/{room} has no floor: name it in ops/lint/layers.txt")
+    if directory not in order:
+        report(path, 1, f"{directory} is in no `order` line of ops/lint/layers.txt")
         return
+    allowed = order[:order.index(directory) + 1]
     for number, line in enumerate(lines, 1):
-        below = re.match(rf'#include "({house}/(?:([a-z_]+)/)?[^"/]+)"', line)
-        if below and below.group(2) not in names[:names.index(room) + 1]:
-            report(path, number, f"{house}/{room} may not include {below.group(1)}, which stands above it (ops/lint/layers.txt)")
+        include = re.match(rf'#include "({module}/[^"]+)"', line)
+        if include and include[1].rpartition("/")[0] not in allowed:
+            report(path, number, f"{directory} may not include {include[1]}, which is above it (ops/lint/layers.txt)")
 
 
 def check_sizes(path, lines, report):
@@ -141,7 +141,7 @@ def main():
     sources = {path: (ROOT / path).read_text().splitlines() for path in paths}
     for path, lines in sources.items():
         check_includes(path, lines, layers, report)
-        check_floors(path, lines, layers[3], report)
+        check_order(path, lines, layers[3], report)
         check_sizes(path, lines, report)
         if path.endswith(".h") and "#pragma once" not in lines:
             report(path, 1, "no #pragma once")
