@@ -20,8 +20,9 @@ import three_nodes  # noqa: E402
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
-TODAY = "node/holdfastd"  # It speaks level 3 as well.
-LEVELS = {OLD: 1, PREVIOUS: 2, TODAY: harness.NEWEST_LEVEL}
+RELEASED = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
+TODAY = "node/holdfastd"  # Also the unreleased level 4.
+LEVELS = {OLD: 1, PREVIOUS: 2, RELEASED: 3, TODAY: harness.NEWEST_LEVEL}
 REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
 REFUSED_START = "this cluster is at feature level 2, and this build supports 1 to 1: install a build that supports it"
 READY_SECONDS = 60
@@ -199,7 +200,7 @@ def the_level_is_raised_under_load(world):
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 runs version", "--to", "4")
+    refuses(world.node(1), "node 1 runs version", "--to", "5")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 
@@ -281,6 +282,20 @@ def a_plain_raise_goes_to_the_newest_level(world):
     cases.expect_equal(node.wait(30), 2, f"exit code of the previous build:\n{node.log_tail()}")
     cases.expect("is at feature level 3, and this build supports 1 to 2" in node.said(), f"it said: {node.said()}")
     return f"{result.line()}; equal replicas: {equal}"
+
+
+def the_unreleased_level_needs_a_flag(world):
+    asked, node = world.node(1), world.node(3)
+    node.program = RELEASED
+    node.start()
+    refuses(asked, "supports feature levels 1 to 3: install a build that supports 4", "--to", "4", "--unreleased")
+    cases.expect_equal(node.terminate(), 0, "exit code of the stop")
+    node.program = TODAY
+    node.start()
+    refuses(asked, "feature level 4 is not released yet")
+    raised_by(asked, "--unreleased")
+    wait_level(world.cluster, 4)
+    return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
 def raised_in_time(cluster, leave, come_back, refusals):
@@ -393,6 +408,7 @@ def main():
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
             counter.run("a plain raise goes to the newest level", a_plain_raise_goes_to_the_newest_level, world)
+            counter.run("the unreleased level needs a flag", the_unreleased_level_needs_a_flag, world)
             if counter.failed:
                 for node in cluster.nodes:
                     print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
