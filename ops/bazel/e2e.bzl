@@ -1,0 +1,31 @@
+"""The macro for tests that run real processes. ops/lib/run_tests.py selects them by its tags."""
+
+PROGRAMS = [
+    "//node:holdfastd",
+    "//ops/cli:holdfast",
+]
+
+def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS):
+    """A Python script that reports its cases with ops/lib/cases.py. Six such tests run at a time.
+
+    Args:
+      name: NAME_test runs NAME.py of this package.
+      quick: it belongs to `ops/dev test`, and needs no package of the group `extended` in ops/packages.txt.
+      heavy: it keeps a core busy, or fails on a busy machine. Two such tests run at a time.
+      soak: only `ops/dev soak` runs it.
+      sanitized: its programs are built with AddressSanitizer and UBSan.
+      script: another script than NAME.py, as a path from the root.
+      args: arguments of the script.
+      data: what it needs besides `programs`, the libraries and the Python files of its package.
+      programs: the programs under test.
+    """
+    flags = {"quick": quick, "heavy": heavy, "soak": soak, "sanitized": sanitized}
+    native.sh_test(
+        name = name,
+        size = "medium",
+        timeout = "long",
+        srcs = ["//ops/lib:run_python.sh"],
+        args = [script or "%s/%s.py" % (native.package_name(), name[:-len("_test")])] + args,
+        data = native.glob(["*.py"]) + programs + data + ["//ops/lib:python"],
+        tags = ["e2e", "local"] + [tag for tag, is_set in flags.items() if is_set],
+    )
