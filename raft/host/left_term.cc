@@ -6,14 +6,14 @@
 
 namespace holdfast::raft {
 
-bool BlockMajorities(const std::set<NodeId>& nodes, const std::vector<NodeId>& voters,
-                     const std::vector<NodeId>& voters_outgoing) {
+bool FencesLeader(const std::set<NodeId>& nodes, const std::vector<NodeId>& voters,
+                  const std::vector<NodeId>& voters_outgoing) {
   if (voters.empty()) return false;
   const JointQuorum quorum{{voters.begin(), voters.end()},
                            {voters_outgoing.begin(), voters_outgoing.end()}};
   std::map<NodeId, bool> votes;
-  for (const NodeId node : nodes) votes[node] = false;
-  return quorum.Count(votes) == VoteResult::kLost;
+  for (const NodeId node : nodes) votes[node] = true;
+  return quorum.Count(votes) == VoteResult::kWon;
 }
 
 }  // namespace holdfast::raft

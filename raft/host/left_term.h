@@ -1,7 +1,7 @@
 // raft/host/left_term.h
 // LeftTerm is what a replica guarantees after leaving the term of a lost leader
 // (GroupHost::LeaveTerm()): it acknowledges nothing further from that leader. If a set of voters
-// satisfies BlockMajorities() and all have left the term, then every entry that the leader
+// satisfies FencesLeader() and all have left the term, then every entry that the leader
 // committed or could still have committed is in the rows or the log of at least one of them.
 // Threads: values, and a pure function.
 #pragma once
@@ -30,8 +30,12 @@ struct LeftTerm {
 // Called once, on the raft context, when the new term is on disk; never, if the host stops before.
 using LeaveCallback = std::function<void(const absl::StatusOr<LeftTerm>&)>;
 
-// Whether `nodes` intersects every quorum of the voters (of one half, in a joint configuration).
-bool BlockMajorities(const std::set<NodeId>& nodes, const std::vector<NodeId>& voters,
-                     const std::vector<NodeId>& voters_outgoing);
+// Whether `nodes` is a quorum of the voters (of both halves, in a joint configuration).
+//
+// Intersecting every quorum of these voters is not enough. A configuration takes effect when it is
+// applied, so the leader may still commit with the previous one. It is at most one behind, and only
+// a quorum is certain to intersect that configuration's quorums too (Raft thesis, 4.1 and 4.3).
+bool FencesLeader(const std::set<NodeId>& nodes, const std::vector<NodeId>& voters,
+                  const std::vector<NodeId>& voters_outgoing);
 
 }  // namespace holdfast::raft

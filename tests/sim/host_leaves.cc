@@ -50,7 +50,7 @@ void HostLeaves::Take(const std::shared_ptr<Round>& round, HostNode& node,
     term = std::min(term, said.term);
     last = std::max(last, said.last);
   }
-  if (!raft::BlockMajorities(nodes, left.voters, left.voters_outgoing)) return;
+  if (!raft::FencesLeader(nodes, left.voters, left.voters_outgoing)) return;
   ++left_;
   shared_.checker.OnLeft(round->group, term - 1, last);
 }

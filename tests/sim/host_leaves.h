@@ -1,6 +1,6 @@
 // tests/sim/host_leaves.h
 // HostLeaves makes voters leave the term of a leader that they have lost, as nodes do when they
-// check for duplicate submissions. Once every quorum contains such a voter, the previous leader
+// check for duplicate submissions. Once these voters are a quorum, the previous leader
 // must commit nothing beyond what their logs held: HostChecker::OnLeft().
 // Threads: one. Lifetime: outlives the nodes. It has its own random generator, like HostAim.
 #pragma once

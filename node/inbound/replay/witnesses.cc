@@ -33,7 +33,7 @@ bool Witnesses::AreAllOf(const std::set<NodeId>& present) const {
   };
   return std::none_of(voters_.begin(), voters_.end(), is_missing) &&
          std::none_of(voters_outgoing_.begin(), voters_outgoing_.end(), is_missing) &&
-         raft::BlockMajorities(nodes_, voters_, voters_outgoing_);
+         raft::FencesLeader(nodes_, voters_, voters_outgoing_);
 }
 
 void LostLeaders::Set(std::set<GroupId> groups, std::set<NodeId> present) {

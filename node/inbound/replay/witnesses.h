@@ -30,7 +30,7 @@ class Witnesses {
   void Add(NodeId node, const peer_call::LeftGroup& said);
   void Remove(NodeId node) { nodes_.erase(node); }
   bool contains(NodeId node) const { return nodes_.contains(node); }
-  // Whether it has all voters among `present`, and intersects every quorum.
+  // Whether it has all voters among `present`, and is a quorum.
   bool AreAllOf(const std::set<NodeId>& present) const;
 
  private:
