@@ -18,7 +18,7 @@ import config_fields
 import manual
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "proto/config.proto")
+DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "node/*/README.md", "tests/README.md", "proto/config.proto")
 PROGRAMS = {"bin/holdfast": "ops/cli/holdfast", "sbin/holdfastd": "node/holdfastd"}
 # Where the unit and the guides have the programs.
 USUAL_PREFIX = "/usr"
