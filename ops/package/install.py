@@ -82,8 +82,8 @@ def install(programs: pathlib.Path, place: pathlib.Path) -> None:
     for source in ROOT.glob("proto/*.proto"):
         if b"\npackage holdfast.admin;" in source.read_bytes():
             put(documents / "proto" / source.name, source.read_bytes())
-    for name in ("node.textproto", "policy.textproto"):
-        put(documents / "examples" / name, (ROOT / "ops/config" / name).read_bytes())
+    for example in ROOT.glob("ops/config/*.textproto"):
+        put(documents / "examples" / example.name, example.read_bytes())
 
 
 def main() -> int:

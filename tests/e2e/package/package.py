@@ -171,6 +171,9 @@ class Installed:
             took = time.monotonic() - begin
             expect(any(record.recipients == ("ops@example.org",) for record in sink.records()), "the test mail")
             relay(sink, "after setup")
+            for role in ("smarthost", "backup-mx", "bulk"):
+                example = f"/usr/share/doc/holdfast/examples/policy-{role}.textproto"
+                must(self.tree.run("holdfast", "policy", "check", example))
             rights = must(self.tree.run("stat", "-c", "%U:%G %a", "/etc/holdfast/secrets.key")).strip()
             expect_equal(rights, "root:holdfast 640", "rights of the key")
             # One more option: all that was said before still counts.
