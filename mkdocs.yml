@@ -1,0 +1,151 @@
+# The manual as a site: `ops/dev docs`. Every page in docs must be in `nav`, where source/PATH names
+# a file outside docs by its path in the repository. Do not nest sections: the theme takes a nested
+# section for the current page.
+site_name: Holdfast
+site_dir: build/docs
+strict: true
+use_directory_urls: false
+hooks:
+  - ops/docs/hooks.py
+theme:
+  name: readthedocs
+  custom_dir: ops/docs/theme
+  highlightjs: false  # It would be loaded from the Internet.
+extra_css:
+  - manual.css
+nav:
+  - Contents: README.md
+  - Overview:
+      - Introduction: source/README.md
+      - Features: features.md
+      - Guarantees: guarantees.md
+      - Limitations: limitations.md
+      - Performance: performance.md
+  - Getting started:
+      - First steps: first-steps.md
+      - Installation: guides/install.md
+      - Containers: guides/containers.md
+      - Kubernetes: guides/kubernetes.md
+      - Migrating from Postfix: guides/from-postfix.md
+  - Relaying:
+      - Smarthost: guides/smarthost.md
+      - Highly available smarthost: guides/smarthost-pair.md
+      - Rate limits and throttling: guides/rate-limits.md
+      - Bounces and DSNs: guides/bounces.md
+      - SMTP AUTH and users: guides/users.md
+      - Nodemailer: guides/nodemailer.md
+      - sendmail: guides/sendmail.md
+      - Relaying through a provider: guides/providers.md
+      - guides/providers/amazon-ses.md
+      - guides/providers/google-workspace.md
+      - guides/providers/mailgun.md
+      - guides/providers/microsoft-365-mailbox.md
+      - guides/providers/microsoft-365.md
+      - guides/providers/sendgrid.md
+      - DKIM: guides/dkim.md
+      - SPF, DKIM and DMARC check: guides/domain-check.md
+  - Bulk mail:
+      - Mailings: guides/mailings.md
+      - Templates: guides/templates.md
+      - HTTP API: guides/http-api.md
+      - Mailgun and SendGrid clients: guides/mailgun-sendgrid.md
+      - Campaign software: guides/campaign-software.md
+      - Bulk relay: guides/bulk-relay.md
+      - Streams: guides/streams.md
+      - Suppression: guides/suppression.md
+      - Webhooks: guides/webhooks.md
+      - IP pools: guides/ip-pools.md
+  - Backup MX:
+      - One domain: guides/backup-mx.md
+      - Many domains: guides/backup-mx-hosting.md
+      - Recipient lists and aliases: guides/recipient-lists.md
+      - Recipient verification: guides/recipient-verification.md
+      - Spam filtering: guides/spam-filtering.md
+      - DNS blocklists: guides/blocklists.md
+      - Backscatter protection: guides/backscatter.md
+      - Outages of a primary: guides/primary-outages.md
+      - Redelivery: guides/redelivery.md
+      - LMTP: guides/lmtp.md
+  - Operations:
+      - Operating: operating.md
+      - Troubleshooting: troubleshooting.md
+      - Clusters: guides/cluster.md
+      - Clusters across sites: guides/multiple-sites.md
+      - Remote administration: guides/remote-administration.md
+      - Load balancer: guides/load-balancer.md
+      - Certificates: guides/certificates.md
+      - Secrets: guides/secrets.md
+      - Backup and restore: guides/backup.md
+      - Message history: guides/history.md
+      - Follow SMTP dialogues: guides/debug.md
+      - Monitoring: guides/monitoring.md
+      - Load testing: guides/load-testing.md
+  - Runbooks:
+      - Rolling upgrade: runbooks/upgrade.md
+      - Loss of quorum: runbooks/lost-majority.md
+      - Rolling restart: runbooks/rolling-restart.md
+      - Lost node: runbooks/lost-node.md
+      - Replace a node: runbooks/replace-a-node.md
+      - Data loss on a node: runbooks/amnesia.md
+      - Full disk: runbooks/full-disk.md
+      - Overloaded node: runbooks/overloaded-node.md
+      - Stuck destination: runbooks/stuck-destination.md
+      - Rejected mail: runbooks/refused-mail.md
+      - Stolen password: runbooks/stolen-password.md
+      - Quarantine: runbooks/poison-message.md
+      - Damaged message: runbooks/damaged-body.md
+  - Reference:
+      - Configuration: reference/configuration.md
+      - Command line: reference/cli.md
+      - gRPC API: reference/api.md
+      - Log events: reference/log-events.md
+      - Metrics: metrics.md
+      - Sources of the reference: reference/README.md
+      - Changelog: source/CHANGELOG.md
+  - Development:
+      - Architecture: source/ARCHITECTURE.md
+      - Dependencies: dependencies.md
+      - Contributing: source/CONTRIBUTING.md
+  - Source directories:
+      - raft: source/raft/README.md
+      - queue: source/queue/README.md
+      - node/common: source/node/common/README.md
+      - node/config: source/node/config/README.md
+      - node/replication: source/node/replication/README.md
+      - node/security: source/node/security/README.md
+      - node/inbound: source/node/inbound/README.md
+      - node/outbound: source/node/outbound/README.md
+      - node/backup_mx: source/node/backup_mx/README.md
+      - node/bulk: source/node/bulk/README.md
+      - node/runtime: source/node/runtime/README.md
+      - node/http: source/node/http/README.md
+      - node/admin: source/node/admin/README.md
+      - tests: source/tests/README.md
+      - tests/raft/core: source/tests/raft/core/README.md
+      - tests/sim: source/tests/sim/README.md
+      - tests/models: source/tests/models/README.md
+  - Design:
+      - Accepting mail: design/accepting.md
+      - Delivery: design/delivery.md
+      - Content path: design/content-path.md
+      - Replicated tables: design/tables.md
+      - Hosted domains: design/hosted-domains.md
+      - Recipient verification: design/verification.md
+      - Filters: design/filters.md
+      - Outages: design/outages.md
+      - Kept copies: design/kept-copies.md
+      - IP pools: design/ip-pools.md
+      - Mailings: design/mailings.md
+      - HTTP API: design/http-api.md
+      - Streams: design/streams.md
+      - Templates: design/templates.md
+      - Suppression: design/suppression.md
+      - Feedback and webhooks: design/feedback-and-webhooks.md
+      - Load and limits: design/load-and-limits.md
+      - Consensus: design/consensus.md
+      - Failover on partial failure: design/failover.md
+      - Membership: design/membership.md
+      - Storage: design/storage.md
+      - Administration: design/administration.md
+      - Remote operations: design/remote-operations.md
+      - Build and tests: design/build-and-tests.md
