@@ -26,6 +26,6 @@ def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitize
         timeout = "long",
         srcs = ["//ops/lib:run_python.sh"],
         args = [script or "%s/%s.py" % (native.package_name(), name[:-len("_test")])] + args,
-        data = native.glob(["*.py"]) + programs + data + ["//ops/lib:python"],
+        data = native.glob(["*.py"]) + programs + data + ["//tests/e2e/lib"],
         tags = ["e2e", "local"] + [tag for tag, is_set in flags.items() if is_set],
     )

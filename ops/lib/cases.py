@@ -1,4 +1,4 @@
-"""Counting of test cases for scripts: one `ok` or `FAIL` line a case, last line `N passed, N failed`.
+"""Counting of test cases for scripts: one `ok`, `FAIL` or `skip` line a case, last line `N passed, N failed`.
 
 The last line is what ops/lib/run_tests.py (and any CI) reads: an exit code alone cannot say how many
 cases really ran.
@@ -35,6 +35,7 @@ class Cases:
     def __init__(self, only=None):
         self.passed = 0
         self.failed = 0
+        self.skipped = 0
         self._only = only
 
     def run(self, name, function, *arguments):
@@ -56,9 +57,14 @@ class Cases:
     def run_long(self, name, function, *arguments):
         """A long one that has its like beside it. CI, which runs scripts by Bazel, leaves it to `ops/dev soak`."""
         if "TEST_TMPDIR" in os.environ:
-            print(f"long  {name}: only by hand and in `ops/dev soak`", flush=True)
-            return None
+            return self.skip(name, "it is long, and runs only by hand and in `ops/dev soak`")
         return self.run(name, function, *arguments)
+
+    def skip(self, name, why):
+        """Reports a case that does not run here. It counts neither as passed nor as failed."""
+        if not self._only or self._only in name:
+            self.skipped += 1
+            print(f"skip  {name}: {why}", flush=True)
 
     def fail(self, name, why):
         self.failed += 1
@@ -66,19 +72,24 @@ class Cases:
         return False
 
     def finish(self):
-        """Prints the count; returns the exit code. No case at all is a failure too."""
+        """Prints the count; returns the exit code. Reporting neither a case nor a skip is a failure too."""
         print(f"{self.passed} passed, {self.failed} failed", flush=True)
-        return 1 if self.failed or not self.passed else 0
+        return 1 if self.failed or not (self.passed or self.skipped) else 0
+
+
+def from_arguments(about):
+    """The Cases of a script whose only argument selects cases by a part of their names."""
+    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("part", nargs="?", help="of a case's name")
+    parser.add_argument("--only", metavar="PART", help="the same")
+    options = parser.parse_args()
+    return Cases(options.only or options.part)
 
 
 def main(about, all_cases):
     """All that a script of cases without a common world has to do: `all_cases` are (name, function) pairs. Somebody may
     want only those whose names have a certain part. Returns the exit code."""
-    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("part", nargs="?", help="of a case's name")
-    parser.add_argument("--only", metavar="PART", help="the same")
-    options = parser.parse_args()
-    counter = Cases(options.only or options.part)
+    counter = from_arguments(about)
     for name, function in all_cases:
         counter.run(name, function)
     return counter.finish()

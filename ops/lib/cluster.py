@@ -83,6 +83,10 @@ class Cluster:
             cases.wait_until(node.ready, FORM_SECONDS, lambda node=node: f"ready; last log lines:\n{node.log_tail()}",
                              poll=0.02)
 
+    def print_logs(self):
+        for node in self.nodes:
+            print(f"--- {node.log}:\n{node.log_tail(25)}", flush=True)
+
     def running(self):
         return [node for node in self.nodes if node.process is not None and node.process.poll() is None]
 
@@ -98,6 +102,11 @@ class Cluster:
                 leader = int(group.get("leader_node_id", 0))
                 counts[leader] = counts.get(leader, 0) + 1
         return counts
+
+    def control_leader(self):
+        """The id of the node that leads the control group; 0 if none does."""
+        groups = self.status()["groups"]
+        return next((int(group.get("leader_node_id", 0)) for group in groups if int(group.get("group", 0)) == 0), 0)
 
     def spread(self):
         """Every running node leads its even share, and somebody leads each group."""

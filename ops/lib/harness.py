@@ -224,6 +224,13 @@ class Node:
         except OSError as error:
             return 0, str(error)
 
+    def metric(self, series):
+        """The value of `name{labels}`, or the sum over all series of `name`. None if the node does not export it."""
+        code, text = self.http("/metrics")
+        samples = [line.rpartition(" ") for line in text.splitlines()] if code == 200 else []
+        values = [float(value) for name, _, value in samples if series in (name, name.partition("{")[0])]
+        return sum(values) if values else None
+
     def status(self):
         """admin.StatusResponse as a dict, by the HTTP door: cheap enough to be asked every second."""
         code, text = self.http("/status.json")

@@ -72,6 +72,14 @@ def enter(arguments):
     os.execvp(command[0], command)
 
 
+def require():
+    """Restarts this script in namespaces of its own, unless it is inside. CaseFailed where that is impossible."""
+    if not inside():
+        why = impossible()
+        cases.expect(not why, f"this test needs network namespaces: {why}")
+        enter(sys.argv)
+
+
 @dataclasses.dataclass(frozen=True)
 class Host:
     number: int

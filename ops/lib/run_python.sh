@@ -1,17 +1,14 @@
 #!/bin/sh
-# SCRIPT ARGUMENTS...: with Debian's own Python, which is the one that has aiosmtpd.
-# Under Bazel the programs are in the runfiles, which is where a test starts; Python follows the links to the
-# sources and would look there.
+# SCRIPT ARGUMENTS...: runs a Python script with the project's libraries on PYTHONPATH. It uses Debian's own Python,
+# which is the one that has aiosmtpd. The libraries derive the repository's root (harness.ROOT) from their own path.
 if [ -n "${TEST_SRCDIR:-}" ]; then
-  HOLDFAST_BIN=$PWD
-  export HOLDFAST_BIN
+  # Under Bazel the root is the test's runfiles, which contain the programs and the declared data.
+  root=$TEST_SRCDIR/$TEST_WORKSPACE
+  export HOLDFAST_BIN="$root"
+else
+  root=$(realpath "$(dirname "$(realpath "$0")")/../..")
 fi
-# Where nft, mkfs and postfix are, a test's path does not lead.
-PATH=$PATH:/usr/sbin:/sbin
-export PATH
-script=$1
-shift
-case $script in
-  */backup_mx/* | */lmtp.py) export PYTHONPATH="$PWD/tests/e2e/interop:$PWD/tests/e2e/backup_mx" ;;
-esac
-exec /usr/bin/python3 "$script" "$@"
+export PYTHONPATH="$root/ops/lib:$root/tests/e2e/lib:$root/ops/monitoring:$root/ops/package:$root/ops/reference"
+# For nft, mkfs and postfix.
+export PATH="$PATH:/usr/sbin:/sbin"
+exec /usr/bin/python3 "$@"

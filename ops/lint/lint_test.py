@@ -6,16 +6,15 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable
 
+import cases
 import clang_tidy
 import linters
 import local_names
 from build_files import add_dep, short_label
+from cases import expect_equal
 from functions import check_functions
+from python_imports import check_imports
 from tidy import check_order, read_layers
-
-sys.path.insert(0, str(linters.ROOT / "ops" / "lib"))
-import cases  # noqa: E402
-from cases import expect_equal  # noqa: E402
 
 SIGNATURE = ["// Why.", "std::map<int, Result> Maker::Make(const std::string& text,", "        int number) {"]
 
@@ -67,6 +66,24 @@ def rooms_stand_on_those_before_them() -> None:
         found: list[str] = []
         check_order(path, [f'#include "{header}"'], order, lambda _path, _number, text: found.append(text))
         expect_equal(len(found), findings, f"findings for {header} in {path}")
+
+
+def tests_import_only_libraries() -> None:
+    script = 'if __name__ == "__main__":\n    pass\n'
+    tree = {"tests/e2e/a/script.py": script, "tests/e2e/a/helper.py": "", "tests/e2e/lib/shared.py": script,
+            "ops/lib/tool.py": script, "ops/lib/tool_test.py": script}
+    for path, text, lines in (
+            ("tests/e2e/a/x.py", "import helper, shared, tool  # Without sys.path.", []),
+            ("tests/e2e/a/x.py", "import sys\nsys.path.insert(0, '..')", [2]),
+            ("tests/formats/x.py", "from sys import path", [1]),
+            ("ops/package/x_test.py", "sys.path += ['..']", [1]),
+            ("tests/e2e/a/x.py", "import script as other", [1]),
+            ("tests/e2e/a/x.py", "def f():\n    from script import one, two", [2]),
+            ("tests/e2e/lib/x.py", "import tool_test", [1]),
+            ("tests/e2e/a/shared.py", "", [1])):
+        found: list[int] = []
+        check_imports({**tree, path: text}, lambda _path, number, _text: found.append(number))
+        expect_equal(found, lines, f"lines with findings in {path}: {text!r}")
 
 
 def places(found: Iterable[str]) -> list[str]:
@@ -208,7 +225,8 @@ def main() -> int:
                      clang_tidy_says_when_a_file_does_not_compile,
                      a_source_is_read_again_when_a_header_below_it_changes, flake8_and_mypy_see_faults,
                      file_local_names_are_unique_in_a_unit, a_file_local_function_may_not_hide_a_shared_one,
-                     missing_dependencies_are_written_in_order, labels_are_short):
+                     missing_dependencies_are_written_in_order, labels_are_short,
+                     tests_import_only_libraries):
         counter.run(function.__name__.replace("_", " "), function)
     return counter.finish()
 

@@ -9,6 +9,7 @@ import subprocess
 import sys
 
 from functions import LONG_FUNCTIONS, check_functions
+from python_imports import check_imports
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 HEADER_LINES_MAX = 300
@@ -149,6 +150,7 @@ def main():
     check_format(paths, report)
     check_named_tests(report)
     check_log_events(report)
+    check_imports({path: (ROOT / path).read_text() for path in tracked("*.py")}, report)
     for path in tracked("*.py", "*.sh", "ops/dev", "*.bzl", "*.proto"):
         for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):
             if BANNED_WORDS.search(line) and path != "ops/lint/tidy.py":

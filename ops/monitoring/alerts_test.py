@@ -9,11 +9,11 @@ import subprocess
 import sys
 import tempfile
 
+import cases
+import prometheus
+from cases import expect, expect_equal
+
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-import cases  # noqa: E402
-import prometheus  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
 
 RULES = ROOT / "ops/monitoring/alerts.yml"
 DOCUMENTS = "file:///usr/share/doc/holdfast/"
@@ -311,7 +311,7 @@ def runbooks_are_there() -> str:
 
 
 def metrics_exist() -> str:
-    """Those of the rules and of the board are in the list, which tests/e2e/cluster/alerts.py holds against real nodes."""
+    """Those of the rules and of the board are in the list, which tests/e2e/cluster/alerts.py compares with nodes."""
     known = (ROOT / "docs/metrics.md").read_text()
     used = set()
     for name in ("alerts.yml", "grafana.json"):

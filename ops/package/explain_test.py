@@ -5,15 +5,14 @@ import subprocess
 import sys
 from collections.abc import Callable
 
+import cases
 import command_tree
 import completion
 import config_fields
 import manual
+from cases import expect, expect_equal
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-import cases  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
 
 HELP = {
     ("relay",): """\

@@ -3,16 +3,14 @@
 import pathlib
 import sys
 
-ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-sys.path[1:1] = [str(ROOT / "ops/lib"), str(ROOT / "ops/package")]
-
-import api_page  # noqa: E402
-import cli_page  # noqa: E402
-import command_tree  # noqa: E402
-import config_fields  # noqa: E402
-import config_page  # noqa: E402
-import harness  # noqa: E402
-import log_events  # noqa: E402
+import api_page
+import cli_page
+import command_tree
+import config_fields
+import config_page
+import harness
+import log_events
+from harness import ROOT
 
 PROGRAMS = ("ops/cli/holdfast", "node/holdfastd")
 

@@ -5,13 +5,11 @@ import sys
 from collections.abc import Callable
 
 import api_page
+import cases
 import log_events
 import markdown_text
 import reference
-
-sys.path.insert(0, str(reference.ROOT / "ops" / "lib"))
-import cases  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
+from cases import expect, expect_equal
 
 PROTO = """\
 // About mail.

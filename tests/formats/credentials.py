@@ -9,7 +9,6 @@ import dataclasses
 import pathlib
 import re
 import smtplib
-import ssl
 import tempfile
 import types
 import typing
@@ -18,13 +17,13 @@ from collections.abc import Iterator
 
 import dkim
 
-import sample  # It also finds the modules of the next ones.
-
 import cases
+import certs
 import cluster as cluster_module
-import common
 import dns_responder
+import emails
 import harness
+import sample
 import sink as sink_module
 import smtp_client
 
@@ -72,8 +71,7 @@ def site() -> Iterator[Site]:
     zone: dict[str, dns_responder.Answer] = {}
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, \
             dns_responder.Responder(zone, ttl=1) as dns:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(*common.self_signed(name))
+        context = certs.server_context(*certs.self_signed(name))
         options = sink_module.SinkOptions(defer_tries=0, tls=context, accounts={PROVIDER_ACCOUNT: PROVIDER_PASSWORD})
         with sink_module.Sink(options) as provider:
             made = Site(pathlib.Path(name), zone, dns.port, provider)
@@ -112,9 +110,8 @@ def create(at: Site, cluster: cluster_module.Cluster) -> tuple[str, dict[str, st
 def send(node: harness.Node, password: str, identity: str, recipient: str) -> tuple[str, bytes]:
     """As the user. Returns the queue id and the content."""
     content = smtp_client.make_message(identity, SENDER, recipient, 300)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", timeout=common.SECONDS) as client:
+    context = certs.client_context()
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", timeout=emails.SECONDS) as client:
         client.starttls(context=context)
         client.login(USER, password)
         client.mail(SENDER)
@@ -130,7 +127,7 @@ def without_signatures(content: bytes) -> bytes:
 
 def expect_signed(at: Site, identity: str, records: dict[str, str]) -> None:
     """The provider has the message, with a valid signature of each key."""
-    mail = dkim.DKIM(common.arrived(at.provider, identity)[0].content)
+    mail = dkim.DKIM(emails.arrived(at.provider, identity)[0].content)
     asked = []
 
     def look_up(name: bytes, timeout: int = 5) -> bytes:

@@ -16,14 +16,13 @@ import subprocess
 import tempfile
 import time
 
-import sample  # It also finds the modules of the next ones.
-
 import cases
-import common
 import credentials
+import emails
 import harness
 import level_3
 import released
+import sample
 import sink
 from cases import expect, expect_equal
 
@@ -123,7 +122,7 @@ def _fill_pools(world):
     # The first attempts may precede the key for tokens.
     cases.wait_until(lambda: node.cli("queue", "retry", "--all") and len(world.receiver.records()) == 2, SECONDS,
                      "both messages arrive", poll=1)
-    reader, moved = (common.arrived_for(world.receiver, f"{name}@people.test")[0] for name in ("reader", "moved"))
+    reader, moved = (emails.arrived_for(world.receiver, f"{name}@people.test")[0] for name in ("reader", "moved"))
     world.state["link"] = re.search(rb"/unsubscribe/[^>]+", reader.content)[0].decode()
     world.state["return_path"] = moved.sender
     world.receiver.refuse("strict.test", f"554 5.7.1 Client host [{BLOCKED}] blocked using zen.spamhaus.org")
@@ -173,7 +172,7 @@ def pool_addresses_keep_their_counts_and_pauses(world):
     node = world.node
     _wait_equal(lambda: _pools(node), world.state["pools"])
     _send_bulk(node, "news", "new@people.test")
-    expect_equal(common.arrived_for(world.receiver, "new@people.test")[0].peer[0], WARMING, "the source address")
+    expect_equal(emails.arrived_for(world.receiver, "new@people.test")[0].peer[0], WARMING, "the source address")
     _wait_equal(lambda: int(_pools(node)[WARMING]["sent_today"]), 3)
 
 
@@ -191,10 +190,10 @@ def the_outages_end_without_a_second_warning(world):
     node = world.node
     notes = "\n".join(node.cli_json("hosted", "show", "empty.test")["notes"])
     with _primary("down.test") as down, _primary("empty.test") as repaired:
-        common.arrived_for(down, "anna@down.test")
+        emails.arrived_for(down, "anna@down.test")
         expect_equal(repaired.records(), [], "mail for the paused primary")
         node.cli(*re.search(r"run: holdfast (.*)", notes)[1].split())
-        common.arrived_for(repaired, "anna@empty.test")
+        emails.arrived_for(repaired, "anna@empty.test")
         for domain in PRIMARY_PORTS:
             _wait_equal(lambda: _warnings(world, domain), ["Mail server recovered"])
 

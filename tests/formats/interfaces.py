@@ -1,6 +1,6 @@
 """Checks that today's build has every interface of each release.
 
-  tests/formats/interfaces.py [--only NAME]
+  ops/dev run tests/formats/interfaces.py [--only NAME]
 
 RELEASE-interfaces.txt lists what that release added; sample_release.py writes it. A line is a subject and its items:
 
@@ -18,182 +18,15 @@ RELEASE-interfaces.txt lists what that release added; sample_release.py writes i
 Log events, and metrics that an idle node lacks, are read from the generated pages, which other checks keep current.
 """
 
-import contextlib
-import http.client
-import itertools
-import json
-import pathlib
-import re
-import subprocess
 import sys
-import tempfile
-
-from google.protobuf import descriptor_pb2
-
-import sample  # It also finds the modules of the next ones.
 
 import cases
 import harness
 import released
+from interface_list import as_text, collect, read
 
-sys.path += [str(harness.ROOT / "ops" / name) for name in ("monitoring", "package", "reference")]
-
-import command_tree  # noqa: E402
-import log_events  # noqa: E402
-import metric_list  # noqa: E402
-
-CLI, DAEMON = "ops/cli/holdfast", "node/holdfastd"
-# No program lists these paths, so a node is asked for each.
-HTTP_PATHS = ("/", "/healthz", "/metrics", "/overview.json", "/readyz", "/readyz/caught-up", "/status.json")
-PROVIDER_PATHS = ("/v3/mail/send", *("/v3/{domain}/" + rest for rest in (
-    "messages", "messages.mime", "events", "events/{page}", "bounces", "bounces/{address}", "complaints",
-    "complaints/{address}", "unsubscribes", "unsubscribes/{address}")))
-MAIL_EVENTS = "event (mail)"
 # Deliberate changes, each of which is in CHANGELOG.md.
 EXCEPTIONS = {("event feature_level", "level")}  # The line had this key twice; it remains as the log level.
-FIELD = descriptor_pb2.FieldDescriptorProto
-
-
-def commands(program):
-    for command in command_tree.read_program(pathlib.Path(harness.find_binary(program))).walk():
-        items = []
-        for position, option in enumerate((*command.words, *command.options), 1):
-            names = option.names if option in command.options else [str(position)]
-            values = [f"={choice}" for choice in option.choices or [""]] if option.value else [""]
-            form = "{}{}" if "Required" in option.notes else "[{}{}]"
-            items += [form.format(name, value) for name in names for value in values if "--help" not in names]
-            items += [f"${note.split()[-1]}" for note in option.notes if "variable" in note]
-        yield f"command {' '.join(command.path)}", items
-
-
-def exit_codes(node):
-    """Stops the node."""
-    def daemon(config):
-        return subprocess.run([harness.find_binary(DAEMON), "--config", str(config), "--check"], capture_output=True,
-                              timeout=60, check=False).returncode
-
-    def cli(*arguments):
-        return node.cli(*arguments, check=False).returncode
-
-    yield "exit holdfast", [f"done={cli('queue', 'list')}", f"failed={cli('policy', 'show', '--version', '99')}",
-                            f"usage={cli('--no-such-flag')}"]
-    yield "exit holdfastd", [f"stopped={node.terminate()}", f"valid={daemon(node.config)}",
-                             f"invalid={daemon(node.log)}"]
-    yield "exit holdfast", [f"unreachable={cli('queue', 'list')}"]
-
-
-def definitions(package, scope, messages, enums):
-    for enum in enums:
-        yield f"enum {scope}.{enum.name}", [f"{value.name}={value.number}" for value in enum.value]
-    for message in messages:
-        items = []
-        for field in message.field:
-            kind = field.type_name.removeprefix(f".{package}.") or FIELD.Type.Name(field.type)[len("TYPE_"):].lower()
-            if field.label == FIELD.LABEL_REPEATED:
-                kind += ":repeated"
-            elif field.HasField("oneof_index"):
-                kind += ":optional" if field.proto3_optional else f":{message.oneof_decl[field.oneof_index].name}"
-            items.append(f"{field.name}={field.number}:{kind}")
-        yield f"message {scope}.{message.name}", items
-        yield from definitions(package, f"{scope}.{message.name}", message.nested_type, message.enum_type)
-
-
-def protos(root):
-    with tempfile.NamedTemporaryFile() as output:
-        subprocess.run(["protoc", "--proto_path=.", f"--descriptor_set_out={output.name}",
-                        *(f"proto/{path.name}" for path in root.glob("proto/*.proto"))], cwd=root, check=True)
-        files = descriptor_pb2.FileDescriptorSet.FromString(output.read()).file
-    for file in files:
-        yield from definitions(file.package, file.package, file.message_type, file.enum_type)
-        for service in file.service:
-            yield f"service {file.package}.{service.name}", [
-                f"{rpc.name}({'stream:' * rpc.client_streaming}{rpc.input_type})"
-                f"{'stream:' * rpc.server_streaming}{rpc.output_type}".replace(f".{file.package}.", "")
-                for rpc in service.method]
-
-
-def api_routes(port):
-    def ask(method, path):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-            connection.request(method, path)
-            response = connection.getresponse()
-            return response.headers, response.read()
-
-    description = json.loads(ask("GET", "/v1/openapi.json")[1])
-    for path in (*description["paths"], *PROVIDER_PATHS):
-        if allowed := ask("OPTIONS", re.sub(r"\{\w+\}", "1", path))[0]["Allow"]:
-            yield f"api {path}", allowed.replace(",", " ").split()
-    for name, schema in description["components"]["schemas"].items():
-        yield f"schema {name}", schema.get("properties", ())
-
-
-def metrics(root, node):
-    for name, metric in metric_list.read([node.http("/metrics")[1]]).items():
-        yield f"metric {name}", [metric.kind, *(f"{{{label}}}" for label in metric.labels)]
-    for page in root.glob("docs/metrics.md"):
-        for name, labels, kind in re.findall(r"^\| `(\w+)`(.*?) \| (\w+) \|", page.read_text(), re.M):
-            yield f"metric {name}", [kind, *(f"{{{label}}}" for label in re.findall(r"\w+", labels))]
-
-
-def events_of_page(page):
-    events, _, shared = page.read_text().partition(f"## {log_events.MAIL_FIELDS_SECTION}")
-    for name, fields in re.findall(r"^\| `(\w+)` \|.*?\|(.*?)\|", events, re.M):
-        yield f"event {name}", re.findall(r"\w+", fields)
-    yield MAIL_EVENTS, re.findall(r"^\| `(\w+)`", shared, re.M)
-
-
-def events_of_sources(root):
-    """For releases before 0.3.0, which have no page."""
-    sources = {str(path): path.read_text() for module in ("base", "node", "ops", "queue", "raft", "smtp")
-               for path in (root / module).rglob("*")
-               if path.suffix in (".cc", ".h") and not path.stem.endswith("_test") and path.stem != "log"}
-    for name, event in log_events.scan(sources).items():
-        yield f"event {name}", event.fields
-    [shared] = root.glob("node/*/events.cc")
-    yield MAIL_EVENTS, re.findall(r'fields(?:, |\.emplace_back\()"(\w+)"', shared.read_text())
-
-
-def pairs(lines):
-    """{(subject, item)}. The empty item stands for the subject itself."""
-    return {(subject, item) for subject, items in lines for item in ("", *items)}
-
-
-def collect(root, level):
-    """The interfaces of the sources in `root` and of their programs, which HOLDFAST_BIN names."""
-    page, port = root / log_events.PAGE, harness.free_port()
-    lines = [*commands(CLI), *commands(DAEMON), *protos(root),
-             *(events_of_page(page) if page.exists() else events_of_sources(root))]
-    extra = f'resolver {{ forwarders: "127.0.0.1:{sample.CLOSED_PORT}" }}\n'
-    extra += f'api {{ address: "127.0.0.1:{port}" }}\n' if level >= 3 else ""
-    with harness.Node(harness.NodeOptions(node_extra=extra)) as node:
-        node.start()
-        if level >= 3:
-            lines += api_routes(port)
-        lines.append(("http GET", [path for path in HTTP_PATHS if node.http(path)[0] in (200, 503)]))
-        lines += [*metrics(root, node), *exit_codes(node)]
-    return pairs(lines)
-
-
-def as_text(interfaces):
-    return "".join(f"{subject}:{''.join(f' {item}' for _, item in group if item)}\n"
-                   for subject, group in itertools.groupby(sorted(interfaces), lambda pair: pair[0]))
-
-
-def record_of(release):
-    return sample.FOLDER / f"{release}-interfaces.txt"
-
-
-def read(release):
-    lines = (line.split(":", 1) for line in record_of(release).read_text().splitlines())
-    return pairs((subject, items.split()) for subject, items in lines)
-
-
-def make(release):
-    """With the programs that HOLDFAST_BIN names."""
-    with released.sources(release) as root:
-        interfaces = collect(root, released.RELEASES[release].level)
-    earlier = itertools.takewhile(lambda name: name != release, released.RELEASES)
-    record_of(release).write_text(as_text(interfaces.difference(*map(read, earlier))))
 
 
 def nothing_is_missing(release, today):

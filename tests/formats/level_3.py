@@ -13,11 +13,10 @@ import re
 import smtplib
 import threading
 
-import sample  # It also finds the modules of the next ones.
-
 import cases
-import common
 import credentials
+import emails
+import sample
 import sink as sink_module
 import smtp_client
 from cases import expect, expect_equal
@@ -68,7 +67,7 @@ class Receivers:
         self.sink.__exit__(*reason)
 
     def mail_for(self, address):
-        return common.arrived_for(self.sink, address)[0].content
+        return emails.arrived_for(self.sink, address)[0].content
 
     def reported(self, secret):
         """The recipients of the webhook's events. Each request must be signed with the secret."""

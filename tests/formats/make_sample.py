@@ -4,6 +4,7 @@ sample_release.py calls it. The sample becomes tests/formats/RELEASE-NODES.tar.x
 it.
 """
 
+import asyncio
 import pathlib
 import re
 import shutil
@@ -11,14 +12,13 @@ import socket
 import tempfile
 import time
 
-import sample  # It also finds the modules of the next ones.
-
 import cases
 import credentials
 import harness
 import level_3
 import released
-import replay
+import resend
+import sample
 import side_files
 import sink as sink_module
 import smtp_client
@@ -62,7 +62,7 @@ class Maker:
     def send(self, state, recipients, body_bytes=300, sender=SENDER, left=None):
         identity = f"{state}-{self.sent}"
         content = sample.message(identity, sender, recipients[0], body_bytes)
-        reply = replay.asyncio.run(self._send(self.node().smtp_port, content, sender, recipients))
+        reply = asyncio.run(self._send(self.node().smtp_port, content, sender, recipients))
         queue_id = QUEUED_AS.search(reply).group(1)
         self.remember(state, identity, queue_id, sender, left or recipients, content)
         return queue_id
@@ -120,14 +120,14 @@ def fill(maker, silent_port):
     maker.send("in_doubt", ["late@one.test"])
     cases.wait_until(sink.open_dots, 60, "an attempt past its dot")
     # The client has its 250 waiting and is never seen to go on.
-    unread = replay.Offer(cluster.nodes[0], "unread-0", "defer@five.test")
+    unread = resend.Offer(cluster.nodes[0], "unread-0", "defer@five.test")
     known = {message.queue_id for message in maker.messages}
-    content = smtp_client.make_message("unread-0", replay.SENDER, "defer@five.test", replay.BODY_BYTES)
+    content = smtp_client.make_message("unread-0", resend.SENDER, "defer@five.test", resend.BODY_BYTES)
     found = cases.wait_until(lambda: [entry["queue_id"] for entry in queue_of(cluster)
-                                      if entry["queue_id"] not in known and entry["sender"] == replay.SENDER],
+                                      if entry["queue_id"] not in known and entry["sender"] == resend.SENDER],
                              60, lambda: queue_of(cluster))
     cases.expect_equal(len(found), 1, "the message whose client reads nothing")
-    maker.remember("unread", "unread-0", found[0], replay.SENDER, ["defer@five.test"], content)
+    maker.remember("unread", "unread-0", found[0], resend.SENDER, ["defer@five.test"], content)
     cases.wait_until(lambda: "451" in maker.said(found[0]), 60, lambda: maker.said(found[0]))
     return unread, half_a_message(cluster.nodes[-1])
 

@@ -2,7 +2,7 @@
 
 The nodes run at the time at which the sample's died, so that nothing has expired or been forgotten since.
 
-  tests/formats/past.py [--only NAME]
+  ops/dev run tests/formats/past.py [--only NAME]
 """
 
 import argparse
@@ -11,8 +11,6 @@ import collections
 import contextlib
 import dataclasses
 import sys
-
-import sample  # It also finds the modules of the next ones.
 
 import account
 import cases
@@ -23,11 +21,12 @@ import harness
 import level_3
 import make_sample
 import released
-import replay
+import resend
+import sample
 import side_files
 import sink as sink_module
 import smtp_client
-import upgrade
+import upgrades
 
 LATER_SECONDS = 20  # The nodes come back so long after they died.
 # What `queue show` says of a message in each state. Deferred ones have their host's answer.
@@ -115,8 +114,8 @@ def a_client_comes_again(world):
     """It never read its 250: the same message again is told the old queue id, and stored once."""
     old, cluster = world.old, world.cluster
     unread = next(message for message in old.messages if message.state == "unread")
-    replies = asyncio.run(replay.send_async(cluster.nodes[-1].smtp_port, unread.identity, unread.recipients[0], 1,
-                                            replay.BODY_BYTES))
+    replies = asyncio.run(resend.send_async(cluster.nodes[-1].smtp_port, unread.identity, unread.recipients[0], 1,
+                                            resend.BODY_BYTES))
     cases.expect(unread.queue_id in replies[0], f"{unread.queue_id} again, and not: {replies[0]}")
 
 
@@ -193,8 +192,8 @@ def it_is_raised_to_level_2(world):
     node = cluster.nodes[0]
     refused = node.cli("user", "add", credentials.USER, check=False)
     cases.expect(refused.returncode == 1 and "needs feature level 2" in refused.stderr, f"{refused}")
-    upgrade.raised_by(node, "--to", "2")
-    upgrade.wait_level(cluster, 2)
+    upgrades.raised_by(node, "--to", "2")
+    upgrades.wait_level(cluster, 2)
     password, records = credentials.create(site, cluster)
     node.apply_policy(policy_extra=credentials.provider_route(site.provider.port))
     credentials.expect_relayed(site, node, password, records, "raised")

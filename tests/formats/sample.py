@@ -23,15 +23,12 @@ import typing
 import unittest.mock
 from collections.abc import Iterator
 
-FOLDER = pathlib.Path(__file__).absolute().parent
-sys.path.insert(0, str(FOLDER.parent.parent / "ops" / "lib"))
-sys.path.insert(0, str(FOLDER.parent / "e2e/cluster"))
-sys.path.insert(0, str(FOLDER.parent / "e2e/interop"))
+import cluster
+import harness
+import netns
+import smtp_client
 
-import cluster  # noqa: E402
-import harness  # noqa: E402
-import netns  # noqa: E402
-import smtp_client  # noqa: E402
+FOLDER = pathlib.Path(__file__).absolute().parent
 
 # Discard: never used by a server of today, and below what the kernel hands out.
 CLOSED_PORT = 9

@@ -1,6 +1,6 @@
 """Makes all samples of a release, and the list of its interfaces, with that release's own programs.
 
-  tests/formats/sample_release.py RELEASE
+  ops/dev run tests/formats/sample_release.py RELEASE
 
 Add the release to ops/lib/released.py first. If its feature level stores or sends something new, add that to
 make_sample.py, and a check of it to past.py. Samples that exist are not made again.
@@ -9,13 +9,12 @@ make_sample.py, and a check of it to past.py. Samples that exist are not made ag
 import argparse
 import os
 
-import sample  # It also finds the modules of the next ones.
-
 import delivery_state
-import interfaces
+import interface_list
 import make_sample
 import released
-import wire
+import sample
+import wire_sample
 
 
 def main() -> None:
@@ -29,12 +28,12 @@ def main() -> None:
         return not (sample.FOLDER / f"{release}-{suffix}").exists()
 
     if missing("interfaces.txt"):
-        interfaces.make(release)
+        interface_list.make(release)
     for nodes in sample.SIZES:
         if missing(f"{nodes}.json"):
             make_sample.make(release, nodes)
     if missing("wire.tar.xz"):
-        wire.make(release)
+        wire_sample.make(release)
     if missing("delivery.json") and released.RELEASES[release].level >= 3:
         delivery_state.make(release)
     for path in sorted(sample.FOLDER.glob(f"{release}-*")):

@@ -11,14 +11,14 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 
-import sample  # It also finds the modules of the next ones.
-
 import cases
-import common
 import credentials
+import emails
 import harness
+import sample
 import sink as sink_module
 import smtp_client
+import tools
 
 BACKUP = "backup"
 BUNDLE = "node2.bundle"
@@ -45,7 +45,7 @@ def spooler(site: credentials.Site, port: int) -> Iterator[pathlib.Path]:
     (site.folder / "node.textproto").write_text('hostname: "web1.test"\n')
     with open(log, "wb") as output, subprocess.Popen(command, stdout=output, stderr=output) as process:
         try:
-            cases.wait_until(lambda: "event=ready" in log.read_text(), common.SECONDS, log.read_text)
+            cases.wait_until(lambda: "event=ready" in log.read_text(), emails.SECONDS, log.read_text)
             yield socket
         finally:
             process.kill()
@@ -60,8 +60,8 @@ def make_spool(site: credentials.Site) -> None:
     """Mail that was handed in while no node answered."""
     with spooler(site, harness.free_port()) as socket:
         for identity, (sender, recipients) in SPOOLED.items():
-            common.run_client([harness.find_binary("ops/sendmail/sendmail"), "-i", "-f", sender, *recipients],
-                              spooled_content(identity), {**os.environ, "HOLDFAST_SENDMAIL_SOCKET": str(socket)})
+            tools.run_client([harness.find_binary("ops/sendmail/sendmail"), "-i", "-f", sender, *recipients],
+                             spooled_content(identity), {**os.environ, "HOLDFAST_SENDMAIL_SOCKET": str(socket)})
 
 
 def deliver_spool(node: harness.Node, site: credentials.Site, sink: sink_module.Sink) -> str:
@@ -69,10 +69,10 @@ def deliver_spool(node: harness.Node, site: credentials.Site, sink: sink_module.
     cases.expect_equal(len(list(spool.glob("*.mail"))), len(SPOOLED), "messages in the spool")
     with spooler(site, node.smtp_port):
         for identity, envelope in SPOOLED.items():
-            [record] = common.arrived(sink, identity)
+            [record] = emails.arrived(sink, identity)
             cases.expect_equal((record.sender, record.recipients), envelope, f"the envelope of {identity}")
-            common.expect_same(record, spooled_content(identity), hops=2)
-        cases.wait_until(lambda: not any(path.is_file() for path in spool.rglob("*")), common.SECONDS,
+            emails.expect_same(record, spooled_content(identity), hops=2)
+        cases.wait_until(lambda: not any(path.is_file() for path in spool.rglob("*")), emails.SECONDS,
                          lambda: f"an empty spool: {list(spool.rglob('*'))}")
     return f"{len(SPOOLED)} messages"
 

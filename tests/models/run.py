@@ -12,10 +12,9 @@ import sys
 import tempfile
 import time
 
-FOLDER = pathlib.Path(__file__).absolute().parent
-sys.path.insert(0, str(FOLDER.parent.parent / "ops/lib"))
+import cases
 
-import cases  # noqa: E402
+FOLDER = pathlib.Path(__file__).absolute().parent
 
 MODEL = FOLDER / "elision.pml"
 TUNNEL = FOLDER / "tunnel.pml"

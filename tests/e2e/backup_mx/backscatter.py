@@ -1,6 +1,6 @@
 """No backscatter: three nodes are the backup MX of a Postfix that refuses the mail. All DSNs would go to a sink.
 
-  tests/e2e/backup_mx/backscatter.py [--only NAME] [--messages N]
+  ops/dev run tests/e2e/backup_mx/backscatter.py [--only NAME] [--messages N]
 """
 
 import argparse
@@ -12,16 +12,15 @@ import smtplib
 import sys
 import time
 
-import common  # It also finds the modules of the next ones.
 import cluster as cluster_module
 import dns_responder
+import emails
+import guide
 import harness
 import postfix as postfix_module
-import spf_verify
+import sink as sink_module
+import spf_oracle
 from cases import Cases, expect, expect_equal, wait_until
-
-sys.path.insert(0, str(harness.ROOT / "tests/e2e/guides"))
-import guide  # noqa: E402
 
 SECONDS = 60
 CLIENT, TRUSTED = "127.0.1.1", "127.0.2.1"
@@ -50,7 +49,7 @@ REFUSING = "smtpd_recipient_restrictions = check_recipient_access static:{550 5.
 @dataclasses.dataclass
 class World:
     nodes: cluster_module.Cluster
-    sink: common.sink_module.Sink
+    sink: sink_module.Sink
     dns: dns_responder.Responder
 
     def send(self, sender, recipient, options=(), client=CLIENT, node=0, count=1):
@@ -104,13 +103,13 @@ def withheld_mail_is_kept(at):
     at.trace(at.send("victim@fail.test", "kept@refused.test"), NOT_TOLD)
     at.cli("redeliver", "--domain", "refused.test", "--recipient", "kept@refused.test", "--failed", "--since", "1h",
            "--partial", "--to", "rescued@taken.test")
-    expect(BODY.encode() in common.arrived_for(at.sink, "rescued@taken.test")[0].content, "another message arrived")
+    expect(BODY.encode() in emails.arrived_for(at.sink, "rescued@taken.test")[0].content, "another message arrived")
 
 
 def results_agree_with_pyspf(at):
     for domain in (*PASSING, *FORGED):
         text = at.trace(at.send(f"anna@{domain}", "anna@taken.test"), "accepted")
-        expect_equal(re.findall(r"SPF (\w+)", text), [spf_verify.ask_pyspf(ZONE, CLIENT, domain)], domain)
+        expect_equal(re.findall(r"SPF (\w+)", text), [spf_oracle.ask_pyspf(ZONE, CLIENT, domain)], domain)
 
 
 def authenticated_sender_gets_the_header(at):
@@ -179,7 +178,7 @@ def answers():
 
 @contextlib.contextmanager
 def world():
-    with common.sink_module.Sink() as sink, dns_responder.Responder(answers()) as dns, \
+    with sink_module.Sink() as sink, dns_responder.Responder(answers()) as dns, \
             postfix_module.Postfix(sink.port, REFUSING) as postfix:
         policy = (f'trusted_networks: "{TRUSTED}"\noutbound {{ pause_when_refused: false }}\n'
                   'destinations { destination: "down.test" retry { delay_notice_after: "1s" } }\n'

@@ -1,6 +1,6 @@
 """A hosting company's worst week, on three nodes, with the commands of the guides.
 
-  tests/e2e/backup_mx/backup_mx_scenario.py [--domains N] [--messages N]
+  ops/dev run tests/e2e/backup_mx/backup_mx_scenario.py [--domains N] [--messages N]
 
 Dovecot is the primary and rspamd the filter. The primary stops, mail and spam arrive, and a node is killed. The primary
 returns without its mailboxes, is repaired, and is later restored from a backup. In the end every message must be in its
@@ -21,18 +21,14 @@ import sys
 import tempfile
 import time
 
-import common  # noqa: F401
 import cases
 import dns_responder
 import dovecot_lmtp
+import guide
 import harness
 import hosted_world
-import milter_rspamd
+import rspamd_milter
 from cases import expect, expect_equal
-
-sys.path.append(str(harness.ROOT / "tests/e2e/guides"))
-
-import guide  # noqa: E402
 
 GUIDES = ("backup-mx-hosting", "primary-outages", "redelivery")
 CONTACT = "noc@outside.test"
@@ -52,10 +48,10 @@ class Scenario:
         self.expected = set()
         self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")))
         (self.folder / "arc").mkdir()
-        milter_rspamd.make_key(self.folder / "arc" / f"{milter_rspamd.SEALER}.arc.key")
+        rspamd_milter.make_key(self.folder / "arc" / f"{rspamd_milter.SEALER}.arc.key")
         dns = stack.enter_context(dns_responder.Responder(ZONE))
         port = stack.enter_context(
-            milter_rspamd.rspamd(self.folder, dns.port, "rspamd_proxy", harness.ROOT / "ops/rspamd"))
+            rspamd_milter.rspamd(self.folder, dns.port, "rspamd_proxy", harness.ROOT / "ops/rspamd"))
         self.store = stack.enter_context(dovecot_lmtp.DovecotLmtp(self.users))
         self.world = stack.enter_context(hosted_world.World(
             3, PROFILE, f'milters {{ name: "rspamd" address: "127.0.0.1:{port}" for: UNTRUSTED }}\n', domains=(),
@@ -83,7 +79,7 @@ class Scenario:
     def offer(self, client, number):
         """True once the message has its final reply."""
         user, is_spam = self.users[number % len(self.users)], number % SPAM_EVERY == SPAM_EVERY - 1
-        body = milter_rspamd.GTUBE.decode() if is_spam else "A line of text.\r\n" * 20
+        body = rspamd_milter.GTUBE.decode() if is_spam else "A line of text.\r\n" * 20
         try:
             client.sendmail(hosted_world.SENDER, [user], DATE + hosted_world.message(f"m{number}", body))
         except smtplib.SMTPDataError as refusal:

@@ -1,9 +1,8 @@
 """DNS blocklists, served by rbldnsd, with the policy of docs/guides/blocklists.md.
 
-  tests/e2e/backup_mx/blocklists.py [--only NAME]
+  ops/dev run tests/e2e/backup_mx/blocklists.py [--only NAME]
 """
 
-import argparse
 import contextlib
 import pathlib
 import smtplib
@@ -11,13 +10,12 @@ import sys
 import tempfile
 import time
 
-import common  # It also finds the modules of the next ones.
+import cases
+import guide
 import harness
 import rbldnsd
-from cases import Cases, expect, expect_equal, wait_until
-
-sys.path.insert(0, str(harness.ROOT / "tests/e2e/guides"))
-import guide  # noqa: E402
+import tools
+from cases import expect, expect_equal, wait_until
 
 GUIDE = harness.ROOT / "docs/guides/blocklists.md"
 KEY = "k3y0fthecustomer"
@@ -46,23 +44,18 @@ def rcpt(node, client, recipient="anna@example.com"):
         return code, text.decode()
 
 
-def metric(node, series):
-    lines = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(series + " ")]
-    return float(lines[0].split()[-1]) if lines else None
-
-
 def listed_client_is_refused(node, _server):
     expect_equal(rcpt(node, LISTED),
                  (554, f"5.7.1 Client address [{LISTED}] is listed in the DNS blocklist free"), "RCPT")
     expect_equal(rcpt(node, CLEAN)[0], 250, "a client that is not listed")
-    expect(metric(node, 'holdfast_blocklist_lookups_total{list="free",result="listed"}'), "the listing is not counted")
+    expect(node.metric('holdfast_blocklist_lookups_total{list="free",result="listed"}'), "the listing is not counted")
 
 
 def only_configured_codes_count(node, _server):
     expect_equal(rcpt(node, PAID_LISTED)[0], 554, "the last code of the range")
     expect_equal(rcpt(node, OTHER_CODE)[0], 250, "a code outside the range")
     expect_equal(rcpt(node, ERROR_CODE)[0], 250, "an error code")
-    expect_equal(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="ignored_code"}'), 2, "ignored codes")
+    expect_equal(node.metric('holdfast_blocklist_lookups_total{list="zen",result="ignored_code"}'), 2, "ignored codes")
 
 
 def exceptions_pass(node, server):
@@ -80,10 +73,10 @@ def list_of_everybody_is_disabled(node, _server):
         node.cli("secret", "set", "zen-zone", input_text=value + "\n")
         wait_until(lambda reason=reason: rcpt(node, CLEAN)[0] != 250 or reason in node.log_text(), 30, reason)
         expect(reason in node.log_text(), "a client was refused by a list that lists everybody")
-        expect_equal(metric(node, disabled), 1, disabled)
+        expect_equal(node.metric(disabled), 1, disabled)
         expect_equal(rcpt(node, LISTED)[0], 554, "the other list")
     node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
-    wait_until(lambda: metric(node, disabled) == 0, 30, "the list is enabled again")
+    wait_until(lambda: node.metric(disabled) == 0, 30, "the list is enabled again")
     expect_equal(rcpt(node, PAID_LISTED)[0], 554, "a listed client")
 
 
@@ -94,7 +87,7 @@ def silence_is_acceptance(node, server):
     expect_equal(rcpt(node, "127.0.1.99")[0], 250, "RCPT")
     seconds = time.monotonic() - begin
     expect(seconds < 15, f"RCPT waited for {seconds:.1f} s")
-    expect(metric(node, 'holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "silence is not counted")
+    expect(node.metric('holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "silence is not counted")
     return f"after {seconds:.1f} s"
 
 
@@ -109,7 +102,7 @@ def key_is_never_shown(node, server):
 def world():
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, rbldnsd.Rbldnsd(ZONES) as server:
         key = pathlib.Path(folder) / "secrets.key"
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", str(key)])
+        tools.create_secrets_key(key)
         extra = f'secrets_key_file: "{key}"\nresolver {{ forwarders: "127.0.0.1:{server.port}" }}\n'
         with harness.node_with_sink(node_extra=extra) as (node, _sink):
             node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
@@ -118,9 +111,7 @@ def world():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only")
-    counter = Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with world() as parts:
         counter.run("a listed client is refused at RCPT", listed_client_is_refused, *parts)
         counter.run("only the configured codes count", only_configured_codes_count, *parts)

@@ -7,12 +7,12 @@ import re
 import subprocess
 import sys
 
-import common
-import hosted_world
-
 import cases
+import emails
 import harness
+import hosted_world
 import proxy
+import tools
 from cases import expect, expect_equal, wait_until
 from hosted_world import DOMAIN, SECONDS, USERS
 
@@ -21,8 +21,8 @@ ADDRESSES_PER_DOMAIN = 200
 
 def swaks(node, recipient, *more):
     """The code of the reply to RCPT."""
-    text = common.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--helo", "client.test",
-                              "--from", hosted_world.SENDER, "--to", recipient, *more], codes=(0, 23, 24))
+    text = tools.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--helo", "client.test",
+                             "--from", hosted_world.SENDER, "--to", recipient, *more], codes=(0, 23, 24))
     reply = re.search(r"-> RCPT TO:.*\n<[-*]+ +(\d+)", text)
     return int(reply.group(1)) if reply else None
 
@@ -79,7 +79,7 @@ def queued_mail_follows_the_primary(world):
 def the_profile_sets_the_expiry(world):
     world.host("brief.test", primary=f"[127.0.0.1]:{harness.free_port()}", profile="brief")
     expect_equal(world.send(["a@brief.test"], "brief", source=hosted_world.TRUSTED)[0], 250, "reply")
-    expect_equal(common.bounce_of(world.outside, "brief").action, "failed", "action")
+    expect_equal(emails.bounce_of(world.outside, "brief").action, "failed", "action")
 
 
 def aliases_change_only_the_envelope(world):
@@ -92,7 +92,7 @@ def aliases_change_only_the_envelope(world):
     expect_equal(world.rcpt("carol@old.test")[0], 550, "an unknown address of a domain alias")
     # The primary refuses the target, and the DSN shows the ORCPT that the envelope has.
     expect_equal(world.send([f"gone@{DOMAIN}"], "gone", source=hosted_world.TRUSTED)[0], 250, "reply")
-    common.bounce_of(world.outside, "gone")
+    emails.bounce_of(world.outside, "gone")
     dsn = world.outside.find("gone")[0].content.decode()
     expect(re.search(f"Original-Recipient: rfc822; ?gone@{DOMAIN}", dsn), dsn)
 

@@ -1,6 +1,6 @@
 """Outages of a primary: warnings, quotas, the gentle return, the guard against an empty primary, and ETRN.
 
-  tests/e2e/backup_mx/outages.py [--only NAME] [--messages N]
+  ops/dev run tests/e2e/backup_mx/outages.py [--only NAME] [--messages N]
 
 Retries are an hour apart unless a case says otherwise, so mail arrives only if the return makes it due.
 """
@@ -14,10 +14,10 @@ import shlex
 import sys
 import tempfile
 
-import common
 import cases
 import harness
 import sink
+import tools
 import unpacked
 from cases import expect, expect_equal
 from hosted_world import DOMAIN, SECONDS, SENDER, World, message
@@ -93,15 +93,8 @@ def resume_as_advised(world, domain=DOMAIN):
     cases.wait_until(lambda: world.node.cli(*command, check=False).returncode == 0, SECONDS, f"{command} succeeds", 0.2)
 
 
-def metric(node, name):
-    return [float(line.split()[-1]) for line in node.http("/metrics")[1].splitlines() if line.startswith(name)]
-
-
 def control_leader(world):
-    def leader():
-        groups = world.cluster.status()["groups"]
-        return next(int(group.get("leader_node_id", 0)) for group in groups if int(group.get("group", 0)) == 0)
-    return world.nodes[cases.wait_until(leader, SECONDS, "a leader of the control group") - 1]
+    return world.nodes[cases.wait_until(world.cluster.control_leader, SECONDS, "a leader of the control group") - 1]
 
 
 def etrn(world, argument, node=None):
@@ -130,7 +123,7 @@ def empty_primary(count):
             cases.wait_until(lambda: sum(int(one.get("waiting_messages", 0)) for one in down()) == count, SECONDS, down)
             expect_equal([one["settings"]["domain"] for one in down()], [DOMAIN, SECOND, "third.test"], "down")
             expect(down()[0]["down_since"] < down()[0]["first_expiry"], down())
-            expect_equal(metric(node, 'holdfast_primaries{state="down"}'), [1], "primaries that are down")
+            expect_equal(node.metric('holdfast_primaries{state="down"}'), 1, "primaries that are down")
 
         control_leader(world).kill()
         world.primary.empty()
@@ -248,7 +241,7 @@ def gentle_return():
 def fetchmail(world, domain):
     program = str(unpacked.find("holdfast-unpacked/fetchmail/usr/bin/fetchmail"))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as home:
-        return common.run_client(
+        return tools.run_client(
             [program, "--verbose", "--protocol", "ETRN", "--service", str(world.node.smtp_port), "--fetchdomains",
              domain, "--pidfile", f"{home}/pid", "127.0.0.1"],
             environment={**os.environ, "FETCHMAILHOME": home, "HOME": home, "LC_ALL": "C"}, codes=(0, 1))

@@ -1,7 +1,7 @@
 """`holdfast hosted` and `holdfast recipients` with files, against a real node. Postfix is the reference for recipient
 maps (`postmap -q`) and for the expansion of a virtual map.
 
-  tests/e2e/backup_mx/recipient_lists.py [--only PART]
+  ops/dev run tests/e2e/backup_mx/recipient_lists.py [--only PART]
 """
 
 import contextlib
@@ -11,13 +11,13 @@ import random
 import smtplib
 import sys
 
-import common  # It finds ops/lib for the next ones.
-
 import cases
 import dns_responder
+import emails
 import harness
 import postfix
 import sink as sink_module
+import tools
 from cases import expect, expect_equal, wait_until
 
 TRUSTED = 'trusted_networks: "127.0.0.1"\n'
@@ -76,8 +76,8 @@ def samples_agree_with_postmap():
         (node.directory / "main.cf").write_text("")
         os.utime(node.directory / "main.cf", (0, 0))  # Postfix waits before it reads a file that has just changed.
         postmap = ["/usr/sbin/postmap", "-c", str(node.directory)]
-        common.run_client([*postmap, f"hash:{source}"])
-        found = common.run_client([*postmap, "-q", "-", f"hash:{source}"], "\n".join(samples).encode() + b"\n")
+        tools.run_client([*postmap, f"hash:{source}"])
+        found = tools.run_client([*postmap, "-q", "-", f"hash:{source}"], "\n".join(samples).encode() + b"\n")
         known = {line.split("\t")[0] for line in found.splitlines()}
         expect(100 < len(known) < 300, f"postmap knows {len(known)} of 400 samples")
         host(node, domains)
@@ -85,7 +85,7 @@ def samples_agree_with_postmap():
         wrong = {address: code for address, code in rcpt_codes(node.smtp_port, samples).items()
                  if code != (250 if address in known else 550)}
         expect_equal(wrong, {}, "replies that differ from postmap")
-        keys = {line.split("\t")[0] for line in common.run_client([*postmap, "-s", f"hash:{source}"]).splitlines()}
+        keys = {line.split("\t")[0] for line in tools.run_client([*postmap, "-s", f"hash:{source}"]).splitlines()}
         expect_equal(set(node.cli("recipients", "export").stdout.split()) ^ keys, set(), "differences in the keys")
         expect_refused(node.cli("recipients", "load", f"{source}.db", check=False), "not a text file")
         return f"{len(keys)} addresses"
@@ -247,7 +247,7 @@ def large_postfix_maps_are_imported_as_files():
             expect_equal(rcpt_codes(node.smtp_port, list(wanted)), wanted, "after the loads")
             with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", 60, source_address=UNTRUSTED) as client:
                 client.sendmail("sender@client.test", ["a.long.name7@a.test"], "Subject: imported\r\n\r\nx\r\n")
-            common.arrived_for(sink, "a.long.name7@a.test")
+            emails.arrived_for(sink, "a.long.name7@a.test")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Kept copies: redelivery to a Dovecot that was rolled back, export for mutt, purge, expiry and eviction.
 
-  tests/e2e/backup_mx/safety_net.py [--only NAME]
+  ops/dev run tests/e2e/backup_mx/safety_net.py [--only NAME]
 """
 
 import datetime
@@ -14,7 +14,6 @@ import subprocess
 import sys
 import time
 
-import common  # noqa: F401
 import cases
 import dovecot_lmtp
 import harness

@@ -1,85 +1,31 @@
 """Recipient verification at the primary: Postfix, Exim, and a scripted primary that counts its connections.
 
-  tests/e2e/backup_mx/verification.py [--only NAME]
+  ops/dev run tests/e2e/backup_mx/verification.py [--only NAME]
 """
 
 import concurrent.futures
-import contextlib
 import itertools
 import re
-import socketserver
 import sys
 import tempfile
-import threading
 import time
 
-import common
 import cases
+import certs
 import cluster
+import emails
 import exim
 import harness
 import postfix
-import talk
+import scripted_smtp
 from cases import expect, expect_equal
-
-SECONDS = 60
-# Clients on loopback are untrusted here.
-POLICY = 'postmaster_address: "admin@relay.test"\ntrusted_networks: "192.0.2.0/24"\n'
-RATE_LIMITED = "451 4.4.3"
-
-
-def options(profile="", policy="", **more):
-    return harness.NodeOptions(
-        policy_extra=f'{POLICY}{policy}\ndomain_profiles {{ name: "asks" verify: ASK_PRIMARY probe_interval: "1s" '
-                     f'{profile} }}\n', **more)
-
-
-def host(nodes, domain, primary):
-    nodes[0].cli("hosted", "add", domain, "--primary", primary, "--profile", "asks")
-    for node in nodes[1:]:
-        cases.wait_until(lambda node=node: node.cli("hosted", "show", domain, check=False).returncode == 0, SECONDS,
-                         f"{domain} on every node")
-
-
-@contextlib.contextmanager
-def transaction(node):
-    with talk.Talk(node.smtp_port, SECONDS) as client:
-        client.say("EHLO client.test")
-        cases.wait_until(lambda: client.say("MAIL FROM:<sender@back.test>").startswith("250"), SECONDS, "MAIL", 0.3)
-        yield client
-
-
-def rcpt(node, address):
-    with transaction(node) as client:
-        return client.say(f"RCPT TO:<{address}>")
-
-
-def expect_reply(node, address, start):
-    """The first reply that is not due to the probe rate must begin with `start`."""
-    def decided():
-        reply = rcpt(node, address)
-        return None if reply.startswith(RATE_LIMITED) else reply
-    reply = cases.wait_until(decided, SECONDS, lambda: explanation(node, address), 0.3)
-    expect(reply.startswith(start), f"{address}: {reply}")
+from verify_world import (RATE_LIMITED, SECONDS, expect_reply, explanation, host, options, rcpt, state, transaction,
+                          wait_verified)
 
 
 def wait_reply(node, address, start):
     cases.wait_until(lambda: rcpt(node, address).startswith(start), SECONDS,
                      lambda: f"{start} for {address}: {explanation(node, address)}", 0.3)
-
-
-def explanation(node, address):
-    return node.cli("recipients", "check", address, check=False).stdout
-
-
-def state(node, domain="one.test"):
-    return node.cli_json("hosted", "show", domain)["state"]
-
-
-def wait_verified(nodes, count, domain="one.test"):
-    for node in nodes:
-        cases.wait_until(lambda node=node: int(state(node, domain).get("verified_recipients", 0)) == count, SECONDS,
-                         lambda node=node: f"{count} verified addresses: {state(node, domain)}", 0.2)
 
 
 def outlives(primary, port, known, unknown_words):
@@ -127,7 +73,7 @@ def with_postfix():
 def with_exim():
     """The primary accepts recipients only over TLS, so probes must use the route's TLS."""
     with tempfile.TemporaryDirectory() as directory:
-        primary = exim.Exim(*common.self_signed(directory), parts=exim.Parts(recipient="  deny !encrypted = *"))
+        primary = exim.Exim(*certs.self_signed(directory), parts=exim.Parts(recipient="  deny !encrypted = *"))
         outlives(primary, primary.port, ["user1@one.test", "user2@one.test"], "Unrouteable address")
 
 
@@ -160,72 +106,16 @@ def unclear_refusals():
         wait_verified([node], 0, "all.test")
 
 
-class Primary(socketserver.ThreadingTCPServer):
-    """An SMTP server that knows `users`, and records when it was asked about whom."""
+class Primary(scripted_smtp.Host):
+    """Accepts only the local parts in `users`."""
 
-    daemon_threads = True
-    allow_reuse_address = True
-
-    def __init__(self, users, port=0, delay=0.0):
-        super().__init__(("127.0.0.1", port), Session)
+    def __init__(self, users, port=0, **answers):
         self.users = set(users)
-        self.delay = delay  # Before the reply to MAIL.
-        self.silent = False
-        self.lock = threading.Lock()
-        self.open = self.most_open = self.connections = 0
-        self.asked = []
-        self.delivered = []
-        self.port = self.server_address[1]
-        self.hop = f"[127.0.0.1]:{self.port}"
+        super().__init__(port=port, answers={"RCPT": self._rcpt, **answers}, keywords=())
 
-    def __enter__(self):
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
-        return self
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
-
-
-class Session(socketserver.StreamRequestHandler):
-    def handle(self):
-        primary = self.server
-        with primary.lock:
-            primary.connections += 1
-            primary.open += 1
-            primary.most_open = max(primary.most_open, primary.open)
-        try:
-            with contextlib.suppress(OSError):
-                self.rfile.read() if primary.silent else self.converse(primary)
-        finally:
-            with primary.lock:
-                primary.open -= 1
-        with contextlib.suppress(OSError):
-            self.wfile.write(b"221 bye\r\n")
-
-    def converse(self, primary):
-        self.wfile.write(b"220 primary.test\r\n")
-        accepted = []
-        for line in self.rfile:
-            reply = b"250 ok\r\n"
-            if line.startswith(b"QUIT"):
-                return
-            if line.startswith(b"MAIL"):
-                accepted = []
-                time.sleep(primary.delay)
-            elif line.startswith(b"RCPT"):
-                user = re.search(rb"<(.*)@", line).group(1).decode()
-                primary.asked.append(user)
-                if user in primary.users:
-                    accepted.append(user)
-                else:
-                    reply = b"550 5.1.1 no such user\r\n"
-            elif line.startswith(b"DATA"):
-                self.wfile.write(b"354 go on\r\n")
-                while self.rfile.readline() not in (b".\r\n", b""):
-                    pass
-                primary.delivered += accepted
-            self.wfile.write(reply)
+    def _rcpt(self, session):
+        user = scripted_smtp.path_of(session.last["RCPT"]).partition("@")[0]
+        return "250 ok" if user in self.users else "550 5.1.1 no such user"
 
 
 def dictionary_run():
@@ -249,7 +139,7 @@ def dictionary_run():
         expect_equal({reply[:9] for reply in replies.values()}, {"550 5.1.1", RATE_LIMITED}, "replies")
         refused = next(user for user, reply in replies.items() if reply.startswith("550"))
         expect_reply(node, f"{refused}@one.test", "550")
-        expect_equal(primary.asked.count(refused), 1, "probes for a refused address")
+        expect_equal(primary.said("RCPT").count(f"RCPT TO:<{refused}@one.test>"), 1, "probes for a refused address")
         wait_verified([node], 1)
 
         # `recipients check` asks again, and the confirmation ends the cached refusal.
@@ -258,16 +148,15 @@ def dictionary_run():
                          "a new mailbox is found", 0.3)
         expect_reply(node, f"{refused}@one.test", "250")
 
-        primary.delay = 1.0
+        primary.answers["MAIL"] = lambda _: time.sleep(1.0)
         with concurrent.futures.ThreadPoolExecutor(5) as pool:
             list(pool.map(lambda number: expect_reply(node, f"slow{number}@one.test", "550"), range(5)))
-        expect_equal(primary.most_open, 2, "connections at once")
+        expect_equal(primary.peak, 2, "connections at once")
 
 
 def silent_primary():
     """A primary that never greets delays one client by ten seconds, and the next one not at all."""
-    with Primary([]) as primary, harness.Node(options(drain_deadline="1s")) as node:
-        primary.silent = True
+    with Primary([], GREETING=scripted_smtp.SILENCE) as primary, harness.Node(options(drain_deadline="1s")) as node:
         node.start()
         host([node], "one.test", primary.hop)
         began = time.monotonic()
@@ -278,8 +167,7 @@ def silent_primary():
         expect(primary.connections <= 3, f"{primary.connections} connections")
 
         # The node stops cleanly while a probe is under way.
-        with Primary([]) as other, transaction(node) as client:
-            other.silent = True
+        with Primary([], GREETING=scripted_smtp.SILENCE) as other, transaction(node) as client:
             host([node], "two.test", other.hop)
             client.write(b"RCPT TO:<ann@two.test>\r\n")
             cases.wait_until(lambda: other.connections, SECONDS, "a probe")
@@ -293,16 +181,14 @@ def learning_and_refresh():
     with harness.Node(options('verify_refresh: "2s"')) as node:
         node.start()
         host([node], "one.test", f"[127.0.0.1]:{port}")
-        common.send(node.smtp_port, [f"{user}@one.test" for user in users], b"Subject: x\r\n\r\nx\r\n")
+        emails.send(node.smtp_port, [f"{user}@one.test" for user in users], b"Subject: x\r\n\r\nx\r\n")
         with Primary(users, port) as primary:
             wait_verified([node], 3)
-            expect_equal(sorted(primary.delivered), users, "delivered")
+            expect_equal(sorted(primary.delivered()), [f"{user}@one.test" for user in users], "delivered")
             primary.users.remove("carl")
             wait_verified([node], 2)
             wait_reply(node, "carl@one.test", "550")
-        # An idle connection of the stopped server would still take mail.
-        cases.wait_until(lambda: primary.open == 0, SECONDS, "the idle connection is closed")
-        common.send(node.smtp_port, ["ann@one.test", "bob@one.test"], b"Subject: y\r\n\r\ny\r\n")
+        emails.send(node.smtp_port, ["ann@one.test", "bob@one.test"], b"Subject: y\r\n\r\ny\r\n")
         cases.wait_until(lambda: state(node).get("primary_state") == "unreachable", SECONDS, lambda: state(node), 0.2)
         with Primary([], port):
             cases.wait_until(lambda: state(node).get("paused_reason"), SECONDS, lambda: state(node), 0.2)

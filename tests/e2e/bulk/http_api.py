@@ -1,6 +1,5 @@
 """The HTTP API of one node over HTTPS, and the commands of docs/guides/http-api.md."""
 
-import argparse
 import base64
 import contextlib
 import datetime
@@ -17,20 +16,16 @@ import subprocess
 import sys
 import time
 
-import bulk_world
-
 import api_schema
+import bulk_world
 import cases
-import common
+import certs
+import guide
 import harness
-import milters
+import milter_kit
 import npm
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
-
-sys.path.insert(0, str(harness.ROOT / "tests/e2e/guides"))
-
-import guide  # noqa: E402
 
 GUIDE = harness.ROOT / "docs/guides/http-api.md"
 PATH = "/v1/messages"
@@ -244,8 +239,8 @@ def a_repeat_does_not_count_against_the_limit(world):
 
 
 def milters_see_the_message(world):
-    with milters.PyMilter("a") as milter:
-        world.set_policy(POLICY + milters.milter_line("a", milter.address))
+    with milter_kit.PyMilter("a") as milter:
+        world.set_policy(POLICY + milter_kit.milter_line("a", milter.address))
         try:
             expect_equal(post(world, letter("seen@people.test", headers={"X-Do": "a change"})).status, 202, "status")
             expect_equal(parsed(world, "seen@people.test")["Subject"], "[SPAM] changed", "the subject")
@@ -277,7 +272,7 @@ def a_renewed_certificate_is_served(world):
             return True
         return False
 
-    common.self_signed(world.folder)
+    certs.self_signed(world.folder)
     wait_until(verifies, SECONDS, "the new certificate", poll=0.2)
 
 
@@ -335,9 +330,7 @@ def a_load_balancer_names_the_client(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with bulk_world.World(policy=POLICY, https=True) as world:
         world.description = api_schema.Description(world)
         world.node_file = world.node.config.read_text()

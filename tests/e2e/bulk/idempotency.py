@@ -1,6 +1,6 @@
 """curl repeats each request at all three nodes while leaders are killed, and each queues one message.
 
-  tests/e2e/bulk/idempotency.py [--requests 10000 --kills 10]
+  ops/dev run tests/e2e/bulk/idempotency.py [--requests 10000 --kills 10]
 """
 
 import argparse
@@ -10,9 +10,8 @@ import json
 import subprocess
 import sys
 
-import bulk_world
-
 import api_schema
+import bulk_world
 import cases
 import harness
 from bulk_world import SECONDS, SENDER

@@ -1,10 +1,9 @@
 """docs/guides/ip-pools.md on three nodes in network namespaces. Postfix logs address and EHLO name of each message, and
 an aiosmtpd server throttles and blocks single addresses. Mail that it defers waits an hour, unless it is greylisted.
 
-  tests/e2e/bulk/ip_pools.py [--only NAME]
+  ops/dev run tests/e2e/bulk/ip_pools.py [--only NAME]
 """
 
-import argparse
 import asyncio
 import collections
 import contextlib
@@ -21,19 +20,17 @@ import time
 from aiosmtpd.controller import Controller
 
 import bulk_world
-
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent / "guides"))
-
-import cases  # noqa: E402
-import chaos_world  # noqa: E402
-import common  # noqa: E402
-import dns_responder  # noqa: E402
-import guide as guide_module  # noqa: E402
-import harness  # noqa: E402
-import netns  # noqa: E402
-import postfix as postfix_module  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
+import cases
+import certs
+import chaos_world
+import dns_responder
+import guide as guide_module
+import harness
+import netns
+import postfix as postfix_module
+import sink as sink_module
+import tools
+from cases import expect, expect_equal
 
 PATIENCE = 120
 RATE = 1  # The full rate of an address that was hardly used, in messages per second.
@@ -146,7 +143,7 @@ def the_guide_sends_from_the_pool(world):
     program = f"{harness.find_binary('ops/cli/holdfast')} --socket {world.node.socket} "
     for block in world.guide.commands:
         script = block.replace("holdfast ", program).replace(POLICY_FILE, str(world.policy))
-        common.run_client(["sh", "-ec", script])
+        tools.run_client(["sh", "-ec", script])
     expect('".yahoodns.net"' in world.node.cli("policy", "show").stdout, "the providers' limits are in the policy")
     for number, address in enumerate(NAMES, 1):
         world.wait_held(address, number)
@@ -294,7 +291,7 @@ def start(stack):
     folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
     subprocess.run(["ip", "route", "add", "192.0.2.0/24", "dev", "hub"], check=True)
     sink = stack.enter_context(sink_module.Sink())
-    postfix = stack.enter_context(postfix_module.Postfix(sink.port, POSTFIX.format(*common.self_signed(folder)),
+    postfix = stack.enter_context(postfix_module.Postfix(sink.port, POSTFIX.format(*certs.self_signed(folder)),
                                                          f"{netns.HUB}:25 inet n - n - - smtpd\n"))
     strict = StrictServer()
     for port in STRICT.values():
@@ -320,14 +317,9 @@ def start(stack):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    arguments = parser.parse_args()
-    if not netns.inside():
-        why = netns.impossible() or postfix_module.available()
-        expect(not why, f"this test needs network namespaces and Postfix: {why}")
-        netns.enter(sys.argv)
-    counter = cases.Cases(arguments.only)
+    counter = cases.from_arguments(__doc__)
+    expect(not (why := postfix_module.available()), f"this test needs Postfix: {why}")
+    netns.require()
     with contextlib.ExitStack() as stack:
         world = start(stack)
         for case in (the_guide_sends_from_the_pool, large_mail_passes_the_tunnel_and_other_mail_does_not,

@@ -8,19 +8,15 @@ import subprocess
 import sys
 
 import bulk_world
-import reports_world as reports
-
 import cases
 import exim
+import guide
 import harness
 import postfix
+import reports_world as reports
 from cases import expect, expect_equal
 
-ROOT = pathlib.Path(__file__).absolute().parents[3]
-sys.path.insert(0, str(ROOT / "tests/e2e/guides"))
-import guide  # noqa: E402
-
-GUIDE = ROOT / "docs/guides/campaign-software.md"
+GUIDE = harness.ROOT / "docs/guides/campaign-software.md"
 
 # Exim accepts every recipient, and fails afterwards: by itself, or at the sink.
 EXIM_ROUTERS = f"""back:

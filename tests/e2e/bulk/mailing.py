@@ -13,22 +13,18 @@ import signal
 import subprocess
 import sys
 
-from bulk_world import SECONDS, SENDER, World
-
 import cases
 import harness
+import store_stamp
+from bulk_world import SECONDS, SENDER, World
 from cases import expect, expect_equal, wait_until
-
-sys.path.append(str(harness.ROOT / "tests/e2e/cluster"))
-
-import store_stamp  # noqa: E402
+from mailings import addresses, arguments, copies, list_of, send, status
 
 LISTS = pathlib.Path(__file__).absolute().parent / "lists"
 PEOPLE = [["Name", "E-Mail", "Customer No", "Note"],
           ["Anna Müller", "anna@one.example", "00123", 'Says "hello", twice'],
           ["Berg, Bo", "bo@two.example", "00007", "First line\nsecond line"],
           ["Zoë O’Neil", "zoe@one.example", "1.50", "10 €; <b>&</b>"]]
-OUTCOMES = ("waiting", "delivered", "bounced", "expired", "suppressed", "cancelled")
 POLICY = """streams { name: "news" kind: BULK unsubscribe_url: "https://mail.shop.example" }
 streams { name: "owned" kind: BULK users: "shop" }
 streams { name: "warming" kind: BULK pool: "new" expiry: "2d" }
@@ -37,44 +33,10 @@ pools { name: "new" addresses { ip: "127.0.0.40" ehlo_name: "m1.shop.example"
 """
 
 
-def arguments(world, rows, subject, *flags, text="{{email}}"):
-    """`rows`: a file, or its text."""
-    if not isinstance(rows, pathlib.Path):
-        (world.folder / "list.csv").write_text(rows)
-        rows = world.folder / "list.csv"
-    (world.folder / "body.txt").write_text(text)
-    return ["mailing", "send", "--list", str(rows), "--from", SENDER, "--subject", subject,
-            "--text", str(world.folder / "body.txt"), *flags]
-
-
-def send(world, *more, **named):
-    return world.node.cli_json(*arguments(world, *more, **named))
-
-
 def refusal(world, *more, **named):
     run = world.node.cli(*arguments(world, *more, **named), check=False)
     expect(run.returncode in (1, 2), f"exit code {run.returncode}: {run.stdout}{run.stderr}")
     return run.stderr
-
-
-def addresses(prefix, count):
-    return [f"{prefix}{number}@d{number % 3}.example" for number in range(count)]
-
-
-def list_of(rows):
-    return "\n".join(["email", *rows]) + "\n"
-
-
-def status(node, mailing_id):
-    mailing = node.cli_json("mailing", "status", mailing_id)["mailing"]
-    counts = mailing["counts"]
-    expect_equal(sum(counts[name] for name in OUTCOMES), counts["accepted"], f"the sum of {counts}")
-    return mailing
-
-
-def copies(world, prefix):
-    return collections.Counter(address for record in world.sink.records() for address in record.recipients
-                               if address.startswith(prefix))
 
 
 def saved_lists(world):

@@ -8,15 +8,11 @@ import shlex
 import subprocess
 import sys
 
-from bulk_world import SECONDS, World
-
 import cases
+import guide
 import harness
+from bulk_world import SECONDS, World
 from cases import expect, expect_equal
-
-sys.path.insert(0, str(harness.ROOT / "tests/e2e/guides"))
-
-import guide  # noqa: E402
 
 PAGE = harness.ROOT / "docs" / "guides" / "mailings.md"
 

@@ -3,7 +3,6 @@
 These clients default to the real services, so the test runs in a network namespace that has only a loopback.
 """
 
-import argparse
 import base64
 import email
 import email.policy
@@ -18,10 +17,10 @@ import urllib.parse
 
 import bulk_world
 import cases
-import common
 import harness
 import netns
 import npm
+import tools
 import unpacked
 from bulk_world import DOMAIN, SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -273,16 +272,10 @@ def the_guide(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
-    options = parser.parse_args()
-    if not netns.inside():
-        why = netns.impossible()
-        expect(not why, f"this test needs network namespaces: {why}")
-        netns.enter(sys.argv)
-    common.run_client(["ip", "link", "set", "lo", "up"])
-    expect_equal(common.run_client(["ip", "route", "show", "default"]), "", "routes out of the namespace")
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
+    netns.require()
+    tools.run_client(["ip", "link", "set", "lo", "up"])
+    expect_equal(tools.run_client(["ip", "route", "show", "default"]), "", "routes out of the namespace")
     with bulk_world.World(https=True) as world:
         world.other_key = world.add_user("other")
         counter.run("mailgun.js: Ghost's calls", ghost, world)

@@ -12,9 +12,8 @@ import subprocess
 import sys
 
 import bulk_world
-import reports_world as reports
-
 import cases
+import reports_world as reports
 from cases import expect, expect_equal
 
 CORPUS = pathlib.Path(os.environ.get("HOLDFAST_ORACLE", "/nonexistent"), "set-of-emails")
@@ -102,10 +101,10 @@ def complaints(world):
 
 
 def main():
-    if not CORPUS.is_dir():
-        print("skipped: the corpus set-of-emails is not available; see `ops/dev test --oracle`")
-        return 0
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    if not CORPUS.is_dir():
+        counter.skip("the corpus set-of-emails", "it needs `ops/dev test --extended --oracle DIR`")
+        return counter.finish()
     with bulk_world.World(policy=reports.STREAM) as world:
         counter.run("bounces agree with Sisimai", bounces, world)
         counter.run("feedback reports count only with our token", complaints, world)

@@ -1,6 +1,6 @@
 """A shop's newsletter, on three nodes, with the commands of the guides.
 
-  tests/e2e/bulk/scenario.py [--recipients N]
+  ops/dev run tests/e2e/bulk/scenario.py [--recipients N]
 
 A list in a CSV file gets a signed mailing while a node is killed. Password resets overtake it, and it is paused and
 resumed. Bounces, a complaint and an unsubscribe come back and reach a webhook, and a second mailing skips those people.
@@ -17,16 +17,12 @@ import sys
 import time
 
 import bulk_world
-
 import cases
 import dkim_oracles
+import guide
 import harness
 import reports_world
 from cases import expect, expect_equal
-
-sys.path.append(str(harness.ROOT / "tests/e2e/guides"))
-
-import guide  # noqa: E402
 
 GUIDES = ("mailings", "webhooks")
 UNKNOWN_EVERY = 100  # Below the 5 % at which a mailing pauses itself.

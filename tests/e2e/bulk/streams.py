@@ -5,10 +5,9 @@ import re
 import sys
 import time
 
-from bulk_world import PASSWORD, SECONDS, SENDER, USER, World
-
 import cases
-import common
+import tools
+from bulk_world import PASSWORD, SECONDS, SENDER, USER, World
 from cases import expect, expect_equal
 
 QUEUE_ID = re.compile(r"queued as ([0-9A-Z]{16})")
@@ -21,8 +20,8 @@ def swaks(world, recipient, *fields, user=USER, node=None, codes=(0,)):
     """Returns the transcript."""
     login = ["--tls", "--auth", "PLAIN", "--auth-user", user, "--auth-password", PASSWORD] if user else []
     added = [word for field in fields for word in ("--add-header", field)]
-    return common.run_client(["swaks", "--server", f"127.0.0.1:{(node or world.node).smtp_port}", "--from", SENDER,
-                              "--to", recipient, *login, *added], codes=codes)
+    return tools.run_client(["swaks", "--server", f"127.0.0.1:{(node or world.node).smtp_port}", "--from", SENDER,
+                             "--to", recipient, *login, *added], codes=codes)
 
 
 def message(*fields):

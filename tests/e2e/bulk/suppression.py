@@ -1,32 +1,26 @@
 """The suppression table, return paths and one-click unsubscribe, on three nodes: docs/guides/suppression.md."""
 
-import argparse
 import csv
 import email
 import hashlib
 import io
 import os
-import pathlib
 import re
 import smtplib
 import subprocess
 import sys
 
-import bulk_world
-
 import browser
+import bulk_world
 import cases
 import dkim_oracles
+import guide
 import harness
 import sink
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent / "guides"))
-
-import guide  # noqa: E402
-
-GUIDE = pathlib.Path(__file__).absolute().parents[3] / "docs/guides/suppression.md"
+GUIDE = harness.ROOT / "docs/guides/suppression.md"
 PUBLIC_URL = "https://mail.shop.example"
 POLICY = guide.block(GUIDE, "return_domain") + 'streams { name: "resets" kind: TRANSACTIONAL }\n'
 ONE_CLICK = (b"List-Unsubscribe=One-Click", "")
@@ -301,9 +295,7 @@ def exports_are_equal_after_a_replacement_and_a_restore(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with bulk_world.World(nodes=3, policy=POLICY) as world:
         for case in (each_recipient_gets_signed_fields_and_a_return_path,
                      an_unsubscribe_stops_queued_mail_of_its_stream,

@@ -1,7 +1,6 @@
 """Templates, judged by the Mustache specification, mustache.js, Python's email parser and the DKIM verifiers; also
 follows docs/guides/templates.md. The specification's cases are read from $HOLDFAST_ORACLE/mustache, if it is set."""
 
-import argparse
 import base64
 import email
 import email.policy
@@ -193,14 +192,12 @@ def the_guide(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     if os.environ.get("HOLDFAST_ORACLE"):
         folder = pathlib.Path(os.environ["HOLDFAST_ORACLE"], "mustache")
         counter.run("the Mustache specification", specification, folder)
     else:
-        print("skipped: the Mustache specification, which needs `ops/dev test --oracle DIR`")
+        counter.skip("the Mustache specification", "it needs `ops/dev test --extended --oracle DIR`")
     counter.run("mustache.js renders the same", mustache_js)
     with bulk_world.World(nodes=3, policy=POLICY) as world:
         counter.run("values arrive as they were given, signed", values_arrive_signed, world)

@@ -1,28 +1,25 @@
 """Webhooks and GET /v1/events, by the commands of docs/guides/webhooks.md, through outages of both sides."""
 
 import json
-import pathlib
 import re
 import shlex
 import shutil
 import sys
 import tempfile
 
-import bulk_world
-import reports_world as reports
-
-import cases
-import common
 import django
 import django.conf
 import jsonschema
+
+import bulk_world
+import cases
+import certs
+import guide
+import harness
+import reports_world as reports
 from cases import expect, expect_equal
 
-ROOT = pathlib.Path(__file__).absolute().parents[3]
-sys.path.insert(0, str(ROOT / "tests/e2e/guides"))
-import guide  # noqa: E402
-
-GUIDE = ROOT / "docs/guides/webhooks.md"
+GUIDE = harness.ROOT / "docs/guides/webhooks.md"
 SECONDS = reports.SECONDS
 
 
@@ -205,7 +202,7 @@ def lost_history():
 
 def https():
     with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
-        trusted, untrusted = common.self_signed(first), common.self_signed(second)
+        trusted, untrusted = certs.self_signed(first), certs.self_signed(second)
         with (bulk_world.World(environment={"SSL_CERT_FILE": str(trusted[0])}) as world,
               reports.Receiver(trusted) as crm, reports.Receiver(untrusted) as other):
             secret = world.node.cli_json("webhook", "add", "crm", crm.url)["secret"]

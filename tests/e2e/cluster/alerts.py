@@ -2,36 +2,31 @@
 find what they ask for; docs/metrics.md has every metric. A private Prometheus watches. How long an alert waits (`for`)
 is what ops/monitoring/alerts_test.py tries; here it doesn't.
 
-  tests/e2e/cluster/alerts.py [--only NAME] [--write]      --write: makes docs/metrics.md anew
+  ops/dev run tests/e2e/cluster/alerts.py [--only NAME] [--write]      --write: makes docs/metrics.md anew
 """
 
 import argparse
 import contextlib
 import datetime
 import json
-import pathlib
 import re
 import smtplib
-import ssl
 import sys
 import tempfile
 
-import pauses  # It also finds ops/lib for the next ones.
-
-sys.path[:0] = [str(pathlib.Path(__file__).absolute().parents[3] / part)
-                for part in ("ops/monitoring", "tests/e2e/interop")]
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import lifecycle  # noqa: E402
-import logins  # noqa: E402
-import metric_list  # noqa: E402
-import prometheus  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import certs
+import cluster as cluster_module
+import harness
+import metric_list
+import plain_mail
+import prometheus
+import sink as sink_module
+import smtp_auth
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
+PAUSED = "one.test"
 MONITORING = harness.ROOT / "ops/monitoring"
 # The nodes' own certificate, which is made for two days, ends all the while.
 ALWAYS = {"HoldfastCertificateEnds"}
@@ -67,9 +62,8 @@ def world():
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp"))
         sink = stack.enter_context(sink_module.Sink())
-        options = logins.secured_options(directory, sink)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(f"{directory}/cert.pem", f"{directory}/key.pem")
+        options = smtp_auth.secured_options(directory, sink)
+        context = certs.server_context(f"{directory}/cert.pem", f"{directory}/key.pem")
         provider = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={"us": "right"})))
         options.routes["dead.test"] = f"[127.0.0.1]:{harness.free_port()}"
         options.retry_waits = ("1h",)
@@ -95,9 +89,9 @@ def healthy(here):
 
 def nothing_is_delivered(here):
     for number in range(8):
-        lifecycle.send(here.nodes.nodes[number % 3], f"{number}@dead.test", f"dead{number}")
+        plain_mail.send(here.nodes.nodes[number % 3], f"{number}@dead.test", f"dead{number}")
     said = here.fires("HoldfastNothingDelivered")
-    lifecycle.send(here.nodes.nodes[0], "user@one.test", "first")
+    plain_mail.send(here.nodes.nodes[0], "user@one.test", "first")
     here.expected.remove("HoldfastNothingDelivered")
     here.settles()
     return said
@@ -106,7 +100,7 @@ def nothing_is_delivered(here):
 def wrong_password(here):
     node = here.nodes.nodes[0]
     node.cli("secret", "set", "provider", input_text="wrong\n")
-    lifecycle.send(node, "user@provider.test", "login")
+    plain_mail.send(node, "user@provider.test", "login")
     return here.fires("HoldfastLoginRefused", next_hop=f"127.0.0.1:{here.provider_port}", severity="critical")
 
 
@@ -123,20 +117,20 @@ def forgotten_pause(here):
 
 def blocked_address(here):
     """Some messages are returned before the node knows that it is not their fault."""
-    here.sink.refuse(pauses.PAUSED, BLOCKED)
-    pauses.mail(here.nodes.nodes[0], 300)
+    here.sink.refuse(PAUSED, BLOCKED)
+    plain_mail.send_many(here.nodes.nodes[0], PAUSED, 300)
     here.perhaps.add("HoldfastManyRefused")
-    return here.fires("HoldfastReceiverRefusesUs", mail=pauses.PAUSED)
+    return here.fires("HoldfastReceiverRefusesUs", mail=PAUSED)
 
 
 def stopped_user(here):
     """Whose recipients don't exist."""
     node = here.nodes.nodes[1]
-    node.cli("user", "add", "bought", "--password-stdin", input_text=logins.PASSWORD)
+    node.cli("user", "add", "bought", "--password-stdin", input_text=smtp_auth.PASSWORD)
 
     def refused():
-        with logins.session(node.smtp_port) as client:
-            if client.docmd("AUTH", f"PLAIN {logins.plain('bought', logins.PASSWORD)}")[0] != 235:
+        with smtp_auth.session(node.smtp_port) as client:
+            if client.docmd("AUTH", f"PLAIN {smtp_auth.plain('bought', smtp_auth.PASSWORD)}")[0] != 235:
                 return True
             with contextlib.suppress(smtplib.SMTPException):
                 client.sendmail("a@shop.example", [f"reject-{number}@two.test" for number in range(40)],

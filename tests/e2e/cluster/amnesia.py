@@ -1,21 +1,15 @@
 """A node's directory goes back to an earlier copy: it is found out by its peers before it votes, and stays out.
 
-  tests/e2e/cluster/amnesia.py [--only NAME]
+  ops/dev run tests/e2e/cluster/amnesia.py [--only NAME]
 """
 
-import argparse
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-from three_nodes import Loads, World  # noqa: E402
+import cases
+import cluster_world
+import sink as sink_module
+from cluster_world import Loads
 
 EXIT_SECONDS = 60
 
@@ -74,22 +68,13 @@ def it_stays_out_when_the_others_have_forgotten(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
-    with sink_module.Sink(sink_module.SinkOptions(keep_content=False)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
-        with cluster_module.Cluster(3, node_options) as cluster:
-            cluster.start()
-            world = World(cluster, sink)
-            cluster.wait_spread()
-            counter.run("a plain restart is welcome", a_plain_restart_is_welcome, world)
-            counter.run("an old copy is found out", an_old_copy_is_found_out, world)
-            counter.run("it stays out when the others have forgotten",
-                        it_stays_out_when_the_others_have_forgotten, world)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    counter = cases.from_arguments(__doc__)
+    with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False), in_doubt_wait="2s") as world:
+        world.cluster.wait_spread()
+        counter.run("a plain restart is welcome", a_plain_restart_is_welcome, world)
+        counter.run("an old copy is found out", an_old_copy_is_found_out, world)
+        counter.run("it stays out when the others have forgotten",
+                    it_stays_out_when_the_others_have_forgotten, world)
     return counter.finish()
 
 

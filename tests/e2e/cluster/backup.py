@@ -1,33 +1,30 @@
 """All machines are lost, and a new cluster goes on with what people had made: from a backup and the secrets key, by the
 commands of docs/guides/backup.md.
 
-  tests/e2e/cluster/backup.py [--only NAME]
+  ops/dev run tests/e2e/cluster/backup.py [--only NAME]
 """
 
-import argparse
 import pathlib
 import shlex
 import shutil
 import smtplib
-import ssl
 import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).absolute().parents[3]
-sys.path[:0] = [str(ROOT / "ops" / "lib"), str(ROOT / "tests/e2e/interop")]
+import dkim
 
-import dkim  # noqa: E402
+import cases
+import certs
+import cluster as cluster_module
+import dns_responder
+import emails
+import harness
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
+from tools import refusal
 
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import common  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-
-PAGE = ROOT / "docs" / "guides" / "backup.md"
+PAGE = harness.ROOT / "docs" / "guides" / "backup.md"
 ACCOUNT = "apikey"
 MARKER = "zebrafink-4711"  # The secret; nothing else would say this word.
 SENDER = "news@shop.example"
@@ -78,16 +75,9 @@ def holdfast(*arguments: str | pathlib.Path) -> subprocess.CompletedProcess[str]
                           check=False)
 
 
-def refusal(node: harness.Node, *arguments: str) -> str:
-    run = node.cli(*arguments, check=False)
-    expect_equal(run.returncode, 1, f"exit code of {arguments}; it said {run.stdout}{run.stderr}")
-    return run.stderr.strip()
-
-
 def send(node: harness.Node, password: str, recipient: str) -> None:
-    with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=common.SECONDS) as client:
-        context = ssl.create_default_context()
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=emails.SECONDS) as client:
+        context = certs.client_context()
         client.starttls(context=context)
         client.login("billing", password)
         client.sendmail(SENDER, [recipient], f"From: {SENDER}\r\nTo: {recipient}\r\nSubject: Hello\r\n\r\nHi.\r\n")
@@ -102,7 +92,7 @@ def expect_end_to_end(world: World, nodes: list[harness.Node], name: str) -> Non
     def arrived() -> list[bytes]:
         return [one.content for one in world.provider.records() if one.recipients[0].startswith(name)]
 
-    wait_until(lambda: len(arrived()) == len(nodes), common.SECONDS,
+    wait_until(lambda: len(arrived()) == len(nodes), emails.SECONDS,
                lambda: f"{len(arrived())} of {len(nodes)} messages; {nodes[0].status().get('warnings')}")
     expect(world.provider.logins()["accepted"] > before, f"no login at the provider: {world.provider.logins()}")
     asked: set[str] = set()
@@ -266,15 +256,12 @@ CASES = (
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     zone: dict = {}
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, \
             dns_responder.Responder(zone, ttl=1) as dns:
-        certificate, key = common.self_signed(name)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, key)
+        certificate, key = certs.self_signed(name)
+        context = certs.server_context(certificate, key)
         options = harness.NodeOptions(
             listener_extra="roles: SUBMISSION", environment={"SSL_CERT_FILE": str(certificate)},
             node_extra=f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'

@@ -1,22 +1,19 @@
 """The wall clock of a real node jumps by days, in both directions, while it has deferred mail and history.
 
-  tests/e2e/cluster/clocks.py [--only NAME]
+  ops/dev run tests/e2e/cluster/clocks.py [--only NAME]
 """
 
 import contextlib
-import pathlib
 import smtplib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import chaos_world  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import recover  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
+import cases
+import chaos_world
+import cluster as cluster_module
+import harness
+import membership
+import sink as sink_module
+import smtp_client
 
 DAY = 86400
 MESSAGES = 12  # To each node.
@@ -123,7 +120,7 @@ def the_last_voter_of_a_cluster_detects_a_jump():
         node = cluster.nodes[0]
         for one in cluster.nodes:
             one.kill()
-        done = recover.recover(node, "--accept-loss", typed=f"{cluster.cluster_id}\n")
+        done = membership.recover(node, "--accept-loss", typed=f"{cluster.cluster_id}\n")
         cases.expect(done.returncode == 0, done.stdout + done.stderr)
         node.start()
         # The voters are known, and the node has looked at them since.

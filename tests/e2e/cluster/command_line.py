@@ -1,23 +1,19 @@
 """The CLI against a real node: `setup` run again, policy files, secrets, and behaviour on a terminal.
 
-  tests/e2e/cluster/command_line.py
+  ops/dev run tests/e2e/cluster/command_line.py
 """
 
-import argparse
 import os
-import pathlib
 import pty
 import re
 import smtplib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import harness
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
 
@@ -144,9 +140,7 @@ def blank_lines_after_a_secret_are_ignored(node, _):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with sink_module.Sink() as sink, harness.Node(harness.NodeOptions()) as node:
         start_by_setup(node, sink)
         for case in (a_new_cluster_has_a_recipient_delimiter, the_test_mail_is_delivered, a_new_option_takes_effect,

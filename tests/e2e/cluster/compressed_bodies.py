@@ -1,22 +1,19 @@
 """Bodies are stored compressed on every node, and each reader gets the original bytes and size.
 
-  tests/e2e/cluster/compressed_bodies.py [--only NAME]
+  ops/dev run tests/e2e/cluster/compressed_bodies.py [--only NAME]
 """
 
 import base64
-import pathlib
 import random
 import smtplib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import campaign_workload  # noqa: E402
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
+import campaign_workload
+import cases
+import cluster as cluster_module
+import harness
+import sink as sink_module
+from cases import expect, expect_equal
 
 HEADER = b"From: <a@back.test>\r\nMessage-ID: <1@back.test>\r\nDate: Thu, 01 Jan 2026 00:00:00 +0000\r\n"
 # Several chunks, of which some in the middle do not compress.

@@ -1,18 +1,14 @@
 """The node file and the policy file as a process meets them: saved by other systems' programs, with mistakes that an
 earlier build did not know of.
 
-  tests/e2e/cluster/config_files.py [--only NAME]
+  ops/dev run tests/e2e/cluster/config_files.py [--only NAME]
 """
 
-import argparse
-import pathlib
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
+import cases
+import harness
 
 LATE = 'hostname: "192.0.2.1"\n'
 LATE_TEXT = "`192.0.2.1` is an IP address; expected a host name, or \"[192.0.2.1]\""
@@ -59,9 +55,7 @@ def a_node_in_use_runs_on() -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     counter.run("files of other systems mean the same", files_of_other_systems)
     counter.run("a node in use runs on with what is found wrong later", a_node_in_use_runs_on)
     return counter.finish()

@@ -9,25 +9,22 @@ lists the recipient as in doubt, before it attempts it again.
 Nothing here depends on how fast the machine is: what is in doubt waits until it was listed, and the queue has time as
 long as it becomes shorter.
 
-  tests/e2e/cluster/crash.py --rounds 3 [--seed N] [--connections N]
+  ops/dev run tests/e2e/cluster/crash.py --rounds 3 [--seed N] [--connections N]
 """
 
 import argparse
 import asyncio
 import json
 import os
-import pathlib
 import random
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import account  # noqa: E402
-import cases  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
+import account
+import cases
+import harness
+import sink as sink_module
+import smtp_client
 
 CONNECTIONS_PER_DESTINATION = 5
 ACCEPTED_AFTER_RESTART = 40

@@ -1,22 +1,17 @@
 """Bytes of stored bodies are flipped on disk: they are fetched from other nodes, or the message is held; never sent.
 
-  tests/e2e/cluster/damaged.py [--only NAME]
+  ops/dev run tests/e2e/cluster/damaged.py [--only NAME]
 """
 
-import argparse
 import base64
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
-import talk  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
+import sink as sink_module
+import smtp_client
+import talk
 
 MESSAGES = 8
 # Bodies of this size leave the log for files of their own at the next start.
@@ -128,15 +123,5 @@ CASES = {
     "a lone damaged node holds the message": a_lone_damaged_node_holds_the_message,
 }
 
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
-    for name, case in CASES.items():
-        counter.run(name, case)
-    return counter.finish()
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(cases.main(__doc__, CASES.items()))

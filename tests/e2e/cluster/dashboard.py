@@ -1,6 +1,6 @@
 """The dashboard of a real cluster: any node shows all nodes, and only authorized clients see mail addresses.
 
-  tests/e2e/cluster/dashboard.py [--only NAME] [--pictures FOLDER]
+  ops/dev run tests/e2e/cluster/dashboard.py [--only NAME] [--pictures FOLDER]
 """
 
 import argparse
@@ -11,12 +11,11 @@ import tempfile
 import urllib.error
 import urllib.request
 
-import lifecycle  # It also finds ops/lib for the next ones.
-
 import browser as browser_module
 import cases
 import cluster as cluster_module
 import harness
+import plain_mail
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 
@@ -84,7 +83,7 @@ def says_how_all_are(cluster: cluster_module.Cluster, browser: browser_module.Br
     page.wait("document.getElementById('nodes').children.length === 3")
     wait_until(lambda: "accepts mail" in page.text(), SECONDS, page.text)
     for number in range(20):
-        lifecycle.send(first, f"user@{STUCK}" if number < 5 else "user@good.test", f"seen{number}")
+        plain_mail.send(first, f"user@{STUCK}" if number < 5 else "user@good.test", f"seen{number}")
     page.wait(f"document.getElementById('destinations').textContent.includes('{STUCK}')")
     if pictures:
         page.picture(pictures / "cluster.png")

@@ -1,17 +1,14 @@
 """`ops/dev demo` in a short form, as a test: what the README promises must work."""
 
-import pathlib
 import subprocess
 import sys
 
-LIBRARY = pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"
-sys.path.insert(0, str(LIBRARY))
-
-import cases  # noqa: E402
+import cases
+import harness
 
 
 def demo():
-    run = subprocess.run([sys.executable, str(LIBRARY / "demo.py"), "--messages", "80", "--recipients", "300",
+    run = subprocess.run([sys.executable, str(harness.ROOT / "ops/lib/demo.py"), "--messages", "80", "--recipients", "300",
                           "--deadline", "90"],
                          capture_output=True, text=True, timeout=200, check=False)
     cases.expect_equal(run.returncode, 0, f"exit code; it said:\n{run.stdout[-3000:]}{run.stderr[-2000:]}")

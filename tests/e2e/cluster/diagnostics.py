@@ -1,7 +1,7 @@
 """The diagnostic commands work on every node, whichever leads: why mail waits, how it would be routed, what a message
 contains, and who changed what.
 
-  tests/e2e/cluster/diagnostics.py [--only NAME]
+  ops/dev run tests/e2e/cluster/diagnostics.py [--only NAME]
 """
 
 import base64
@@ -10,11 +10,10 @@ import os
 import re
 import sys
 
-import lifecycle  # It also finds ops/lib for the next ones.
-
 import cases
 import cluster as cluster_module
 import harness
+import plain_mail
 import sink as sink_module
 import smtp_client
 import talk
@@ -158,7 +157,7 @@ def each_reason_for_waiting() -> None:
                         "their disk is full", "destination resume")
 
             for number in range(3):
-                lifecycle.send(node, "user@rate.test", f"rate{number}")
+                plain_mail.send(node, "user@rate.test", f"rate{number}")
             expect_line(node, ("explain", "user@rate.test"), "waits", "rate limit of rate.test until", "message_rate")
 
             sink.hold("relay.test")
@@ -207,7 +206,6 @@ CASES = (
     ("any node may be asked why", any_node_may_be_asked_why),
     ("without a majority it says what to do", without_a_majority),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

@@ -1,36 +1,48 @@
 """What the documents show must be true: their configurations are accepted, their commands exist, their links lead
 somewhere."""
 
+import functools
+import itertools
 import pathlib
 import re
 import shlex
 import sys
 import tempfile
+import textwrap
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent / "interop"))
-
-import cases  # noqa: E402
-import common  # noqa: E402
-import harness  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
+import cases
+import certs
+import config_fields
+import harness
+import tools
+from cases import expect, expect_equal
 
 DOCUMENTS = sorted([*harness.ROOT.glob("*.md"), *harness.ROOT.glob("docs/**/*.md")])
 BLOCK = re.compile(r"^\s*```\n(.*?)^\s*```", re.M | re.S)
-POLICY = re.compile(r"^(routes|relay_domains|mail_name|retry|postmaster_address)\b|"
-                    r"^(limits|destinations|next_hops|clients|suppressions|streams|pools) \{", re.M)
+FIELDS = config_fields.read((harness.ROOT / "proto/config.proto").read_text())
+# (What a page could show, what its check must report.)
+PLANTED_FAULTS = (
+    ("holdfast nosuch", "has no command nosuch"),
+    ("holdfast --context prod queue nosuch", "has no command nosuch"),
+    ("holdfast user key nosuch", "has no command nosuch"),
+    ("holdfast status nosuch", "has no command nosuch"),
+    ("holdfast queue list --dest example.com", "has no option --dest"),
+    ("holdfast --nosuch prod status", "has no option --nosuch"),
+    ("milters { nosuch: 1 }", "no field `nosuch`"),
+    ("storage { nosuch: 1 }", '"nosuch"'),
+)
 COMMAND = re.compile(r"^\s*(holdfast .*)$", re.M)
 
 
 def blocks():
     for path in DOCUMENTS:
         for number, match in enumerate(BLOCK.finditer(path.read_text()), 1):
-            yield f"{path.relative_to(harness.ROOT)} block {number}", match.group(1)
+            yield f"{path.relative_to(harness.ROOT)} block {number}", textwrap.dedent(match.group(1))
 
 
 def node_file_is_accepted(text):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
-        certificate, key = common.self_signed(directory)
+        certificate, key = certs.self_signed(directory)
         policy = pathlib.Path(directory) / "policy.textproto"
         policy.write_text('postmaster_address: "admin@example.com"\n')
         text = re.sub(r'"/etc/holdfast/\w+\.pem"', f'"{certificate}"', text)
@@ -38,34 +50,74 @@ def node_file_is_accepted(text):
         text = text.replace("/etc/holdfast/policy.textproto", str(policy)).replace('user: "holdfast"', "")
         file = pathlib.Path(directory) / "node.textproto"
         file.write_text(text)
-        common.run_client([harness.find_binary("node/holdfastd"), "--config", str(file), "--check"])
+        tools.run_client([harness.find_binary("node/holdfastd"), "--config", str(file), "--check"])
 
 
 def policy_is_accepted(node, text):
-    for name in re.findall(r'(?:password_secret|client_secret|refresh_token|service_account): "([^"]+)"', text):
+    for name in re.findall(r'(?:_secret|refresh_token|service_account): "([^"]+)"', text):
         node.cli("secret", "set", name, input_text="whatever\n")
     file = node.directory / "documented.textproto"
     file.write_text(text)
     node.cli("policy", "check", str(file))
 
 
+def has_field_of(message, text):
+    names = "|".join(name for field in FIELDS.blocks[message].fields for name in field.names)
+    return re.search(rf"^({names})(:| *\{{)", text, re.M)
+
+
+def node_fields_exist(text):
+    """For a part of a node file, which holdfastd would refuse as incomplete."""
+    tools.run_client(["protoc", f"--proto_path={harness.ROOT}", "--encode=holdfast.config.NodeConfig",
+                      "proto/config.proto"], text.encode())
+
+
+@functools.cache
+def help_of(node, *verbs):
+    return node.cli(*verbs, "--help", check=False).stdout
+
+
 def command_exists(node, line):
-    """The words up to the first that is no verb are a command that has help."""
-    words = [word for word in shlex.split(line, comments=True)[1:]]
+    """The line is never executed. A word is a subcommand if it changes the output of --help."""
+    words = list(itertools.takewhile(lambda word: word not in ("|", "||", "&&", "<", ">", ">>"),
+                                     shlex.split(line, comments=True)[1:]))
+    options = [word.partition("=")[0] for word in words if re.match(r"--?[a-z]", word)]
     while words and words[0].startswith("--"):
-        words = words[2:]
-    verbs = []
-    for word in words:
-        if not re.fullmatch(r"[a-z][a-z-]*", word) or len(verbs) == 2:
+        del words[:1 if "=" in words[0] else 2]
+    verbs, texts = [], [help_of(node)]
+    for word in itertools.takewhile(lambda word: not word.startswith("-"), words):
+        if help_of(node, *verbs, word) in ("", texts[-1]):
+            arguments = set(re.findall(r"\b[A-Z_]+\b", re.search(r"^Usage: (.*)", texts[-1], re.M)[1]))
+            expect(arguments - {"OPTIONS", "COMMAND", "SUBCOMMAND"},
+                   f"holdfast {' '.join(verbs)} has no command {word}")
             break
         verbs.append(word)
-    options = [word for word in words if word.startswith("--")]
-    text = node.cli(*verbs, "--help").stdout
-    third = words[2:3] if len(verbs) == 2 else []
-    if third and f"\n  {third[0]} " in text.partition("Subcommands:")[2]:
-        text = node.cli(*verbs, *third, "--help").stdout
+        texts.append(help_of(node, *verbs))
+    # Only where an option is defined, not in descriptions or examples. Those of the parent commands apply too.
+    defined = re.findall(r"[\w-]+", " ".join(re.findall(r"^ {1,8}((?:-[\w-]+, ?)*-\S+)", "".join(texts), re.M)))
     for option in options:
-        expect(option in text, f"holdfast {' '.join(verbs)} has no {option}:\n{text}")
+        expect(option in defined, f"holdfast {' '.join(verbs)} has no option {option}")
+
+
+def checks_of(node, text):
+    """(name, function, arguments...) for each check of a block."""
+    if "data_dir:" in text:
+        yield "node file", node_file_is_accepted, text
+    elif has_field_of("Policy", text):
+        yield "policy", policy_is_accepted, node, text
+    elif has_field_of("NodeConfig", text):
+        yield "part of a node file", node_fields_exist, text
+    for line in COMMAND.findall(text):
+        yield line.strip(), command_exists, node, line.strip()
+
+
+def fault_is_found(node, text, complaint):
+    try:
+        for _, check, *arguments in checks_of(node, text):
+            check(*arguments)
+    except cases.CaseFailed as error:
+        return expect(complaint in str(error), f"refused for another reason: {error}")
+    raise cases.CaseFailed("it was accepted")
 
 
 def anchors(path):
@@ -91,19 +143,16 @@ def main():
     counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, harness.Node(harness.NodeOptions(
             routes={"*": "[127.0.0.1]:9"}, node_extra=f'secrets_key_file: "{directory}/secrets.key"\n')) as node:
-        common.run_client([harness.find_binary(node.client), "secret", "key", "create", "--file",
-                           f"{directory}/secrets.key"])
+        tools.create_secrets_key(f"{directory}/secrets.key")
         node.start()
-        commands = {}
-        for name, text in blocks():
-            if "data_dir:" in text:
-                counter.run(f"{name}: node file", node_file_is_accepted, text)
-            elif POLICY.search(text):
-                counter.run(f"{name}: policy", policy_is_accepted, node, text)
-            for line in COMMAND.findall(text):
-                commands.setdefault(line.strip(), name)
-        for line, name in commands.items():
-            counter.run(f"{name}: {line}", command_exists, node, line)
+        seen = set()
+        for place, text in blocks():
+            for name, check, *arguments in checks_of(node, text):
+                if check is not command_exists or name not in seen:
+                    counter.run(f"{place}: {name}", check, *arguments)
+                seen.add(name)
+        for text, complaint in PLANTED_FAULTS:
+            counter.run(f"a planted fault is found: {text}", fault_is_found, node, text, complaint)
     counter.run("links in the documents", links_lead_somewhere)
     return counter.finish()
 

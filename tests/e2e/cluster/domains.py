@@ -1,12 +1,11 @@
 """What others see of a domain, and what its owner has to publish: whoever pastes the advice of `holdfast domain check`
 into the zone has no problem left. And a DKIM key signs when all name servers of the zone have its record.
 
-  tests/e2e/cluster/domains.py [--only NAME]
+  ops/dev run tests/e2e/cluster/domains.py [--only NAME]
 
 It runs in a network namespace, so that name servers have port 53 and nodes public addresses; nothing leaves it.
 """
 
-import argparse
 import contextlib
 import dataclasses
 import json
@@ -16,16 +15,13 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-HERE = pathlib.Path(__file__).absolute().parent
-sys.path.insert(0, str(HERE.parents[2] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import netns  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-from dns_responder import Answer  # noqa: E402
+import cases
+import cluster as cluster_module
+import dns_responder
+import harness
+import netns
+from cases import expect, expect_equal, wait_until
+from dns_responder import Answer
 
 TYPES = {"A": dns_responder.A, "TXT": dns_responder.TXT, "PTR": dns_responder.PTR, "MX": dns_responder.MX,
          "NS": dns_responder.NS, "TLSA": dns_responder.TLSA}
@@ -86,11 +82,10 @@ def world() -> Iterator[World]:
         yield World(cluster, resolved, servers)
 
 
-def problems_of(node: harness.Node) -> tuple[list[str], str]:
+def problems_of(node: harness.Node) -> tuple[list[str], float]:
     """Its warnings about domains, and the metric."""
     warnings = [text for text in node.status().get("warnings", []) if "domain check" in text]
-    lines = node.http("/metrics")[1].splitlines()
-    return warnings, next(line for line in lines if line.startswith("holdfast_domains_with_problems ")).split(" ")[1]
+    return warnings, node.metric("holdfast_domains_with_problems")
 
 
 def advice_mends_all(at: World) -> str:
@@ -104,7 +99,7 @@ def advice_mends_all(at: World) -> str:
     for subject in ("SPF", "DKIM", "DMARC", "PTR"):
         expect(f"FAIL   {subject} " in first.stdout, f"{subject}: {first.stdout}")
     third = at.cluster.nodes[2]
-    wait_until(lambda: problems_of(third)[1] == "1", SECONDS, "known to all", poll=0.3)
+    wait_until(lambda: problems_of(third)[1] == 1, SECONDS, "known to all", poll=0.3)
     expect("fails for shop.example" in problems_of(third)[0][0], f"{problems_of(third)}")
 
     def mended() -> bool:
@@ -117,7 +112,7 @@ def advice_mends_all(at: World) -> str:
     # Some advice leads to the next: a name wants an address. What the resolver remembers is over after a second.
     wait_until(mended, SECONDS, lambda: f"mended: {other.cli('domain', 'check', 'shop.example', check=False).stdout}",
                poll=1.1)
-    wait_until(lambda: problems_of(third) == ([], "0"), SECONDS, "no warning", poll=0.3)
+    wait_until(lambda: problems_of(third) == ([], 0), SECONDS, "no warning", poll=0.3)
     said = "".join(node.log_text() for node in at.cluster.nodes)
     expect_equal((said.count("event=domain_refused"), said.count("event=domain_mended")), (1, 1), "events")
     text = at.node.cli("domain", "check", "--all").stdout
@@ -153,12 +148,8 @@ def selectors_are_not_used_twice(at: World) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
+    netns.require()
     with world() as at:
         for case in (advice_mends_all, all_name_servers_count, selectors_are_not_used_twice):
             counter.run(case.__name__.replace("_", " "), case, at)

@@ -1,19 +1,15 @@
 """What others hear from a node that does not take part yet: it forms a cluster, or waits to be let into one.
 
-  tests/e2e/cluster/early.py
+  ops/dev run tests/e2e/cluster/early.py
 """
 
-import argparse
-import pathlib
 import socket
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 30
 
@@ -74,9 +70,7 @@ def an_empty_directory_without_peers_begins_nothing(cluster: cluster_module.Clus
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with cluster_module.Cluster(3, harness.NodeOptions()) as cluster:
         for case in (one_of_three_waits_for_the_others, one_that_joins_waits_to_be_let_in,
                      an_empty_directory_without_peers_begins_nothing):

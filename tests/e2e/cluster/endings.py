@@ -1,22 +1,19 @@
 """How mail ends without being delivered, and what is said about it: suppressed, expired, ended by people.
 
-  tests/e2e/cluster/endings.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/cluster/endings.py [PART OF A CASE'S NAME]
 """
 
-import pathlib
 import sys
 import time
 import typing
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
-import talk  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
+import sink as sink_module
+import smtp_client
+import talk
+from cases import expect, expect_equal, wait_until
 
 SUPPRESSIONS = ('suppressions { address: "Left@Big.test" reason: "asked to be left alone" }\n'
                 'suppressions { address: "@gone.test" reason: "the company is closed" }\n')
@@ -49,11 +46,6 @@ def gone(node: harness.Node, identity: str) -> str:
     """What `queue show` says of a message that has left the queue; empty while it is there."""
     shown = node.cli("queue", "show", identity, check=False)
     return "" if shown.returncode == 0 else shown.stdout + shown.stderr
-
-
-def metric(node: harness.Node, name: str) -> int:
-    lines = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(name + " ")]
-    return int(float(lines[0].split()[1])) if lines else -1
 
 
 def notices_at(sink: sink_module.Sink) -> list[str]:
@@ -95,7 +87,7 @@ def suppressed_by_one_node() -> None:
             lines = [line for line in node.log_text().splitlines() if " event=suppressed " in line]
             expect_equal(len(lines), 3, "lines in the log")
             expect(all("Suppressed by policy: " in line for line in lines), f"with the reason: {lines}")
-            expect_equal(metric(node, "holdfast_recipients_suppressed_total"), 3, "metric")
+            expect_equal(node.metric("holdfast_recipients_suppressed_total"), 3, "metric")
 
 
 def suppressed_by_three_nodes() -> None:
@@ -126,7 +118,7 @@ def notices_to_the_suppressed() -> None:
         with harness.Node(options) as node:
             node.start()
             send(node, ["reject@one.test"], "refused", sender="left@big.test")
-            wait_until(lambda: metric(node, "holdfast_recipients_suppressed_total") == 1, 20, "a suppressed notice")
+            wait_until(lambda: node.metric("holdfast_recipients_suppressed_total") == 1, 20, "a suppressed notice")
             wait_until(node.queue_empty, 20, "queue empty")
             expect_equal(notices_at(sink), [], "notices")
 
@@ -193,13 +185,13 @@ def running_is_not_in_doubt() -> None:
             message = node.cli_json("queue", "show", identity)["message"]
             expect_equal((message["state"], message["state_reason"]), ("ACTIVE", "node 1 is sending it"), "state")
             expect_equal(node.cli_json("queue", "list", "--state", "in-doubt").get("messages", []), [], "in doubt")
-            expect_equal((node.queue()["in_doubt_recipients"], metric(node, "holdfast_queue_in_doubt")), (0, 0), "both")
+            expect_equal((node.queue()["in_doubt_recipients"], node.metric("holdfast_queue_in_doubt")), (0, 0), "both")
             node.kill()
             node.start()
             message = node.cli_json("queue", "show", identity)["message"]
             expect_equal(message["state"], "IN_DOUBT", "after the node's death")
             expect("restarted" in message["state_reason"], f"and why: {message}")
-            expect_equal((node.queue()["in_doubt_recipients"], metric(node, "holdfast_queue_in_doubt")), (1, 1), "both")
+            expect_equal((node.queue()["in_doubt_recipients"], node.metric("holdfast_queue_in_doubt")), (1, 1), "both")
             total = node.cli_json("queue", "summary", "--state", "in-doubt")["total"]
             expect_equal(int(total["total"]), 1, "in the summary of that state")
             expect_equal(int(node.cli_json("queue", "summary", "--state", "held")["total"].get("total", 0)), 0, "held")
@@ -229,9 +221,9 @@ def nobody_is_told() -> None:
             node.start()
             send(node, ["reject@one.test"], "stranger", sender="")
             send(node, ["reject@one.test"], "lost", sender="reject@two.test")
-            wait_until(lambda: metric(node, "holdfast_notices_lost_total") == 1, 20, "our own notice failed")
+            wait_until(lambda: node.metric("holdfast_notices_lost_total") == 1, 20, "our own notice failed")
             wait_until(node.queue_empty, 20, "queue empty")
-            expect_equal(metric(node, "holdfast_null_sender_lost_total"), 1, "others'")
+            expect_equal(node.metric("holdfast_null_sender_lost_total"), 1, "others'")
             expect_equal(notices_at(sink), [], "reports to the postmaster")
             lines = [line for line in node.log_text().splitlines() if " event=nobody_to_tell " in line]
             expect_equal(len(lines), 2, "lines in the log")
@@ -247,7 +239,6 @@ CASES = (
     ("each recipient has its own answer", each_its_own_answer),
     ("failed mail from the null sender", nobody_is_told),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

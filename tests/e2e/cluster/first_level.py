@@ -1,17 +1,13 @@
 """At which feature level a cluster begins, and what it refuses below a level.
 
-  tests/e2e/cluster/first_level.py [--only NAME]
+  ops/dev run tests/e2e/cluster/first_level.py [--only NAME]
 """
 
-import argparse
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2.
@@ -107,9 +103,7 @@ def a_node_alone_has_the_new_fields_at_once() -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     counter.run("a node alone begins at the newest level", a_node_alone_begins_at_the_newest)
     counter.run("an older directory stays where it is", an_older_directory_stays_where_it_is)
     counter.run("first nodes of one build begin at the newest level", nodes_of_one_build_begin_at_the_newest)

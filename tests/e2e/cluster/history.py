@@ -1,21 +1,19 @@
 """What became of mail: every node knows it of all mail, also after it has left, and after the node was replaced. A
 program that follows the events loses none over the deaths of leaders.
 
-  tests/e2e/cluster/history.py [--only NAME]
+  ops/dev run tests/e2e/cluster/history.py [--only NAME]
 """
 
-import argparse
 import json
 import shutil
 import sys
 
-import lifecycle  # It also finds ops/lib for the next ones.
-import members
-import three_nodes
-
 import cases
 import cluster as cluster_module
+import cluster_world
 import harness
+import membership
+import plain_mail
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 
@@ -45,9 +43,9 @@ def whole(node):
 
 def left(world):
     """A message that has left is found by all that people know of it, on each node."""
-    sent = lifecycle.send(world.node(1), "jane@big.test", "left")
+    sent = plain_mail.send(world.node(1), "jane@big.test", "left")
     queue_id = sent.split()[-1]
-    refused = lifecycle.send(world.node(1), "rejected@big.test", "refused").split()[-1]
+    refused = plain_mail.send(world.node(1), "rejected@big.test", "refused").split()[-1]
     wait_until(world.cluster.queue_empty, SECONDS, "the queue is empty")
     for node in world.cluster.nodes:
         for criteria in ((queue_id.lower(),), ("--to", "Jane <JANE@big.test>"),
@@ -82,12 +80,12 @@ def left(world):
 
 def replaced(world):
     """A node in the place of a dead one answers as the others do."""
-    loads = three_nodes.Loads("before", world.cluster.running(), messages_max=100)
+    loads = cluster_world.Loads("before", world.cluster.running(), messages_max=100)
     loads.wait_for(100)
     loads.stop()
     wait_until(world.cluster.queue_empty, SECONDS, "the queue is empty")
     world.node(3).kill()
-    node = members.join(world, world.node(1), 4, "--replaces", "3")
+    node = membership.join(world, world.node(1), 4, "--replaces", "3")
     wait_until(lambda: whole(node), SECONDS, lambda: f"gaps are filled:\n{node.log_tail()}")
     expected = all_mail(world.node(1))
     expect(len(expected) >= 300, f"only {len(expected)} messages")
@@ -124,10 +122,10 @@ class Consumer:
 def followed(world):
     """Leaders die three times while a program follows, each time at another node; its events are those of trace."""
     nodes = world.cluster.running()
-    lifecycle.send(nodes[0], "first@big.test", "first")
+    plain_mail.send(nodes[0], "first@big.test", "first")
     before = set(all_mail(nodes[0]))
     consumer = Consumer(nodes[0])
-    loads = three_nodes.Loads("follow", nodes)
+    loads = cluster_world.Loads("follow", nodes)
     for place, node in enumerate(nodes):
         loads.wait_for(20)
         consumer.take(node)
@@ -148,15 +146,13 @@ def followed(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", help="cases with this in their name")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with sink_module.Sink() as sink:
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"})
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
             wait_until(cluster.all_led, SECONDS, "each group has a leader")
-            world = three_nodes.World(cluster, sink)
+            world = cluster_world.World(cluster, sink)
             counter.run("a message that has left is known on every node", left, world)
             counter.run("a node that was replaced answers as the others do", replaced, world)
             counter.run("a consumer loses nothing when leaders die", followed, world)

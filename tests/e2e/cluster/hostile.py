@@ -11,34 +11,24 @@ import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import account  # noqa: E402
-import cases  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import lifecycle  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
-import store_stamp  # noqa: E402
-import talk  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import account
+import cases
+import dns_responder
+import harness
+import plain_mail
+import sink as sink_module
+import smtp_client
+import store_stamp
+import talk
+from cases import expect, expect_equal, wait_until
 
 MEBIBYTE = 1 << 20
 GARBAGE_SEED = 20260101
 
 
-def metric(node, name):
-    """A counter or gauge; those with several labels are added up."""
-    lines = node.http("/metrics")[1].splitlines()
-    values = [float(line.rsplit(" ", 1)[1]) for line in lines if line.split("{")[0].split(" ")[0] == name]
-    expect(values, f"no metric {name}")
-    return sum(values)
-
-
 def sessions_end(node):
-    wait_until(lambda: metric(node, "holdfast_smtp_sessions") == 0, 10,
-               lambda: f"all sessions end: {metric(node, 'holdfast_smtp_sessions')} are left")
+    wait_until(lambda: node.metric("holdfast_smtp_sessions") == 0, 10,
+               lambda: f"all sessions end: {node.metric('holdfast_smtp_sessions')} are left")
 
 
 def resident_bytes(node):
@@ -92,28 +82,28 @@ def pour(session, total, served):
 
 def endless_command_line():
     with harness.node_with_sink() as (node, sink):
-        lifecycle.send(node, "user@one.test", "before")
+        plain_mail.send(node, "user@one.test", "before")
         with MemoryWatch(node) as watch, talk.Talk(node.smtp_port) as session:
-            pour(session, 64 * MEBIBYTE, lambda: lifecycle.send(node, "user@one.test", "meanwhile"))
+            pour(session, 64 * MEBIBYTE, lambda: plain_mail.send(node, "user@one.test", "meanwhile"))
             session.write(b"\r\n")
             reply = session.reply()
             expect(reply.startswith(("500 5.5.2", "421")), f"reply to the endless line: {reply!r}")
             if reply.startswith("500"):
                 expect(session.say("NOOP").startswith("250"), "the session goes on behind a 500")
-        wait_until(lambda: lifecycle.copies_of(sink, "meanwhile"), 20, "the other client's message")
+        wait_until(lambda: plain_mail.copies_of(sink, "meanwhile"), 20, "the other client's message")
         return watch.expect_below(100 * MEBIBYTE)
 
 
 def endless_content_line():
     with harness.node_with_sink() as (node, sink):
-        lifecycle.send(node, "user@one.test", "before")
+        plain_mail.send(node, "user@one.test", "before")
         with MemoryWatch(node) as watch, talk.Talk(node.smtp_port) as session:
             expect(session.begin("a@back.test", "user@one.test").startswith("354"), "no 354")
-            pour(session, 200 * MEBIBYTE, lambda: lifecycle.send(node, "user@one.test", "meanwhile"))
+            pour(session, 200 * MEBIBYTE, lambda: plain_mail.send(node, "user@one.test", "meanwhile"))
             session.write(b"\r\n.\r\n")
             reply = session.reply()
             expect(reply[:3] in ("500", "552", "421"), f"reply to the endless content: {reply!r}")
-        wait_until(lambda: lifecycle.copies_of(sink, "meanwhile"), 20, "the other client's message")
+        wait_until(lambda: plain_mail.copies_of(sink, "meanwhile"), 20, "the other client's message")
         wait_until(node.queue_empty, 20, lambda: f"queue empty: {node.queue()}")
         expect_equal(len(sink.records()), 2, "messages at the sink")
         return watch.expect_below(100 * MEBIBYTE) + f", {reply[:9]}"
@@ -137,7 +127,7 @@ def ten_thousand_recipients():
             session.write(smtp_client.stuff(content))
             expect(session.say(".").startswith("250"), "the message is taken")
         wait_until(node.queue_empty, 30, lambda: f"queue empty: {node.queue()}")
-        arrived = sorted(copy.recipient for copy in lifecycle.copies_of(sink, "many"))
+        arrived = sorted(copy.recipient for copy in plain_mail.copies_of(sink, "many"))
         expect_equal(arrived, sorted(f"user{number}@one.test" for number in range(1000)), "recipients")
 
 
@@ -180,9 +170,9 @@ def garbage():
             half_a_message(node.smtp_port, ending)
         sessions_end(node)
         expect_equal(node.queue()["messages"], 0, "messages queued")
-        expect_equal(metric(node, "holdfast_messages_accepted_total"), 0, "messages accepted")
-        lifecycle.send(node, "user@one.test", "after")
-        wait_until(lambda: lifecycle.copies_of(sink, "after"), 20, "mail flows afterwards")
+        expect_equal(node.metric("holdfast_messages_accepted_total"), 0, "messages accepted")
+        plain_mail.send(node, "user@one.test", "after")
+        wait_until(lambda: plain_mail.copies_of(sink, "after"), 20, "mail flows afterwards")
         expect_equal((len(sink.records()), node.starts, node.process.poll()), (1, 1, None), "records, starts, exit code")
 
 
@@ -226,7 +216,7 @@ def write_until_stalled(client, octets):
 def client_that_never_reads():
     line = b"NOOP\r\n"
     with harness.node_with_sink() as (node, sink):
-        lifecycle.send(node, "user@one.test", "before")
+        plain_mail.send(node, "user@one.test", "before")
         with MemoryWatch(node) as watch:
             client = socket.socket()
             # Small, so that it is the server and not the kernel that holds what is not read.
@@ -234,8 +224,8 @@ def client_that_never_reads():
             client.connect(("127.0.0.1", node.smtp_port))
             octets = line * 200_000
             written = write_until_stalled(client, octets)
-            lifecycle.send(node, "user@one.test", "meanwhile")
-            wait_until(lambda: lifecycle.copies_of(sink, "meanwhile"), 20, "the other client's message")
+            plain_mail.send(node, "user@one.test", "meanwhile")
+            wait_until(lambda: plain_mail.copies_of(sink, "meanwhile"), 20, "the other client's message")
         text = watch.expect_below(20 * MEBIBYTE)
         # It repents: every command has its reply, none is lost.
         rest = threading.Thread(target=client.sendall, args=(octets[written:] + b"QUIT\r\n",))
@@ -467,7 +457,7 @@ def dns_that_lies():
             policy.write_text(policy.read_text() + f"outbound {{ port: {node.smtp_port} }}\n")
             node.start()
             for name in ("servfail", "nx", "ourselves", "loop"):
-                lifecycle.send(node, f"user@{name}.test", name)
+                plain_mail.send(node, f"user@{name}.test", name)
             for domain in ("servfail.test", "loop.test"):
                 recipient = wait_until(lambda: entry_for(node, domain), 30, f"{domain} is attempted")
                 expect("4.4.3" in recipient["last_status"], f"{domain}: {recipient['last_status']!r}")
@@ -478,7 +468,7 @@ def dns_that_lies():
             expect_equal(sorted(by_id), ["nx", "ourselves"], "bounced")
             expect_equal((by_id["nx"].action, by_id["nx"].status), ("failed", "5.1.2"), "notice for NXDOMAIN")
             expect(by_id["ourselves"].status.startswith("5.4."), f"MX at 127.0.0.1: {by_id['ourselves']}")
-            expect_equal(metric(node, "holdfast_messages_accepted_total"), 4, "messages accepted, none of our own")
+            expect_equal(node.metric("holdfast_messages_accepted_total"), 4, "messages accepted, none of our own")
             expect("host.ourselves.test" in responder.asked(), "the lie was heard")
             return f"MX at 127.0.0.1: {by_id['ourselves'].status}"
 
@@ -494,8 +484,8 @@ def newer_store_format():
             expect(text in node.log_text(), f"expected {text!r} in:\n{node.log_tail(5)}")
         store_stamp.set_store_format(directory, former)
         node.start()
-        lifecycle.send(node, "user@one.test", "back")
-        wait_until(lambda: lifecycle.copies_of(sink, "back"), 20, "nothing was touched meanwhile")
+        plain_mail.send(node, "user@one.test", "back")
+        wait_until(lambda: plain_mail.copies_of(sink, "back"), 20, "nothing was touched meanwhile")
 
 
 def unreadable_bodies():
@@ -504,7 +494,7 @@ def unreadable_bodies():
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{harness.free_port()}"}, retry_waits=("1s",))
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "user@one.test", "damaged")
+            plain_mail.send(node, "user@one.test", "damaged")
             wait_until(lambda: entry_for(node, "one.test"), 20, "a first attempt")
             expect_equal(node.terminate(), 0, "exit code")
             directory = node.data / "store"
@@ -514,8 +504,8 @@ def unreadable_bodies():
             policy.write_text(harness.policy_text(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"},
                                                                       retry_waits=("1s",))))
             node.cli("policy", "apply", str(policy))
-            lifecycle.send(node, "user@two.test", "whole")
-            wait_until(lambda: lifecycle.copies_of(sink, "whole"), 20, "the other message is delivered")
+            plain_mail.send(node, "user@two.test", "whole")
+            wait_until(lambda: plain_mail.copies_of(sink, "whole"), 20, "the other message is delivered")
             wait_until(lambda: node.queue()["held_messages"] == 1, 20, lambda: f"it is held:\n{node.log_tail(5)}")
             held = node.cli_json("queue", "list", "--state", "held")["messages"][0]
             reason = node.cli_json("queue", "show", held["queue_id"])["message"]["held_reason"]
@@ -549,7 +539,8 @@ def main():
         for name, function in DISK_CASES:
             counter.run(name, function)
     else:
-        print("not run: the cases of a full disk, for mount namespaces are not permitted here", flush=True)
+        for name, _ in DISK_CASES:
+            counter.skip(name, "mount namespaces are not permitted here")
     return counter.finish()
 
 

@@ -3,10 +3,9 @@
 Each time it has attempts before and past their final dot. Whatever it still sends once others lead its groups
 must belong to what these list as in doubt; what was past the dot must be on that list; nothing is lost.
 
-  tests/e2e/cluster/isolation.py [--only NAME]
+  ops/dev run tests/e2e/cluster/isolation.py [--only NAME]
 """
 
-import argparse
 import asyncio
 import dataclasses
 import json
@@ -16,15 +15,15 @@ import sys
 import threading
 import time
 
-from three_nodes import Loads, World, mail_reply  # It also finds ops/lib for the next ones.
-
 import account
 import cases
 import cluster as cluster_module
+import cluster_world
 import doubts as doubts_module
 import harness
 import proxy
 import sink as sink_module
+from cluster_world import Loads, mail_reply
 
 LATE_SECONDS = 3.0
 HELD_MIN = 2
@@ -254,23 +253,14 @@ def a_node_is_cut_off(world, network):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
     sink_options = sink_module.SinkOptions(keep_content=False, defer_tries=1, late_seconds=LATE_SECONDS)
-    with sink_module.Sink(sink_options) as sink, proxy.Network() as network:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
-                                           connections_per_destination_max=CONNECTIONS_PER_DESTINATION_MAX)
-        with cluster_module.Cluster(3, node_options, via=network.via) as cluster:
-            cluster.start()
-            cluster.wait_spread()
-            world = World(cluster, sink)
-            counter.run("the leader is paused", the_leader_is_paused, world)
-            counter.run("a node is cut off", a_node_is_cut_off, world, network)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    with proxy.Network() as network, cluster_world.started(
+            counter, sink_options, via=network.via, in_doubt_wait="2s",
+            connections_per_destination_max=CONNECTIONS_PER_DESTINATION_MAX) as world:
+        world.cluster.wait_spread()
+        counter.run("the leader is paused", the_leader_is_paused, world)
+        counter.run("a node is cut off", a_node_is_cut_off, world, network)
     return counter.finish()
 
 

@@ -2,35 +2,32 @@
 
 It takes minutes, and mounts a file system as space.py does.
 
-  tests/e2e/cluster/kept_space.py [--megabytes 900] [--megabytes-per-second 8]
+  ops/dev run tests/e2e/cluster/kept_space.py [--megabytes 900] [--megabytes-per-second 8]
 """
 
 import argparse
-import pathlib
 import shutil
 import smtplib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import space  # noqa: E402
+import cases
+import disks
+import harness
 
 
 def keep_more_than_fits(node: harness.Node, messages: int, per_second: float) -> str:
-    free_min = space.DISK_BYTES
+    free_min = disks.DISK_BYTES
     begun = time.monotonic()
     for number in range(messages):
         cases.wait_until(lambda due=begun + number / per_second: time.monotonic() >= due, 10, "its turn", poll=0.005)
         with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=60) as client:
-            client.sendmail("from@full.test", [f"postmaster@{space.DESTINATION}"], space.message(number))
+            client.sendmail("from@full.test", [f"postmaster@{disks.DESTINATION}"], disks.message(number))
         free_min = min(free_min, shutil.disk_usage(node.data).free)
     harness.wait_empty([node])
     kept = node.cli_json("kept", "show")
     cases.expect(int(kept.get("evicted_bytes", 0)) > 0, f"nothing was evicted: {kept}")
-    cases.expect(int(kept["bytes"]) > space.DISK_BYTES // 10, f"too much was evicted: {kept}")
+    cases.expect(int(kept["bytes"]) > disks.DISK_BYTES // 10, f"too much was evicted: {kept}")
     return (f"{messages} messages in {time.monotonic() - begun:.0f} s; {int(kept['bytes']) >> 20} MiB kept, "
             f"{int(kept['evicted_bytes']) >> 20} MiB evicted, at least {free_min >> 20} MiB were free")
 
@@ -41,16 +38,16 @@ def main() -> int:
     parser.add_argument("--megabytes-per-second", type=float, default=8)
     options = parser.parse_args()
     port = harness.free_port()
-    node_options = harness.NodeOptions(disk_reserve_bytes=space.RESERVE_BYTES,
+    node_options = harness.NodeOptions(disk_reserve_bytes=disks.RESERVE_BYTES,
                                        policy_extra='domain_profiles { name: "default" keep_delivered: "7d" }')
 
     def on_a_small_disk() -> str:
-        with harness.Node(node_options) as node, space.small_disk(node.data), space.QuickSink(port):
+        with harness.Node(node_options) as node, disks.small_disk(node.data), disks.QuickSink(port):
             try:
                 node.start()
-                node.cli("hosted", "add", space.DESTINATION, "--primary", f"[127.0.0.1]:{port}", "--profile", "default")
-                return keep_more_than_fits(node, options.megabytes * 10**6 // space.MESSAGE_BYTES,
-                                           options.megabytes_per_second * 10**6 / space.MESSAGE_BYTES)
+                node.cli("hosted", "add", disks.DESTINATION, "--primary", f"[127.0.0.1]:{port}", "--profile", "default")
+                return keep_more_than_fits(node, options.megabytes * 10**6 // disks.MESSAGE_BYTES,
+                                           options.megabytes_per_second * 10**6 / disks.MESSAGE_BYTES)
             finally:
                 node.kill()
 

@@ -1,41 +1,18 @@
 """Starting, stopping and refusing to start: small cases around one real holdfastd."""
 
 import os
-import pathlib
 import signal
 import socket
 import stat
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
-import talk  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-
-
-def offer(session, recipient, identity, sender="sender@back.test"):
-    """The reply to the final dot; empty when the node has gone away."""
-    reply = session.begin(sender, recipient)
-    expect(reply.startswith("354"), f"no 354 but: {reply}")
-    session.write(smtp_client.stuff(smtp_client.make_message(identity, sender, recipient, 100)))
-    return session.say(".")
-
-
-def send(node, recipient, identity, sender="sender@back.test"):
-    """One message by the plain way; the reply to the final dot."""
-    with talk.Talk(node.smtp_port) as session:
-        reply = offer(session, recipient, identity, sender)
-        expect(reply.startswith("250"), f"message not accepted: {reply}")
-        session.say("QUIT")
-        return reply
-
-
-def copies_of(sink, identity):
-    return [copy for copy in sink.account_parts()[0] if copy.id == identity]
+import cases
+import harness
+import sink as sink_module
+import smtp_client
+import talk
+from cases import expect, expect_equal, wait_until
+from plain_mail import copies_of, send
 
 
 def stop_finishes_the_running_transaction():
@@ -249,6 +226,7 @@ CASES = (
     ("SIGHUP reloads and names what needs a restart", hangup_signal_reloads),
     ("two kills while the next hop is away", bodies_survive_a_kill_while_nothing_can_be_delivered),
 )
+
 
 def main():
     counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)

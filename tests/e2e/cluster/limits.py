@@ -2,25 +2,22 @@
 
 The receiving server counts its connections, those that are idle too.
 
-  tests/e2e/cluster/limits.py [--only NAME]
+  ops/dev run tests/e2e/cluster/limits.py [--only NAME]
 """
 
-import argparse
 import sys
-
-from three_nodes import CONNECTIONS, Loads, World  # It also finds ops/lib for the next ones.
 
 import cases
 import cluster as cluster_module
-import harness
+import cluster_world
 import sink as sink_module
+from cluster_world import CONNECTIONS, Loads
 
 LIMIT = 10
 LIMIT_SEEN = 11  # A tenth more: one may open while another is being closed.
 ANSWER_SECONDS = 0.4
 RATE, RATE_SECONDS = 20, 10
 RATE_SEEN = 24  # A tenth more, and a message that each node may have saved up.
-COORDINATED = "holdfast_limit_coordinated "
 
 
 def slow_loads(prefix, nodes):
@@ -45,8 +42,7 @@ def coordinator(world):
     """The number of the node that divides the limit of the one destination."""
     def find():
         for number, node in enumerate(world.cluster.nodes, 1):
-            lines = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(COORDINATED)]
-            if lines and float(lines[0].split()[1]) >= 1:
+            if node.metric("holdfast_limit_coordinated"):
                 return number
         return None
 
@@ -119,25 +115,15 @@ def a_rate_holds(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, late_seconds=ANSWER_SECONDS)) as sink:
-        node_options = harness.NodeOptions(
-            routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s", connections_per_destination_max=LIMIT,
-            policy_extra=f'destinations {{ destination: "rated.test" message_rate: "{RATE}/{RATE_SECONDS}s" }}')
-        with cluster_module.Cluster(3, node_options) as cluster:
-            cluster.start()
-            cluster.wait_spread()
-            world = World(cluster, sink)
-            counter.run("the limit holds", the_limit_holds, world)
-            counter.run("one node may use most", one_node_may_use_most, world)
-            counter.run("the coordinator dies", the_coordinator_dies, world)
-            counter.run("a rate holds", a_rate_holds, world)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    counter = cases.from_arguments(__doc__)
+    rate = f'destinations {{ destination: "rated.test" message_rate: "{RATE}/{RATE_SECONDS}s" }}'
+    with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False, late_seconds=ANSWER_SECONDS),
+                               in_doubt_wait="2s", connections_per_destination_max=LIMIT, policy_extra=rate) as world:
+        world.cluster.wait_spread()
+        counter.run("the limit holds", the_limit_holds, world)
+        counter.run("one node may use most", one_node_may_use_most, world)
+        counter.run("the coordinator dies", the_coordinator_dies, world)
+        counter.run("a rate holds", a_rate_holds, world)
     return counter.finish()
 
 

@@ -6,18 +6,15 @@ ops/lib/account.py, which must come to the same figures.
 """
 
 import os
-import pathlib
 import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import account  # noqa: E402
-import cases  # noqa: E402
-import harness  # noqa: E402
-import holdfast_bench  # noqa: E402
-from cases import expect, expect_equal  # noqa: E402
+import account
+import cases
+import harness
+import holdfast_bench
+from cases import expect, expect_equal
 
 LOAD_SECONDS = 120.0
 

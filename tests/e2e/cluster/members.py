@@ -1,47 +1,21 @@
 """Nodes come and go under load: a fourth node joins, takes over, a dead one is replaced, a living one leaves.
 
-  tests/e2e/cluster/members.py [--only NAME]
+  ops/dev run tests/e2e/cluster/members.py [--only NAME]
 """
 
-import argparse
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
+import cases
+import cluster_world
+import harness
+from membership import World, address, join, wait_votes
 
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import three_nodes  # noqa: E402
-
-ALL_GROUPS = cluster_module.QUEUE_GROUPS + 1
 WAITING = 60  # Messages per node that wait in the queue while members change.
-
-
-def address(world, number):
-    return f"127.0.0.1:{world.cluster.ports[number]}"
 
 
 def votes_of(world, number):
     return world.cluster.members().get(number, 0)
-
-
-def wait_votes(world, numbers, by=None):
-    """Every group has these voters and no other member; each node hears of the others' groups once a second."""
-    want = {number: ALL_GROUPS for number in numbers}
-    cases.wait_until(lambda: world.cluster.members(by) == want, 30, lambda: f"votes: {world.cluster.members(by)}")
-
-
-def join(world, by, number, *more):
-    node = world.cluster.add(number)
-    node.spawn()
-    out = by.cli("cluster", "join", "--node", str(number), "--address", address(world, number), "--reason", "a test",
-                 "--timeout", "120", *more, timeout=130)
-    cases.expect(f"node {number} is a voter of all {ALL_GROUPS} groups" in out.stdout, out.stdout + out.stderr)
-    cases.wait_until(node.ready, 30, lambda: f"ready:\n{node.log_tail()}")
-    return node
 
 
 def lose_nothing(world, loads, prefix):
@@ -62,7 +36,7 @@ def a_node_that_nobody_added_waits(world):
     refused = world.node(1).cli("cluster", "join", "--node", "2", "--address", "127.0.0.1:1", "--reason", "x",
                                 check=False)
     cases.expect(refused.returncode == 1 and "is a member already" in refused.stderr, refused.stderr)
-    loads = three_nodes.Loads("join", [world.node(n) for n in (1, 2, 3)])
+    loads = cluster_world.Loads("join", [world.node(n) for n in (1, 2, 3)])
     loads.wait_for(20)
     out = world.node(2).cli("cluster", "join", "--node", "4", "--address", address(world, 4), "--reason", "more disk",
                             "--timeout", "120", timeout=130)
@@ -78,7 +52,7 @@ def a_node_that_nobody_added_waits(world):
 def waiting_mail_reaches_who_joined(world):
     """Mail that waits for a dead destination when a node joins is on that node too: two of the old ones die."""
     world.sink.close()
-    loads = three_nodes.Loads("wait", [world.node(n) for n in (1, 2, 3)], messages_max=WAITING)
+    loads = cluster_world.Loads("wait", [world.node(n) for n in (1, 2, 3)], messages_max=WAITING)
     loads.wait_for(WAITING)
     loads.stop()
     node = join(world, world.node(1), 5)
@@ -100,7 +74,7 @@ def a_dead_node_is_replaced(world):
     """One command, and the dead one does not come back."""
     world.cluster.wait_spread()
     world.node(2).kill()
-    loads = three_nodes.Loads("repl", [world.node(n) for n in (1, 3)])
+    loads = cluster_world.Loads("repl", [world.node(n) for n in (1, 3)])
     loads.wait_for(20)
     join(world, world.node(3), 6, "--replaces", "2")
     result = lose_nothing(world, loads, "repl")
@@ -125,7 +99,7 @@ def a_dead_node_is_replaced(world):
 
 def a_living_node_leaves(world):
     """Five become three again under load; the last that could not be spared is refused."""
-    loads = three_nodes.Loads("leave", [world.node(n) for n in (1, 3)])
+    loads = cluster_world.Loads("leave", [world.node(n) for n in (1, 3)])
     for number in (5, 4):
         loads.wait_for(10)
         out = world.node(1).cli("cluster", "remove", "--node", str(number), "--reason", "retired", "--timeout", "90",
@@ -167,30 +141,11 @@ CASES = (
 )
 
 
-class World(three_nodes.World):
-    def node(self, number):
-        """By node id; nodes are not in the order of their ids any more."""
-        for node in self.cluster.nodes:
-            if f"node_id: {number}\n" in node.config.read_text():
-                return node
-        raise cases.CaseFailed(f"there is no node {number}")
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
-        with cluster_module.Cluster(3, node_options) as cluster:
-            cluster.start()
-            world = World(cluster, sink)
-            for name, function in CASES:
-                counter.run(name, function, world)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    counter = cases.from_arguments(__doc__)
+    with cluster_world.started(counter, in_doubt_wait="2s") as world:
+        for name, function in CASES:
+            counter.run(name, function, World(world.cluster, world.sink))
     return counter.finish()
 
 

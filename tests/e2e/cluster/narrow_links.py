@@ -1,18 +1,14 @@
 """Three real nodes in network namespaces, with narrow links between them. `ops/dev bench links` measures the times.
 
-  tests/e2e/cluster/narrow_links.py [--only NAME]
+  ops/dev run tests/e2e/cluster/narrow_links.py [--only NAME]
 """
 
-import argparse
 import concurrent.futures
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import bench_links  # noqa: E402
-import cases  # noqa: E402
-import netns  # noqa: E402
+import bench_links
+import cases
+import netns
 
 
 def expect_accepted(offers):
@@ -67,14 +63,8 @@ def a_duplicate_is_not_stored_while_the_first_copy_may_commit(cluster):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    if not netns.inside():
-        why = netns.impossible()
-        cases.expect(not why, f"this test needs network namespaces: {why}")
-        netns.enter(sys.argv)
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
+    netns.require()
     with bench_links.three_nodes() as cluster:
         for case in (a_large_message_crosses_each_link_once, a_burst_that_outlasts_commit_timeout_is_accepted,
                      a_duplicate_is_not_stored_while_the_first_copy_may_commit):

@@ -1,21 +1,18 @@
 """Many destinations behind one next hop: its limit is theirs together, it rests and comes back as one place, and what
 waits for it says so.
 
-  tests/e2e/cluster/next_hops.py [--only NAME]
+  ops/dev run tests/e2e/cluster/next_hops.py [--only NAME]
 """
 
-import argparse
 import asyncio
 import json
-import pathlib
 import sys
-import threading
+import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import smtp_client  # noqa: E402
+import cases
+import harness
+import scripted_smtp
+import smtp_client
 
 DOMAINS = tuple(f"d{number}.test" for number in range(300))
 TAKES = 50  # Connections of the host.
@@ -25,84 +22,18 @@ WAITS = ("1s", "2s")
 BACK_SECONDS = 15
 
 
-class Host:
-    """A receiving server that takes so many connections at a time; who comes beyond them is told 421."""
+class Host(scripted_smtp.Host):
+    """Takes so many connections at a time, and greets further ones with 421."""
 
     def __init__(self, takes):
-        self.takes = takes
-        self.slow_down = False  # MAIL is answered with 421 4.7.28.
-        self.delivered = []  # Recipients.
-        self.peak = self.refused = self.told_to_slow_down = 0
-        self._open = 0
-        self._port = 0
-        self._server = None
-        self._writers = set()
-        self._loop = asyncio.new_event_loop()
-        threading.Thread(target=self._loop.run_forever, daemon=True).start()
-        self.open()
+        self.takes, self.refused = takes, 0
+        super().__init__(answers={"GREETING": self._greet, "DOT": lambda _: time.sleep(ANSWER_SECONDS)}, keywords=())
 
-    @property
-    def port(self):
-        return self._port
-
-    def open(self):
-        """Also again, on the same port."""
-        asyncio.run_coroutine_threadsafe(self._listen(), self._loop).result(10)
-
-    def close(self):
-        """Connections are refused, and those that are open end."""
-        asyncio.run_coroutine_threadsafe(self._stop(), self._loop).result(10)
-
-    async def _listen(self):
-        self._server = await asyncio.start_server(self._serve, "127.0.0.1", self._port, backlog=1000)
-        self._port = self._server.sockets[0].getsockname()[1]
-
-    async def _stop(self):
-        self._server.close()
-        for writer in self._writers:
-            writer.close()
-
-    async def _serve(self, reader, writer):
-        self._open += 1
-        self.peak = max(self.peak, self._open)
-        self._writers.add(writer)
-        try:
-            if self._open > self.takes:
-                self.refused += 1
-                writer.write(b"421 4.7.0 too many connections\r\n")
-                await writer.drain()
-            else:
-                await self._talk(reader, writer)
-        except (OSError, EOFError):
-            pass
-        finally:
-            self._open -= 1
-            self._writers.discard(writer)
-            writer.close()
-
-    async def _talk(self, reader, writer):
-        recipients = []
-        writer.write(b"220 crowded.test\r\n")
-        while line := await reader.readline():
-            verb = line[:4].upper()
-            if verb == b"MAIL" and self.slow_down:
-                self.told_to_slow_down += 1
-                writer.write(b"421 4.7.28 you send too much\r\n")
-                await writer.drain()
-                return
-            if verb == b"RCPT":
-                recipients.append(line.decode().split("<")[1].split(">")[0])
-            if verb == b"DATA":
-                writer.write(b"354 go on\r\n")
-                while await reader.readline() != b".\r\n":
-                    pass
-                await asyncio.sleep(ANSWER_SECONDS)
-                self.delivered += recipients
-                recipients = []
-            writer.write(b"221 bye\r\n" if verb == b"QUIT" else b"250 ok\r\n")
-            await writer.drain()
-            if verb == b"QUIT":
-                return
+    def _greet(self, session):
+        if session.at_once <= self.takes:
+            return None
+        self.refused += 1
+        return f"421 4.7.0 too many connections\n{scripted_smtp.HANG_UP}"
 
 
 def send(node, prefix, count, domains=DOMAINS, sender_domain="back.test"):
@@ -115,8 +46,8 @@ def send(node, prefix, count, domains=DOMAINS, sender_domain="back.test"):
 
 
 def wait_delivered(host, recipients, seconds):
-    cases.wait_until(lambda: recipients <= set(host.delivered), seconds,
-                     lambda: f"{len(recipients - set(host.delivered))} of {len(recipients)} messages are not delivered")
+    cases.wait_until(lambda: recipients <= set(host.delivered()), seconds,
+                     lambda: f"{len(recipients - set(host.delivered()))} of {len(recipients)} are not delivered")
 
 
 def places(node):
@@ -156,13 +87,14 @@ def away_and_back(node, host):
 
 
 def told_to_slow_down(node, host):
-    host.slow_down = True
+    before = len(host.said("MAIL"))
+    host.answers["MAIL"] = f"421 4.7.28 you send too much\n{scripted_smtp.HANG_UP}"
     recipients = send(node, "slow", 400)
     name = f"127.0.0.1:{host.port}"
     cases.wait_until(lambda: "4.7.28" in places(node).get(name, {}).get("waits_for", ""), 30, "the host's reason")
-    told = host.told_to_slow_down
+    told = len(host.said("MAIL")) - before
     cases.expect(told <= 2 * TAKES, f"{told} messages offered to a host that asked for less")
-    host.slow_down = False
+    del host.answers["MAIL"]
     wait_delivered(host, recipients, 120)
     return f"{told} of 400 messages offered at first"
 
@@ -177,7 +109,7 @@ def ways_by_sender(node, host, own):
     cases.wait_until(lambda: "refused" in places(node).get(name, {}).get("waits_for", "").lower(), 30, "its host rests")
     others = send(node, "others", 300, domains)
     wait_delivered(host, others, BACK_SECONDS)
-    cases.expect(not waiting & set(host.delivered), "mail went the way of others")
+    cases.expect(not waiting & set(host.delivered()), "mail went the way of others")
     own.open()
     again = send(node, "again", 50, domains)
     wait_delivered(host, again, BACK_SECONDS)
@@ -205,10 +137,7 @@ def a_rate_says_so(node, host):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
     host = Host(TAKES)
     node_options = harness.NodeOptions(
         routes={"*": f"[127.0.0.1]:{host.port}"}, retry_waits=WAITS, connections_per_destination_max=TAKES,

@@ -2,187 +2,35 @@
 
 Retries come after an hour here, so whatever arrives did so in the first attempt.
 
-  tests/e2e/cluster/next_hosts.py [PART OF A NAME]
+  ops/dev run tests/e2e/cluster/next_hosts.py [PART OF A NAME]
 """
 
 import dataclasses
 import pathlib
-import socket
 import ssl
-import struct
 import sys
 import tempfile
-import threading
 import typing
 
-ROOT = pathlib.Path(__file__).absolute().parents[3]
-sys.path[:0] = [str(ROOT / "ops" / "lib"), str(ROOT / "tests/e2e/interop")]
-
-import cases  # noqa: E402
-import common  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import certs
+import dns_responder
+import emails
+import harness
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
+from scripted_smtp import FIRST, HANG_UP, RESET, SECOND, SILENCE, Answer, Host, Session, Taken
 
 SECONDS = 20
-FIRST, SECOND = "127.0.0.11", "127.0.0.12"  # Not where the node listens: it would take them for itself.
 FIRST_IPV6 = "::1"  # Of a host that has both families.
-
-HANG_UP = "hang up"
-RESET = "reset"
-SILENCE = "silence"
-
-Answer = typing.Union[str, typing.Callable[[int], str]]
-
-
-@dataclasses.dataclass
-class Taken:
-    """A message that a host accepted."""
-
-    connection: int
-    mail: str  # The MAIL command.
-    tls: bool
-    content: bytes
-
-
-class Host:
-    """A mail server on one address that says what a case tells it to.
-
-    `answers` are by verb, besides GREETING and CONTENT, which is said after 40 kB of a message. A function gets the
-    number of the connection, from 1. HANG_UP, RESET and SILENCE are done instead of said. What is not told is polite.
-    """
-
-    KEYWORDS = ("PIPELINING", "8BITMIME", "SIZE 100000000")
-
-    def __init__(self, address: str, port: int, answers: dict[str, Answer],
-                 tls: typing.Optional[ssl.SSLContext] = None) -> None:
-        self.heard: list[tuple[int, str]] = []  # (connection, command)
-        self.taken: list[Taken] = []
-        self.closed: list[int] = []  # Connections whose end the host has seen.
-        self._answers = answers
-        self._tls = tls
-        family = socket.AF_INET6 if ":" in address else socket.AF_INET
-        self._socket = socket.create_server((address, port), family=family)
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def close(self) -> None:
-        self._socket.close()
-
-    def connections(self) -> int:
-        return len({number for number, _ in self.heard})
-
-    def said(self, verb: str) -> list[str]:
-        return [line for _, line in self.heard if line.upper().startswith(verb)]
-
-    def _accept(self) -> None:
-        number = 0
-        while True:
-            try:
-                connection, _ = self._socket.accept()
-            except OSError:
-                return
-            number += 1
-            threading.Thread(target=self._serve, args=(connection, number), daemon=True).start()
-
-    def _serve(self, connection: socket.socket, number: int) -> None:
-        try:
-            _Session(self, connection, number).run()
-        except OSError:
-            pass  # The client has gone, or broke off a handshake.
-        finally:
-            connection.close()
-            self.closed.append(number)
-
-    def answer(self, verb: str, number: int, polite: str) -> str:
-        told = self._answers.get(verb, polite)
-        return told(number) if callable(told) else told
-
-    @property
-    def tls(self) -> typing.Optional[ssl.SSLContext]:
-        return self._tls
-
-
-class _Ended(Exception):
-    """The host has hung up."""
-
-
-class _Session:
-    def __init__(self, host: Host, connection: socket.socket, number: int) -> None:
-        self._host, self._socket, self._number = host, connection, number
-        self._file = connection.makefile("rb")
-        self._mail = ""
-
-    def run(self) -> None:
-        try:
-            self._say("GREETING", "220 host.test ESMTP")
-            while line := self._file.readline():
-                text = line.decode("utf-8", "replace").strip()
-                self._host.heard.append((self._number, text))
-                self._command(text, text.split(" ")[0].upper())
-        except _Ended:
-            pass
-
-    def _say(self, verb: str, polite: str) -> str:
-        answer = self._host.answer(verb, self._number, polite)
-        if answer == SILENCE:
-            while self._file.read(1):
-                pass
-            raise _Ended
-        if answer == RESET:
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        if answer in (HANG_UP, RESET):
-            self._file.close()
-            self._socket.close()
-            raise _Ended
-        self._socket.sendall(answer.replace("\n", "\r\n").encode() + b"\r\n")
-        return answer
-
-    def _command(self, text: str, verb: str) -> None:
-        if verb == "EHLO":
-            keywords = list(Host.KEYWORDS)
-            if self._host.tls and not isinstance(self._socket, ssl.SSLSocket):
-                keywords.append("STARTTLS")
-            self._say(verb, "\n".join(["250-host.test", *(f"250-{word}" for word in keywords), "250 HELP"]))
-        elif verb == "STARTTLS":
-            self._say(verb, "220 go on")
-            if self._host.answer("HANDSHAKE", self._number, "") == HANG_UP:
-                raise _Ended
-            self._socket = self._host.tls.wrap_socket(self._socket, server_side=True)
-            self._file = self._socket.makefile("rb")
-        elif verb == "MAIL":
-            self._mail = text
-            self._say(verb, "250 ok")
-        elif verb == "DATA":
-            if self._say(verb, "354 go on").startswith("354"):
-                self._content()
-        elif verb == "QUIT":
-            self._say(verb, "221 bye")
-            raise _Ended
-        else:
-            self._say(verb, "250 ok")
-
-    def _content(self) -> None:
-        refusal = self._host.answer("CONTENT", self._number, "")
-        if refusal:
-            self._file.read(40_000)
-            self._say("CONTENT", refusal)
-            raise _Ended
-        lines = []
-        while (line := self._file.readline()) not in (b".\r\n", b""):
-            lines.append(line)
-        if self._say("DOT", "250 taken").startswith("250"):
-            self._host.taken.append(Taken(self._number, self._mail, isinstance(self._socket, ssl.SSLSocket),
-                                          b"".join(lines)))
 
 
 class World:
     """One node; each case has a destination of its own with two hosts, and the first is preferred."""
 
     def __init__(self, directory: pathlib.Path) -> None:
-        certificate, key = common.self_signed(directory)
-        self.tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        self.tls.load_cert_chain(certificate, key)
+        certificate, key = certs.self_signed(directory)
+        self.tls = certs.server_context(certificate, key)
         self.ports = {name: harness.free_port() for name, _ in CASES}
         self.back = sink_module.Sink()  # Gets the notices.
 
@@ -218,7 +66,7 @@ class Stage:
         return host
 
     def send(self, content: bytes = b"Subject: x\r\n\r\nx\r\n", parameters: str = "") -> None:
-        common.send(self.node.smtp_port, [self.recipient], content, sender="sender@back.test", parameters=parameters)
+        emails.send(self.node.smtp_port, [self.recipient], content, sender="sender@back.test", parameters=parameters)
 
     def arrives(self, host: Host) -> Taken:
         wait_until(lambda: host.taken, SECONDS, lambda: f"the mail arrives; heard {[h.heard for h in self.hosts]}, "
@@ -299,9 +147,9 @@ def refuses_one_family(stage: Stage) -> None:
 def all_refuse_our_address(stage: Stage) -> str:
     first = stage.host(FIRST, MAIL="554 5.7.1 client host [192.0.2.1] blocked using list.test")
     second = stage.host(SECOND, MAIL="550 5.7.25 no reverse name for 192.0.2.1")
-    common.send(stage.node.smtp_port, [stage.recipient], b"X-Holdfast-Id: blocked\r\n\r\nx\r\n",
+    emails.send(stage.node.smtp_port, [stage.recipient], b"X-Holdfast-Id: blocked\r\n\r\nx\r\n",
                 sender="sender@back.test")
-    notice = common.bounce_of(stage.back, "blocked")
+    notice = emails.bounce_of(stage.back, "blocked")
     expect_equal(notice.status, "5.7.25", "status in the notice")
     expect_equal((len(first.said("MAIL")), len(second.said("MAIL"))), (1, 1), "MAIL at each")
     return notice.status
@@ -311,14 +159,14 @@ def unknown_recipient(stage: Stage) -> None:
     """What is about the recipient is the last word."""
     stage.host(FIRST, RCPT="550 5.1.1 no such user")
     second = stage.host(SECOND)
-    common.send(stage.node.smtp_port, [stage.recipient], b"X-Holdfast-Id: unknown\r\n\r\nx\r\n",
+    emails.send(stage.node.smtp_port, [stage.recipient], b"X-Holdfast-Id: unknown\r\n\r\nx\r\n",
                 sender="sender@back.test")
-    expect_equal(common.bounce_of(stage.back, "unknown").status, "5.1.1", "status in the notice")
+    expect_equal(emails.bounce_of(stage.back, "unknown").status, "5.1.1", "status in the notice")
     expect_equal(second.heard, [], "asked the second host")
 
 
 def hangs_up_at_the_first_ehlo(stage: Stage) -> None:
-    first = stage.host(FIRST, EHLO=lambda number: HANG_UP if number == 1 else "250-host.test\n250 8BITMIME")
+    first = stage.host(FIRST, EHLO=lambda session: HANG_UP if session.number == 1 else "250-host.test\n250 8BITMIME")
     stage.host(SECOND, GREETING=HANG_UP)
     stage.send("Subject: x\r\n\r\ncaf\u00e9\r\n".encode(), parameters=" BODY=8BITMIME")
     taken = stage.arrives(first)
@@ -326,9 +174,9 @@ def hangs_up_at_the_first_ehlo(stage: Stage) -> None:
 
 
 def drops_the_first_handshake(stage: Stage) -> None:
-    def mail(number: int) -> str:
-        return "530 5.7.0 Must issue a STARTTLS command first" if number == 1 else "250 ok"
-    first = stage.host(FIRST, tls=True, HANDSHAKE=lambda number: HANG_UP if number == 1 else "", MAIL=mail)
+    def mail(session: Session) -> str:
+        return "530 5.7.0 Must issue a STARTTLS command first" if session.number == 1 else "250 ok"
+    first = stage.host(FIRST, tls=True, HANDSHAKE=lambda session: HANG_UP if session.number == 1 else "", MAIL=mail)
     stage.host(SECOND, GREETING=HANG_UP)
     stage.send()
     expect(stage.arrives(first).tls, "it came in clear text")
@@ -337,10 +185,10 @@ def drops_the_first_handshake(stage: Stage) -> None:
 def too_big_in_the_middle(stage: Stage) -> None:
     """It says so after 40 kB of 1 MB and hangs up with the rest unread, which resets the connection."""
     first = stage.host(FIRST, CONTENT="552 5.3.4 too big")
-    common.send(stage.node.smtp_port, [stage.recipient],
+    emails.send(stage.node.smtp_port, [stage.recipient],
                 b"X-Holdfast-Id: too-big\r\n\r\n" + (b"x" * 70 + b"\r\n") * 14_000, sender="sender@back.test")
-    expect_equal(common.bounce_of(stage.back, "too-big").status, "5.3.4", "status in the notice")
-    expect_equal(first.connections(), 1, "connections")
+    expect_equal(emails.bounce_of(stage.back, "too-big").status, "5.3.4", "status in the notice")
+    expect_equal(first.connections, 1, "connections")
 
 
 def resets_in_the_middle(stage: Stage) -> None:

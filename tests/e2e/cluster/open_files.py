@@ -1,21 +1,18 @@
 """A node with a low limit on open files, and more idle SMTP clients than that limit.
 
-  tests/e2e/cluster/open_files.py [--only NAME]
+  ops/dev run tests/e2e/cluster/open_files.py [--only NAME]
 """
 
 import collections
 import contextlib
-import pathlib
 import resource
 import smtplib
 import socket
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
+import cases
+import harness
+import sink as sink_module
 
 CLIENTS = 1100
 SESSIONS_MAX = 1000  # The default.

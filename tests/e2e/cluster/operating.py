@@ -2,17 +2,14 @@
 
 import datetime
 import json
-import pathlib
 import socket
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402
-import lifecycle  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import harness
+import plain_mail
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
 
 
 def dead_end():
@@ -42,7 +39,7 @@ def waiting_node():
 def list_and_show():
     with waiting_node() as node:
         node.start()
-        lifecycle.send(node, "user@one.test", "shown")
+        plain_mail.send(node, "user@one.test", "shown")
         entry = queued(node)[0]
         identity = entry["queue_id"]
         expect_equal(len(identity), 16, "characters of a queue id")
@@ -63,8 +60,8 @@ def list_and_show():
 def hold_release_reroute():
     with waiting_node() as node, sink_module.Sink() as sink:
         node.start()
-        lifecycle.send(node, "held@one.test", "held")
-        lifecycle.send(node, "free@two.test", "free")
+        plain_mail.send(node, "held@one.test", "held")
+        plain_mail.send(node, "free@two.test", "free")
         queued(node, 2)
         entries = node.cli_json("queue", "list")["messages"]
         held = [entry for entry in entries if entry["destination"] == "one.test"][0]
@@ -73,10 +70,10 @@ def hold_release_reroute():
         expect_equal(shown["message"]["held_reason"], "let me look", "reason")
         node.cli("policy", "apply", policy_file(node, {"*": f"[127.0.0.1]:{sink.port}"}), "--comment", "to the sink")
         node.cli("queue", "retry", "--all")
-        wait_until(lambda: lifecycle.copies_of(sink, "free"), 20, "the free message is delivered by the new route")
-        expect_equal(lifecycle.copies_of(sink, "held"), [], "copies of the held message")
+        wait_until(lambda: plain_mail.copies_of(sink, "free"), 20, "the free message is delivered by the new route")
+        expect_equal(plain_mail.copies_of(sink, "held"), [], "copies of the held message")
         node.cli("queue", "release", held["queue_id"])
-        wait_until(lambda: lifecycle.copies_of(sink, "held"), 20, "the released message is delivered")
+        wait_until(lambda: plain_mail.copies_of(sink, "held"), 20, "the released message is delivered")
         wait_until(node.queue_empty, 20, lambda: f"queue empty: {node.queue()}")
 
 
@@ -87,16 +84,16 @@ def reroute():
                                       retry_waits=("1h",), expiry="2h")
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "user@dead.test", "rerouted")
-            lifecycle.send(node, "user@other.test", "left alone")
+            plain_mail.send(node, "user@dead.test", "rerouted")
+            plain_mail.send(node, "user@other.test", "left alone")
             queued(node, 2)
             verb = ("queue", "reroute", "--destination", "dead.test", "--to", "alive.test")
             tried = node.cli_json(*verb, "--dry-run")
             expect_equal(int(tried["messages_touched"]), 1, "messages that would be rerouted")
             done = node.cli_json(*verb, "--reason", "the domain moved")
             expect_equal(int(done["messages_touched"]), 1, "messages rerouted")
-            wait_until(lambda: lifecycle.copies_of(sink, "rerouted"), 20, "delivered by the other route")
-            expect_equal(lifecycle.copies_of(sink, "rerouted")[0].recipient, "user@dead.test", "recipient")
+            wait_until(lambda: plain_mail.copies_of(sink, "rerouted"), 20, "delivered by the other route")
+            expect_equal(plain_mail.copies_of(sink, "rerouted")[0].recipient, "user@dead.test", "recipient")
             # The sink has it before the node has recorded that.
             wait_until(lambda: node.queue()["messages"] == 1, 20, lambda: f"one message left: {node.queue()}")
 
@@ -105,7 +102,7 @@ def resting_node(port):
     """A node whose next hop, at `port`, was away so often that it is left alone for a minute."""
     node = harness.Node(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, retry_waits=("1s",), expiry="2h"))
     node.start()
-    lifecycle.send(node, "user@one.test", "resting")
+    plain_mail.send(node, "user@one.test", "resting")
     identity = queued(node)[0]["queue_id"]
     wait_until(lambda: node.cli_json("queue", "show", identity)["recipients"][0]["attempts"] >= 3, 20,
                "attempts enough to make the destination rest")
@@ -116,7 +113,7 @@ def retry_reaches_a_resting_host():
     port = harness.free_port()
     with resting_node(port) as node, sink_module.Sink(port=port) as sink:
         node.cli("queue", "retry", "--all")
-        wait_until(lambda: lifecycle.copies_of(sink, "resting"), 20, "delivered once the operator asks")
+        wait_until(lambda: plain_mail.copies_of(sink, "resting"), 20, "delivered once the operator asks")
 
 
 def retry_during_an_attempt():
@@ -127,7 +124,7 @@ def retry_during_an_attempt():
                                       expiry="2h")
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "user@one.test", "asked-again")
+            plain_mail.send(node, "user@one.test", "asked-again")
             connection, _ = silent.accept()
             node.cli("queue", "retry", "--all")
             connection.close()
@@ -144,7 +141,7 @@ def retry_during_an_attempt():
 def new_policy_ends_rests():
     with resting_node(harness.free_port()) as node, sink_module.Sink() as sink:
         node.cli("policy", "apply", policy_file(node, {"*": f"[127.0.0.1]:{sink.port}"}))
-        wait_until(lambda: lifecycle.copies_of(sink, "resting"), 20, "delivered by the new route")
+        wait_until(lambda: plain_mail.copies_of(sink, "resting"), 20, "delivered by the new route")
 
 
 def stuck_destination():
@@ -155,12 +152,12 @@ def stuck_destination():
         with harness.Node(options) as node:
             node.start()
             for number in range(3):
-                lifecycle.send(node, f"user{number}@stuck.test", f"stuck-{number}")
+                plain_mail.send(node, f"user{number}@stuck.test", f"stuck-{number}")
             queued(node, 3)
             # So many failures let the next hop rest: this one waits for it without an attempt of its own.
-            lifecycle.send(node, "user3@stuck.test", "stuck-3")
-            lifecycle.send(node, "user@other.test", "free")
-            wait_until(lambda: lifecycle.copies_of(sink, "free"), 20, "mail elsewhere goes on")
+            plain_mail.send(node, "user3@stuck.test", "stuck-3")
+            plain_mail.send(node, "user@other.test", "free")
+            wait_until(lambda: plain_mail.copies_of(sink, "free"), 20, "mail elsewhere goes on")
             summary = node.cli("queue", "summary").stdout
             expect("WAITS UNTIL" in summary and "refused" in summary, f"why, and until when:\n{summary}")
             entries = node.cli_json("queue", "list", "--destination", "stuck.test")["messages"]
@@ -183,14 +180,14 @@ def stuck_destination():
             expect_equal(node.queue()["held_messages"], 3, "a policy lets nothing go that is held")
             node.cli("queue", "release", "--destination", "stuck.test")
             wait_until(node.queue_empty, 20, "all that was released is delivered")
-            copies = [len(lifecycle.copies_of(sink, f"stuck-{number}")) for number in range(4)]
+            copies = [len(plain_mail.copies_of(sink, f"stuck-{number}")) for number in range(4)]
             expect_equal(sorted(copies), [0, 1, 1, 1], "each is delivered once, but for the one that was bounced")
 
 
 def hold_survives_a_kill():
     with waiting_node() as node:
         node.start()
-        lifecycle.send(node, "held@one.test", "held")
+        plain_mail.send(node, "held@one.test", "held")
         identity = queued(node)[0]["queue_id"]
         node.cli("queue", "hold", identity, "--reason", "until monday")
         node.kill()
@@ -206,8 +203,8 @@ def remove_and_bounce():
                                       retry_waits=("1h",), expiry="2h")
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "gone@one.test", "removed")
-            lifecycle.send(node, "told@two.test", "bounced")
+            plain_mail.send(node, "gone@one.test", "removed")
+            plain_mail.send(node, "told@two.test", "bounced")
             queued(node, 2)
             without = node.cli("queue", "remove", "--destination", "one.test", check=False)
             expect(without.returncode in (1, 2), f"remove without a reason: exit {without.returncode}")
@@ -257,7 +254,7 @@ def in_doubt_is_listed():
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="1h")
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "late@one.test", "doubt")
+            plain_mail.send(node, "late@one.test", "doubt")
             wait_until(sink.open_dots, 20, "an attempt past its dot")
             node.kill()
             node.start()
@@ -266,7 +263,7 @@ def in_doubt_is_listed():
             shown = node.cli_json("queue", "show", listed[0]["queue_id"])["recipients"]
             expect_equal([(r["address"], r["outcome"]) for r in shown], [("late@one.test", "in doubt")], "recipients")
             node.apply_policy(in_doubt_wait="1s")
-            wait_until(lambda: len(lifecycle.copies_of(sink, "doubt")) == 2, 20, "attempted again after the wait")
+            wait_until(lambda: len(plain_mail.copies_of(sink, "doubt")) == 2, 20, "attempted again after the wait")
 
 
 def in_doubt_can_be_held():
@@ -275,13 +272,13 @@ def in_doubt_can_be_held():
                                       in_doubt_then="IN_DOUBT_HOLD")
         with harness.Node(options) as node:
             node.start()
-            lifecycle.send(node, "late@one.test", "doubt")
+            plain_mail.send(node, "late@one.test", "doubt")
             wait_until(sink.open_dots, 20, "an attempt past its dot")
             node.kill()
             node.start()
             wait_until(lambda: [e for e in node.cli_json("queue", "list").get("messages", [])
                                 if e["state"] == "HELD"], 15, "the message is held")
-            expect_equal(len(lifecycle.copies_of(sink, "doubt")), 1, "copies")
+            expect_equal(len(plain_mail.copies_of(sink, "doubt")), 1, "copies")
 
 
 def exit_codes():
@@ -297,7 +294,7 @@ def exit_codes():
 def http_door():
     with waiting_node() as node:
         node.start()
-        lifecycle.send(node, "user@one.test", "http")
+        plain_mail.send(node, "user@one.test", "http")
         code, metrics = node.http("/metrics")
         expect_equal(code, 200, "/metrics")
         expect("\nholdfast_messages_accepted_total 1\n" in metrics, f"the counter:\n{metrics[:600]}")
@@ -326,7 +323,6 @@ CASES = (
     ("a stuck destination, as the runbook says", stuck_destination),
     ("metrics, health, status and page over HTTP", http_door),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

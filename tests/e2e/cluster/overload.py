@@ -3,27 +3,21 @@
 A node is starved by being stopped and continued in turn, its disk is made slow and its clock is set wrong by a
 preloaded library (ops/chaos/fault_shim), and disks are "full" by a reserve larger than the file system.
 
-  tests/e2e/cluster/overload.py [--only NAME]
+  ops/dev run tests/e2e/cluster/overload.py [--only NAME]
 """
 
-import argparse
 import asyncio
 import json
-import mmap
-import os
 import signal
-import struct
 import sys
 import threading
 import time
 
-from three_nodes import Loads, World, mail_reply  # It also finds ops/lib for the next ones.
-
 import cases
-import cluster as cluster_module
-import harness
-import sink as sink_module
+import cluster_world
 import smtp_client
+from cluster_world import Loads, mail_reply
+from faulty_cluster import FaultyCluster, SlowSyncs
 
 LEAVE_SECONDS = 60.0  # The promise is ten; this is for a machine that does other things too.
 HOME_SECONDS = 120.0
@@ -34,42 +28,6 @@ CLOCK_JUMP_SECONDS = 75.0
 STOPPED_SECONDS, RUNNING_SECONDS = 0.7, 0.3  # Shorter than an election takes to begin.
 # What measures the machine rather than the fault does not count here. Groups go home sooner than by default.
 OVERLOAD = "overload { cpu_wait_percent_max: 0 calm_for: \"8s\" move_interval: \"8s\" }\n"
-
-
-class Faults:
-    """What the library preloaded into one node is told: two int64, clock jump in ns and sync delay in us."""
-
-    def __init__(self, node):
-        self.path = node.directory / "faults"
-        self.path.write_bytes(bytes(16))
-        with open(self.path, "r+b") as file:
-            self._map = mmap.mmap(file.fileno(), 16)
-
-    def jump(self, seconds):
-        struct.pack_into("q", self._map, 0, int(seconds * 1e9))
-
-    def slow_syncs(self, seconds):
-        struct.pack_into("q", self._map, 8, int(seconds * 1e6))
-
-
-class FaultyCluster(cluster_module.Cluster):
-    """Each node with the library."""
-
-    def start(self):
-        self.faults = {}
-        for number, node in enumerate(self.nodes, 1):
-            self.faults[number] = Faults(node)
-            extra = {"LD_PRELOAD": harness.find_binary("ops/chaos/fault_shim.so"),
-                     "HOLDFAST_FAULTS": str(self.faults[number].path)}
-            before = {name: os.environ.get(name) for name in extra}
-            os.environ.update(extra)
-            try:
-                node.spawn()
-            finally:
-                for name, value in before.items():
-                    os.environ.pop(name) if value is None else os.environ.update({name: value})
-        for node in self.nodes:
-            cases.wait_until(node.ready, cluster_module.FORM_SECONDS, lambda node=node: f"ready:\n{node.log_tail()}")
 
 
 class Starved:
@@ -179,17 +137,6 @@ def settle_groups(world):
     cases.wait_until(settled, 90, lambda: f"leaders that stay: {terms}", poll=0.3)
 
 
-class SlowSyncs:
-    def __init__(self, faults, seconds):
-        self._faults, self._seconds = faults, seconds
-
-    def __enter__(self):
-        self._faults.slow_syncs(self._seconds)
-
-    def __exit__(self, *_):
-        self._faults.slow_syncs(0)
-
-
 def a_node_is_starved(world):
     return overloads(world, 1, "event loop", Starved(world.node(1).process), "starved")
 
@@ -294,24 +241,14 @@ def too_few_have_room(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, overload=OVERLOAD)
-        with FaultyCluster(3, node_options) as cluster:
-            cluster.start()
-            cluster.wait_spread()
-            world = World(cluster, sink)
-            counter.run("a node is starved", a_node_is_starved, world)
-            counter.run_long("a disk is slow", a_disk_is_slow, world)
-            counter.run("a hopeless node sends clients elsewhere", a_hopeless_node_sends_clients_elsewhere, world)
-            counter.run("a clock is off", a_clock_is_off, world)
-            counter.run("too few have room", too_few_have_room, world)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(25)}", flush=True)
+    counter = cases.from_arguments(__doc__)
+    with cluster_world.started(counter, make=FaultyCluster, overload=OVERLOAD) as world:
+        world.cluster.wait_spread()
+        counter.run("a node is starved", a_node_is_starved, world)
+        counter.run_long("a disk is slow", a_disk_is_slow, world)
+        counter.run("a hopeless node sends clients elsewhere", a_hopeless_node_sends_clients_elsewhere, world)
+        counter.run("a clock is off", a_clock_is_off, world)
+        counter.run("too few have room", too_few_have_room, world)
     return counter.finish()
 
 

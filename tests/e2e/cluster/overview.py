@@ -1,24 +1,23 @@
 """The overview of a real cluster: every node reports the same delays, causes and failure tolerance.
 
-  tests/e2e/cluster/overview.py [--only NAME]
+  ops/dev run tests/e2e/cluster/overview.py [--only NAME]
 """
 
 import json
 import pathlib
 import re
 import smtplib
-import ssl
 import subprocess
 import sys
 import tempfile
 from typing import Any
 
-import lifecycle  # noqa: F401  It finds ops/lib for the next ones.
-
 import cases
+import certs
 import cluster as cluster_module
 import harness
 import sink as sink_module
+import tools
 from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
@@ -159,10 +158,8 @@ def every_node_reports_a_refused_login() -> None:
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
                         "-nodes", "-subj", "/CN=provider", "-addext", "subjectAltName=IP:127.0.0.1",
                         "-out", certificate, "-keyout", key], check=True, capture_output=True)
-        subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", secrets],
-                       check=True, capture_output=True)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, key)
+        tools.create_secrets_key(secrets)
+        context = certs.server_context(certificate, key)
         with sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={"shop": "right"})) as sink:
             options = harness.NodeOptions(
                 policy_extra=f'routes {{ destination: "*" next_hop: "[127.0.0.1]:{sink.port}" '
@@ -235,7 +232,6 @@ CASES = (
     ("the day goes on after a restart, also without history", day_survives_a_restart),
     ("after a crash history has the rest", history_has_the_rest_after_a_crash),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

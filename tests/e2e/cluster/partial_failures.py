@@ -1,7 +1,7 @@
 """Three real nodes in network namespaces, one of which loses its outbound path, its resolver or its secrets key, or its
 link with one other node. Timeouts are the defaults, and mail that is deferred waits an hour.
 
-  tests/e2e/cluster/partial_failures.py [--only NAME] [--drop]
+  ops/dev run tests/e2e/cluster/partial_failures.py [--only NAME] [--drop]
 
 With --drop the firewall discards packets instead of rejecting them, which takes some minutes longer.
 """
@@ -19,17 +19,16 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import bench_links  # noqa: E402
-import cases  # noqa: E402
-import chaos_world  # noqa: E402
-import delay_line  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import netns  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
+import bench_links
+import cases
+import chaos_world
+import delay_line
+import dns_responder
+import harness
+import netns
+import sink as sink_module
+import smtp_client
+import tools
 
 KEY_FILE = "secrets.key"
 CLOSED_PORT = 9
@@ -293,10 +292,7 @@ def main():
     parser.add_argument("--only")
     parser.add_argument("--drop", action="store_true")
     arguments = parser.parse_args()
-    if not netns.inside():
-        why = netns.impossible()
-        cases.expect(not why, f"this test needs network namespaces: {why}")
-        netns.enter(sys.argv)
+    netns.require()
     counter = cases.Cases(arguments.only)
     zone = {}
     options = harness.NodeOptions(
@@ -307,8 +303,7 @@ def main():
             dns_responder.Responder(zone, netns.HUB, 53, ttl=1), \
             chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster:
         key = pathlib.Path(folder) / KEY_FILE
-        subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", key], check=True,
-                       capture_output=True)
+        tools.create_secrets_key(key)
         for node in cluster.nodes:
             shutil.copy(key, node.directory / KEY_FILE)
         cluster.start()

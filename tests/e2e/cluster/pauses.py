@@ -1,20 +1,17 @@
 """Nothing is attempted at a paused destination before the end: not mail that comes later, not by another node, not
 after restarts. And then all of it goes.
 
-  tests/e2e/cluster/pauses.py [--only NAME]
+  ops/dev run tests/e2e/cluster/pauses.py [--only NAME]
 """
 
-import asyncio
 import sys
 import time
-
-import lifecycle  # It also finds ops/lib for the next ones.
 
 import cases
 import cluster as cluster_module
 import harness
+import plain_mail
 import sink as sink_module
-import smtp_client
 from cases import expect, wait_until
 
 SECONDS = 60
@@ -28,12 +25,12 @@ def options_for(sink, **more):
 
 def arrived(sink, identities):
     """Waits for all of them."""
-    wait_until(lambda: all(lifecycle.copies_of(sink, one) for one in identities), SECONDS,
-               lambda: f"arrived: {[one for one in identities if not lifecycle.copies_of(sink, one)]}")
+    wait_until(lambda: all(plain_mail.copies_of(sink, one) for one in identities), SECONDS,
+               lambda: f"arrived: {[one for one in identities if not plain_mail.copies_of(sink, one)]}")
 
 
 def expect_none(sink, identities):
-    early = [one for one in identities if lifecycle.copies_of(sink, one)]
+    early = [one for one in identities if plain_mail.copies_of(sink, one)]
     expect(not early, f"sent in spite of the pause: {early}")
 
 
@@ -45,7 +42,7 @@ def send_to_all(cluster, sink, mark):
         for domain, sender, identities in ((PAUSED, "back.test", waiting), (FREE, SHOP, waiting),
                                            (FREE, "back.test", free)):
             identities.append(f"{mark}{number}{domain[:3]}{sender[:4]}")
-            lifecycle.send(node, f"user@{domain}", identities[-1], f"news@{sender}")
+            plain_mail.send(node, f"user@{domain}", identities[-1], f"news@{sender}")
     arrived(sink, free)
     return waiting
 
@@ -84,7 +81,7 @@ def shown_where_people_look() -> None:
     with sink_module.Sink() as sink, harness.Node(options_for(sink)) as node:
         node.start()
         node.cli("destination", "pause", PAUSED, "--for", "90m", "--reason", "their disk is full")
-        lifecycle.send(node, f"user@{PAUSED}", "shown")
+        plain_mail.send(node, f"user@{PAUSED}", "shown")
         for verb in (("queue", "list"), ("queue", "summary"), ("destination", "list"), ("status",)):
             said = node.cli(*verb).stdout
             expect("their disk is full" in said, f"{verb}: {said}")
@@ -106,7 +103,7 @@ def one_sender() -> None:
         lifted = ("--for", "1h", "--reason", "they have no SPF")
         node.cli("destination", "pause", PAUSED, "--sender", f"News@{SHOP.upper()}", *lifted)
         for sender, domain in ((f"news@{SHOP}", PAUSED), (f"news@{SHOP}", FREE), (f"other@{SHOP}", PAUSED)):
-            lifecycle.send(node, f"user@{domain}", f"{sender[:4]}{domain[:3]}", sender)
+            plain_mail.send(node, f"user@{domain}", f"{sender[:4]}{domain[:3]}", sender)
         arrived(sink, ["newstwo", "otheone"])
         expect_none(sink, ["newsone"])
         for verb in (("queue", "list"), ("destination", "list"), ("status",)):
@@ -116,7 +113,7 @@ def one_sender() -> None:
         expect(wrong.returncode != 0 and "invalid sender `shop`" in wrong.stderr, f"{wrong}")
         node.cli("destination", "pause", "--all", *lifted)
         node.cli("destination", "resume", PAUSED, "--sender", f"news@{SHOP}")
-        lifecycle.send(node, f"user@{FREE}", "all")
+        plain_mail.send(node, f"user@{FREE}", "all")
         expect(node.cli("queue", "list").stdout.count("the end of the pause of") == 2, "the list: that all waits")
         expect_none(sink, ["newsone", "all"])
         node.cli("destination", "resume", "--all")
@@ -128,7 +125,7 @@ def ends_by_itself() -> None:
         node.start()
         begun = time.monotonic()
         node.cli("destination", "pause", "*", "--for", "4s", "--reason", "a moment")
-        lifecycle.send(node, f"user@{PAUSED}", "later")
+        plain_mail.send(node, f"user@{PAUSED}", "later")
         arrived(sink, ["later"])
         expect(time.monotonic() - begun >= 4, "sent before the end")
 
@@ -141,7 +138,7 @@ def next_hop() -> None:
             node.start()
             node.cli("destination", "pause", "--next-hop", "[127.0.0.1]", "--for", "1h", "--reason", "it moves")
             for domain in ("a.test", "b.test", FREE):
-                lifecycle.send(node, f"user@{domain}", domain)
+                plain_mail.send(node, f"user@{domain}", domain)
             arrived(other, [FREE])
             expect_none(sink, ["a.test", "b.test"])
             expect("next hop 127.0.0.1" in node.cli("queue", "list").stdout, "the list does not say why")
@@ -156,17 +153,10 @@ def time_stands_still() -> None:
     with harness.Node(options) as node:
         node.start()
         node.cli("destination", "pause", PAUSED, "--for", "8s", "--reason", "longer than the expiry")
-        lifecycle.send(node, f"user@{PAUSED}", "patient")
+        plain_mail.send(node, f"user@{PAUSED}", "patient")
         wait_until(lambda: "event=expired" in node.log_text(), SECONDS, node.log_tail)
         deferred = node.log_text().partition("event=expired")[0].count("event=deferred")
         expect(deferred >= 2, f"given up after {deferred} attempts")
-
-
-def mail(node, count, sender_domain="back.test"):
-    load = smtp_client.Load(node.smtp_port, f"from{sender_domain[:4]}", 1, smtp_client.LoadOptions(
-        messages_max=count, local_parts=("mailing",), domains=(PAUSED,), large_every=1 << 30, small_bytes_max=2000,
-        sender_domain=sender_domain))
-    asyncio.run(load.run())
 
 
 def one_domain_is_refused() -> None:
@@ -175,9 +165,9 @@ def one_domain_is_refused() -> None:
     with sink_module.Sink() as sink, harness.Node(options_for(sink, retry_waits=("1h",))) as node:
         node.start()
         sink.refuse(PAUSED, "550 5.7.26 This mail is unauthenticated", SHOP)
-        mail(node, count, SHOP)
+        plain_mail.send_many(node, PAUSED, count, SHOP)
         wait_until(lambda: f"rejects all mail from @{SHOP}" in node.cli("status").stdout, SECONDS, "a pause")
-        mail(node, 50)
+        plain_mail.send_many(node, PAUSED, 50)
         wait_until(lambda: len(sink.account_parts()[0]) >= 50, SECONDS, "others' mail arrives")
         wait_until(lambda: int(node.cli_json("status")["sessions"].get("outbound", 0)) == 0, SECONDS, "nothing runs")
         left = node.queue()["recipients"]
@@ -195,7 +185,7 @@ def refused_whatever_the_mail() -> None:
     with sink_module.Sink() as sink, harness.Node(options_for(sink, retry_waits=("1h",))) as node:
         node.start()
         sink.refuse(PAUSED, "550 5.7.25 Your address has no PTR record")
-        mail(node, count)
+        plain_mail.send_many(node, PAUSED, count)
         wait_until(lambda: "event=refused_everywhere" in node.log_text(), SECONDS, node.log_tail)
         wait_until(lambda: "no reverse name" in node.cli("status").stdout, SECONDS, "a pause")
         wait_until(lambda: int(node.cli_json("status")["sessions"].get("outbound", 0)) == 0, SECONDS, "nothing runs")
@@ -218,7 +208,6 @@ CASES = (
     ("one sender's domain is refused: it waits alone", one_domain_is_refused),
     ("held by all nodes, after a crash and after restarts", held_by_all_nodes),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

@@ -2,18 +2,15 @@
 
 No message is known to do that, so the sink does it for one: it kills holdfastd when it hears the recipient."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import chaos_world  # noqa: E402
-import harness  # noqa: E402
-import lifecycle  # noqa: E402
-import sink as sink_module  # noqa: E402
-import talk  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import chaos_world
+import harness
+import plain_mail
+import sink as sink_module
+import talk
+from cases import expect, expect_equal, wait_until
 
 CRASHES = 3  # The default of attempts.quarantine_after_crashes.
 OTHERS = 20
@@ -35,7 +32,7 @@ class Killer:
 def send_poison(node):
     """It is attempted as soon as it is on disk, and the node killed: maybe before its client has read the answer."""
     with talk.Talk(node.smtp_port) as session:
-        reply = lifecycle.offer(session, "crash@one.test", "poison")
+        reply = plain_mail.offer(session, "crash@one.test", "poison")
         expect(not reply or reply.startswith("250"), f"message not accepted: {reply}")
 
 
@@ -56,7 +53,7 @@ def poisoned_node(killer, sink):
 def held_after_crashes_in_a_row():
     killer = Killer()
     with sink_module.Sink(sink_module.SinkOptions(on_crash=killer)) as sink, poisoned_node(killer, sink) as node:
-        lifecycle.send(node, "user@one.test", "before")
+        plain_mail.send(node, "user@one.test", "before")
         send_poison(node)
         node.wait(60)
         start_and_see_it_end(node, CRASHES - 1)
@@ -64,9 +61,9 @@ def held_after_crashes_in_a_row():
         node.start()
         wait_until(lambda: (node.queue() or {}).get("held_messages") == 1, 30, lambda: f"held: {node.queue()}")
         for number in range(OTHERS):
-            lifecycle.send(node, f"user{number}@one.test", f"other{number}")
+            plain_mail.send(node, f"user{number}@one.test", f"other{number}")
         for name in ["before", *(f"other{number}" for number in range(OTHERS))]:
-            wait_until(lambda name=name: lifecycle.copies_of(sink, name), 30, f"{name} is delivered")
+            wait_until(lambda name=name: plain_mail.copies_of(sink, name), 30, f"{name} is delivered")
         expect_equal(killer.calls, CRASHES, "attempts of a message in quarantine")
         entry = node.cli_json("queue", "list").get("messages", [])
         expect_equal([message["state"] for message in entry], ["HELD"], "what is left in the queue")
@@ -92,7 +89,7 @@ def release_is_a_fresh_start():
         identity = node.cli_json("queue", "list")["messages"][0]["queue_id"]
         node.cli("queue", "release", identity)
         wait_until(node.queue_empty, 30, lambda: f"queue empty: {node.queue()}")
-        expect_equal(len(lifecycle.copies_of(sink, "poison")), 1, "copies after the release")
+        expect_equal(len(plain_mail.copies_of(sink, "poison")), 1, "copies after the release")
         expect_equal(killer.calls, CRASHES + 1, "attempts")
 
 
@@ -104,7 +101,7 @@ def innocent_bystanders_go_on():
         send_poison(node)
         names = [f"other{number}" for number in range(OTHERS)]
         for number, name in enumerate(names):
-            lifecycle.send(node, f"user{number}@one.test", name)
+            plain_mail.send(node, f"user{number}@one.test", name)
         # The crash may be quicker than the answer to the command.
         node.cli("policy", "apply", "--comment", "back", policy_to(node, sink.port), check=False)
         node.wait(60)
@@ -112,7 +109,7 @@ def innocent_bystanders_go_on():
         node.start()
         wait_until(lambda: (node.queue() or {}).get("messages") == 1, 60, lambda: f"one left: {node.queue()}")
         for name in names:
-            expect(lifecycle.copies_of(sink, name), f"{name} was not delivered")
+            expect(plain_mail.copies_of(sink, name), f"{name} was not delivered")
         expect_equal(node.queue()["held_messages"], 1, "held messages")
         expect_equal(killer.calls, CRASHES, "crashes")
 
@@ -128,7 +125,7 @@ def suspects_wait_for_each_others_outcomes() -> None:
             node.start()
             sink.hold("lone.test")
             for name in names:
-                lifecycle.send(node, f"{name}@one.test", name)
+                plain_mail.send(node, f"{name}@one.test", name)
             send_poison(node)
             wait_until(lambda: sink.held("lone.test") == len(names) + 1, 30, "all are under way")
             node.kill()
@@ -140,7 +137,7 @@ def suspects_wait_for_each_others_outcomes() -> None:
             node.faults.slow_syncs(0)
             node.start()
             wait_until(lambda: (node.queue() or {}).get("messages") == 1, 30, lambda: f"one left: {node.queue()}")
-            expect_equal([len(lifecycle.copies_of(sink, name)) for name in names], [1] * len(names), "copies")
+            expect_equal([len(plain_mail.copies_of(sink, name)) for name in names], [1] * len(names), "copies")
 
 
 def policy_to(node, port):
@@ -156,7 +153,6 @@ CASES = (
     ("what was under way beside it is delivered", innocent_bystanders_go_on),
     ("a suspect is not held for the crash of the next one", suspects_wait_for_each_others_outcomes),
 )
-
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, CASES))

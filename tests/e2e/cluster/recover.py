@@ -1,31 +1,20 @@
 """The loss of a majority, rehearsed as docs/runbooks/lost-majority.md says: two of three directories are wiped.
 
-  tests/e2e/cluster/recover.py [--only NAME]
+  ops/dev run tests/e2e/cluster/recover.py [--only NAME]
 """
 
-import argparse
 import shutil
-import subprocess
 import sys
-
-import three_nodes  # It also finds ops/lib for the next ones.
 
 import account
 import cases
 import cluster as cluster_module
+import cluster_world
 import harness
 import sink as sink_module
-from members import World, join, wait_votes
+from membership import World, join, recover, wait_votes
 
 WAITING = 40  # Messages per node that wait in the queue when the disaster comes.
-
-
-def recover(node, *arguments, typed=""):
-    """`holdfast cluster recover` of a stopped node, as an operator runs it."""
-    return subprocess.run(
-        [harness.find_binary("ops/cli/holdfast"), "cluster", "recover", "--config", str(node.config), "--daemon",
-         harness.find_binary("node/holdfastd"), *arguments],
-        capture_output=True, text=True, input=typed, timeout=60, check=False)
 
 
 def position(text):
@@ -35,12 +24,12 @@ def position(text):
 def survivors_are_compared(world):
     """Mail waits on all three nodes; node 3 is cut short before the last of it."""
     world.sink.close()
-    loads = three_nodes.Loads("early", world.cluster.nodes, messages_max=WAITING)
+    loads = cluster_world.Loads("early", world.cluster.nodes, messages_max=WAITING)
     loads.wait_for(WAITING)
     loads.stop()
     world.acknowledged = loads.acknowledged()
     world.node(3).kill()
-    more = three_nodes.Loads("late", [world.node(1), world.node(2)], messages_max=20)
+    more = cluster_world.Loads("late", [world.node(1), world.node(2)], messages_max=20)
     more.wait_for(20)
     more.stop()
     world.acknowledged += more.acknowledged()
@@ -81,7 +70,7 @@ def a_majority_is_lost(world):
     cases.wait_until(lambda: [int(node["node_id"]) for node in world.cluster.status(last)["nodes"]] == [1], 20,
                      lambda: f"one node in the cluster: {world.cluster.status(last)}")
     world.sink.open()
-    loads = three_nodes.Loads("alone", [last], messages_max=20)
+    loads = cluster_world.Loads("alone", [last], messages_max=20)
     loads.wait_for(20)
     loads.stop()
     world.acknowledged += loads.acknowledged()
@@ -120,14 +109,14 @@ def an_old_node_is_refused(world):
 def new_nodes_join(world):
     """The cluster has three nodes again, and survives the loss of the one that had survived."""
     world.cluster.first = (1,)
-    loads = three_nodes.Loads("join", [world.node(1)])
+    loads = cluster_world.Loads("join", [world.node(1)])
     loads.wait_for(10)
     for number in (4, 5):
         join(world, world.node(1), number)
     wait_votes(world, (1, 4, 5), world.node(1))
     loads.stop()
     world.node(1).kill()
-    more = three_nodes.Loads("after", [world.node(4), world.node(5)], messages_max=20)
+    more = cluster_world.Loads("after", [world.node(4), world.node(5)], messages_max=20)
     more.wait_for(20)
     more.stop()
     world.acknowledged += loads.acknowledged() + more.acknowledged()
@@ -148,10 +137,7 @@ CASES = (
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
         node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
         with cluster_module.Cluster(3, node_options) as cluster:

@@ -4,88 +4,27 @@ The client's view decides: it sends the final dot and reads nothing more, so tha
 to it. Then the node dies, or the connection, or the node never hears that the message was committed. And while the
 cluster asks about each message, a node whose disk is slow, or that is paused, keeps no other from accepting.
 
-  tests/e2e/cluster/replay.py [--only NAME]
+  ops/dev run tests/e2e/cluster/replay.py [--only NAME]
 """
 
-import argparse
 import asyncio
-import itertools
-import re
 import signal
 import sys
-import threading
 import time
 
-import three_nodes  # It also finds ops/lib for the next ones.
-
 import cases
-import harness
+import cluster_world
 import proxy
-import sink as sink_module
 import smtp_client
-from overload import FaultyCluster, SlowSyncs
+from faulty_cluster import FaultyCluster, SlowSyncs
+from resend import BODY_BYTES, PROBES, Offer, asks, copies, expect_copies, queued, send, send_async
 
-SENDER = "sender@load.test"
-QUEUED_AS = re.compile(r"queued as ([0-9A-Z]{16})")
-BODY_BYTES = 3000
 COMMIT_TIMEOUT = 5.0  # Of the node file, which doesn't name it.
 # What the client and a crowded machine may need besides.
 ANSWER_MAX = COMMIT_TIMEOUT + 3.0
 SLOW_SYNC_SECONDS = 0.5
 # It puts off about every third client.
 TRIES_AT_SLOW_NODE = 15
-
-
-class Offer:
-    """A connection that has sent a whole message and doesn't read the answer."""
-
-    def __init__(self, node, identity, recipient, body_bytes=BODY_BYTES):
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
-        self._thread.start()
-        self._connection = self._call(self._open(node.smtp_port, identity, recipient, body_bytes))
-
-    def _call(self, coroutine):
-        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result(60)
-
-    @staticmethod
-    async def _open(port, identity, recipient, body_bytes):
-        connection = await smtp_client.Connection.open(port)
-        await connection.command(f"MAIL FROM:<{SENDER}>".encode(), b"2")
-        await connection.command(f"RCPT TO:<{recipient}>".encode(), b"2")
-        await connection.command(b"DATA", b"3")
-        content = smtp_client.make_message(identity, SENDER, recipient, body_bytes)
-        await connection.write(smtp_client.stuff(content) + b".\r\n")
-        return connection
-
-    def answer(self):
-        return self._call(self._connection.read_reply())[-1]
-
-    def answer_to_come(self):
-        """A future of the answer's lines: for a look at whether the client was put off."""
-        return asyncio.run_coroutine_threadsafe(self._connection.read_reply(), self._loop)
-
-    def close(self):
-        self._call(self._connection.close())
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join(10)
-
-
-async def send_async(port, identity, recipient, times, body_bytes):
-    connection = await smtp_client.Connection.open(port)
-    content = smtp_client.make_message(identity, SENDER, recipient, body_bytes)
-    replies = [await connection.send(SENDER, [recipient], content) for _ in range(times)]
-    await connection.command(b"QUIT", b"2")
-    await connection.close()
-    return replies
-
-
-def send(node, identity, recipient, times=1, body_bytes=BODY_BYTES):
-    """The queue ids that a client is told which reads its answers and says QUIT."""
-    replies = asyncio.run(send_async(node.smtp_port, identity, recipient, times, body_bytes))
-    found = [QUEUED_AS.search(reply) for reply in replies]
-    cases.expect(all(found), f"answers to the final dot: {replies}")
-    return [match.group(1) for match in found]
 
 
 def timed(node, identity):
@@ -98,38 +37,16 @@ def timed(node, identity):
     return time.monotonic() - begin, reply
 
 
-def metric(node, name):
-    code, text = node.http("/metrics")
-    cases.expect_equal(code, 200, "/metrics")
-    return int(float(re.search(rf"^{name} (\S+)$", text, re.M).group(1)))
-
-
 def questions(world):
-    return sum(metric(node, "holdfast_replay_questions_total") for node in world.cluster.running())
+    return sum(node.metric("holdfast_replay_questions_total") for node in world.cluster.running())
 
 
 def suppressed(world):
-    return sum(metric(node, "holdfast_replays_suppressed_total") for node in world.cluster.running())
-
-
-def copies(world, identity):
-    return len([copy for copy in world.sink.account_parts()[0] if copy.id == identity])
-
-
-def expect_copies(world, identity, count):
-    """Once everything is delivered, for who knows what else would come."""
-    cases.wait_until(world.cluster.queue_empty, 60,
-                     lambda: f"queue empty: {[node.queue() for node in world.cluster.running()]}")
-    cases.expect_equal(copies(world, identity), count, f"copies of {identity}")
-
-
-def queued(world, number):
-    queue = world.node(number).queue()
-    return queue["messages"] if queue else 0
+    return sum(node.metric("holdfast_replays_suppressed_total") for node in world.cluster.running())
 
 
 def nobody_asks_while_all_is_well(world):
-    loads = three_nodes.Loads("well", world.cluster.nodes, messages_max=30)
+    loads = cluster_world.Loads("well", world.cluster.nodes, messages_max=30)
     loads.wait_for(30)
     loads.stop()
     world.settle(loads.acknowledged(), "well")
@@ -138,16 +55,6 @@ def nobody_asks_while_all_is_well(world):
     cases.expect_equal(questions(world), 0, "questions about replays")
     expect_copies(world, "wellalike", 4)
     return "4 messages that are alike, 4 copies, no question asked"
-
-
-PROBES = itertools.count()
-
-
-def asks(node):
-    """Whether the node asks about messages now: tried with one."""
-    before = metric(node, "holdfast_replay_questions_total")
-    send(node, f"probe{next(PROBES)}", "user@one.test")
-    return metric(node, "holdfast_replay_questions_total") > before
 
 
 def the_connection_breaks(world):
@@ -262,14 +169,14 @@ def a_disk_is_slow(world):
     """A leader that applies late: others know what it has committed, and answer their clients without its rows."""
     make_all_ask(world)
     slow, other = world.node(2), world.node(1)
-    loads = three_nodes.Loads("slowdisk", world.cluster.nodes)
+    loads = cluster_world.Loads("slowdisk", world.cluster.nodes)
     try:
         loads.wait_for(5)
         with SlowSyncs(world.cluster.faults[2], SLOW_SYNC_SECONDS):
             loads.wait_for(2)  # It has something to be late with.
-            unanswered = metric(other, "holdfast_replays_unanswered_total")
+            unanswered = other.metric("holdfast_replays_unanswered_total")
             answers = [timed(other, f"beside{number}") for number in range(15)]
-            cases.expect_equal(metric(other, "holdfast_replays_unanswered_total") - unanswered, 0,
+            cases.expect_equal(other.metric("holdfast_replays_unanswered_total") - unanswered, 0,
                                f"questions without an answer, of {answers}")
             refused = [reply for _, reply in answers if not reply.startswith("250 ")]
             cases.expect(not refused, f"refused beside a slow disk: {refused}")
@@ -316,30 +223,19 @@ def a_node_is_paused(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    sink_options = sink_module.SinkOptions(keep_content=False, defer_tries=1)
-    with sink_module.Sink(sink_options) as sink, proxy.Network() as network:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
-                                           retry_waits=("4s",))
-        with FaultyCluster(3, node_options, via=network.via) as cluster:
-            cluster.start()
-            cluster.wait_spread()
-            world = three_nodes.World(cluster, sink)
-            counter.run("nobody asks while all is well", nobody_asks_while_all_is_well, world)
-            # Before a node was lost: a node that must ask, and hears no answer, would rightly store nothing.
-            counter.run("the outcome is unknown", the_outcome_is_unknown, world, network)
-            # Before a node is restarted, which is then without the library.
-            counter.run_long("a disk is slow while the cluster asks", a_disk_is_slow, world)
-            counter.run("a node is paused while the cluster asks", a_node_is_paused, world)
-            counter.run("the node dies, delivered", the_node_dies, world, "user@one.test", True)
-            counter.run("the node dies, queued", the_node_dies, world, "defer@one.test", False)
-            counter.run("the connection breaks", the_connection_breaks, world)
-            if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+    counter = cases.from_arguments(__doc__)
+    with proxy.Network() as network, cluster_world.started(
+            counter, make=FaultyCluster, via=network.via, in_doubt_wait="2s", retry_waits=("4s",)) as world:
+        world.cluster.wait_spread()
+        counter.run("nobody asks while all is well", nobody_asks_while_all_is_well, world)
+        # Before a node was lost: a node that must ask, and hears no answer, would rightly store nothing.
+        counter.run("the outcome is unknown", the_outcome_is_unknown, world, network)
+        # Before a node is restarted, which is then without the library.
+        counter.run_long("a disk is slow while the cluster asks", a_disk_is_slow, world)
+        counter.run("a node is paused while the cluster asks", a_node_is_paused, world)
+        counter.run("the node dies, delivered", the_node_dies, world, "user@one.test", True)
+        counter.run("the node dies, queued", the_node_dies, world, "defer@one.test", False)
+        counter.run("the connection breaks", the_connection_breaks, world)
     return counter.finish()
 
 

@@ -10,7 +10,7 @@ has taken MAIL, the node whose build changes may send them on to another one: by
 connection. Everything else counts as a refusal: the same from any other node, 5yz, whatever is no success between RCPT
 and the answer to the final dot, and no node that takes MAIL within 10 seconds.
 
-  tests/e2e/cluster/roll.py [--release VERSION] [--old DIR]
+  ops/dev run tests/e2e/cluster/roll.py [--release VERSION] [--old DIR]
 """
 
 import argparse
@@ -23,16 +23,15 @@ import subprocess
 import sys
 import time
 
-import three_nodes  # It also finds ops/lib for the next ones.
-import upgrade
-
 import account
 import cases
 import cluster as cluster_module
+import cluster_world
 import harness
 import released
 import sink as sink_module
 import smtp_client
+import upgrades
 
 PATIENCE_SECONDS = 10.0
 PAUSE_SECONDS = 0.15  # Of each client after a message; there are twelve.
@@ -53,7 +52,7 @@ class Build:
     level: int  # The highest that it speaks.
 
 
-TODAY = Build("today's build", upgrade.TODAY, "ops/cli/holdfast", harness.NEWEST_LEVEL)
+TODAY = Build("today's build", upgrades.TODAY, "ops/cli/holdfast", harness.NEWEST_LEVEL)
 
 
 def install(node, build):
@@ -116,7 +115,7 @@ class Client(smtp_client.Load):
             await asyncio.sleep(0.05)
 
 
-class World(three_nodes.World):
+class World(cluster_world.World):
     def __init__(self, cluster, sink):
         super().__init__(cluster, sink)
         self.acknowledged = []
@@ -128,9 +127,9 @@ class World(three_nodes.World):
         self._steps += 1
         ports = [node.smtp_port for node in self.cluster.nodes]
         load = functools.partial(Client, ports, changing.smtp_port if changing else None)
-        return three_nodes.Loads(f"roll{self._steps}x", self.cluster.nodes, load=load,
-                                 domains=("one.test", "two.test", "three.test", "four.test", WAITING),
-                                 large_every=100, small_bytes_max=10_000, pause_seconds=PAUSE_SECONDS)
+        return cluster_world.Loads(f"roll{self._steps}x", self.cluster.nodes, load=load,
+                                   domains=("one.test", "two.test", "three.test", "four.test", WAITING),
+                                   large_every=100, small_bytes_max=10_000, pause_seconds=PAUSE_SECONDS)
 
     def done(self, clients):
         """They end, and nobody refused them; what it was, in words."""
@@ -178,14 +177,14 @@ def change_build(world, number, build):
     clients.wait_for(5)
     install(node, build)
     node.spawn()
-    cases.wait_until(node.ready, upgrade.READY_SECONDS, lambda: f"ready with {build.name}:\n{node.log_tail()}")
-    cases.wait_until(lambda: upgrade.hear_each_other(world.cluster, number, build.level), 20,
+    cases.wait_until(node.ready, upgrades.READY_SECONDS, lambda: f"ready with {build.name}:\n{node.log_tail()}")
+    cases.wait_until(lambda: upgrades.hear_each_other(world.cluster, number, build.level), 20,
                      lambda: f"all nodes know that node {number} speaks {build.level}")
     world.cluster.wait_spread()
     operate(node)
     clients.wait_for(20)
     text = world.done(clients)
-    upgrade.wait_whole(world.cluster)
+    upgrades.wait_whole(world.cluster)
     return f"{text}; equal replicas: {world.cluster.compare_replicas()}"
 
 
@@ -193,8 +192,8 @@ def raise_the_level(world, level):
     clients = world.clients()
     clients.wait_for(20)
     flags = ["--unreleased"] if level > max(release.level for release in released.RELEASES.values()) else []
-    upgrade.raised_by(world.node(2), "--to", str(level), *flags)
-    upgrade.wait_level(world.cluster, level)
+    upgrades.raised_by(world.node(2), "--to", str(level), *flags)
+    upgrades.wait_level(world.cluster, level)
     operate(world.node(1))
     clients.wait_for(20)
     text = world.done(clients)
@@ -240,8 +239,7 @@ def run(counter, old):
             steps += [("all mail has arrived, once", all_has_arrived)]
             for name, step, *arguments in steps:
                 if not counter.run(name, step, world, *arguments):
-                    for node in cluster.nodes:
-                        print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+                    cluster.print_logs()
                     break
             for why, times in world.sent_on.most_common():
                 print(f"sent on {times} times: {why}", flush=True)

@@ -1,12 +1,11 @@
 """Where mail goes, and who we are: MX records, resolv.conf and the hosts file of a machine that is the test's own.
 
-  tests/e2e/cluster/routing.py [--only NAME]
+  ops/dev run tests/e2e/cluster/routing.py [--only NAME]
 
 It runs in network and mount namespaces, so that name servers have port 53, mail servers port 25 and public addresses,
 and the system's files be others; nothing of the machine changes, and nothing leaves it.
 """
 
-import argparse
 import contextlib
 import os
 import pathlib
@@ -19,20 +18,19 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
+from aiosmtpd.controller import Controller
+
+import cases
+import dns_responder
+import harness
+import netns
+import plain_mail
+from cases import expect, expect_equal, wait_until
+from dns_responder import A, MX, Answer
+
 HERE = pathlib.Path(__file__).absolute().parent
-sys.path.insert(0, str(HERE.parents[2] / "ops" / "lib"))
 
-from aiosmtpd.controller import Controller  # noqa: E402
-
-import cases  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import lifecycle  # noqa: E402
-import netns  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-from dns_responder import MX, A, Answer  # noqa: E402
-
-UNIT = HERE.parents[2] / "ops" / "systemd" / "holdfastd.service"
+UNIT = harness.ROOT / "ops" / "systemd" / "holdfastd.service"
 PRIMARY = "192.0.2.1"
 PUBLIC = "203.0.113.7"  # Of this cluster, as the world sees it.
 OTHER_SERVER = "127.0.0.2"
@@ -105,7 +103,7 @@ def backup_behind_nat_waits_for_the_primary() -> str:
     """Neither its hostname nor an address of its interfaces is what the MX record says."""
     with public_port() as public, waiting_node(policy_extra=f'own_hosts: "{PUBLIC}"') as node:
         node.start()
-        lifecycle.send(node, "user@own.test", "kept")
+        plain_mail.send(node, "user@own.test", "kept")
         recipient = deferred(node)
         expect_equal(recipient["outcome"], "open", f"outcome ({recipient['last_status']})")
         expect(not somebody_came(public), "the node connected to itself")
@@ -119,7 +117,7 @@ def backup_behind_nat_waits_for_the_primary() -> str:
 def best_mx_ourselves_is_said_as_such() -> str:
     with public_port() as public, waiting_node(policy_extra='own_hosts: "NODE.ours.test"') as node:
         node.start()
-        lifecycle.send(node, "user@ours.test", "ours")
+        plain_mail.send(node, "user@ours.test", "ours")
         recipient = deferred(node)
         expect_equal(recipient["outcome"], "open", "outcome")
         expect("itself the best MX host of ours.test" in recipient["last_status"], recipient["last_status"])
@@ -133,7 +131,7 @@ def corrected_resolv_conf_is_followed() -> str:
     try:
         with waiting_node() as node, Inbox() as inbox:
             node.start()
-            lifecycle.send(node, "user@house.test", "house")
+            plain_mail.send(node, "user@house.test", "house")
             before = deferred(node)["last_status"]
             write_servers("127.0.0.1", OTHER_SERVER)
             wait_until(lambda: retry(node) or node.queue_empty(), 30, lambda: f"arrival:\n{node.log_tail()}", poll=0.5)
@@ -152,7 +150,7 @@ def host_of_a_route_is_in_the_hosts_file() -> None:
         with waiting_node(routes=routes) as node, Inbox() as inbox:
             node.start()
             for domain in routes:
-                lifecycle.send(node, f"user@{domain}", domain)
+                plain_mail.send(node, f"user@{domain}", domain)
             wait_until(node.queue_empty, 30, lambda: f"arrival:\n{node.log_tail()}")
             expect_equal(sorted(inbox.recipients), ["user@one.test", "user@two.test"], "what arrived")
     finally:
@@ -171,7 +169,7 @@ def node_on_all_addresses(unit: pathlib.Path) -> harness.Node:
 def shipped_unit_lets_a_node_know_its_addresses() -> str:
     with node_on_all_addresses(UNIT) as node:
         node.start()
-        lifecycle.send(node, "user@ours.test", "ours")
+        plain_mail.send(node, "user@ours.test", "ours")
         status = deferred(node)["last_status"]
         expect("itself the best MX host of ours.test" in status, status)
         expect(not node.cli_json("status").get("warnings"), "a warning without a reason")
@@ -232,12 +230,8 @@ def machine_of_our_own() -> Iterator[None]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
+    netns.require()
     with machine_of_our_own():
         for name, function in CASES:
             counter.run(name, function)

@@ -1,18 +1,16 @@
 """The cluster's secrets: every node can use them, nobody can read them.
 
-  tests/e2e/cluster/secrets.py [--only NAME]
+  ops/dev run tests/e2e/cluster/secrets.py [--only NAME]
 """
 
-import argparse
 import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
+from tools import refusal
 
 # Nothing else would say this word.
 MARKER = "zebrafink-4711"
@@ -22,12 +20,6 @@ LOGIN = 'routes {{ destination: "*" next_hop: "[smtp.test]" login {{ user: "u" p
 
 def key_of(node: harness.Node) -> pathlib.Path:
     return node.directory / KEY_FILE
-
-
-def refusal(node: harness.Node, *arguments: str, input_text: str | None = None) -> str:
-    run = node.cli(*arguments, check=False, input_text=input_text)
-    cases.expect_equal(run.returncode, 1, f"exit code of {arguments}; it said {run.stderr}")
-    return run.stderr.strip()
 
 
 def secrets_of(node: harness.Node) -> dict[str, dict]:
@@ -153,9 +145,7 @@ def what_is_no_secret_is_refused(cluster: cluster_module.Cluster) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    counter = cases.Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     options = harness.NodeOptions(node_extra=f'secrets_key_file: "{KEY_FILE}"\n')
     with cluster_module.Cluster(3, options) as cluster:
         cluster.start()

@@ -1,8 +1,8 @@
 """The replicated tables on real nodes: a load across a leader change, a snapshot, backup, restore and recovery.
 Also the overview of hosted domains.
 
-  tests/e2e/cluster/tables.py [--only NAME]
-  tests/e2e/cluster/tables.py --measure ADDRESSES     times of a load in 10,000 domains, and of other commands meanwhile
+  ops/dev run tests/e2e/cluster/tables.py [--only NAME]
+  ops/dev run tests/e2e/cluster/tables.py --measure ADDRESSES   times a load and concurrent commands
 """
 
 import argparse
@@ -14,14 +14,11 @@ import sys
 import tempfile
 import time
 
-import recover
-
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import cluster as cluster_module
+import harness
+import membership
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
 # More than one command switches, and more than one section of a backup holds.
@@ -57,12 +54,7 @@ class World:
         return str(path)
 
     def control_leader(self):
-        def leader():
-            return next(int(group.get("leader_node_id", 0)) for group in self.cluster.status()["groups"]
-                        if not int(group.get("group", 0)))
-
-        wait_until(leader, SECONDS, "a leader of the control group")
-        return self.cluster.nodes[leader() - 1]
+        return self.cluster.nodes[wait_until(self.cluster.control_leader, SECONDS, "a leader of the control group") - 1]
 
 
 def exported(node):
@@ -189,7 +181,7 @@ def a_survivor_keeps_the_tables(world):
         node.kill()
     wait_until(lambda: reply_to(last, "nobody@d0.example") == 451, SECONDS, "no 550 without a quorum")
     last.kill()
-    done = recover.recover(last, "--accept-loss", "--yes-i-accept-loss", world.cluster.cluster_id)
+    done = membership.recover(last, "--accept-loss", "--yes-i-accept-loss", world.cluster.cluster_id)
     expect_equal(done.returncode, 0, done.stdout + done.stderr)
     last.spawn()
     wait_until(last.ready, SECONDS, lambda: f"ready alone:\n{last.log_tail()}")

@@ -1,6 +1,6 @@
 """Three real nodes on loopback: forming, fail-over, quorum loss, rolling restart, with an account each time.
 
-  tests/e2e/cluster/three_nodes.py [--only NAME] [--rounds N]
+  ops/dev run tests/e2e/cluster/three_nodes.py [--only NAME] [--rounds N]
 """
 
 import argparse
@@ -12,87 +12,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import account  # noqa: E402
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import doubts as doubts_module  # noqa: E402
-import harness  # noqa: E402
-import node_work  # noqa: E402
-import sink as sink_module  # noqa: E402
-import smtp_client  # noqa: E402
-import talk  # noqa: E402
-
-CONNECTIONS = 4
-
-
-class Loads:
-    """One load at each of some nodes, in threads. `load`: makes one, as smtp_client.Load does."""
-
-    def __init__(self, prefix, nodes, messages_max=1_000_000, load=smtp_client.Load, **more):
-        options = smtp_client.LoadOptions(connections=CONNECTIONS, messages_max=messages_max, **more)
-        self.loads = [load(node.smtp_port, f"{prefix}n{place}", place, options) for place, node in enumerate(nodes)]
-        self._threads = [threading.Thread(target=lambda load=load: asyncio.run(load.run()), daemon=True)
-                         for load in self.loads]
-        for thread in self._threads:
-            thread.start()
-
-    def acknowledged(self):
-        return [entry for load in self.loads for entry in load.acknowledged]
-
-    def wait_for(self, more):
-        """Until each load that still runs got so many more acknowledgements."""
-        before = [len(load.acknowledged) for load in self.loads]
-        cases.wait_until(lambda: all(len(load.acknowledged) >= have + more or not thread.is_alive()
-                                     for load, have, thread in zip(self.loads, before, self._threads)),
-                         60, lambda: f"{more} more messages at each node")
-
-    def stop(self):
-        for load in self.loads:
-            load.stop()
-        for thread in self._threads:
-            thread.join(60)
-            cases.expect(not thread.is_alive(), "a load did not end within 60 s")
-
-
-class World:
-    def __init__(self, cluster, sink):
-        self.cluster = cluster
-        self.sink = sink
-
-    def node(self, number):
-        return self.cluster.nodes[number - 1]
-
-    def heal(self):
-        """For the next case, whatever this one did."""
-        for node in self.cluster.nodes:
-            if node.process.poll() is not None:
-                node.spawn()
-        for node in self.cluster.nodes:
-            cases.wait_until(node.ready, 30, lambda node=node: f"ready again:\n{node.log_tail()}")
-        self.cluster.wait_spread()
-
-    def settle(self, acknowledged, prefix):
-        """Waits for the empty queue; the account, whose only faults are duplicates of what was in doubt."""
-        harness.wait_empty(self.cluster.running())
-        copies, notices = self.sink.account_parts()
-        result = account.account(acknowledged, [copy for copy in copies if copy.id.startswith(prefix)],
-                                 [notice for notice in notices if notice.id.startswith(prefix)])
-        faults = result.faults()
-        cases.expect(not faults, "; ".join(faults) + f" ({result.line()})")
-        rejected = sum(1 for entry in acknowledged if entry.recipient.startswith("reject"))
-        cases.expect(result.bounced == rejected, f"{result.bounced} bounces for {rejected} refused recipients")
-        unexplained = self.doubts().unexplained(result.repeated, time.time() - time.monotonic())
-        cases.expect(not unexplained, f"{len(unexplained)} duplicates that no event=in_doubt explains, for example "
-                                      f"{unexplained[:3]} ({result.line()})")
-        return result
-
-    def doubts(self):
-        return doubts_module.Doubts(node.log_text() for node in self.cluster.nodes)
+import cases
+import cluster as cluster_module
+import harness
+import node_work
+import sink as sink_module
+import talk
+from cluster_world import Loads, World, mail_reply
 
 
 def ready_means_mail(cluster):
@@ -204,17 +132,6 @@ def without_a_majority(world):
     return f"{reply}; {result.line()}, settled in doubt {in_doubt}"
 
 
-async def mail_reply(port):
-    connection = await smtp_client.Connection.open(port)
-    try:
-        await connection.command(b"MAIL FROM:<a@b.example>", b"2")
-    except smtp_client.Refused as refused:
-        return str(refused)
-    finally:
-        await connection.close()
-    return "accepted"
-
-
 def restart_by_command(node):
     """`holdfast node restart` with a systemctl that leaves the work to this function."""
     with tempfile.TemporaryDirectory(prefix="holdfast-") as name, concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -311,8 +228,7 @@ def main():
             counter.run("drain and return", drain_and_return, world)
             counter.run("a lost directory does not return", a_lost_directory_does_not_return, world)
             if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+                cluster.print_logs()
     return counter.finish()
 
 

@@ -1,49 +1,24 @@
 """Three real nodes get a new build one after the other under load, one goes back to the old one, the cluster's feature
 level is raised, and from then on the old build stays out. At the end it is raised to the newest level.
 
-  tests/e2e/cluster/upgrade.py [--only NAME]
+  ops/dev run tests/e2e/cluster/upgrade.py [--only NAME]
 """
 
-import argparse
 import json
-import pathlib
 import re
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
+import cases
+import cluster as cluster_module
+import cluster_world
+import harness
+import sink as sink_module
+from upgrades import (LEVELS, OLD, PREVIOUS, READY_SECONDS, RELEASED, TODAY, hear_each_other, raise_level, raised_by,
+                      start_upgraded, wait_level, wait_whole)
 
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import harness  # noqa: E402
-import sink as sink_module  # noqa: E402
-import three_nodes  # noqa: E402
-
-OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
-PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
-RELEASED = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
-TODAY = "node/holdfastd"  # Also the unreleased level 4.
-LEVELS = {OLD: 1, PREVIOUS: 2, RELEASED: 3, TODAY: harness.NEWEST_LEVEL}
 REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
 REFUSED_START = "this cluster is at feature level 2, and this build supports 1 to 1: install a build that supports it"
-READY_SECONDS = 60
 TRIES = 10  # Of a raise in the few seconds for which a dead node still counts as heard.
-
-
-def raise_level(node, *more):
-    return node.cli("cluster", "raise-level", "--reason", "a test", *more, check=False)
-
-
-def raised_by(node, *more):
-    """Asked for again while a machine that is busy with other things has kept beats back."""
-    tries = []
-
-    def done():
-        tries.append(raise_level(node, *more))
-        cases.expect(tries[-1].returncode == 0 or "is unreachable" in tries[-1].stderr, f"the level raised: {tries[-1]}")
-        return tries[-1].returncode == 0
-
-    cases.wait_until(done, 20, lambda: f"the level raised: {tries[-1]}")
-    return tries[-1]
 
 
 def refuses(node, words, *more):
@@ -58,49 +33,11 @@ def refuses(node, words, *more):
     cases.wait_until(says_so, 20, lambda: f"refused with `{words}`: {tries[-1].stdout}{tries[-1].stderr}")
 
 
-def hear_each_other(cluster, number, level):
-    """All nodes all nodes, and of node `number` what its build speaks."""
-    nodes = [node for by in cluster.nodes for node in cluster.status(by)["nodes"]]
-    return all(node["state"] == "UP" and (int(node["node_id"]) != number or node["feature_level"] == level)
-               for node in nodes)
-
-
-def state_versions(cluster, by):
-    return {group["state_version"] for group in cluster.status(by)["groups"] if int(group["group"]) != 0}
-
-
-def behind(cluster):
-    """(group, member, entries) of every member that its leader has not with it, or has something left to send to."""
-    found = []
-    for group in cluster.status()["groups"]:
-        found += [(group["group"], "no leader is heard")] if not group["members"] else []
-        found += [(group["group"], member["node_id"], member["entries_behind"] if member["active"] else "away")
-                  for member in group["members"] if not member["active"] or int(member["entries_behind"]) != 0]
-    return found
-
-
-def wait_whole(cluster):
-    for node in cluster.nodes:
-        cases.wait_until(node.ready, READY_SECONDS, lambda node=node: f"ready:\n{node.log_tail()}")
-    cases.wait_until(lambda: not behind(cluster), READY_SECONDS, lambda: f"nobody is behind: {behind(cluster)}")
-
-
-def wait_level(cluster, level):
-    """On every node, and of every group in its replicas."""
-    for node in cluster.nodes:
-        cases.wait_until(lambda node=node: cluster.status(node)["feature_level"] == level
-                         and state_versions(cluster, node) == {level}, 30,
-                         lambda node=node: f"level {level}: {cluster.status(node)['feature_level']}, "
-                                           f"groups {state_versions(cluster, node)}")
-        metrics = node.http("/metrics")[1]
-        cases.expect(f"\nholdfast_feature_level {level}\n" in metrics, f"no level {level} in /metrics of {node.directory}")
-
-
 def change_build(world, number, program, while_down=lambda: None):
     """As the runbook has it: drain, stop, start the other build, wait. Returns what others acknowledged meanwhile."""
     node = world.node(number)
     others = [other for other in world.cluster.nodes if other is not node]
-    loads = three_nodes.Loads(f"up{number}x{node.starts}", others)
+    loads = cluster_world.Loads(f"up{number}x{node.starts}", others)
     loads.wait_for(10)
     out = node.cli("node", "drain", "--deadline", "20")
     cases.expect("drained" in out.stdout, out.stdout + out.stderr)
@@ -119,19 +56,6 @@ def change_build(world, number, program, while_down=lambda: None):
         cases.expect(not load.refused and not load.broken,
                      f"transactions failed while node {number} changed: {load.refused[:3]}, broken {load.broken}")
     return loads.acknowledged()
-
-
-def start_upgraded(cluster, level=1):
-    """It began with the old build of that level and has the new one everywhere."""
-    for node in cluster.nodes:
-        node.program = {highest: program for program, highest in LEVELS.items()}[level]
-    cluster.start()
-    if level == LEVELS[TODAY]:
-        return
-    for node in cluster.nodes:
-        cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-        node.program = TODAY
-        node.start()
 
 
 def one_build_has_nothing_to_raise(world):
@@ -181,7 +105,7 @@ def nodes_are_upgraded_in_turn(world):
 def the_level_is_raised_under_load(world):
     cluster = world.cluster
     cluster.wait_spread()
-    loads = three_nodes.Loads("raise", cluster.nodes)
+    loads = cluster_world.Loads("raise", cluster.nodes)
     loads.wait_for(20)
     for node in cluster.nodes:
         cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 3, 20,
@@ -220,7 +144,7 @@ def the_new_build_comes_back(world):
     node.program = TODAY
     node.start()
     wait_whole(world.cluster)
-    loads = three_nodes.Loads("back", world.cluster.nodes)
+    loads = cluster_world.Loads("back", world.cluster.nodes)
     loads.wait_for(20)
     loads.stop()
     result = world.settle(loads.acknowledged(), "back")
@@ -266,7 +190,7 @@ def a_plain_raise_goes_to_the_newest_level(world):
     refuses(asked, "the cluster is at feature level 2 already", "--unreleased")
     refuses(asked, "supports feature levels 1 to 2: install a build that supports 3", "--to", "3", "--unreleased")
     restart_with(TODAY)
-    loads = three_nodes.Loads("newest", cluster.nodes)
+    loads = cluster_world.Loads("newest", cluster.nodes)
     loads.wait_for(10)
     answer = json.loads(raised_by(asked, "--output", "json").stdout)
     cases.expect_equal((answer["level"], answer["before"], answer["done"]), (3, 2, True), "level, before, done")
@@ -390,17 +314,14 @@ def no_group_waits_for_who_went_back_just_before(options):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
         node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
         with cluster_module.Cluster(3, node_options) as cluster:
             for node in cluster.nodes:
                 node.program = OLD
             cluster.start()
-            world = three_nodes.World(cluster, sink)
+            world = cluster_world.World(cluster, sink)
             counter.run("nodes of one build have nothing to raise", one_build_has_nothing_to_raise, world)
             counter.run("nodes are upgraded in turn, one goes back", nodes_are_upgraded_in_turn, world)
             counter.run("the level is raised under load", the_level_is_raised_under_load, world)
@@ -410,8 +331,7 @@ def main():
             counter.run("a plain raise goes to the newest level", a_plain_raise_goes_to_the_newest_level, world)
             counter.run("the unreleased level needs a flag", the_unreleased_level_needs_a_flag, world)
             if counter.failed:
-                for node in cluster.nodes:
-                    print(f"--- {node.log}:\n{node.log_tail(15)}", flush=True)
+                cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",
                     who_missed_the_raise_gets_nothing_with_the_old_build, node_options)
         counter.run("no group waits for who went back just before the raise",

@@ -1,7 +1,7 @@
 """Follows docs/guides/backup-mx.md and backup-mx-hosting.md from top to bottom: each table of promises is checked after
 the commands above it. It runs in network namespaces like follow.py, where every primary refuses the user `nobody`.
 
-  tests/e2e/guides/backup_mx.py [--only PART]
+  ops/dev run tests/e2e/guides/backup_mx.py [--only PART]
 """
 
 import contextlib
@@ -13,19 +13,19 @@ import tempfile
 
 from aiosmtpd import smtp
 
-import follow  # It finds ops/lib for the next ones.
-
 import cases
 import guide as guide_module
+import guide_site
+import guide_world
 import harness
 import netns
-import world as world_module
+import tools
 
 TABLE = re.compile(rf"^({re.escape(guide_module.HEAD)}\n(?:\|.*\n)+)", re.M)
 ADDRESS = "198.51.100.7"
 
 
-class Primary(world_module.Handler):
+class Primary(guide_world.Handler):
     async def handle_RCPT(self, _server, _session, envelope, address, _options):
         if address.startswith(("nobody@", "holdfastprobe")):
             return "550 5.1.1 User unknown"
@@ -33,7 +33,7 @@ class Primary(world_module.Handler):
         return "250 2.1.5 OK"
 
 
-class World(world_module.World):
+class World(guide_world.World):
     def server(self, address, _port):
         return smtp.SMTP(Primary(self, address), hostname="world.test", tls_context=self._tls, loop=self._loop)
 
@@ -44,9 +44,9 @@ def place_of(guide):
     try:
         with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
             os.chmod(folder, 0o755)
-            yield follow.Place(guide, links, pathlib.Path(folder), World)
+            yield guide_site.Place(guide, links, pathlib.Path(folder), World)
     finally:
-        follow.must("ip", "link", "del", "hub")
+        tools.must("ip", "link", "del", "hub")
 
 
 def run(place, block):
@@ -63,7 +63,7 @@ def follow_page(place, path):
                 run(place, block)
         for promise in guide_module.read_promises(part):
             promises += 1
-            follow.keep_promise(place, promise, promises)
+            guide_site.keep_promise(place, promise, promises)
     cases.expect_equal(promises, len(place.guide.promises), "promises checked")
     return f"{promises} promises"
 
@@ -76,7 +76,7 @@ def one_domain():
     path = harness.ROOT / "docs/guides/backup-mx.md"
     guide = guide_module.read(path)
     # Only for the machine's name and address: `holdfast setup` writes the real node file.
-    guide.files[""][follow.NODE_FILE] = f'hostname: "backup.example.com"\nlisteners {{ address: "{ADDRESS}:25" }}\n'
+    guide.files[""][guide_site.NODE_FILE] = f'hostname: "backup.example.com"\nlisteners {{ address: "{ADDRESS}:25" }}\n'
     with place_of(guide) as place:
         machine = place.machines[0]
         (machine.folder / "etc/node.textproto").unlink()
@@ -104,14 +104,8 @@ def many_domains():
 
 
 def main():
-    why = "" if netns.inside() else netns.impossible()
-    if why:
-        counter = cases.Cases()
-        counter.fail("network namespaces", why)
-        return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    follow.make_room()
+    netns.require()
+    guide_site.make_room()
     return cases.main(__doc__, [("one domain", one_domain), ("many domains", many_domains)])
 
 

@@ -1,7 +1,7 @@
 """Follows docs/guides/load-balancer.md: a node with the page's lines behind an HAProxy with the page's lines, of whose
 two servers one is away. See follow.py for where all of it runs.
 
-  tests/e2e/guides/balancer.py
+  ops/dev run tests/e2e/guides/balancer.py
 """
 
 import os
@@ -12,12 +12,12 @@ import subprocess
 import sys
 import tempfile
 
-import follow
-import guide as guide_module
-
 import cases
+import guide as guide_module
+import guide_site
 import harness
 import netns
+import tools
 import unpacked
 from cases import expect, wait_until
 
@@ -41,52 +41,47 @@ def block(words: str) -> str:
 
 def said_to(source: str, *more: str) -> str:
     """What the page's command hears that looks from outside."""
-    follow.must("ip", "addr", "replace", f"{source}/32", "dev", "lo")
+    tools.must("ip", "addr", "replace", f"{source}/32", "dev", "lo")
     words = shlex.split(block("swaks"), comments=True)
     run = subprocess.run([*words, "--local-interface", source, *more], stdin=subprocess.DEVNULL, capture_output=True,
                          text=True, timeout=60, check=False)
     return run.stdout + run.stderr
 
 
-def a_stranger_is_one(place: follow.Place) -> None:
+def a_stranger_is_one(place: guide_site.Place) -> None:
     """And one of our own machines is known, too."""
-    said = wait_until(lambda: (text := said_to(STRANGER)) and "250" in text and text, follow.MAIL_SECONDS,
+    said = wait_until(lambda: (text := said_to(STRANGER)) and "250" in text and text, guide_site.MAIL_SECONDS,
                       "HAProxy has found the node")
     expect("550 5.7.1" in said, said)
     expect("550" not in said_to(FRIEND), f"not known by its address:\n{place.said()[-1500:]}")
     expect(f"client={STRANGER}" in place.said(), "the log names another client")
 
 
-def nobody_comes_past_it(place: follow.Place) -> None:
+def nobody_comes_past_it(place: guide_site.Place) -> None:
     said = said_to(STRANGER, "--server", "10.0.0.1:25")
     expect("554 5.7.1 This port accepts connections from load balancers only" in said,
            f"{said}\n{place.said()[-1500:]}")
 
 
-def health_checks_are_quiet(place: follow.Place) -> None:
+def health_checks_are_quiet(place: guide_site.Place) -> None:
     expect("no_proxy_header" not in place.said(), place.said()[-1500:])
 
 
 def main() -> int:
     counter = cases.Cases()
-    why = "" if netns.inside() else netns.impossible()
-    if why:
-        counter.fail("network namespaces", why)
-        return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    follow.make_room()
-    files = {"": {follow.NODE_FILE: NODE + block("proxy_from"), "/etc/holdfast/policy.textproto": POLICY}}
+    netns.require()
+    guide_site.make_room()
+    files = {"": {guide_site.NODE_FILE: NODE + block("proxy_from"), "/etc/holdfast/policy.textproto": POLICY}}
     with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
         os.chmod(folder, 0o755)
-        place = follow.Place(guide_module.Guide("balancer", files, [], {}, []), links, pathlib.Path(folder))
+        place = guide_site.Place(guide_module.Guide("balancer", files, [], {}, []), links, pathlib.Path(folder))
         # The load balancer's own addresses, and from which one it speaks to nodes. That one stands in the node file,
         # and is not the node's all the same.
-        follow.must(*links.host(1).enter, "ip", "addr", "del", "10.0.0.5/32", "dev", "eth0")
-        follow.must("ip", "route", "del", "10.0.0.5/32")
+        tools.must(*links.host(1).enter, "ip", "addr", "del", "10.0.0.5/32", "dev", "eth0")
+        tools.must("ip", "route", "del", "10.0.0.5/32")
         for address in ("203.0.113.5", "10.0.0.5"):
-            follow.must("ip", "addr", "add", f"{address}/32", "dev", "lo")
-        follow.must("ip", "route", "replace", "10.0.0.1/32", "via", links.host(1).address, "src", "10.0.0.5")
+            tools.must("ip", "addr", "add", f"{address}/32", "dev", "lo")
+        tools.must("ip", "route", "replace", "10.0.0.1/32", "via", links.host(1).address, "src", "10.0.0.5")
         configuration = pathlib.Path(folder, "haproxy.cfg")
         configuration.write_text(block("listen smtp"))
         with place:

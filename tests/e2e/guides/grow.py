@@ -3,7 +3,7 @@
 Twenty messages a second during the whole of it, and each new machine is killed once while it learns. Two nodes never
 vote: they would be worse than one.
 
-  tests/e2e/guides/grow.py
+  ops/dev run tests/e2e/guides/grow.py
 """
 
 import json
@@ -17,15 +17,15 @@ import tempfile
 import threading
 import time
 
-import follow
-import guide as guide_module
-import world as world_module
-
 import cases
 import cluster as cluster_module
 import dns_responder
+import guide as guide_module
+import guide_site
+import guide_world
 import harness
 import netns
+import tools
 from cases import expect, expect_equal, wait_until
 
 PAGE = harness.ROOT / "docs/guides/smarthost-pair.md"
@@ -38,7 +38,7 @@ A_SECOND = 20  # Messages.
 PTR = 12
 
 
-class World(world_module.World):
+class World(guide_world.World):
     """Addresses of the machines have names, too."""
 
     def get(self, name: str, default: object) -> dns_responder.Answer:
@@ -49,7 +49,7 @@ class World(world_module.World):
         return super().get(name, default)
 
 
-class Place(follow.Place):
+class Place(guide_site.Place):
     """Three machines with the programs and nothing else."""
 
     def __init__(self, page: guide_module.Guide, links: netns.Links, folder: pathlib.Path):
@@ -61,18 +61,18 @@ class Place(follow.Place):
         self.machines = [self._machine(name, address, links.host(number))
                          for number, (name, address) in enumerate(ADDRESSES.items(), 1)]
         for machine in self.machines:
-            follow.connect(machine, self.machines)
+            guide_site.connect(machine, self.machines)
         hosts = {f"{name}.example.com": address for name, address in ADDRESSES.items()}
         self.world = World(hosts, page.mail_hosts, set(), folder)
 
-    def _machine(self, name: str, address: str, host: netns.Host) -> follow.Machine:
+    def _machine(self, name: str, address: str, host: netns.Host) -> guide_site.Machine:
         folder = self.folder / name
         for part in ("etc", "lib"):
             (folder / part).mkdir(parents=True)
-        follow.must("chgrp", "holdfast", folder / "etc")
+        tools.must("chgrp", "holdfast", folder / "etc")
         (folder / "etc").chmod(0o750)
         # What it listens on, for who wants to know its addresses.
-        return follow.Machine(name, host, folder, f'"{address}:25"', self.environment)
+        return guide_site.Machine(name, host, folder, f'"{address}:25"', self.environment)
 
     def _start(self) -> None:
         """How the machines start is what the page is about."""
@@ -80,7 +80,7 @@ class Place(follow.Place):
             if promise.goes_to:
                 self.world.address_of(promise.goes_to)  # No DNS question names those that stand in a route.
 
-    def machine(self, name: str) -> follow.Machine:
+    def machine(self, name: str) -> guide_site.Machine:
         return next(machine for machine in self.machines if machine.name == name)
 
 
@@ -240,17 +240,17 @@ class Growth:
         relay1.process.wait(SECONDS)
 
         def goes_on() -> bool:
-            code, _ = follow.swaks("192.0.2.50", ADDRESSES["relay2"], "you@elsewhere.example", "without relay1")
+            code, _ = guide_site.swaks("192.0.2.50", ADDRESSES["relay2"], "you@elsewhere.example", "without relay1")
             return code == 0
 
         wait_until(goes_on, SECONDS, self.place.said)
-        wait_until(lambda: follow.came(self.place, "without relay1"), SECONDS, self.place.said)
+        wait_until(lambda: guide_site.came(self.place, "without relay1"), SECONDS, self.place.said)
 
     def the_failed_node_is_replaced(self) -> None:
         """On the same machine, with an empty disk."""
         relay1, relay2 = self.place.machine("relay1"), self.place.machine("relay2")
 
-        def must(machine: follow.Machine, command: str) -> str:
+        def must(machine: guide_site.Machine, command: str) -> str:
             run = machine.run(command)
             expect_equal(run.returncode, 0, f"{command}: {run.stdout}{run.stderr}")
             return run.stdout
@@ -266,7 +266,7 @@ class Growth:
         said = must(relay2, replace)
         expect_equal(must(relay2, replace), said, "a second run")
         for part in ("etc", "lib"):
-            follow.must("find", str(relay1.folder / part), "-mindepth", "1", "-delete")
+            tools.must("find", str(relay1.folder / part), "-mindepth", "1", "-delete")
         shutil.move(relay2.folder / "node4.bundle", relay1.folder)
         must(relay1, "holdfast setup --bundle node4.bundle")
         relay1.start()
@@ -285,7 +285,7 @@ class Growth:
 def follow_the_page(counter: cases.Cases, links: netns.Links, folder: pathlib.Path) -> None:
     page = guide_module.read(PAGE)
     with Place(page, links, folder) as place:
-        follow.must("ip", "addr", "add", "192.0.2.50/32", "dev", "lo")
+        tools.must("ip", "addr", "add", "192.0.2.50/32", "dev", "lo")
         growth = Growth(place)
         steps = (("setup makes a node that sends", growth.the_first_node),
                  ("grow writes bundles", growth.it_writes_what_the_others_need),
@@ -301,20 +301,15 @@ def follow_the_page(counter: cases.Cases, links: netns.Links, folder: pathlib.Pa
             if growth.load:
                 growth.load.stop()
         for number, promise in enumerate(page.promises):
-            counter.run(f"{promise.client} to {promise.recipient}", follow.keep_promise, place, promise, number)
+            counter.run(f"{promise.client} to {promise.recipient}", guide_site.keep_promise, place, promise, number)
         counter.run("the first node may fail", growth.the_first_one_may_fail)
         counter.run("the failed node is replaced from a bundle", growth.the_failed_node_is_replaced)
 
 
 def main() -> int:
     counter = cases.Cases()
-    why = "" if netns.inside() else netns.impossible()
-    if why:
-        counter.fail("network namespaces", why)
-        return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute())])
-    follow.make_room()
+    netns.require()
+    guide_site.make_room()
     with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
         os.chmod(folder, 0o755)
         follow_the_page(counter, links, pathlib.Path(folder))

@@ -4,7 +4,7 @@ of the same name that behaves like that provider.
 It wants the login, refuses what the page says that it refuses, and answers "later" to recipients called so, in that
 provider's words. See follow.py for where all of it runs.
 
-  tests/e2e/guides/providers.py
+  ops/dev run tests/e2e/guides/providers.py
 """
 
 import asyncio
@@ -22,14 +22,15 @@ import typing
 import urllib.parse
 import warnings
 
-import follow
-import guide as guide_module
-import world as world_module
 from aiosmtpd import smtp
 
 import cases
+import guide as guide_module
+import guide_site
+import guide_world
 import harness
 import netns
+import tools
 
 # aiosmtpd's own, of each login and of TLS that it does not see.
 logging.getLogger("mail.log").setLevel(logging.ERROR)
@@ -121,7 +122,7 @@ class TokenServer(asyncio.Protocol):
         self._transport.close()
 
 
-class Handler(world_module.Handler):
+class Handler(guide_world.Handler):
     """As the provider answers, where that differs from everybody else."""
 
     def __init__(self, world: "ProviderWorld", address: str):
@@ -146,8 +147,8 @@ class Handler(world_module.Handler):
         return "250 2.1.5 ok"
 
 
-class ProviderWorld(world_module.World):
-    ports = (*world_module.World.ports, IMPLICIT_TLS_PORT, HTTPS_PORT)
+class ProviderWorld(guide_world.World):
+    ports = (*guide_world.World.ports, IMPLICIT_TLS_PORT, HTTPS_PORT)
 
     def __init__(self, provider: Provider, *arguments):
         self.provider = provider
@@ -181,18 +182,18 @@ class ProviderWorld(world_module.World):
 
 def send(recipient: str, subject: str) -> None:
     subprocess.run(["ip", "addr", "add", f"{CLIENT}/32", "dev", "lo"], check=False, capture_output=True)
-    follow.must("swaks", "--local-interface", CLIENT, "--server", "192.0.2.10", "--from", SENDER, "--to", recipient,
-                "--header", f"Subject: {subject}")
+    tools.must("swaks", "--local-interface", CLIENT, "--server", "192.0.2.10", "--from", SENDER, "--to", recipient,
+               "--header", f"Subject: {subject}")
 
 
 def service_account() -> str:
     """Such a key file as Google's console makes."""
-    key = follow.must("openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
+    key = tools.must("openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
     return json.dumps({"type": "service_account", "private_key_id": "1", "private_key": key,
                        "client_email": "relay@project.example"}, indent=2)
 
 
-def set_up(place: follow.Place, lines: str, commands: str) -> str:
+def set_up(place: guide_site.Place, lines: str, commands: str) -> str:
     """What the page wants done; returns what the commands said."""
     machine = place.machines[0]
     (machine.folder / "relay-key.json").write_text(service_account())
@@ -209,8 +210,8 @@ def try_provider(provider: Provider, lines: str, commands: str, links: netns.Lin
     guide = guide_module.Guide("providers", files, [], {}, [])
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
         os.chmod(folder, 0o755)
-        place = follow.Place(guide, links, pathlib.Path(folder),
-                             lambda *arguments: ProviderWorld(provider, *arguments))
+        place = guide_site.Place(guide, links, pathlib.Path(folder),
+                                 lambda *arguments: ProviderWorld(provider, *arguments))
         # Before the start, as on a machine where the page is followed in its order.
         machine = place.machines[0]
         run = machine.run("holdfast secret key create")
@@ -220,18 +221,18 @@ def try_provider(provider: Provider, lines: str, commands: str, links: netns.Lin
             cases.expect(provider.host in said and "FAILED" not in said, said)
             there = place.world.address_of(provider.host)
             send("anna@example.net", "by the provider")
-            cases.wait_until(lambda: follow.came(place, "by the provider") == [there], follow.MAIL_SECONDS,
+            cases.wait_until(lambda: guide_site.came(place, "by the provider") == [there], guide_site.MAIL_SECONDS,
                              lambda: f"mail at {provider.host}:\n{place.said()[-1500:]}")
             cases.expect(all(place.world.logins), "a login was refused")
             send("nobody@example.net", "a bounce")
             by_provider = provider.takes_notices and not provider.refuses_null
             way = there if by_provider else place.world.address_of("mx.shop.example")
             cases.wait_until(lambda: [one for one in place.world.arrivals()
-                                      if one.recipient == SENDER and one.address == way], follow.MAIL_SECONDS,
+                                      if one.recipient == SENDER and one.address == way], guide_site.MAIL_SECONDS,
                              lambda: f"a notice by its way:\n{place.said()[-1500:]}")
             notices = len(place.world.arrivals())
             send("later@example.net", "later")
-            cases.wait_until(lambda: "event=deferred" in place.said(), follow.MAIL_SECONDS,
+            cases.wait_until(lambda: "event=deferred" in place.said(), guide_site.MAIL_SECONDS,
                              lambda: f"a deferral:\n{place.said()[-1500:]}")
             listed = json.loads(machine.run("holdfast queue list --output json").stdout)
             cases.expect_equal(len(listed["messages"]), 1, "messages that wait")
@@ -255,20 +256,15 @@ def each_page_is_short_linked_and_followed() -> None:
 
 def main() -> int:
     counter = cases.Cases()
-    why = "" if netns.inside() else netns.impossible()
-    if why:
-        counter.fail("network namespaces", why)
-        return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    follow.make_room()
+    netns.require()
+    guide_site.make_room()
     counter.run("each page is short, linked and followed", each_page_is_short_linked_and_followed)
     for name, providers in PROVIDERS.items():
         for provider, (lines, commands) in zip(providers, ways_of(name)):
             with netns.Links() as links:
                 counter.run(f"provider: {name}{' by token' if provider.token_url else ''}", try_provider, provider,
                             lines, commands, links)
-            follow.must("ip", "link", "del", "hub")
+            tools.must("ip", "link", "del", "hub")
     return counter.finish()
 
 

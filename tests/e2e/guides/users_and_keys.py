@@ -1,7 +1,7 @@
 """Follows docs/guides/users.md and dkim.md: their lines and commands as they stand on the page, on a machine of its
 own, and each step is tried by a client. See follow.py for where all of it runs.
 
-  tests/e2e/guides/users_and_keys.py
+  ops/dev run tests/e2e/guides/users_and_keys.py
 """
 
 import os
@@ -13,15 +13,17 @@ import sys
 import tempfile
 
 import dkim
-import follow
-import guide as guide_module
-import world as world_module
+from aiosmtpd import smtp
 
 import cases
 import dns_responder
+import guide as guide_module
+import guide_site
+import guide_world
 import harness
 import netns
 import npm
+import tools
 from cases import expect, expect_equal, wait_until
 
 PAGES = harness.ROOT / "docs/guides"
@@ -43,13 +45,13 @@ trusted_networks: "192.0.2.0/24"
 """
 
 
-class Handler(world_module.Handler):
+class Handler(guide_world.Handler):
     async def handle_DATA(self, server, session, envelope) -> str:
         self._world.contents[envelope.rcpt_tos[0]] = envelope.content
         return await super().handle_DATA(server, session, envelope)
 
 
-class World(world_module.World):
+class World(guide_world.World):
     """With the records that somebody publishes, and the content of each recipient's last message."""
 
     def __init__(self, *arguments):
@@ -64,8 +66,8 @@ class World(world_module.World):
         return default if "_domainkey" in name or name.endswith(".customer.test") else super().get(name, default)
 
     def server(self, address, _port):
-        return world_module.smtp.SMTP(Handler(self, address), hostname="world.test", tls_context=self._tls,
-                                      loop=self._loop, enable_SMTPUTF8=True)
+        return smtp.SMTP(Handler(self, address), hostname="world.test", tls_context=self._tls,
+                         loop=self._loop, enable_SMTPUTF8=True)
 
     def publish(self, text: str) -> int:
         """The lines of a zone file that stand in it; returns how many."""
@@ -80,7 +82,7 @@ class World(world_module.World):
 class Reader:
     """Who goes through the pages, block by block."""
 
-    def __init__(self, place: follow.Place):
+    def __init__(self, place: guide_site.Place):
         self.place = place
         self.machine = place.machines[0]
         self.password = ""
@@ -119,7 +121,7 @@ class Reader:
         recipient = f"{sender.replace('@', '-')}@elsewhere.example"
         code, said = self.swaks(COLLEAGUE, "--server", f"{RELAY}:25", "--from", sender, "--to", recipient)
         expect_equal(code, 0, said)
-        return bytes(wait_until(lambda: self.world.contents.pop(recipient, b""), follow.MAIL_SECONDS,
+        return bytes(wait_until(lambda: self.world.contents.pop(recipient, b""), guide_site.MAIL_SECONDS,
                                 lambda: f"mail of {sender}:\n{self.place.said()[-1500:]}"))
 
     def expect_signed(self, sender: str, *signers: str) -> None:
@@ -144,7 +146,7 @@ def a_user(reader: Reader) -> None:
     words = reader.block("users", "swaks --server").split()[1:]
     code, said = reader.swaks("198.51.100.7", *words, "--auth-password", reader.password)
     expect_equal(code, 0, said)
-    wait_until(lambda: reader.world.contents.pop("you@example.com", b""), follow.MAIL_SECONDS, "mail of a user")
+    wait_until(lambda: reader.world.contents.pop("you@example.com", b""), guide_site.MAIL_SECONDS, "mail of a user")
 
 
 NODEMAILER = """const relay = require("nodemailer").createTransport({0});
@@ -171,8 +173,9 @@ def programs_of_the_table(reader: Reader) -> None:
         "msmtp": [*msmtp, "--file=/dev/null", f"--tls-trust-file={certificate}", f"--from={sender}",
                   f"--passwordeval=echo {reader.password}", "--", to.format("msmtp")]}
     for name, command in commands.items():
-        follow.must(*command, input="Subject: x\n\nx\n", env={**npm.environment(), "NODE_EXTRA_CA_CERTS": certificate})
-        wait_until(lambda name=name: reader.world.contents.pop(to.format(name), b""), follow.MAIL_SECONDS, name)
+        tools.must(*command, input="Subject: x\n\nx\n",
+                   env={**npm.environment(), "NODE_EXTRA_CA_CERTS": certificate})
+        wait_until(lambda name=name: reader.world.contents.pop(to.format(name), b""), guide_site.MAIL_SECONDS, name)
 
 
 def what_you_may_want(reader: Reader) -> str:
@@ -215,8 +218,8 @@ def a_thousand_domains(reader: Reader) -> None:
     """Which opendkim has signed for so far: their records are there."""
     folder = pathlib.Path("/etc/opendkim")
     folder.mkdir(exist_ok=True)
-    follow.must("openssl", "genrsa", "-out", str(folder / "key"), "2048")
-    public = "".join(follow.must("openssl", "rsa", "-in", str(folder / "key"), "-pubout").splitlines()[1:-1])
+    tools.must("openssl", "genrsa", "-out", str(folder / "key"), "2048")
+    public = "".join(tools.must("openssl", "rsa", "-in", str(folder / "key"), "-pubout").splitlines()[1:-1])
     names = [f"d{number}.customer.test" for number in range(DOMAINS)]
     (folder / "KeyTable").write_text("".join(f"{name} {name}:mail:{folder}/key\n" for name in names))
     for name in names:
@@ -250,19 +253,14 @@ def new_keys(reader: Reader) -> None:
 
 def main() -> int:
     counter = cases.Cases()
-    why = "" if netns.inside() else netns.impossible()
-    if why:
-        counter.fail("network namespaces", why)
-        return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    follow.make_room()
+    netns.require()
+    guide_site.make_room()
     listeners = next(text for text in BLOCK.findall((PAGES / "users.md").read_text()) if "listeners" in text)
     files = {"": {"/etc/holdfast/node.textproto": NODE + re.sub(" +#.*", "", listeners),
                   "/etc/holdfast/policy.textproto": POLICY}}
     with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
         os.chmod(folder, 0o755)
-        place = follow.Place(guide_module.Guide("users", files, [], {}, []), links, pathlib.Path(folder), World)
+        place = guide_site.Place(guide_module.Guide("users", files, [], {}, []), links, pathlib.Path(folder), World)
         reader = Reader(place)
         reader.run("holdfast secret key create")
         with place:

@@ -8,9 +8,11 @@ import email.policy
 import pathlib
 import tempfile
 
-import common
+import certs
+import emails
 import harness
 import sink as sink_module
+import tools
 from cases import expect, expect_equal
 
 LINE_BYTES_MAX = 1001  # With CRLF, and a dot that was doubled.
@@ -61,8 +63,8 @@ def seen(content: bytes) -> list[tuple[str, str, bytes]]:
 def arrives_converted(node, sinks, host, name, body):
     identity = f"{host}-{name}".replace(" ", "-")
     content = f"{FIELDS}X-Holdfast-Id: {identity}\r\nMIME-Version: 1.0\r\n".encode() + body
-    common.send(node.smtp_port, [f"user@{host}.test"], content, parameters=" BODY=8BITMIME")
-    record = common.arrived(sinks[host], identity)[0]
+    emails.send(node.smtp_port, [f"user@{host}.test"], content, parameters=" BODY=8BITMIME")
+    record = emails.arrived(sinks[host], identity)[0]
     expect_equal(seen(record.content), seen(content), "parts as read")
     longest = max(len(line) for line in record.content.split(b"\r\n"))
     expect(longest <= 998, f"a line of {longest} octets")
@@ -76,8 +78,8 @@ def header_text(node, sinks):
                "Subject: Angebot f\u00fcr B\u00fcrost\u00fchle\r\nX-Holdfast-Id: header-text\r\nMIME-Version: 1.0\r\n"
                "Content-Type: text/plain\r\n"
                "Content-Disposition: attachment; filename=\"Preisliste f\u00fcr Sie.txt\"\r\n\r\nx\r\n").encode()
-    common.send(node.smtp_port, ["user@seven.test"], content)
-    record = common.arrived(sinks["seven"], "header-text")[0]
+    emails.send(node.smtp_port, ["user@seven.test"], content)
+    record = emails.arrived(sinks["seven"], "header-text")[0]
     expect(record.content.isascii(), f"not ASCII: {record.content!r}")
     message = email.message_from_bytes(record.content, policy=email.policy.SMTP)
     expect_equal(str(message["subject"]), "Angebot f\u00fcr B\u00fcrost\u00fchle", "subject")
@@ -89,18 +91,18 @@ def header_text(node, sinks):
 def without_mime(node, sinks):
     """What devices send: no MIME at all, and 8-bit text. It is labelled as what it is."""
     content = "X-Holdfast-Id: bare\r\nSubject: x\r\n\r\nSt\u00f6rung an Ger\u00e4t 7\r\n".encode()
-    common.send(node.smtp_port, ["user@seven.test"], content)
-    message = email.message_from_bytes(common.arrived(sinks["seven"], "bare")[0].content, policy=email.policy.SMTP)
+    emails.send(node.smtp_port, ["user@seven.test"], content)
+    message = email.message_from_bytes(emails.arrived(sinks["seven"], "bare")[0].content, policy=email.policy.SMTP)
     expect_equal(message.get_content().replace("\r\n", "\n"), "St\u00f6rung an Ger\u00e4t 7\n", "text as read")
 
 
 def signed(directory: str, text: str) -> bytes:
     """multipart/signed by OpenSSL."""
-    certificate, key = common.self_signed(directory)
+    certificate, key = certs.self_signed(directory)
     plain, out = pathlib.Path(directory) / "text", pathlib.Path(directory) / "signed"
     plain.write_bytes(b"Content-Type: text/plain; charset=utf-8\r\n\r\n" + text.encode())
-    common.run_client(["openssl", "smime", "-sign", "-binary", "-in", str(plain), "-signer", str(certificate),
-                       "-inkey", str(key), "-out", str(out)])
+    tools.run_client(["openssl", "smime", "-sign", "-binary", "-in", str(plain), "-signer", str(certificate),
+                      "-inkey", str(key), "-out", str(out)])
     return out.read_bytes().replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")
 
 
@@ -109,11 +111,11 @@ def signed_mail(node, sinks):
     with tempfile.TemporaryDirectory() as directory:
         for name, text, host in (("signed-ascii", "plain words\r\n", "seven"), ("signed-utf8", TEXT, "eight")):
             content = f"{FIELDS}X-Holdfast-Id: {name}\r\n".encode() + signed(directory, text)
-            common.send(node.smtp_port, [f"user@{host}.test"], content)
-            common.expect_same(common.arrived(sinks[host], name)[0], content)
+            emails.send(node.smtp_port, [f"user@{host}.test"], content)
+            emails.expect_same(emails.arrived(sinks[host], name)[0], content)
         content = f"{FIELDS}X-Holdfast-Id: signed-back\r\n".encode() + signed(directory, TEXT)
-    common.send(node.smtp_port, ["signed-back@seven.test"], content)
-    notice = common.bounce_of(sinks["eight"], "signed-back")
+    emails.send(node.smtp_port, ["signed-back@seven.test"], content)
+    notice = emails.bounce_of(sinks["eight"], "signed-back")
     expect_equal(notice.status, "5.6.3", "status in the notice")
     told = [record.content for record in sinks["eight"].find("signed-back") if not record.sender][0]
     expect(b"signed part" in b" ".join(told.split()), f"the reason is missing: {told!r}")

@@ -1,6 +1,6 @@
 """DANE for outgoing mail: three real nodes, signed zones of Knot, and Postfix's word on each host.
 
-  tests/e2e/interop/dane.py [PART OF A NAME]
+  ops/dev run tests/e2e/interop/dane.py [PART OF A NAME]
 
 It runs in network and mount namespaces, so that name servers have port 53, mail servers port 25 and public addresses;
 nothing of the machine changes, and nothing leaves it.
@@ -18,19 +18,17 @@ import sys
 import tempfile
 import typing
 
-HERE = pathlib.Path(__file__).absolute().parent
-sys.path[:0] = [str(HERE.parents[2] / "ops" / "lib"), str(HERE.parent / "cluster")]
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import common  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import mta_sts_world  # noqa: E402
-import netns  # noqa: E402
-import next_hosts  # noqa: E402
-import signed_dns  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import cases
+import certs
+import cluster as cluster_module
+import dns_responder
+import emails
+import harness
+import mta_sts_world
+import netns
+import scripted_smtp
+import signed_dns
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 40
 OTHER_KEY = "ab" * 32
@@ -106,7 +104,7 @@ class Keys:
         self._directory = directory
         own = directory / "own"
         own.mkdir()
-        certificate, key = common.self_signed(own, "somewhere.example")
+        certificate, key = certs.self_signed(own, "somewhere.example")
         self.files = {"own": (certificate, key)}
         self.authority = self._self_signed_authority()
         for name, host in (("vouched", "vouched.example"), ("stranger", "elsewhere.example"),
@@ -120,9 +118,7 @@ class Keys:
                                                                   "DER")).hexdigest()}
 
     def context(self, row: Row) -> ssl.SSLContext:
-        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        context.load_cert_chain(*self.files[row.certificate])
-        return context
+        return certs.server_context(*self.files[row.certificate])
 
     def web_certificate(self, host: str) -> pathlib.Path:
         """The chain and its key in one file."""
@@ -193,7 +189,7 @@ class World:
     """What cases play on."""
 
     cluster: cluster_module.Cluster
-    hosts: dict[str, next_hosts.Host]
+    hosts: dict[str, scripted_smtp.Host]
     keys: Keys
     directory: pathlib.Path
     sent: int = 0
@@ -201,16 +197,16 @@ class World:
     def send(self, node: harness.Node, domain: str) -> str:
         self.sent += 1
         recipient = f"user{self.sent}@{domain}"
-        common.send(node.smtp_port, [recipient], b"Subject: x\r\n\r\nx\r\n", sender="sender@back.test")
+        emails.send(node.smtp_port, [recipient], b"Subject: x\r\n\r\nx\r\n", sender="sender@back.test")
         return recipient
 
 
-def arrival(host: next_hosts.Host, recipient: str, node: harness.Node) -> next_hosts.Taken:
+def arrival(host: scripted_smtp.Host, recipient: str, node: harness.Node) -> scripted_smtp.Taken:
     """The hosts keep no recipients, but what was said."""
-    def taken() -> typing.Optional[next_hosts.Taken]:
+    def taken() -> typing.Optional[scripted_smtp.Taken]:
         numbers = {number for number, line in host.heard if recipient in line}
         return next((one for one in host.taken if one.connection in numbers), None)
-    return typing.cast(next_hosts.Taken, wait_until(
+    return typing.cast(scripted_smtp.Taken, wait_until(
         taken, SECONDS, lambda: f"mail for {recipient} arrives:\n{node.log_tail()}"))
 
 
@@ -343,7 +339,7 @@ def world_of_our_own() -> typing.Iterator[World]:
         subprocess.run(["mount", "--bind", str(resolv_conf), os.path.realpath("/etc/resolv.conf")], check=True)
         keys = Keys(directory)
         servers = stack.enter_context(signed_dns.Servers(directory, zones_of(keys)))
-        hosts = {row.name: next_hosts.Host(address_of(row), 25, {}, keys.context(row) if row.tls else None)
+        hosts = {row.name: scripted_smtp.Host(address_of(row), 25, {}, keys.context(row) if row.tls else None)
                  for row in ALL}
         web = mta_sts_world.WebServer(directory)
         for one in POLICY_ROWS:
@@ -361,12 +357,11 @@ def world_of_our_own() -> typing.Iterator[World]:
 
 def main() -> int:
     counter = cases.Cases(sys.argv[1] if len(sys.argv) > 1 else None)
-    reason_not = signed_dns.available() or netns.impossible()
+    reason_not = signed_dns.available()
     if reason_not:
         counter.fail("DANE", reason_not)
         return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    netns.require()
     with world_of_our_own() as world:
         for number, row in enumerate(ALL):
             counter.run(f"DANE: {row.name}", row_is_as_told, world, number, row)

@@ -1,26 +1,28 @@
 """`holdfast debug` on three nodes, compared with what swaks and the next hop saw.
 
-  tests/e2e/interop/debug_dialogues.py [--only NAME]
+  ops/dev run tests/e2e/interop/debug_dialogues.py [--only NAME]
 """
 
-import argparse
 import contextlib
 import json
 import re
 import signal
 import smtplib
 import socket
-import ssl
 import subprocess
 import sys
 import tempfile
 
-import common  # It also finds the modules of the next ones.
+import cases
+import certs
 import cluster as cluster_module
 import dns_responder
+import emails
 import harness
-import logins
-from cases import Cases, expect, expect_equal, wait_until
+import sink as sink_module
+import smtp_auth
+import tools
+from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
 CLIENT, OTHER, LISTED = "127.0.1.1", "127.0.1.2", "127.0.1.3"
@@ -62,9 +64,9 @@ def following(nodes, *arguments):
 
 
 def swaks(node, client, recipients, *more, codes=(0,)):
-    return common.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--local-interface", client,
-                              "--ehlo", "client.test", "--from", "a@sender.test", "--to", recipients, "--body", BODY,
-                              "--suppress-data", *more], codes=codes)
+    return tools.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--local-interface", client,
+                             "--ehlo", "client.test", "--from", "a@sender.test", "--to", recipients, "--body", BODY,
+                             "--suppress-data", *more], codes=codes)
 
 
 def equals_swaks(nodes, _sink):
@@ -93,7 +95,7 @@ def names_the_blocklist(nodes, _sink):
 
 
 def hides_credentials_and_escapes(nodes, _sink):
-    secret = logins.plain("billing", logins.PASSWORD)
+    secret = smtp_auth.plain("billing", smtp_auth.PASSWORD)
     with following(nodes, "--client", CLIENT) as viewer:
         with smtplib.SMTP("127.0.0.1", nodes.nodes[1].smtp_port, "client.test", SECONDS, (CLIENT, 0)) as session:
             session.starttls()
@@ -112,7 +114,7 @@ def follows_deliveries(nodes, sink):
     with following(nodes, "--destination", "Hosted.Test") as viewer:
         swaks(nodes.nodes[1], OTHER, "bert@relayed.test")
         queue_id = re.search(r"queued as (\w+)", swaks(nodes.nodes[1], OTHER, "bert@hosted.test"))[1]
-        common.arrived_for(sink, "bert@hosted.test")
+        emails.arrived_for(sink, "bert@hosted.test")
         wait_until(lambda: [line["type"] for line in viewer.lines("note", "reply")][-2:] == ["note", "reply"]
                    and "message content" in viewer.text(), SECONDS, viewer.text)
         commands = viewer.lines("command")
@@ -162,15 +164,13 @@ def ends_by_itself(nodes, _sink):
 @contextlib.contextmanager
 def world():
     zone = {"3.1.0.127.bl.test": dns_responder.Answer(((dns_responder.A, "127.0.0.2"),))}
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, common.sink_module.Sink() as sink, \
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, sink_module.Sink() as sink, \
             dns_responder.Responder(zone) as dns, contextlib.ExitStack() as stack:
-        certificate, key = common.self_signed(folder)
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
-                           f"{folder}/secrets.key"])
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(certificate, key)
-        provider = stack.enter_context(common.sink_module.Sink(
-            common.sink_module.SinkOptions(tls=tls, accounts={"relay": logins.PASSWORD})))
+        certificate, key = certs.self_signed(folder)
+        tools.create_secrets_key(f"{folder}/secrets.key")
+        tls = certs.server_context(certificate, key)
+        provider = stack.enter_context(sink_module.Sink(
+            sink_module.SinkOptions(tls=tls, accounts={"relay": smtp_auth.PASSWORD})))
         options = harness.NodeOptions(
             environment={"SSL_CERT_FILE": str(certificate)},
             routes={"*": f"[127.0.0.1]:{sink.port}"},
@@ -180,8 +180,8 @@ def world():
                        f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n')
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
-            nodes.nodes[0].cli("user", "add", "billing", input_text=logins.PASSWORD + "\n")
-            nodes.nodes[0].cli("secret", "set", "provider", input_text=logins.PASSWORD + "\n")
+            nodes.nodes[0].cli("user", "add", "billing", input_text=smtp_auth.PASSWORD + "\n")
+            nodes.nodes[0].cli("secret", "set", "provider", input_text=smtp_auth.PASSWORD + "\n")
             nodes.nodes[0].apply_policy(policy_extra=options.policy_extra + (
                 f'routes {{ destination: "provider.test" next_hop: "[127.0.0.1]:{provider.port}" '
                 'login { user: "relay" password_secret: "provider" } }'))
@@ -193,9 +193,7 @@ def world():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only")
-    counter = Cases(parser.parse_args().only)
+    counter = cases.from_arguments(__doc__)
     with world() as parts:
         counter.run("a client's dialogue on another node equals the transcript of swaks", equals_swaks, *parts)
         counter.run("the blocklist that decided is named", names_the_blocklist, *parts)

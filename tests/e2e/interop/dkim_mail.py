@@ -1,7 +1,7 @@
 """DKIM from outside: keys by `holdfast dkim`, records at a DNS server on loopback, mail at recording servers, and
 programs of others that verify it.
 
-  tests/e2e/interop/dkim_mail.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/interop/dkim_mail.py [PART OF A CASE'S NAME]
 """
 
 import base64
@@ -14,13 +14,15 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-import common
 import dkim
+
 import dkim_oracles
 import dns_responder
+import emails
 import harness
 import sink as sink_module
 from cases import Cases, expect, expect_equal, wait_until
+from emails import signature_of
 
 HEAD = "From: Anna <anna@shop.example>\r\nDate: Tue, 22 Dec 2026 18:00:00 +0000\r\nMessage-ID: <{0}@shop.example>\r\n" \
        "Subject: {0}\r\nX-Holdfast-Id: {0}\r\n"
@@ -68,8 +70,8 @@ class World:
 
     def arrives(self, identity: str, host: str, body: bytes, head: str = HEAD) -> bytes:
         content = (head + MIME).format(identity).encode() + b"\r\n" + body
-        common.send(self.node.smtp_port, [f"user@{host}.test"], content, parameters=" BODY=8BITMIME")
-        return common.arrived(self.sinks[host], identity)[0].content
+        emails.send(self.node.smtp_port, [f"user@{host}.test"], content, parameters=" BODY=8BITMIME")
+        return emails.arrived(self.sinks[host], identity)[0].content
 
 
 @contextlib.contextmanager
@@ -94,15 +96,6 @@ def world() -> Iterator[World]:
                                 if int(group.get("group", 0)) != 0} == {harness.NEWEST_LEVEL},
                        30, "all groups at the cluster's level")
             yield World(node, {"eight": eight, "seven": seven, "ses": eight}, zone)
-
-
-def signature_of(content: bytes) -> str:
-    """d= and s= of the field on top; "" if there is none."""
-    field = re.match(rb"DKIM-Signature:(.*?)\r\n(?! )", content, re.S)
-    if not field:
-        return ""
-    tags = dict(tag.strip().split("=", 1) for tag in field.group(1).decode().split(";"))
-    return f"{tags['d']} {tags['s']}"
 
 
 def first_key(at: World) -> str:
@@ -140,12 +133,12 @@ def strangers_are_not_signed(at: World) -> None:
     """They bring mail for a relay domain, with our domain in From."""
     with smtplib.SMTP("127.0.0.1", at.node.smtp_port, source_address=("127.0.0.2", 0)) as client:
         client.sendmail("anna@shop.example", ["user@eight.test"], (HEAD.format("forged") + "\r\nx\r\n").encode())
-    content = common.arrived(at.sinks["eight"], "forged")[0].content
+    content = emails.arrived(at.sinks["eight"], "forged")[0].content
     expect(b"DKIM-Signature" not in content, f"signed: {content[:500]!r}")
 
 
 def notices_are_signed(at: World) -> str:
-    common.send(at.node.smtp_port, ["reject-me@eight.test"], HEAD.format("bounce").encode() + b"\r\nx\r\n")
+    emails.send(at.node.smtp_port, ["reject-me@eight.test"], HEAD.format("bounce").encode() + b"\r\nx\r\n")
     notice = wait_until(lambda: [one for one in at.sinks["eight"].records() if not one.sender], 30, "a notice")[0]
     expect(signature_of(notice.content).startswith("shop.example "), f"not signed: {notice.content[:500]!r}")
     return dkim_oracles.verify(at.records(), {"notice": notice.content})
@@ -303,7 +296,7 @@ def a_key_without_its_record_is_reported(at: World) -> None:
 def mail_waits_for_its_key(at: World) -> str:
     """The node lost the file of its secrets key: nothing leaves unsigned, and the reason says what is wrong."""
     node, path, away = at.node, at.node.directory / "secrets.key", at.node.directory / "away"
-    common.send(node.smtp_port, ["defer-key@eight.test"], HEAD.format("waits").encode() + b"\r\nx\r\n")
+    emails.send(node.smtp_port, ["defer-key@eight.test"], HEAD.format("waits").encode() + b"\r\nx\r\n")
     wait_until(lambda: "defer-key@eight.test" in node.log_text(), 10, "a first attempt")
     expect_equal(node.terminate(), 0, "exit code")
     path.rename(away)
@@ -311,7 +304,7 @@ def mail_waits_for_its_key(at: World) -> str:
     said = wait_until(lambda: [line for line in node.said().splitlines() if "the DKIM key" in line], 30, "a reason")
     away.rename(path)
     wait_until(node.ready, 30, "ready")
-    content = common.arrived(at.sinks["eight"], "waits")[0].content
+    content = emails.arrived(at.sinks["eight"], "waits")[0].content
     expect(signature_of(content).startswith("shop.example "), f"unsigned: {content[:300]!r}")
     return str(said[0])
 

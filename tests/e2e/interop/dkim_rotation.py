@@ -1,7 +1,7 @@
 """All domains of a cluster get new DKIM keys while their mail leaves through each node: every signature verifies, and
 none has a selector whose record nobody could see yet.
 
-  tests/e2e/interop/dkim_rotation.py [--domains 2000 --wait 1]
+  ops/dev run tests/e2e/interop/dkim_rotation.py [--domains 2000 --wait 1]
 """
 
 import argparse
@@ -18,14 +18,14 @@ import threading
 import time
 from collections.abc import Iterator
 
-import common  # It finds ops/lib for the next ones.
+import dkim
 
 import cluster as cluster_module
-import dkim
-import dkim_mail
 import dns_responder
+import emails
 import harness
 import sink as sink_module
+import tools
 from cases import Cases, expect, expect_equal, wait_until
 
 HOUR = 3600
@@ -100,8 +100,7 @@ def world(count: int) -> Iterator[World]:
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as place, \
             dns_responder.Responder(zone, ttl=1) as dns, sink_module.Sink() as sink:
         folder = pathlib.Path(place)
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
-                           str(folder / "secrets.key")])
+        tools.create_secrets_key(folder / "secrets.key")
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}"}, policy_extra='trusted_networks: "127.0.0.1"\n',
             node_extra=f'secrets_key_file: "{folder}/secrets.key"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
@@ -122,7 +121,7 @@ def verify(at: World, mail: Mail) -> collections.Counter:
                lambda: f"{len(at.sink.records())} of {mail.sent} messages", poll=0.5)
     selectors: collections.Counter = collections.Counter()
     for one in at.sink.records():
-        domain, selector = dkim_mail.signature_of(one.content).split(" ")
+        domain, selector = emails.signature_of(one.content).split(" ")
         name = f"{selector}._domainkey.{domain}"
         expect(at.published[name] < one.at, f"signed with {name} before its record was there")
         record = at.zone[name].records[0][1].encode()

@@ -1,6 +1,6 @@
 """Signatures made by smtp/dkim/dkim_content.h over messages of every shape, verified by programs that aren't ours.
 
-  tests/e2e/interop/dkim_verify.py
+  ops/dev run tests/e2e/interop/dkim_verify.py
 """
 
 import pathlib
@@ -44,8 +44,8 @@ def sign(messages: list[bytes]) -> tuple[dict[str, str], dict[str, bytes]]:
         for number, content in enumerate(messages):
             paths.append(directory / f"{number:03}")
             paths[-1].write_bytes(content)
-        run = subprocess.run([find_binary("tests/e2e/interop/dkim_sign"), str(key), "shop.example", "s", *map(str, paths)],
-                             capture_output=True, text=True, check=False)
+        run = subprocess.run([find_binary("tests/e2e/interop/dkim_sign"), str(key), "shop.example", "s",
+                              *map(str, paths)], capture_output=True, text=True, check=False)
         expect_equal(run.returncode, 0, run.stderr)
         record = "v=DKIM1; k=rsa; p=" + "".join(public.stdout.splitlines()[1:-1])
         return {"s._domainkey.shop.example": record}, {path.name: path.read_bytes() for path in paths}

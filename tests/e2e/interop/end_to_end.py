@@ -4,7 +4,7 @@ requires SMTP AUTH accepts it.
 Listeners, policy, commands and clients are the blocks of the guides, read from their pages. Only what a reader puts in
 differs: names, addresses, ports and folders. How machines become a cluster is tried by tests/e2e/guides/grow.py.
 
-  tests/e2e/interop/end_to_end.py [--only NAME]
+  ops/dev run tests/e2e/interop/end_to_end.py [--only NAME]
 """
 
 import base64
@@ -14,24 +14,24 @@ import pathlib
 import re
 import shlex
 import socket
-import ssl
 import sys
 import tempfile
 import threading
 from collections.abc import Iterator
 
-import common  # It finds ops/lib for the next ones.
-
 import cases
+import certs
 import cluster as cluster_module
 import dkim_oracles
 import dns_responder
+import emails
+import guide
 import harness
 import in_nodemailer
 import npm
 import sink as sink_module
+import tools
 from cases import expect, expect_equal, wait_until
-from in_nodemailer import guide  # Of tests/e2e/guides.
 
 PAGES = harness.ROOT / "docs/guides"
 ACCOUNT, TOKEN = "apikey", "SG.some-token/with=signs"  # What SendGrid wants.
@@ -56,16 +56,15 @@ class Reader:
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
-        self.certificate, self.key = common.self_signed(folder)
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.tls.load_cert_chain(self.certificate, self.key)
+        self.certificate, self.key = certs.self_signed(folder)
+        self.tls = certs.server_context(self.certificate, self.key)
 
     def run(self, commands: str, node: harness.Node | None = None, typed: str = "") -> str:
         """As a shell on that node would."""
         program = [harness.find_binary("ops/cli/holdfast"), *(["--socket", str(node.socket)] if node else [])]
         commands = commands.replace(" policy.textproto", " /etc/holdfast/policy.textproto")
         script = f'holdfast() {{ {shlex.join(program)} "$@"; }}\n' + commands.replace("/etc/holdfast", str(self.folder))
-        return str(common.run_client(["bash", "-ec", script], typed.encode()))
+        return str(tools.run_client(["bash", "-ec", script], typed.encode()))
 
     def send_by_nodemailer(self, port: int, password: str, recipient: str, starttls: bool = False,
                            codes: tuple[int, ...] = (0,)) -> str:
@@ -78,15 +77,15 @@ class Reader:
         (self.folder / "send.js").write_text(put_in(program, {f"port: {587 if starttls else 465}": f"port: {port}"}))
         in_nodemailer.save_scram(self.folder)
         environment = {**npm.environment(), "NODE_EXTRA_CA_CERTS": str(self.certificate), "SMTP_PASSWORD": password}
-        return str(common.run_client(["node", str(self.folder / "send.js")], environment=environment, codes=codes))
+        return str(tools.run_client(["node", str(self.folder / "send.js")], environment=environment, codes=codes))
 
     def send_by_msmtp(self, port: int, password: str, recipient: str) -> None:
         row = re.search(r"^\| msmtp \| `(.+?)` \|$", (PAGES / "users.md").read_text(), re.M)
         expect(row, "users.md has no row for msmtp")
         command = put_in(row.group(1), {"--host=relay.example.com": "--host=127.0.0.1", "--port=465": f"--port={port}"})
-        common.run_client([*shlex.split(command), "--file=/dev/null", f"--tls-trust-file={self.certificate}",
-                           f"--passwordeval=printf %s '{password}'", f"--from=news@{DOMAIN}", "--", recipient],
-                          stdin=f"From: News <news@{DOMAIN}>\nTo: {recipient}\nSubject: x\n\nGrüße\n".encode())
+        tools.run_client([*shlex.split(command), "--file=/dev/null", f"--tls-trust-file={self.certificate}",
+                          f"--passwordeval=printf %s '{password}'", f"--from=news@{DOMAIN}", "--", recipient],
+                         stdin=f"From: News <news@{DOMAIN}>\nTo: {recipient}\nSubject: x\n\nGrüße\n".encode())
 
 
 @contextlib.contextmanager
@@ -146,14 +145,14 @@ def follow_the_guides(reader: Reader, nodes: Cluster, provider: sink_module.Sink
     recipients = []
     for number, node in enumerate(nodes.nodes, 1):
         wait_until(lambda node=node: "billing" in node.cli("user", "list").stdout and
-                   "signing" in node.cli("dkim", "list").stdout, common.SECONDS, "user and key on each node")
+                   "signing" in node.cli("dkim", "list").stdout, emails.SECONDS, "user and key on each node")
         implicit, starttls, msmtp = (f"{way}{number}@far.example" for way in ("implicit", "starttls", "msmtp"))
         for said in (reader.send_by_nodemailer(node.ports[465], password, implicit),
                      reader.send_by_nodemailer(node.ports[587], password, starttls, starttls=True)):
             expect(said.startswith("250 "), f"nodemailer: {said}")
         reader.send_by_msmtp(node.ports[465], password, msmtp)
         recipients += [implicit, starttls, msmtp]
-    wait_until(lambda: len(provider.records()) >= len(recipients), common.SECONDS,
+    wait_until(lambda: len(provider.records()) >= len(recipients), emails.SECONDS,
                lambda: f"{len(provider.records())} of {len(recipients)} messages; {first.status().get('warnings')}")
     expect_equal(sorted(one.recipients[0] for one in provider.records()), sorted(recipients), "what the provider got")
     contents = {one.recipients[0]: one.content for one in provider.records()}
@@ -202,11 +201,11 @@ def a_pretender_gets_nothing(offers: str, nonce: str, verdict: str, complaint: s
     heard: list[str] = []
     with new_reader() as reader, \
             reader.tls.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as listener:
-        listener.settimeout(common.SECONDS)
+        listener.settimeout(emails.SECONDS)
         server = threading.Thread(target=pretend, args=(listener, offers, nonce, verdict, heard), daemon=True)
         server.start()
         said = reader.send_by_nodemailer(listener.getsockname()[1], "hf_secret", "you@far.example", codes=(1,))
-        server.join(common.SECONDS)
+        server.join(emails.SECONDS)
     expect_equal([line for line in heard if re.match("MAIL|AUTH (?!SCRAM)", line)], [], "what it has heard")
     expect(f"Error: {complaint}" in said, said)
 

@@ -3,8 +3,9 @@
 import pathlib
 import tempfile
 
-import common
+import emails
 import samples
+import tools
 from cases import expect_equal
 
 
@@ -13,21 +14,21 @@ def send_sample(node, sink, identity, content):
     with tempfile.TemporaryDirectory() as directory:
         path = pathlib.Path(directory) / "message"
         path.write_bytes(content)
-        common.run_client(["curl", "--silent", "--show-error", "--url",
-                           f"smtp://127.0.0.1:{node.smtp_port}/client.test", "--mail-from", "sender@back.test",
-                           "--mail-rcpt", recipient, "--upload-file", str(path)])
-    common.expect_same(common.arrived_for(sink, recipient)[0], content)
+        tools.run_client(["curl", "--silent", "--show-error", "--url",
+                          f"smtp://127.0.0.1:{node.smtp_port}/client.test", "--mail-from", "sender@back.test",
+                          "--mail-rcpt", recipient, "--upload-file", str(path)])
+    emails.expect_same(emails.arrived_for(sink, recipient)[0], content)
 
 
 def two_recipients(node, sink):
     with tempfile.TemporaryDirectory() as directory:
         path = pathlib.Path(directory) / "message"
         path.write_bytes(b"Subject: two\r\n\r\ntext\r\n")
-        common.run_client(["curl", "--silent", "--show-error", "--url", f"smtp://127.0.0.1:{node.smtp_port}",
-                           "--mail-from", "sender@back.test", "--mail-rcpt", "curl1@one.test",
-                           "--mail-rcpt", "curl2@two.test", "--upload-file", str(path)])
-    common.arrived_for(sink, "curl1@one.test")
-    common.arrived_for(sink, "curl2@two.test")
+        tools.run_client(["curl", "--silent", "--show-error", "--url", f"smtp://127.0.0.1:{node.smtp_port}",
+                          "--mail-from", "sender@back.test", "--mail-rcpt", "curl1@one.test",
+                          "--mail-rcpt", "curl2@two.test", "--upload-file", str(path)])
+    emails.arrived_for(sink, "curl1@one.test")
+    emails.arrived_for(sink, "curl2@two.test")
 
 
 def bare_text(node, sink):
@@ -36,10 +37,10 @@ def bare_text(node, sink):
     with tempfile.TemporaryDirectory() as directory:
         path = pathlib.Path(directory) / "message"
         path.write_bytes(b"the disk is full\n.\nplease help\n")
-        common.run_client(["curl", "--silent", "--show-error", "--url", f"smtp://127.0.0.1:{node.smtp_port}",
-                           "--mail-from", "cron@back.test", "--mail-rcpt", "bare@one.test",
-                           "--upload-file", str(path)])
-    message = common.expect_completed(common.arrived_for(sink, "bare@one.test")[0], b"",
+        tools.run_client(["curl", "--silent", "--show-error", "--url", f"smtp://127.0.0.1:{node.smtp_port}",
+                          "--mail-from", "cron@back.test", "--mail-rcpt", "bare@one.test",
+                          "--upload-file", str(path)])
+    message = emails.expect_completed(emails.arrived_for(sink, "bare@one.test")[0], b"",
                                       b"the disk is full\r\n.\r\nplease help\r\n\r\n")
     expect_equal(message["From"], "<cron@back.test>", "From")
 

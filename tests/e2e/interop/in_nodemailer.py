@@ -2,17 +2,13 @@
 
 import json
 import pathlib
-import sys
 import tempfile
 from typing import Any
 
-import common
+import guide
 import harness
 import npm
-
-sys.path.append(str(harness.ROOT / "tests/e2e/guides"))
-
-import guide  # noqa: E402
+import tools
 
 MECHANISMS = ("PLAIN", "LOGIN", "SCRAM-SHA-256")
 
@@ -28,8 +24,8 @@ def send(transport: dict[str, Any], message: dict[str, Any]) -> dict[str, str]:
     """Both as nodemailer has them. What it says: the last `response`, and `error`, its own word, if it gave up."""
     program = pathlib.Path(__file__).with_name("nodemailer.js")
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        said = common.run_client(["node", str(program), str(save_scram(pathlib.Path(folder)))],
-                                 json.dumps({"transport": transport, "message": message}).encode(), npm.environment())
+        said = tools.run_client(["node", str(program), str(save_scram(pathlib.Path(folder)))],
+                                json.dumps({"transport": transport, "message": message}).encode(), npm.environment())
     return json.loads(said)
 
 

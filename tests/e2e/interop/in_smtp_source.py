@@ -2,7 +2,7 @@
 
 import shutil
 
-import common
+import tools
 from cases import CaseFailed, wait_until
 
 
@@ -10,8 +10,8 @@ def many(node, sink, domain, sessions, messages, bytes_each, *more):
     program = shutil.which("smtp-source", path="/usr/sbin:/usr/bin")
     if program is None:
         raise CaseFailed("smtp-source is not installed: run ops/dev setup test")
-    common.run_client([program, "-s", str(sessions), "-m", str(messages), "-l", str(bytes_each), *more,
-                       "-f", "sender@back.test", "-t", f"source@{domain}", f"127.0.0.1:{node.smtp_port}"])
+    tools.run_client([program, "-s", str(sessions), "-m", str(messages), "-l", str(bytes_each), *more,
+                      "-f", "sender@back.test", "-t", f"source@{domain}", f"127.0.0.1:{node.smtp_port}"])
 
     def count():
         return sum(1 for record in sink.records() if f"source@{domain}" in record.recipients) == messages

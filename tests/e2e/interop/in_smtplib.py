@@ -2,7 +2,8 @@
 
 import smtplib
 
-import common
+import cases
+import emails
 import samples
 from cases import expect, expect_equal
 
@@ -13,8 +14,8 @@ def all_samples_on_one_connection(node, sink):
             options = ["BODY=8BITMIME"] if samples.is_eight_bit(content) else []
             client.sendmail("sender@back.test", [f"smtplib-{name}@one.test"], content, options)
     for name, identity, content in samples.all_samples():
-        got = samples.below_our_trace(common.arrived_for(sink, f"smtplib-{name}@one.test")[0].content)
-        common.expect_sample(got, name, content)
+        got = samples.below_our_trace(emails.arrived_for(sink, f"smtplib-{name}@one.test")[0].content)
+        emails.expect_sample(got, name, content)
 
 
 def local_parts_are_kept(node, sink):
@@ -23,7 +24,7 @@ def local_parts_are_kept(node, sink):
     with smtplib.SMTP("127.0.0.1", node.smtp_port, local_hostname="client.test") as client:
         client.sendmail("sender@back.test", recipients, b"Subject: x\r\n\r\ntext\r\n")
     for recipient in recipients:
-        common.arrived_for(sink, recipient)
+        emails.arrived_for(sink, recipient)
 
 
 def dots_are_kept(node, sink):
@@ -31,7 +32,7 @@ def dots_are_kept(node, sink):
     with smtplib.SMTP("127.0.0.1", node.smtp_port, local_hostname="client.test") as client:
         client.sendmail("c..d@back.test", ["a..b@one.test", "a.@one.test"], b"Subject: x\r\n\r\ntext\r\n")
     for recipient in ("a..b@one.test", "a.@one.test"):
-        expect_equal(common.arrived_for(sink, recipient)[0].sender, "c..d@back.test", "sender")
+        expect_equal(emails.arrived_for(sink, recipient)[0].sender, "c..d@back.test", "sender")
 
 
 def simple_program(node, sink):
@@ -42,8 +43,8 @@ def simple_program(node, sink):
                               (b"Subject: x\n\ntext\n..\nmore\n.\n", 250), (b"NOOP\n", 250)):
             client.send(command)
             expect_equal(client.getreply()[0], code, f"reply to {command!r}")
-    record = common.arrived_for(sink, "simple@one.test")[0]
-    common.expect_completed(record, b"Subject: x\r\n", b"text\r\n.\r\nmore\r\n")
+    record = emails.arrived_for(sink, "simple@one.test")[0]
+    emails.expect_completed(record, b"Subject: x\r\n", b"text\r\n.\r\nmore\r\n")
 
 
 def refusal_in_the_middle(node, sink):
@@ -53,8 +54,8 @@ def refusal_in_the_middle(node, sink):
         expect_equal(list(refused), ["bad@@one.test"], "refused recipients")
         expect(refused["bad@@one.test"][0] in (501, 553), f"reply {refused}")
         client.sendmail("sender@back.test", ["clean@one.test"], b"Subject: y\r\n\r\n2\r\n")
-    common.arrived_for(sink, "good@one.test")
-    common.arrived_for(sink, "clean@one.test")
+    emails.arrived_for(sink, "good@one.test")
+    emails.arrived_for(sink, "clean@one.test")
 
 
 def notify_never(node, sink):
@@ -64,13 +65,13 @@ def notify_never(node, sink):
         client.sendmail("sender@back.test", ["reject.never@one.test"], content, [], ["NOTIFY=NEVER"])
         client.sendmail("sender@back.test", ["reject.notify@one.test"], content.replace(b"never", b"asked"), [],
                         ["NOTIFY=FAILURE", "ORCPT=rfc822;first@one.test"])
-    notice = common.bounce_of(sink, "smtplib-asked")
+    notice = emails.bounce_of(sink, "smtplib-asked")
     expect_equal(notice.status, "5.1.1", "status in the notice")
     record = [record for record in sink.find("smtplib-asked") if not record.sender][0]
     expect(b"Original-Recipient: rfc822;first@one.test" in record.content.replace(b"; ", b";").replace(
         b"Recipient:rfc822", b"Recipient: rfc822"), "the notice names the original recipient")
-    common.cases.wait_until(node.queue_empty, common.SECONDS, "queue empty")
-    expect(not common.notices_of(sink, identity), "a notice in spite of NOTIFY=NEVER")
+    cases.wait_until(node.queue_empty, emails.SECONDS, "queue empty")
+    expect(not emails.notices_of(sink, identity), "a notice in spite of NOTIFY=NEVER")
 
 
 def bounce_is_made_well(node, sink):
@@ -79,7 +80,7 @@ def bounce_is_made_well(node, sink):
                "secret body\r\n").encode()
     with smtplib.SMTP("127.0.0.1", node.smtp_port, local_hostname="client.test") as client:
         client.sendmail("sender@back.test", ["reject.made@one.test"], content, ["RET=HDRS", "ENVID=some+2Bid"])
-    notice = common.bounce_of(sink, identity)
+    notice = emails.bounce_of(sink, identity)
     expect_equal((notice.recipient, notice.action, notice.status), ("reject.made@one.test", "failed", "5.1.1"),
                  "notice")
     record = [record for record in sink.find(identity) if not record.sender][0]

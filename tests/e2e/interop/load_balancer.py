@@ -8,10 +8,12 @@ import tempfile
 import urllib.error
 import urllib.request
 
-import common
+import certs
+import emails
 import haproxy
 import harness
 import sink as sink_module
+import tools
 from cases import expect, wait_until
 
 OUTSIDER = "127.0.0.9"
@@ -19,8 +21,8 @@ OUTSIDER = "127.0.0.9"
 
 def swaks(port: int, recipient: str, *options: str) -> str:
     """What was said; a refused recipient is no failure of swaks here."""
-    return common.run_client(["swaks", "--server", f"127.0.0.1:{port}", "--helo", "client.test", "--from",
-                              "a@client.test", "--to", recipient, *options], codes=(0, 24))
+    return tools.run_client(["swaks", "--server", f"127.0.0.1:{port}", "--helo", "client.test", "--from",
+                             "a@client.test", "--to", recipient, *options], codes=(0, 24))
 
 
 def outsider_is_one(node, sink, port, name, *options):
@@ -29,14 +31,14 @@ def outsider_is_one(node, sink, port, name, *options):
         said = swaks(port, recipient, "--local-interface", OUTSIDER, *options)
         refused = re.search(r"^<\S+ +550 5\.7\.1 ", said, re.MULTILINE) is not None
         expect(refused == recipient.endswith("elsewhere.test"), f"{recipient}: {said}")
-    trace = common.trace_of(common.arrived_for(sink, f"{name}@open.test")[0])
+    trace = emails.trace_of(emails.arrived_for(sink, f"{name}@open.test")[0])
     expect(f"[{OUTSIDER}]" in trace, f"Received names somebody else: {trace}")
     expect(f"client={OUTSIDER}:" in node.log_text(), "the log does not name the client")
 
 
 def own_client_is_trusted(_node, sink, port, name):
     swaks(port, f"{name}@elsewhere.test")
-    common.arrived_for(sink, f"{name}@elsewhere.test")
+    emails.arrived_for(sink, f"{name}@elsewhere.test")
 
 
 def swaks_itself(node, sink, version):
@@ -46,7 +48,7 @@ def swaks_itself(node, sink, version):
     said = swaks(node.smtp_port, "someone@elsewhere.test", *proxy)
     expect("550 5.7.1" in said, f"a relay for strangers: {said}")
     swaks(node.smtp_port, f"swaks{version}@open.test", *proxy)
-    expect("[192.0.2.7]" in common.trace_of(common.arrived_for(sink, f"swaks{version}@open.test")[0]), "wrong Received")
+    expect("[192.0.2.7]" in emails.trace_of(emails.arrived_for(sink, f"swaks{version}@open.test")[0]), "wrong Received")
 
 
 def unnamed_client_is_no_friend(node, _sink):
@@ -62,7 +64,7 @@ def header_is_required(node, _sink):
             expect(connection.recv(100) == b"", "served without a header")
         except ConnectionResetError:
             pass
-    wait_until(lambda: "event=no_proxy_header" in node.log_text(), common.SECONDS, "a warning in the log")
+    wait_until(lambda: "event=no_proxy_header" in node.log_text(), emails.SECONDS, "a warning in the log")
 
 
 def others_are_turned_away(node, _sink):
@@ -87,7 +89,7 @@ def probes_leave_no_trace(node, ready_port):
 
 def run(counter):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, sink_module.Sink() as sink:
-        certificate, key = common.self_signed(pathlib.Path(directory))
+        certificate, key = certs.self_signed(pathlib.Path(directory))
         tls_port, ready_port = harness.free_port(), harness.free_port()
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}"}, listener_extra='roles: MX proxy_from: "127.0.0.1"',
@@ -105,7 +107,7 @@ def run(counter):
             node.start()
             for name in ("v1", "v2"):
                 port = balancer.ports[name]
-                wait_until(lambda port=port: balancer_serves(port), common.SECONDS, balancer.log_text)
+                wait_until(lambda port=port: balancer_serves(port), emails.SECONDS, balancer.log_text)
                 counter.run(f"HAProxy {name}: an outsider is one", outsider_is_one, node, sink, port, name)
                 counter.run(f"HAProxy {name}: our own client may relay", own_client_is_trusted, node, sink, port, name)
             counter.run("HAProxy, TLS from the first byte: an outsider is one", outsider_is_one, node, sink,

@@ -1,7 +1,7 @@
 """Programs of a machine send by /usr/sbin/sendmail, as they are and where they expect it, with the node up, down and
 starting.
 
-  tests/e2e/interop/local_mail.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/interop/local_mail.py [PART OF A CASE'S NAME]
 
 In a mount namespace of its own: there /usr/sbin/sendmail is ours, and /run is empty. smartd calls `mail -s SUBJECT
 ADDRESS`, and unattended-upgrades `sendmail -oi -t`; both are called here in their words.
@@ -20,16 +20,15 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-import common  # It finds ops/lib for the next ones.
-
 import cluster as cluster_module
+import emails
 import harness
 import netns
 import sink as sink_module
 import unpacked
 from cases import CaseFailed, Cases, expect, expect_equal, wait_until
 
-SECONDS = common.SECONDS
+SECONDS = emails.SECONDS
 DOMAIN = "node1.test"  # That of the node whose file the spooler reads.
 DOOR = "/run/holdfast-sendmail/socket"
 WEB = pwd.getpwnam("www-data")
@@ -345,8 +344,7 @@ OTHERS = (refusals_have_their_exit_codes, cron_is_told_of_a_refusal_by_mail, man
 
 
 def main() -> int:
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    netns.require()
     counter = Cases(sys.argv[1] if len(sys.argv) > 1 else None)
     prepare_machine()
     with world() as at:

@@ -9,23 +9,18 @@ import smtplib
 import ssl
 import tempfile
 
+import certs
 import cluster as cluster_module
-import common
+import emails
 import harness
 import sink as sink_module
 import talk
-import tls
+import tools
 from cases import expect, expect_equal, wait_until
+from smtp_auth import NOBODY_IS_TRUSTED, PASSWORD, plain, secured_options, session
 
-# Blanks, and letters that SASLprep changes: "é" as two characters is the same as one.
-PASSWORD = "Grüße aus  café"
 TYPED_OTHERWISE = "Gru\u0308ße aus\u00a0 cafe\u0301"
 SENDER = "anna@shop.example"
-NOBODY_IS_TRUSTED = 'trusted_networks: "192.0.2.0/24" postmaster_address: "postmaster@one.test"'
-
-
-def plain(user, password):
-    return base64.b64encode(f"\0{user}\0{password}".encode()).decode()
 
 
 class Place:
@@ -39,16 +34,7 @@ class Place:
         return f"{client}-{mechanism.lower()}@{self.domain}"
 
     def arrived(self, recipient):
-        return common.arrived_for(self.sink, recipient)[0]
-
-
-def secured_options(directory, sink, listener='roles: MX roles: SUBMISSION', policy=NOBODY_IS_TRUSTED):
-    certificate, key = common.self_signed(directory)
-    secrets = pathlib.Path(directory) / "secrets.key"
-    common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", str(secrets)])
-    return harness.NodeOptions(
-        routes={"*": f"[127.0.0.1]:{sink.port}"}, policy_extra=policy, listener_extra=listener,
-        node_extra=f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\nsecrets_key_file: "{secrets}"\n')
+        return emails.arrived_for(self.sink, recipient)[0]
 
 
 @contextlib.contextmanager
@@ -58,17 +44,6 @@ def secured_node(listener="roles: MX roles: SUBMISSION", policy=NOBODY_IS_TRUSTE
         with harness.Node(secured_options(directory, sink, listener, policy)) as node:
             node.start()
             yield Place(node, sink, certificate=f"{directory}/cert.pem")
-
-
-@contextlib.contextmanager
-def session(port, user=None, password=PASSWORD, source="127.0.0.1"):
-    with smtplib.SMTP("127.0.0.1", port, local_hostname="client.test", timeout=20,
-                      source_address=(source, 0)) as client:
-        client.starttls(context=tls.client_context())
-        client.ehlo()
-        if user:
-            expect_equal(client.docmd("AUTH", f"PLAIN {plain(user, password)}")[0], 235, "login")
-        yield client
 
 
 # ---- clients -----------------------------------------------------------------------------------
@@ -81,14 +56,14 @@ def by_smtplib(place, mechanism):
         call = {"PLAIN": client.auth_plain, "LOGIN": client.auth_login}[mechanism]
         expect_equal(client.auth(mechanism, call)[0], 235, mechanism)
         client.sendmail("scans@shop.example", [place.recipient("py", mechanism)], b"Subject: x\r\n\r\nx\r\n")
-    trace = common.trace_of(place.arrived(place.recipient("py", mechanism)))
+    trace = emails.trace_of(place.arrived(place.recipient("py", mechanism)))
     expect("with ESMTPSA" in trace, f"RFC 3848: {trace!r}")
 
 
 def by_swaks(place, mechanism):
-    common.run_client(["swaks", "--server", f"127.0.0.1:{place.port}", "--tls", "--auth", mechanism,
-                       "--auth-user", "billing", "--auth-password", PASSWORD, "--from", SENDER,
-                       "--to", place.recipient("swaks", mechanism), "--silent", "1"])
+    tools.run_client(["swaks", "--server", f"127.0.0.1:{place.port}", "--tls", "--auth", mechanism,
+                      "--auth-user", "billing", "--auth-password", PASSWORD, "--from", SENDER,
+                      "--to", place.recipient("swaks", mechanism), "--silent", "1"])
     place.arrived(place.recipient("swaks", mechanism))
 
 
@@ -96,27 +71,27 @@ def by_curl(place, mechanism):
     with tempfile.TemporaryDirectory() as directory:
         path = pathlib.Path(directory) / "message"
         path.write_bytes(b"Subject: x\r\n\r\nx\r\n")
-        common.run_client(["curl", "--silent", "--show-error", "--ssl-reqd", "--insecure", "--url",
-                           f"smtp://127.0.0.1:{place.port}", "--user", f"billing:{PASSWORD}", "--login-options",
-                           f"AUTH={mechanism}", "--mail-from", SENDER, "--mail-rcpt",
-                           place.recipient("curl", mechanism), "--upload-file", str(path)])
+        tools.run_client(["curl", "--silent", "--show-error", "--ssl-reqd", "--insecure", "--url",
+                          f"smtp://127.0.0.1:{place.port}", "--user", f"billing:{PASSWORD}", "--login-options",
+                          f"AUTH={mechanism}", "--mail-from", SENDER, "--mail-rcpt",
+                          place.recipient("curl", mechanism), "--upload-file", str(path)])
     place.arrived(place.recipient("curl", mechanism))
 
 
 def by_msmtp(place, mechanism):
-    common.run_client(["msmtp", "--file=/dev/null", "--host=127.0.0.1", f"--port={place.port}", "--domain=client.test",
-                       f"--from={SENDER}", "--tls=on", "--tls-starttls=on", "--tls-certcheck=off",
-                       f"--auth={mechanism.lower()}", "--user=billing", f"--passwordeval=printf '%s' '{PASSWORD}'",
-                       "--", place.recipient("msmtp", mechanism)], stdin=b"Subject: x\n\nx\n")
+    tools.run_client(["msmtp", "--file=/dev/null", "--host=127.0.0.1", f"--port={place.port}", "--domain=client.test",
+                      f"--from={SENDER}", "--tls=on", "--tls-starttls=on", "--tls-certcheck=off",
+                      f"--auth={mechanism.lower()}", "--user=billing", f"--passwordeval=printf '%s' '{PASSWORD}'",
+                      "--", place.recipient("msmtp", mechanism)], stdin=b"Subject: x\n\nx\n")
     place.arrived(place.recipient("msmtp", mechanism))
 
 
 def by_gsasl(place, mechanism):
     """It only logs in. Where it can bind to TLS it refuses to do without, so plain SCRAM-SHA-256 is not for it."""
-    common.run_client(["gsasl", "--smtp", f"--connect=127.0.0.1:{place.port}", f"--mechanism={mechanism}",
-                       "--authentication-id=billing", "--authorization-id=", f"--password={PASSWORD}",
-                       "--x509-ca-file="],
-                      environment={"LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin"})
+    tools.run_client(["gsasl", "--smtp", f"--connect=127.0.0.1:{place.port}", f"--mechanism={mechanism}",
+                      "--authentication-id=billing", "--authorization-id=", f"--password={PASSWORD}",
+                      "--x509-ca-file="],
+                     environment={"LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin"})
 
 
 def scram(client, mechanism, header, binding=b""):
@@ -139,7 +114,7 @@ def scram(client, mechanism, header, binding=b""):
 
 def tls_unique(place):
     """RFC 5929: the client's Finished message in a full handshake, and the server's in a resumed one."""
-    context = tls.client_context()
+    context = certs.client_context()
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     earlier = None
     for is_resumed, is_bound, wanted in ((False, True, 235), (True, True, 235), (False, False, 535)):
@@ -165,8 +140,8 @@ def by_mutt(place):
         pathlib.Path(home, ".muttrc").write_text(
             f'set smtp_url="smtp://scanner@localhost:{place.port}" smtp_pass="simple one" from="scans@shop.example"\n'
             f'set ssl_ca_certificates_file="{place.certificate}"\n')
-        common.run_client(["mutt", "-s", "x", "mutt@one.test"], b"x\n", {"HOME": home, "PATH": "/usr/bin:/bin"})
-    expect("with ESMTPSA" in common.trace_of(place.arrived("mutt@one.test")), "mutt did not authenticate")
+        tools.run_client(["mutt", "-s", "x", "mutt@one.test"], b"x\n", {"HOME": home, "PATH": "/usr/bin:/bin"})
+    expect("with ESMTPSA" in emails.trace_of(place.arrived("mutt@one.test")), "mutt did not authenticate")
 
 
 def disabled_mechanism(place):

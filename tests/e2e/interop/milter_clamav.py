@@ -1,6 +1,6 @@
 """clamav-milter on a Unix socket, with one local test signature and no other database. Part of `ops/dev soak`.
 
-  tests/e2e/interop/milter_clamav.py
+  ops/dev run tests/e2e/interop/milter_clamav.py
 """
 
 import base64
@@ -12,11 +12,11 @@ import subprocess
 import sys
 import tempfile
 
-import common
 import cases
 import dns_responder
+import emails
 import harness
-import milters
+import milter_kit
 import unpacked
 from cases import expect, expect_equal
 
@@ -45,8 +45,8 @@ def daemon(folder, program, configuration, socket_name):
             [unpacked.find("holdfast-unpacked/clamav") / "usr/sbin" / program, "-c", folder / f"{program}.conf"],
             stdin=subprocess.DEVNULL, stdout=output, stderr=output, env={"CVD_CERTS_DIR": str(folder / "database")})
     try:
-        cases.wait_until(lambda: milters.accepts_connections(socket.AF_UNIX, str(folder / socket_name)),
-                         milters.SECONDS, lambda: f"{program} listens: {log.read_text()}")
+        cases.wait_until(lambda: milter_kit.accepts_connections(socket.AF_UNIX, str(folder / socket_name)),
+                         milter_kit.SECONDS, lambda: f"{program} listens: {log.read_text()}")
         yield
     finally:
         process.kill()
@@ -54,21 +54,21 @@ def daemon(folder, program, configuration, socket_name):
 
 
 def with_attachment(attachment):
-    return milters.message(
+    return milter_kit.message(
         fields="MIME-Version: 1.0\r\nContent-Type: application/octet-stream\r\nContent-Transfer-Encoding: base64\r\n",
         body=base64.encodebytes(attachment).replace(b"\n", b"\r\n"))
 
 
 def clean_mail_passes(node, sink):
     identity, content = with_attachment(b"clean" * 100)
-    milters.queue_id_of(milters.submit(node.smtp_port, content))
-    got = email.message_from_bytes(common.arrived(sink, identity)[0].content)
+    milter_kit.queue_id_of(milter_kit.submit(node.smtp_port, content))
+    got = email.message_from_bytes(emails.arrived(sink, identity)[0].content)
     expect_equal(got["X-Virus-Status"], "Clean", "X-Virus-Status")
 
 
 def the_signature_is_refused(node, _sink):
     for padding in (0, 3 << 20):
-        reply = milters.submit(node.smtp_port, with_attachment(b"\xff" * padding + PATTERN)[1])
+        reply = milter_kit.submit(node.smtp_port, with_attachment(b"\xff" * padding + PATTERN)[1])
         expect(reply.startswith("550 5.7.1 Infected with Holdfast.Test"), f"the reply: {reply}")
 
 
@@ -83,7 +83,7 @@ def main():
         dns = stack.enter_context(dns_responder.Responder({}))
         node, sink = stack.enter_context(harness.node_with_sink(
             node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n',
-            policy_extra=milters.milter_line("clamav", f"unix:{folder}/milter.sock")))
+            policy_extra=milter_kit.milter_line("clamav", f"unix:{folder}/milter.sock")))
         for case in (clean_mail_passes, the_signature_is_refused):
             counter.run(f"ClamAV: {case.__name__.replace('_', ' ')}", case, node, sink)
     return counter.finish()

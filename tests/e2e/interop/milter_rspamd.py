@@ -1,100 +1,31 @@
 """rspamd as a milter, with the settings in ops/rspamd: SPF, DKIM and DMARC results, the ARC seal, GTUBE.
 
-  tests/e2e/interop/milter_rspamd.py [--only NAME]
+  ops/dev run tests/e2e/interop/milter_rspamd.py [--only NAME]
 
 Of Debian's configuration it reads only the files of the modules under test, because the others fetch lists from the
 Internet. Its only name server is the test's.
 """
 
-import base64
 import contextlib
 import email
 import http.client
 import json
-import os
 import pathlib
 import re
-import shutil
-import socket
-import subprocess
 import sys
 import tempfile
 
 import dkim
 
-import common
 import cases
 import dns_responder
+import emails
 import harness
-import milters
-import unpacked
+import milter_kit
 from cases import expect, expect_equal
+from rspamd_milter import GTUBE, SEALER, make_key, rspamd
 
-GTUBE = b"XJS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST-EMAIL*C.34X\r\n"
-SEALER = "example.net"  # As in the shipped arc.conf.
 GUIDE = harness.ROOT / "docs/guides/spam-filtering.md"
-LUA_MODULES = ("spf", "dmarc", "arc", "milter_headers", "dkim_signing", "external_relay")
-
-CONFIGURATION = """
-options {{
-  filters = "dkim"; disable_monitoring = true; task_timeout = 60s; disable_hyperscan = true;
-  dns {{ nameserver = ["127.0.0.1:{dns_port}"]; timeout = 10s; retransmits = 3; }}
-  url_tld = "$DBDIR/suffixes"; pidfile = "$DBDIR/pid"; control_socket = "$DBDIR/control"; tempdir = "$DBDIR";
-  cache_file = "$DBDIR/cache"; hs_cache_dir = "$DBDIR";
-}}
-logging {{ type = "console"; level = "info"; }}
-.include "$CONFDIR/actions.conf"
-group "policies" {{
-  .include "$CONFDIR/scores.d/policies_group.conf"
-}}
-worker "{worker}" {{
-  bind_socket = "127.0.0.1:{port}";
-  {worker_settings}
-}}
-{includes}
-modules {{ path = "$DBDIR/plugins"; }}
-"""
-WORKERS = {"normal": "count = 1;",
-           "rspamd_proxy": '.include "$CONFDIR/worker-proxy.inc"\n'
-                           '.include(priority=1,duplicate=merge) "$LOCAL_CONFDIR/local.d/worker-proxy.inc"'}
-
-
-def make_key(path):
-    """Writes a private key, and returns its DNS record."""
-    common.run_client(["openssl", "genrsa", "-out", str(path), "2048"])
-    public = subprocess.run(["openssl", "pkey", "-in", str(path), "-pubout", "-outform", "DER"], capture_output=True,
-                            check=True).stdout
-    return f"v=DKIM1; k=rsa; p={base64.b64encode(public).decode()}"
-
-
-@contextlib.contextmanager
-def rspamd(folder, dns_port, worker, settings):
-    """Yields its port. `settings` contains local.d."""
-    tree, port = unpacked.find("holdfast-unpacked/rspamd"), harness.free_port()
-    share = tree / "usr/share/rspamd"
-    (folder / "plugins").mkdir()
-    for name in LUA_MODULES:
-        shutil.copy(share / "plugins" / f"{name}.lua", folder / "plugins")
-    includes = "\n".join(f'.include "$CONFDIR/modules.d/{name}.conf"' for name in ("dkim", *LUA_MODULES))
-    (folder / "rspamd.conf").write_text(CONFIGURATION.format(
-        dns_port=dns_port, port=port, includes=includes, worker=worker, worker_settings=WORKERS[worker]))
-    (folder / "suffixes").write_text("example\ntest\nnet\n")
-    variables = {"SHAREDIR": share, "LUALIBDIR": share / "lualib", "RULESDIR": share / "rules",
-                 "PLUGINSDIR": folder / "plugins", "CONFDIR": tree / "etc/rspamd", "DBDIR": folder, "RUNDIR": folder,
-                 "LOCAL_CONFDIR": settings}
-    command = [tree / "usr/bin/rspamd", "--no-fork", "--insecure", "-c", folder / "rspamd.conf",
-               *(f"--var={name}={path}" for name, path in variables.items())]
-    log = folder / "log"
-    with open(log, "wb") as output:
-        process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                                   cwd=folder, env={**os.environ, "LD_LIBRARY_PATH": str(tree / "usr/lib/rspamd")})
-    try:
-        cases.wait_until(lambda: milters.accepts_connections(socket.AF_INET, ("127.0.0.1", port)),
-                         milters.SECONDS, lambda: f"rspamd listens: {log.read_text(errors='replace')[-2000:]}")
-        yield port
-    finally:
-        process.terminate()
-        process.wait()
 
 
 class World:
@@ -103,10 +34,10 @@ class World:
         (self.folder / "arc").mkdir()
         self.texts = {f"arc._domainkey.{SEALER}": make_key(self.folder / "arc" / f"{SEALER}.arc.key"),
                       "one._domainkey.sender.example": make_key(self.folder / "sender.key"),
-                      "sender.example": f"v=spf1 ip4:{milters.NAMED} -all",
+                      "sender.example": f"v=spf1 ip4:{milter_kit.NAMED} -all",
                       "_dmarc.sender.example": "v=DMARC1; p=quarantine"}
         answers = {name: dns_responder.Answer(((dns_responder.TXT, text),)) for name, text in self.texts.items()}
-        self.dns = dns = stack.enter_context(dns_responder.Responder({**milters.DNS, **answers}))
+        self.dns = dns = stack.enter_context(dns_responder.Responder({**milter_kit.DNS, **answers}))
         port = stack.enter_context(rspamd(self.folder, dns.port, "rspamd_proxy", harness.ROOT / "ops/rspamd"))
         self.node, self.sink = stack.enter_context(harness.node_with_sink(
             listener_extra='roles: MX proxy_from: "127.0.0.1"',
@@ -116,16 +47,16 @@ class World:
 
     def submit(self, client, body=b"Hello.\r\n", signed=True):
         """(id, reply)"""
-        identity, content = milters.message(body=body)
+        identity, content = milter_kit.message(body=body)
         content = content.replace(b"@back.test", b"@sender.example")
         if signed:
             content = dkim.sign(content, b"one", b"sender.example", (self.folder / "sender.key").read_bytes()) + content
-        return identity, milters.submit(self.node.smtp_port, content, client, sender="sender@sender.example")
+        return identity, milter_kit.submit(self.node.smtp_port, content, client, sender="sender@sender.example")
 
     def relayed(self, client, **arguments):
         identity, reply = self.submit(client, **arguments)
-        milters.queue_id_of(reply)
-        return common.arrived(self.sink, identity)[0].content
+        milter_kit.queue_id_of(reply)
+        return emails.arrived(self.sink, identity)[0].content
 
     def lookup(self, name, timeout=0):
         return self.texts[name.decode().rstrip(".")].encode()
@@ -140,7 +71,7 @@ def expect_results(content, *results):
 
 def genuine_mail_is_sealed(world):
     for body in (b"Hello.\r\n", b"A line of a large message.\r\n" * 60_000):
-        content = world.relayed(milters.NAMED, body=body)
+        content = world.relayed(milter_kit.NAMED, body=body)
         expect_results(content, "spf=pass", "dkim=pass", "dmarc=pass")
         expect(dkim.verify(content, dnsfunc=world.lookup), "the sender's signature is intact")
         result, _, reason = dkim.arc_verify(content, dnsfunc=world.lookup)
@@ -149,19 +80,19 @@ def genuine_mail_is_sealed(world):
 
 
 def forged_mail_is_marked(world):
-    content = world.relayed(milters.FORGED, signed=False)
+    content = world.relayed(milter_kit.FORGED, signed=False)
     expect_results(content, "spf=fail", "dkim=none", "dmarc=fail")
     expect_equal(dkim.arc_verify(content, dnsfunc=world.lookup)[0], dkim.CV_Pass, "the seal")
 
 
 def gtube_is_refused(world):
-    expect_equal(world.submit(milters.NAMED, body=GTUBE)[1], "554 5.7.1 Gtube pattern", "the reply")
+    expect_equal(world.submit(milter_kit.NAMED, body=GTUBE)[1], "554 5.7.1 Gtube pattern", "the reply")
 
 
 def conversion_breaks_the_seal(world):
-    content = world.relayed(milters.NAMED, body=b"x" * 2000 + b"\r\n", signed=False)
+    content = world.relayed(milter_kit.NAMED, body=b"x" * 2000 + b"\r\n", signed=False)
     expect_equal(dkim.arc_verify(content, dnsfunc=world.lookup)[0], dkim.CV_Fail, "the seal of converted content")
-    cases.wait_until(lambda: "event=signature_broken" in world.node.log_text(), milters.SECONDS, "the log line")
+    cases.wait_until(lambda: "event=signature_broken" in world.node.log_text(), milter_kit.SECONDS, "the log line")
 
 
 def the_guides_primary_trusts_the_relay(world):
@@ -169,7 +100,7 @@ def the_guides_primary_trusts_the_relay(world):
     (folder / "local.d").mkdir(parents=True)
     for name, text in re.findall(r"On the primary, `/etc/rspamd/([^`]+)`:\n\n```\n(.*?)```", GUIDE.read_text(), re.S):
         (folder / name).write_text(text)
-    content = world.relayed(milters.NAMED)
+    content = world.relayed(milter_kit.NAMED)
     with rspamd(folder, world.dns.port, "normal", folder) as port:
         for hostname, want in (("mx2.example.net", {"R_SPF_ALLOW", "ARC_ALLOW_TRUSTED"}),
                                ("other.example", {"R_SPF_FAIL"})):

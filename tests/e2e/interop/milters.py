@@ -1,6 +1,6 @@
 """Milters: two pymilter filters give the same results as under Postfix; filters that fail; three nodes.
 
-  tests/e2e/interop/milters.py [--only NAME]
+  ops/dev run tests/e2e/interop/milters.py [--only NAME]
 """
 
 import contextlib
@@ -10,119 +10,25 @@ import os
 import pathlib
 import re
 import smtplib
-import socket
 import socketserver
 import struct
-import subprocess
 import sys
 import tempfile
 import threading
-import uuid
 
-import common
 import cases
 import cluster
 import dns_responder
+import emails
 import harness
 import postfix
+import sink as sink_module
 from cases import expect, expect_equal
+from milter_kit import (DNS, FORGED, NAMED, SECONDS, PyMilter, connect, message, milter_line, queue_id_of, submit,
+                        transact)
 
-SECONDS = 60
 UNAVAILABLE = "451 4.7.1 A mail filter is unavailable; try again later"
 OWN_RECEIVED = re.compile(rb"Received: from client\.test .*\r\n(?:[ \t].*\r\n)*")
-# Clients that a PROXY header names; nothing connects to them.
-NAMED, FORGED = "198.18.0.7", "198.18.0.8"
-DNS = {
-    "7.0.18.198.in-addr.arpa": dns_responder.Answer(((dns_responder.PTR, "mail.sender.example"),)),
-    "8.0.18.198.in-addr.arpa": dns_responder.Answer(((dns_responder.PTR, "mail.sender.example"),)),
-    "mail.sender.example": dns_responder.Answer(((dns_responder.A, NAMED),)),
-}
-
-
-def accepts_connections(family, address):
-    with socket.socket(family) as probe:
-        return probe.connect_ex(address) == 0
-
-
-class PyMilter:
-    """milter_filter.py as a process, on a TCP port or on the Unix socket `path`."""
-
-    def __init__(self, name, path=None, arguments=()):
-        port = harness.free_port()
-        self.name = name
-        self.address = f"unix:{path}" if path else f"127.0.0.1:{port}"
-        self.in_postfix = f"unix:{path}" if path else f"inet:127.0.0.1:{port}"
-        self._probe = (socket.AF_UNIX, str(path)) if path else (socket.AF_INET, ("127.0.0.1", port))
-        self._command = [sys.executable, str(pathlib.Path(__file__).with_name("milter_filter.py")), name,
-                         f"unix:{path}" if path else f"inet:{port}@127.0.0.1", *arguments]
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.kill()
-
-    def start(self):
-        self.process = subprocess.Popen(self._command, stdin=subprocess.DEVNULL)
-        cases.wait_until(lambda: accepts_connections(*self._probe), SECONDS, f"milter {self.name} listens")
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-
-def milter_line(name, address, more=""):
-    return f'milters {{ name: "{name}" address: "{address}" {more} }}\n'
-
-
-def message(*actions, fields="", body=b"Hello.\r\n.dot\r\n"):
-    """(id, content)"""
-    identity = uuid.uuid4().hex
-    head = (f"Received: from earlier.test\r\n\tby hop.test; Mon, 4 Jan 2027 10:00:00 +0000\r\n{fields}"
-            f"From: <sender@back.test>\r\nDate: Mon, 4 Jan 2027 10:00:00 +0000\r\n"
-            f"Message-ID: <{identity}@back.test>\r\nX-Holdfast-Id: {identity}\r\n"
-            "Subject:  two spaces\r\nX-Twice: first\r\nX-Twice:second\r\n folded\r\n"
-            + "".join(f"X-Do: {action}\r\n" for action in actions))
-    return identity, head.encode() + b"\r\n" + body
-
-
-def connect(port, client=None, helo="client.test"):
-    """`client`: the address that a PROXY header names."""
-    session = smtplib.SMTP(local_hostname=helo, timeout=SECONDS)
-    session.sock = socket.create_connection(("127.0.0.1", port), SECONDS)
-    if client:
-        session.send(f"PROXY TCP4 {client} 127.0.0.1 40000 {port}\r\n")
-    expect_equal(session.getreply()[0], 220, "the greeting")
-    session.ehlo()
-    return session
-
-
-def text_of(reply):
-    return f"{reply[0]} {reply[1].decode()}"
-
-
-def transact(session, content, sender="sender@back.test", recipients=("user@one.test",)):
-    """The reply that ends the transaction."""
-    reply = session.mail(sender)
-    if reply[0] == 250:
-        reply = min(session.rcpt(recipient) for recipient in recipients)
-    if reply[0] == 250:
-        return text_of(session.data(content))
-    session.rset()
-    return text_of(reply)
-
-
-def submit(port, content, client=None, helo="client.test", **envelope):
-    with contextlib.closing(connect(port, client, helo)) as session:
-        reply = transact(session, content, **envelope)
-        session.docmd("QUIT")
-        return reply
-
-
-def queue_id_of(reply):
-    expect(reply.startswith("250 "), f"not accepted: {reply}")
-    return reply.split()[-1]
 
 
 class World:
@@ -133,7 +39,7 @@ class World:
         folder.chmod(0o755)
         self.first = stack.enter_context(PyMilter("first"))
         self.second = stack.enter_context(PyMilter("second", folder / "milter.sock", ["--leading-space"]))
-        self.sink = stack.enter_context(common.sink_module.Sink())
+        self.sink = stack.enter_context(sink_module.Sink())
         self.dns = stack.enter_context(dns_responder.Responder(DNS))
         self.postfix = stack.enter_context(postfix.Postfix(
             self.sink.port, f"smtpd_milters = {self.first.in_postfix} {self.second.in_postfix}\n"
@@ -161,7 +67,7 @@ class World:
             self.node.apply_policy()
 
     def delivered(self, identity):
-        return email.message_from_bytes(common.arrived(self.sink, identity)[0].content)
+        return email.message_from_bytes(emails.arrived(self.sink, identity)[0].content)
 
 
 def same_as_postfix(world, actions, body=b"Hello.\r\n.dot\r\n", **envelope):
@@ -169,12 +75,12 @@ def same_as_postfix(world, actions, body=b"Hello.\r\n.dot\r\n", **envelope):
     results = []
     for count, port in enumerate((world.postfix.port, world.port), 1):
         queue_id_of(submit(port, content, **envelope))
-        record = common.arrived(world.sink, identity, count)[-1]
+        record = emails.arrived(world.sink, identity, count)[-1]
         expect("BODY=8BITMIME" in record.options or record.content.isascii() or count == 1, "8-bit content is declared")
         results.append((record.sender, sorted(record.recipients), OWN_RECEIVED.sub(b"OWN\r\n", record.content)))
     theirs, ours = results
     expect_equal(ours[:2], theirs[:2], "the envelope")
-    expect(ours[2] == theirs[2], f"unlike Postfix {common.difference(ours[2], theirs[2])}")
+    expect(ours[2] == theirs[2], f"unlike Postfix {emails.difference(ours[2], theirs[2])}")
     expect((b"X-Seen-second" in ours[2]) != ("sender" in envelope), "the filters have changed the message")
 
 
@@ -262,7 +168,7 @@ def untrusted_only(world):
     with world.milters(milter_line("first", world.first.address, "for: UNTRUSTED")):
         identity, content = message(fields=fields)
         queue_id_of(submit(world.port, content))
-        common.expect_same(common.arrived(world.sink, identity)[0], content)
+        emails.expect_same(emails.arrived(world.sink, identity)[0], content)
         identity, content = message(fields=fields)
         queue_id_of(submit(world.proxy_port, content, NAMED))
         got = world.delivered(identity)

@@ -2,7 +2,7 @@
 the same messages, from trusted clients and strangers. Each must take the same way through both, or be refused at the
 same stage. What remains different stands in DIFFERENCES, with its reason, and in docs/guides/from-postfix.md.
 
-  tests/e2e/interop/moving_in.py
+  ops/dev run tests/e2e/interop/moving_in.py
 """
 
 import contextlib
@@ -12,12 +12,12 @@ import smtplib
 import sys
 from collections.abc import Callable
 
-import common  # It finds ops/lib for the next ones.
-
 import dns_responder
+import emails
 import harness
 import postfix
 import sink as sink_module
+import tools
 from cases import Cases, expect, expect_equal, wait_until
 
 TRUSTED, STRANGER = "127.0.0.1", "127.0.0.9"  # mynetworks are 127.0.0.0/29.
@@ -140,7 +140,7 @@ def drains(old: postfix.Postfix, node: harness.Node, smart: sink_module.Sink) ->
     wait_until(lambda: "status=deferred" in old.log_text(), 30, "it waits in Postfix")
     old.restart_with("relayhost", f"[127.0.0.1]:{node.smtp_port}")
     smart.open()
-    record = common.arrived(smart, "drained-1")[0]
+    record = emails.arrived(smart, "drained-1")[0]
     expect(b"postfix.test" in record.content, "it came by way of Postfix")
     expect(record.content.count(b"Received: ") == 2, "it came by way of both")
 
@@ -164,8 +164,8 @@ def main() -> int:
             node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')))
         policy = node.directory / "policy.textproto"
         policy.unlink()
-        said = common.run_client([harness.find_binary("ops/cli/holdfast"), "import", "postfix",
-                                  str(old.directory / "config"), "--out", str(policy), "--postmaster", "ops@all.test"])
+        said = tools.run_client([harness.find_binary("ops/cli/holdfast"), "import", "postfix",
+                                 str(old.directory / "config"), "--out", str(policy), "--postmaster", "ops@all.test"])
         node.start()
         counter.run("the policy passes the node's check", node.cli, "policy", "check", str(policy))
         counter.run("each message takes the same way", same_ways,

@@ -1,12 +1,11 @@
 """MTA-STS policies of destinations: nginx serves them, well and badly, and a cluster of three obeys. What becomes of
 each policy is compared with what Debian's postfix-mta-sts-resolver makes of it.
 
-  tests/e2e/interop/mta_sts.py [--only NAME]
+  ops/dev run tests/e2e/interop/mta_sts.py [--only NAME]
 
 It runs in a network namespace, so that web and mail have their own ports and nothing can leave it.
 """
 
-import argparse
 import os
 import pathlib
 import re
@@ -15,16 +14,13 @@ import subprocess
 import sys
 import tempfile
 
-HERE = pathlib.Path(__file__).absolute().parent
-sys.path[:0] = [str(HERE), str(HERE.parents[2] / "ops" / "lib")]
-
-import cases  # noqa: E402
-import cluster as cluster_module  # noqa: E402
-import mta_sts_world  # noqa: E402
-import netns  # noqa: E402
-import unpacked  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-from mta_sts_world import POLICY, World  # noqa: E402
+import cases
+import cluster as cluster_module
+import mta_sts_world
+import netns
+import unpacked
+from cases import expect, expect_equal, wait_until
+from mta_sts_world import POLICY, World
 
 SECONDS = 40
 GOOD, ENDED, PLAIN = "good.mail.example", "ended.mail.example", "plain.mail.example"
@@ -82,10 +78,6 @@ class Case:
         text = self.cluster.nodes[number - 1].cli("explain", f"a@{domain}").stdout
         return next((line for line in text.splitlines() if line.startswith("MTA-STS")), "")
 
-    def metric(self, series: str, number: int) -> float:
-        lines = self.cluster.nodes[number - 1].http("/metrics")[1].splitlines()
-        return next(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(series))
-
     def logs(self) -> str:
         return "".join(node.log_text() for node in self.cluster.nodes)
 
@@ -137,7 +129,7 @@ def one_that_is_tested_holds_nothing_up(case: Case) -> None:
     case.arrives("a@testing.example", ENDED)
     event = r"event=mta_sts_testing node=\d destination=testing.example reason=.*expired"
     wait_until(lambda: re.search(event, case.logs()), SECONDS, "an event", poll=0.1)
-    counted = [case.metric('holdfast_mta_sts_mismatches_total{mode="testing"}', number) for number in (1, 2, 3)]
+    counted = [node.metric('holdfast_mta_sts_mismatches_total{mode="testing"}') for node in case.cluster.nodes]
     expect(sum(counted) >= 1, "it is counted")
 
 
@@ -188,10 +180,10 @@ def another_id_brings_another_policy(case: Case) -> None:
 def all_know_it_without_its_server_and_without_who_fetched_it(case: Case) -> str:
     """Its record is away, too, and all nodes have restarted."""
     def fetched(number: int) -> float:
-        return case.metric('holdfast_mta_sts_fetches_total{result="ok"}', number)
+        return case.cluster.nodes[number - 1].metric('holdfast_mta_sts_fetches_total{result="ok"}')
 
     def known(number: int) -> float:
-        return case.metric("holdfast_mta_sts_policies", number)
+        return case.cluster.nodes[number - 1].metric("holdfast_mta_sts_policies")
     numbers = (1, 2, 3)
     before = {number: (fetched(number), known(number)) for number in numbers}
     wait_until(lambda: case.explained("lasting.example"), SECONDS, "the policy")
@@ -249,12 +241,8 @@ def fill(world: World) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    options = parser.parse_args()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
+    netns.require()
     with tempfile.TemporaryDirectory(prefix="holdfast-sts-", dir="/tmp") as directory, \
             mta_sts_world.world(pathlib.Path(directory)) as world:
         fill(world)

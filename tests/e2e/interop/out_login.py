@@ -7,19 +7,22 @@ all of it leaves.
 import asyncio
 import contextlib
 import pathlib
-import ssl
 import tempfile
 from collections.abc import Callable, Iterator
 
 import account
+import cases
+import certs
 import cluster
-import common
+import emails
 import exim
 import harness
 import postfix
 import samples
 import sasl
+import sink as sink_module
 import smtp_client
+import tools
 from cases import expect, expect_equal
 
 USER, PASSWORD = "relay@shop.test", "r1ght pass/w0rd="
@@ -30,8 +33,7 @@ def options(directory: str, port: int, back: int, secret: str = "provider") -> h
     """All mail goes to `port`, by login; senders of the domain back.test are reached through `back`."""
     folder = pathlib.Path(directory)
     if not (folder / "secrets.key").exists():
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
-                           str(folder / "secrets.key")])
+        tools.create_secrets_key(folder / "secrets.key")
     login = f'login {{ user: "{USER}" password_secret: "{secret}" }}'
     return harness.NodeOptions(
         routes={"back.test": f"[127.0.0.1]:{back}"},
@@ -63,20 +65,20 @@ def load(node: harness.Node, name: str) -> smtp_client.Load:
     return sent
 
 
-def wrong_then_right(node: harness.Node, arrived: Callable[[], int], back: common.sink_module.Sink) -> None:
+def wrong_then_right(node: harness.Node, arrived: Callable[[], int], back: sink_module.Sink) -> None:
     """`arrived`: how many messages the next hop has taken."""
     set_password(node, "wrong")
     load(node, "login")
-    common.cases.wait_until(lambda: warnings(node), common.SECONDS, "a warning in `holdfast status`")
+    cases.wait_until(lambda: warnings(node), emails.SECONDS, "a warning in `holdfast status`")
     text = " ".join(warnings(node))
     expect("rejected SMTP AUTH" in text and "535" in text and "holdfast secret set provider" in text, text)
     expect_equal(arrived(), 0, "messages taken without a login")
     listed = node.cli("queue", "list", "--limit", "3").stdout
     expect("rejected SMTP AUTH" in listed, f"the list does not say what mail waits for: {listed}")
     set_password(node, PASSWORD)
-    common.cases.wait_until(node.queue_empty, 60, lambda: f"an empty queue: {node.queue()}; {warnings(node)}")
-    common.cases.wait_until(lambda: arrived() == MESSAGES, common.SECONDS,
-                            lambda: f"{arrived()} of {MESSAGES} messages")
+    cases.wait_until(node.queue_empty, 60, lambda: f"an empty queue: {node.queue()}; {warnings(node)}")
+    cases.wait_until(lambda: arrived() == MESSAGES, emails.SECONDS,
+                     lambda: f"{arrived()} of {MESSAGES} messages")
     expect_equal([record for record in back.records() if not record.sender], [], "notices")
     expect_equal(warnings(node), [], "warnings")
     expect_equal(node.log_text().count("event=login_refused"), 1, "log lines about the login")
@@ -84,8 +86,8 @@ def wrong_then_right(node: harness.Node, arrived: Callable[[], int], back: commo
         expect(PASSWORD not in place, "the password is readable")
 
 
-def by_exim(directory: str, back: common.sink_module.Sink) -> None:
-    certificate, key = common.self_signed(directory)
+def by_exim(directory: str, back: sink_module.Sink) -> None:
+    certificate, key = certs.self_signed(directory)
     with exim.Exim(certificate, key, exim.for_users(USER, PASSWORD)) as next_hop, \
             running(options(directory, next_hop.port, back.port)) as node:
         wrong_then_right(node, lambda: len(next_hop.messages()), back)
@@ -93,9 +95,9 @@ def by_exim(directory: str, back: common.sink_module.Sink) -> None:
         expect(b"with esmtpsa" in trace and b"out.shop.test" in trace, f"RFC 3848, EHLO name: {trace!r}")
 
 
-def by_postfix(directory: str, back: common.sink_module.Sink) -> None:
-    certificate, key = common.self_signed(directory)
-    with common.sink_module.Sink() as behind, sasl.Passwords(USER, PASSWORD) as passwords:
+def by_postfix(directory: str, back: sink_module.Sink) -> None:
+    certificate, key = certs.self_signed(directory)
+    with sink_module.Sink() as behind, sasl.Passwords(USER, PASSWORD) as passwords:
         tls = f"smtpd_tls_security_level = may\nsmtpd_tls_cert_file = {certificate}\nsmtpd_tls_key_file = {key}\n"
         with postfix.Postfix(behind.port, tls + passwords.settings()) as next_hop, \
                 running(options(directory, next_hop.port, back.port)) as node:
@@ -107,21 +109,20 @@ def taken(next_hop: postfix.Postfix) -> int:
     return next_hop.log_text().count("sasl_method=PLAIN, sasl_username=")
 
 
-def by_cluster(directory: str, back: common.sink_module.Sink) -> str:
+def by_cluster(directory: str, back: sink_module.Sink) -> str:
     """Three nodes under load, and a password that is wrong for as long as it takes to send all."""
-    certificate, key = common.self_signed(directory)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, key)
-    sink_options = common.sink_module.SinkOptions(tls=context, accounts={USER: PASSWORD})
-    with common.sink_module.Sink(sink_options) as sink, \
+    certificate, key = certs.self_signed(directory)
+    context = certs.server_context(certificate, key)
+    sink_options = sink_module.SinkOptions(tls=context, accounts={USER: PASSWORD})
+    with sink_module.Sink(sink_options) as sink, \
             cluster.Cluster(3, options(directory, sink.port, back.port)) as nodes:
         nodes.start()
         set_password(nodes.nodes[0], "wrong")
         sent = [entry for number, node in enumerate(nodes.nodes) for entry in load(node, f"l{number}").acknowledged]
-        common.cases.wait_until(lambda: sink.logins()["refused"], common.SECONDS, "a refused login")
+        cases.wait_until(lambda: sink.logins()["refused"], emails.SECONDS, "a refused login")
         expect_equal(sink.logins()["accepted"], 0, "logins")
         set_password(nodes.nodes[1], PASSWORD)
-        common.cases.wait_until(nodes.queue_empty, 90, lambda: f"an empty queue: {nodes.nodes[0].queue()}")
+        cases.wait_until(nodes.queue_empty, 90, lambda: f"an empty queue: {nodes.nodes[0].queue()}")
         result = account.account(sent, *sink.account_parts())
         expect(not result.faults(), "; ".join(result.faults()))
         expect_equal([record for record in back.records() if not record.sender], [], "notices")
@@ -130,13 +131,12 @@ def by_cluster(directory: str, back: common.sink_module.Sink) -> str:
         return f"{len(sent)} messages, {logins['refused']} logins in vain"
 
 
-def one_provider_for_each_sender(directory: str, back: common.sink_module.Sink) -> None:
+def one_provider_for_each_sender(directory: str, back: sink_module.Sink) -> None:
     """Two customers with a login each at one host, one of them with a wrong password; notices go their own way."""
-    certificate, key = common.self_signed(directory)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, key)
-    sink_options = common.sink_module.SinkOptions(tls=context, accounts={"a": PASSWORD, "b": PASSWORD})
-    with common.sink_module.Sink(sink_options) as sink:
+    certificate, key = certs.self_signed(directory)
+    context = certs.server_context(certificate, key)
+    sink_options = sink_module.SinkOptions(tls=context, accounts={"a": PASSWORD, "b": PASSWORD})
+    with sink_module.Sink(sink_options) as sink:
         node_options = options(directory, sink.port, back.port)
         node_options.policy_extra = "\n".join(
             f'routes {{ destination: "*" sender: "@{user}.test" next_hop: "[127.0.0.1]:{sink.port}" '
@@ -146,21 +146,21 @@ def one_provider_for_each_sender(directory: str, back: common.sink_module.Sink) 
             node.cli("secret", "set", "a", input_text=PASSWORD)
             for number in range(30):
                 for user in "abc":
-                    common.send(node.smtp_port, [f"{user}{number}@one.test"], samples.HEAD.encode() + b"\r\nx\r\n",
+                    emails.send(node.smtp_port, [f"{user}{number}@one.test"], samples.HEAD.encode() + b"\r\nx\r\n",
                                 sender=f"news@{user}.test")
 
-            def senders(server: common.sink_module.Sink, user: str) -> int:
+            def senders(server: sink_module.Sink, user: str) -> int:
                 return sum(record.sender == f"news@{user}.test" for record in server.records())
-            common.cases.wait_until(lambda: senders(sink, "a") == 30 and senders(back, "c") == 30, common.SECONDS,
-                                    lambda: f"a: {senders(sink, 'a')}, c: {senders(back, 'c')} of 30")
+            cases.wait_until(lambda: senders(sink, "a") == 30 and senders(back, "c") == 30, emails.SECONDS,
+                             lambda: f"a: {senders(sink, 'a')}, c: {senders(back, 'c')} of 30")
             expect_equal(senders(sink, "b") + senders(back, "b"), 0, "messages without their login")
             expect("secret set b" in " ".join(warnings(node)), f"what to do is not said: {warnings(node)}")
             node.cli("secret", "set", "b", input_text=PASSWORD)
-            common.cases.wait_until(lambda: senders(sink, "b") == 30, 90, lambda: f"b: {senders(sink, 'b')} of 30")
+            cases.wait_until(lambda: senders(sink, "b") == 30, 90, lambda: f"b: {senders(sink, 'b')} of 30")
             expect(sink.logins()["accepted"] <= 40, f"connections are not used again: {sink.logins()}")
 
 
-def run(counter: common.cases.Cases) -> None:
+def run(counter: cases.Cases) -> None:
     for name, function in (("Exim", by_exim), ("Postfix", by_postfix), ("three nodes", by_cluster),
                            ("a login for each sender", one_provider_for_each_sender)):
         reason = {"Exim": exim.available, "Postfix": postfix.available}.get(name, str)()
@@ -168,6 +168,6 @@ def run(counter: common.cases.Cases) -> None:
             counter.fail(f"login: {name}", reason)
             continue
         with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
-                common.sink_module.Sink() as back:
+                sink_module.Sink() as back:
             pathlib.Path(directory).chmod(0o755)  # Postfix's own user reads the certificate there.
             counter.run(f"login: {name}", function, directory, back)

@@ -1,18 +1,20 @@
 """A private Postfix as the next hop, which hands on to the recording sink."""
 
-import common
+import cases
+import emails
 import harness
 import postfix
 import samples
+import sink as sink_module
 from cases import expect, expect_equal
 
 
 def send_sample(node, sink, name, identity, content):
     recipient = f"postfix-{name}@one.test"
     parameters = " BODY=8BITMIME" if samples.is_eight_bit(content) else ""
-    common.send(node.smtp_port, [recipient], content, parameters=parameters)
-    record = common.arrived_for(sink, recipient)[0]
-    common.expect_sample(samples.below_our_trace(record.content, hops=2), name, content)
+    emails.send(node.smtp_port, [recipient], content, parameters=parameters)
+    record = emails.arrived_for(sink, recipient)[0]
+    emails.expect_sample(samples.below_our_trace(record.content, hops=2), name, content)
 
 
 def dsn_parameters_pass(node, sink):
@@ -24,7 +26,7 @@ def dsn_parameters_pass(node, sink):
     with smtplib.SMTP("127.0.0.1", node.smtp_port, local_hostname="client.test") as client:
         client.sendmail("sender@back.test", ["success@one.test"], content, ["ENVID=envelope-7", "RET=HDRS"],
                         ["NOTIFY=SUCCESS,FAILURE", "ORCPT=rfc822;Original.Case@one.test"])
-    notice = common.bounce_of(sink, identity)
+    notice = emails.bounce_of(sink, identity)
     expect_equal(notice.action, "relayed", "action")
     record = [record for record in sink.find(identity) if not record.sender][0]
     expect(b"postfix.test" in record.content, "the notice is Postfix's")
@@ -44,7 +46,7 @@ def many(node, sink):
 
     def settled():
         return account.settled(load.acknowledged, *sink.account_parts())
-    common.cases.wait_until(settled, 90, lambda: f"all arrived; queue {node.queue()}")
+    cases.wait_until(settled, 90, lambda: f"all arrived; queue {node.queue()}")
     result = account.account(load.acknowledged, *sink.account_parts())
     expect(not result.faults(), "; ".join(result.faults()))
     copies = [copy for copy in sink.account_parts()[0] if copy.id.startswith("pf-")]
@@ -56,7 +58,7 @@ def run(counter):
     if reason:
         counter.fail("out: Postfix", reason)
         return
-    with common.sink_module.Sink() as sink, postfix.Postfix(sink.port) as next_hop:
+    with sink_module.Sink() as sink, postfix.Postfix(sink.port) as next_hop:
         routes = {"*": f"[127.0.0.1]:{next_hop.port}", "back.test": f"[127.0.0.1]:{sink.port}"}
         with harness.Node(harness.NodeOptions(routes=routes)) as node:
             node.start()

@@ -11,13 +11,16 @@ import pathlib
 import ssl
 import tempfile
 
+import cases
+import certs
 import cluster
-import common
 import dovecot
+import emails
 import harness
 import out_login
 import postfix
 import sasl
+import sink as sink_module
 import smtp_client
 import token_server
 from cases import expect, expect_equal
@@ -63,9 +66,9 @@ def expect_no_secrets(nodes: list[harness.Node], words: tuple[str, ...]) -> None
             expect(not any(word in place for place in seen), f"{word} is readable")
 
 
-def by_tokens(directory: str, back: common.sink_module.Sink) -> str:
-    certificate, key = common.self_signed(directory)
-    with common.sink_module.Sink() as behind, token_server.TokenServer(USER, seconds=12, secret=SECRET) as tokens, \
+def by_tokens(directory: str, back: sink_module.Sink) -> str:
+    certificate, key = certs.self_signed(directory)
+    with sink_module.Sink() as behind, token_server.TokenServer(USER, seconds=12, secret=SECRET) as tokens, \
             dovecot.Dovecot(behind.port, certificate, key,
                             whose_token=f"http://127.0.0.1:{tokens.port}/userinfo?access_token=") as next_hop, \
             out_login.running(options(directory, back.port, oauth(next_hop.port, tokens))) as node:
@@ -82,39 +85,39 @@ def by_tokens(directory: str, back: common.sink_module.Sink) -> str:
         def waiting() -> str:
             return f"{len(behind.records())} of {sender.sent}; {out_login.warnings(node)}; {next_hop.log_text()[-800:]}"
         sender.send(50)
-        common.cases.wait_until(all_there, common.SECONDS, waiting)
-        common.cases.wait_until(lambda: sender.send() or tokens.asked("given") >= 2, common.SECONDS, "renewed tokens")
-        common.cases.wait_until(all_there, common.SECONDS, waiting)
+        cases.wait_until(all_there, emails.SECONDS, waiting)
+        cases.wait_until(lambda: sender.send() or tokens.asked("given") >= 2, emails.SECONDS, "renewed tokens")
+        cases.wait_until(all_there, emails.SECONDS, waiting)
         expect_equal(out_login.warnings(node), [], "warnings")
 
         tokens.set(away=True)
-        common.cases.wait_until(lambda: waits_for("503 without a token"), common.SECONDS, "mail that waits for a token")
+        cases.wait_until(lambda: waits_for("503 without a token"), emails.SECONDS, "mail that waits for a token")
         listed = node.cli("queue", "list", "--limit", "3").stdout
         expect("503 without a token" in listed, f"the list does not say what mail waits for: {listed}")
         tokens.set(away=False)
         said = node.cli("route", "test", "one.test").stdout
         expect("a token from" in said and f"logged in as {USER}" in said, said)
-        common.cases.wait_until(all_there, common.SECONDS, waiting)
+        cases.wait_until(all_there, emails.SECONDS, waiting)
 
         tokens.set(secret="another")
-        common.cases.wait_until(lambda: waits_for("AADSTS7000215"), common.SECONDS, "mail that waits for a secret")
+        cases.wait_until(lambda: waits_for("AADSTS7000215"), emails.SECONDS, "mail that waits for a secret")
         run = node.cli("route", "test", "one.test", check=False)
         expect(run.returncode != 0 and "holdfast secret set m365" in run.stdout, f"{run.stdout}{run.stderr}")
         in_vain = tokens.asked("refused")
         # Three attempts at most, each with the secret in the form and then by HTTP Basic.
         expect(in_vain <= 2 * 3, f"{in_vain} questions with a wrong secret")
         node.cli("secret", "set", "m365", input_text="another")
-        common.cases.wait_until(all_there, common.SECONDS, waiting)
+        cases.wait_until(all_there, emails.SECONDS, waiting)
         expect_equal([record for record in back.records() if not record.sender], [], "notices")
         expect_equal(next_hop.log_text().count("oauth2 failed"), 0, "logins in vain")
         expect_no_secrets([node], (SECRET,))
         return f"{sender.sent} messages, {tokens.asked('given')} tokens"
 
 
-def by_refresh_tokens(directory: str, back: common.sink_module.Sink) -> str:
+def by_refresh_tokens(directory: str, back: sink_module.Sink) -> str:
     """Three nodes, and a server that replaces the refresh token at each use: whoever comes late has the next one."""
-    certificate, key = common.self_signed(directory)
-    with common.sink_module.Sink() as behind, \
+    certificate, key = certs.self_signed(directory)
+    with sink_module.Sink() as behind, \
             token_server.TokenServer(USER, seconds=12, secret=SECRET, refresh_token="first-0ne") as tokens, \
             dovecot.Dovecot(behind.port, certificate, key,
                             whose_token=f"http://127.0.0.1:{tokens.port}/userinfo?access_token=") as next_hop, \
@@ -129,10 +132,10 @@ def by_refresh_tokens(directory: str, back: common.sink_module.Sink) -> str:
             for sender in senders:
                 sender.send(5)
             return tokens.asked("given") >= 5
-        common.cases.wait_until(go_on, 60, "refresh tokens that were replaced")
+        cases.wait_until(go_on, 60, "refresh tokens that were replaced")
         sent = sum(sender.sent for sender in senders)
-        common.cases.wait_until(lambda: len(behind.records()) >= sent and nodes.queue_empty(), 60,
-                                lambda: f"{len(behind.records())} of {sent}; {out_login.warnings(nodes.nodes[0])}")
+        cases.wait_until(lambda: len(behind.records()) >= sent and nodes.queue_empty(), 60,
+                         lambda: f"{len(behind.records())} of {sent}; {out_login.warnings(nodes.nodes[0])}")
         expect_equal([record for record in back.records() if not record.sender], [], "notices")
         listed = json.loads(nodes.nodes[2].cli("secret", "list", "--output", "json").stdout)
         actors = {one["name"]: one["actor"] for one in listed["secrets"]}
@@ -141,10 +144,10 @@ def by_refresh_tokens(directory: str, back: common.sink_module.Sink) -> str:
         return f"{sent} messages, {tokens.asked('given')} tokens, {tokens.asked('refused')} questions too late"
 
 
-def by_scram(directory: str, back: common.sink_module.Sink) -> None:
+def by_scram(directory: str, back: sink_module.Sink) -> None:
     """The next hop never hears the password, and a wrong one is not tried in another way."""
-    certificate, key = common.self_signed(directory)
-    with common.sink_module.Sink() as behind:
+    certificate, key = certs.self_signed(directory)
+    with sink_module.Sink() as behind:
         for mechanism in ("scram-sha-256", "scram-sha-1"):
             way = 'next_hop: "[127.0.0.1]:{}" login {{ user: "' + USER + '" password_secret: "provider" }}'
             with dovecot.Dovecot(behind.port, certificate, key, password=(USER, PASSWORD),
@@ -152,52 +155,51 @@ def by_scram(directory: str, back: common.sink_module.Sink) -> None:
                     out_login.running(options(directory, back.port, way.format(next_hop.port))) as node:
                 out_login.set_password(node, "wrong")
                 Sender(node).send(3)
-                common.cases.wait_until(lambda: out_login.warnings(node), common.SECONDS, "a warning")
+                cases.wait_until(lambda: out_login.warnings(node), emails.SECONDS, "a warning")
                 out_login.set_password(node, PASSWORD)
-                common.cases.wait_until(node.queue_empty, common.SECONDS,
-                                        lambda: f"an empty queue: {out_login.warnings(node)}")
+                cases.wait_until(node.queue_empty, emails.SECONDS,
+                                 lambda: f"an empty queue: {out_login.warnings(node)}")
                 log = next_hop.log_text()
                 expect(f"method={mechanism.upper()}" in log and "method=PLAIN" not in log, log[-1500:])
 
 
-def by_cyrus(directory: str, back: common.sink_module.Sink) -> None:
+def by_cyrus(directory: str, back: sink_module.Sink) -> None:
     """Postfix with libsasl2, which offers SCRAM also where nobody has set it up."""
-    certificate, key = common.self_signed(directory)
+    certificate, key = certs.self_signed(directory)
     tls = f"smtpd_tls_security_level = may\nsmtpd_tls_cert_file = {certificate}\nsmtpd_tls_key_file = {key}\n"
-    with common.sink_module.Sink() as behind:
+    with sink_module.Sink() as behind:
         next_hop = postfix.Postfix(behind.port, tls + sasl.CYRUS)
         sasl.store(next_hop.directory / "config", USER, PASSWORD)
         way = f'next_hop: "[127.0.0.1]:{next_hop.port}" login {{ user: "{USER}" password_secret: "provider" }}'
         with next_hop, out_login.running(options(directory, back.port, way)) as node:
             out_login.set_password(node, PASSWORD)
             Sender(node).send(5)
-            common.cases.wait_until(lambda: len(behind.records()) == 5, common.SECONDS,
-                                    lambda: f"mail: {out_login.warnings(node)}; {next_hop.log_text()[-800:]}")
+            cases.wait_until(lambda: len(behind.records()) == 5, emails.SECONDS,
+                             lambda: f"mail: {out_login.warnings(node)}; {next_hop.log_text()[-800:]}")
             expect("sasl_method=SCRAM-SHA-256" in next_hop.log_text(), next_hop.log_text()[-1500:])
 
 
-def by_certificate(directory: str, back: common.sink_module.Sink) -> None:
+def by_certificate(directory: str, back: sink_module.Sink) -> None:
     """A server that lets in whoever shows this certificate, as a connector of Microsoft's does."""
-    certificate, key = common.self_signed(directory)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, key)
+    certificate, key = certs.self_signed(directory)
+    context = certs.server_context(certificate, key)
     context.load_verify_locations(certificate)
     context.verify_mode = ssl.CERT_REQUIRED
-    with common.sink_module.Sink(common.sink_module.SinkOptions(tls=context)) as sink, \
+    with sink_module.Sink(sink_module.SinkOptions(tls=context)) as sink, \
             out_login.running(options(directory, back.port,
                                       f'next_hop: "[127.0.0.1]:{sink.port}" client_certificate: "ours"')) as node:
         sender = Sender(node)
         sender.send()
-        common.cases.wait_until(lambda: "holdfast secret set ours" in node.cli("queue", "list").stdout, common.SECONDS,
-                                lambda: f"the reason: {node.cli('queue', 'list').stdout}")
+        cases.wait_until(lambda: "holdfast secret set ours" in node.cli("queue", "list").stdout, emails.SECONDS,
+                         lambda: f"the reason: {node.cli('queue', 'list').stdout}")
         node.cli("secret", "set", "ours", input_text=certificate.read_text() + key.read_text())
         expect("TLS" in node.cli("route", "test", "one.test").stdout, "the route's test")
-        common.cases.wait_until(lambda: len(sink.records()) == 1, common.SECONDS,
-                                lambda: f"the message: {node.cli('queue', 'list').stdout}")
+        cases.wait_until(lambda: len(sink.records()) == 1, emails.SECONDS,
+                         lambda: f"the message: {node.cli('queue', 'list').stdout}")
         expect(sink.records()[0].tls, "no TLS")
 
 
-def run(counter: common.cases.Cases) -> None:
+def run(counter: cases.Cases) -> None:
     for name, function in (("tokens", by_tokens), ("refresh tokens", by_refresh_tokens), ("SCRAM", by_scram),
                            ("Postfix with libsasl2", by_cyrus), ("a certificate", by_certificate)):
         reason = (postfix.available() if function is by_cyrus else
@@ -206,6 +208,6 @@ def run(counter: common.cases.Cases) -> None:
             counter.fail(f"login: {name}", reason)
             continue
         with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
-                common.sink_module.Sink() as back:
+                sink_module.Sink() as back:
             pathlib.Path(directory).chmod(0o755)
             counter.run(f"login: {name}", function, directory, back)

@@ -5,7 +5,7 @@ The node may accept or deliver more than Postfix only in the cases that docs/gui
 if the import printed a NOT POSSIBLE line about it. Everything runs in a network namespace of its own, so the ports are
 fixed.
 
-  tests/e2e/interop/postfix_differential.py [--count N] [--seed FIRST]
+  ops/dev run tests/e2e/interop/postfix_differential.py [--count N] [--seed FIRST]
 """
 
 import argparse
@@ -19,23 +19,21 @@ import os
 import pathlib
 import re
 import smtplib
-import socket
-import socketserver
 import ssl
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Iterator
 
-import common  # It finds ops/lib for the next ones.
-
+import certs
 import dns_responder
 import harness
 import netns
 import postfix
 import postfix_configurations as configurations
 import sasl
+import scripted_smtp
+import tools
 from cases import Cases, expect, wait_until
 from postfix_configurations import Configuration, Offer
 
@@ -76,49 +74,13 @@ class Arrival:
     tls: bool
 
 
-class Receiver(socketserver.BaseRequestHandler):
-    """One SMTP session of a receiving host. It offers AUTH with and without TLS, and accepts everything."""
-
-    server: "Receivers"
-
-    def handle(self) -> None:
-        with contextlib.suppress(OSError):  # A client that rejects the certificate hangs up.
-            self.converse(self.request)
-
-    def converse(self, stream: socket.socket) -> None:
-        address, port = stream.getsockname()
-        context = self.server.contexts.get(address)
-        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        stream.sendall(b"220 receiver.test\r\n")
-        lines, ehlo, user, tls = stream.makefile("rb"), "", "", False
-        while words := lines.readline().decode().split():
-            verb, reply = words[0].upper(), "250 ok"
-            if verb == "EHLO":
-                ehlo = words[1]
-                reply = "250-receiver.test\r\n" + ("250-STARTTLS\r\n" if context and not tls else "") + "250 AUTH PLAIN"
-            elif verb == "STARTTLS" and context:
-                stream.sendall(b"220 go on\r\n")
-                stream = context.wrap_socket(stream, server_side=True)
-                lines, tls = stream.makefile("rb"), True
-                continue
-            elif verb == "AUTH":
-                user, reply = base64.b64decode(words[2]).decode().split("\0", 1)[1], "235 ok"
-            elif verb == "DATA":
-                stream.sendall(b"354 go on\r\n")
-                content = b""
-                while (line := lines.readline()) not in (b".\r\n", b""):
-                    content += line
-                # A bounce quotes the subject in its body.
-                if found := re.search(rb"^Subject: (offer \S+)", content.partition(b"\r\n\r\n")[0], re.M):
-                    self.server.arrivals[found[1].decode()] = Arrival(address, port, ehlo, user, tls)
-            stream.sendall(b"221 bye\r\n" if verb == "QUIT" else reply.encode() + b"\r\n")
-
-
-class Receivers(socketserver.ThreadingTCPServer):
-    daemon_threads = True
-    request_queue_size = 200
-    contexts: dict[str, ssl.SSLContext]
-    arrivals: dict[str, Arrival]
+def record_arrival(arrivals: dict[str, Arrival], session: scripted_smtp.Session) -> None:
+    # A bounce quotes the subject in its body.
+    if found := re.search(rb"^Subject: (offer \S+)", session.content.partition(b"\r\n\r\n")[0], re.M):
+        login = session.last.get("AUTH")
+        user = base64.b64decode(login.split()[2]).decode().split("\0", 1)[1] if login else ""
+        ehlo = session.last.get("EHLO", "").partition(" ")[2]
+        arrivals[found[1].decode()] = Arrival(*session.socket.getsockname(), ehlo, user, session.tls)
 
 
 @dataclasses.dataclass
@@ -138,12 +100,10 @@ class Outcome:
 
 def make_certificate(folder: pathlib.Path, name: str, hosts: list[str]) -> ssl.SSLContext:
     names = ",".join(f"DNS:{host}" for host in hosts)
-    common.run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                       "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}",
-                       "-keyout", str(folder / f"{name}.key"), "-out", str(folder / f"{name}.pem")])
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(folder / f"{name}.pem", folder / f"{name}.key")
-    return context
+    tools.run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                      "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}",
+                      "-keyout", str(folder / f"{name}.key"), "-out", str(folder / f"{name}.pem")])
+    return certs.server_context(folder / f"{name}.pem", folder / f"{name}.key")
 
 
 def zone() -> dict[str, dns_responder.Answer]:
@@ -169,15 +129,12 @@ def private_world() -> Iterator[World]:
         (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
         for own, path in (("resolv.conf", "/etc/resolv.conf"), ("trusted.pem", "/etc/ssl/certs/ca-certificates.crt")):
             subprocess.run(["mount", "--bind", str(folder / own), os.path.realpath(path)], check=True)
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file",
-                           str(folder / "secrets.key")])
+        tools.create_secrets_key(folder / "secrets.key")
         stack.enter_context(dns_responder.Responder(zone(), port=53))
         arrivals: dict[str, Arrival] = {}
+        answers = {"DOT": lambda session: record_arrival(arrivals, session)}
         for port in configurations.HOP_PORTS:
-            receivers = stack.enter_context(Receivers(("0.0.0.0", port), Receiver))
-            receivers.contexts, receivers.arrivals = contexts, arrivals
-            threading.Thread(target=receivers.serve_forever, daemon=True).start()
-            stack.callback(receivers.shutdown)
+            stack.enter_context(scripted_smtp.Host("0.0.0.0", port, answers, contexts, keywords=("AUTH PLAIN",)))
         passwords = stack.enter_context(sasl.Passwords(configurations.USER, configurations.PASSWORD))
         lines = [line for line in passwords.settings().splitlines(True) if "_type" in line or "_path" in line]
         old = stack.enter_context(postfix.Postfix(0, MAIN.format(folder=folder) + "".join(lines)))
@@ -250,7 +207,7 @@ def through_node(world: World, seed: int, configuration: Configuration) -> tuple
     with harness.Node(harness.NodeOptions()) as node:
         policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
         policy.unlink()
-        report = json.loads(common.run_client([
+        report = json.loads(tools.run_client([
             harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
             str(world.old.directory / "config"), "--out", str(policy), "--node-file", str(imported), "--secrets",
             str(secrets), "--postmaster", "ops@client.test"]))
@@ -360,12 +317,11 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="of the first configuration")
     options = parser.parse_args()
     counter = Cases()
-    reason = "" if netns.inside() else postfix.available() or netns.impossible()
+    reason = postfix.available()
     if reason:
         counter.fail("Postfix in a network namespace", reason)
         return counter.finish()
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    netns.require()
     with private_world() as world:
         for seed in range(options.seed, options.seed + options.count):
             counter.run(f"configuration {seed}", compare, world, seed)

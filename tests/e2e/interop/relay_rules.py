@@ -1,10 +1,11 @@
 """Who may send what: a backup MX as strangers see it (no trusted client, two relay domains, one with a list of
 recipients), and a smarthost as its own clients do."""
 
-import common
+import emails
 import harness
 import sink as sink_module
 import talk
+import tools
 from cases import expect
 
 
@@ -47,7 +48,7 @@ def bare_line_feed(node, sink):
         reply = session.reply()
         expect(reply.startswith("250"), f"bare LF: {reply!r}")
         expect(session.say("NOOP").startswith("250"), "the session is out of step")
-    common.expect_same(common.arrived_for(sink, "smuggler@open.test")[0],
+    emails.expect_same(emails.arrived_for(sink, "smuggler@open.test")[0],
                        b"Subject: x\r\n\r\none\r\n.\r\nMAIL FROM:<smuggled@stranger.test>\r\n")
     expect(not [r for r in sink.records() if r.sender == "smuggled@stranger.test"], "a smuggled message")
 
@@ -58,9 +59,9 @@ def smarthost(sink, recipient, arrives_for):
     options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, policy_extra=policy)
     with harness.Node(options) as node:
         node.start()
-        common.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--from", "bob@example.com", "--to",
-                           recipient, "--silent", "1"])
-        common.arrived_for(sink, arrives_for)
+        tools.run_client(["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--from", "bob@example.com", "--to",
+                          recipient, "--silent", "1"])
+        emails.arrived_for(sink, arrives_for)
 
 
 def run(counter):

@@ -8,8 +8,10 @@ import ssl
 import tempfile
 import threading
 
-import common
+import certs
+import emails
 import harness
+import tools
 from cases import expect, expect_equal, wait_until
 
 HOOK = harness.ROOT / "ops" / "package" / "certbot-hook"
@@ -39,9 +41,7 @@ class Clients:
             thread.join()
 
     def _run(self) -> None:
-        context = ssl.create_default_context()
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
+        context = certs.client_context()
         while not self._stop.is_set():
             try:
                 with smtplib.SMTP("127.0.0.1", self._port, local_hostname="client.test", timeout=20) as client:
@@ -57,14 +57,14 @@ class Clients:
 def issue(lineage: pathlib.Path) -> bytes:
     """What certbot leaves there; returns the certificate as clients see it."""
     lineage.mkdir(exist_ok=True)
-    certificate, key = common.self_signed(lineage)
+    certificate, key = certs.self_signed(lineage)
     shutil.copy(certificate, lineage / "fullchain.pem")
     shutil.copy(key, lineage / "privkey.pem")
     return ssl.PEM_cert_to_DER_cert(certificate.read_text())
 
 
 def run_hook(lineage: pathlib.Path, place: pathlib.Path) -> None:
-    common.run_client(["sh", str(HOOK)], environment={
+    tools.run_client(["sh", str(HOOK)], environment={
         **os.environ, "RENEWED_LINEAGE": str(lineage), "HOLDFAST_GROUP": "root", "HOLDFAST_TLS_DIR": str(place)})
 
 
@@ -73,7 +73,7 @@ def renewed_under_load(node: harness.Node, lineage: pathlib.Path, place: pathlib
         for _ in range(RENEWALS):
             fresh = issue(lineage)
             run_hook(lineage, place)
-            wait_until(lambda fresh=fresh: clients.certificate == fresh, common.SECONDS, "the new certificate is seen")
+            wait_until(lambda fresh=fresh: clients.certificate == fresh, emails.SECONDS, "the new certificate is seen")
     expect(not clients.failures, f"{len(clients.failures)} of {clients.sessions} refused: {clients.failures[:3]}")
     expect(clients.sessions >= RENEWALS * CLIENTS, f"only {clients.sessions} sessions")
     print(f"  {clients.sessions} sessions, none refused, over {RENEWALS} renewals", flush=True)
@@ -85,12 +85,12 @@ def half_a_pair(node: harness.Node, lineage: pathlib.Path, place: pathlib.Path) 
     fresh = issue(lineage)
     shutil.copy(lineage / "fullchain.pem", place / "fullchain.pem")
     with Clients(node.smtp_port) as clients:
-        wait_until(lambda: "event=certificate_not_taken" in node.log_text(), common.SECONDS, "a line in the log")
+        wait_until(lambda: "event=certificate_not_taken" in node.log_text(), emails.SECONDS, "a line in the log")
         seen = clients.sessions
-        wait_until(lambda: clients.sessions > seen + CLIENTS, common.SECONDS, "more sessions")
+        wait_until(lambda: clients.sessions > seen + CLIENTS, emails.SECONDS, "more sessions")
         expect_equal(clients.certificate == before, True, "the former certificate serves on")
         run_hook(lineage, place)
-        wait_until(lambda: clients.certificate == fresh, common.SECONDS, "the whole pair is taken")
+        wait_until(lambda: clients.certificate == fresh, emails.SECONDS, "the whole pair is taken")
     expect(not clients.failures, f"refused: {clients.failures[:3]}")
     expect_equal(node.log_text().count("event=certificate_not_taken"), 1, "lines in the log")
 

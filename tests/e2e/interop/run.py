@@ -1,12 +1,13 @@
 """Public clients and servers against a real holdfastd, what goes in compared with what comes out.
 
-  tests/e2e/interop/run.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/interop/run.py [PART OF A CASE'S NAME]
 """
 
 import sys
 
-import common
+import cases
 import conversion
+import harness
 import in_curl
 import in_msmtp
 import in_smtp_source
@@ -35,16 +36,16 @@ def attempt(counter, name, function):
     try:
         function()
     except Exception as error:
-        counter.fail(f"{name}: set-up", repr(error) if not isinstance(error, common.cases.CaseFailed) else str(error))
+        counter.fail(f"{name}: set-up", repr(error) if not isinstance(error, cases.CaseFailed) else str(error))
 
 
 def run_with_sink(counter, module):
-    with common.harness.node_with_sink() as (node, sink):
+    with harness.node_with_sink() as (node, sink):
         module.run(counter, node, sink)
 
 
 def main():
-    counter = common.cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
     for module in WITH_SINK:
         attempt(counter, module.__name__, lambda module=module: run_with_sink(counter, module))
     for module in ALONE:

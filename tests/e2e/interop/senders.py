@@ -8,10 +8,10 @@ import tempfile
 import threading
 import time
 
+import cases
 import cluster as cluster_module
-import common
-import logins
 import sink as sink_module
+import smtp_auth
 from cases import expect, expect_equal, wait_until
 
 SHOP = "127.0.0.7"  # An address that is a client of the policy.
@@ -38,11 +38,11 @@ class Flood:
         deadline = time.monotonic() + 60
         while time.monotonic() < deadline:
             try:
-                with logins.session(node.smtp_port, self.user) as client:
+                with smtp_auth.session(node.smtp_port, self.user) as client:
                     while self.send(client):
                         pass
                     return
-            except (OSError, smtplib.SMTPException, common.cases.CaseFailed):
+            except (OSError, smtplib.SMTPException, cases.CaseFailed):
                 if node.process.poll() is not None:
                     return  # It was killed.
                 time.sleep(0.05)
@@ -81,20 +81,20 @@ def used(node, user):
 
 
 def three_at_once(nodes):
-    nodes.nodes[0].cli("user", "add", "flood", "--limit", "600/1h", "--password-stdin", input_text=logins.PASSWORD)
+    nodes.nodes[0].cli("user", "add", "flood", "--limit", "600/1h", "--password-stdin", input_text=smtp_auth.PASSWORD)
     wait_until(lambda: all(len(node.cli_json("user", "list")["users"]) == 2 for node in nodes.nodes), 10, "the user")
     accepted = Flood("flood", nodes.nodes).finish()
     expect(540 <= accepted <= 600, f"{accepted} of 600 recipients were accepted")
     for node in nodes.nodes:
         wait_until(lambda node=node: used(node, "flood") == accepted, 5, f"{accepted} are shown as used")
-        with logins.session(node.smtp_port, "flood") as client:
+        with smtp_auth.session(node.smtp_port, "flood") as client:
             expect_equal(client.mail("a@shop.example")[0], 450, "MAIL above the limit")
     return f"{accepted} of 600"
 
 
 def a_node_dies(nodes):
     """The one that counts, by chance; then it comes back."""
-    nodes.nodes[1].cli("user", "add", "dying", "--limit", "2000/1h", "--password-stdin", input_text=logins.PASSWORD)
+    nodes.nodes[1].cli("user", "add", "dying", "--limit", "2000/1h", "--password-stdin", input_text=smtp_auth.PASSWORD)
     wait_until(lambda: all(len(node.cli_json("user", "list")["users"]) == 3 for node in nodes.nodes), 10, "the user")
     flood = Flood("dying", nodes.nodes)
     wait_until(lambda: flood.accepted >= 400, 60, "some are sent")
@@ -106,7 +106,7 @@ def a_node_dies(nodes):
     wait_until(first.ready, 30, "the killed node is back")
 
     def refused():
-        with logins.session(first.smtp_port, "dying") as client:
+        with smtp_auth.session(first.smtp_port, "dying") as client:
             return client.mail("a@shop.example")[0] == 450
     wait_until(refused, 10, "the killed node knows what was sent")
     return f"{accepted} of 2000"
@@ -116,7 +116,7 @@ def in_one_message(nodes):
     """What doesn't fit now is refused whole, and more than the limit is not taken at once."""
     node = nodes.nodes[0]
     node.cli("user", "change", "billing", "--limit", "15/1h", "--message-bytes-max", "10K")
-    with logins.session(node.smtp_port, "billing") as client:
+    with smtp_auth.session(node.smtp_port, "billing") as client:
         client.mail("a@shop.example")
         codes = [client.rcpt(f"{number}@one.test")[0] for number in range(16)]
         expect_equal(codes, [250] * 15 + [452], "replies to 16 recipients")
@@ -138,7 +138,7 @@ def in_one_message(nodes):
     wrong = node.cli("user", "change", "billing", "--message-bytes-max=-1", check=False)
     expect_equal((wrong.returncode, "2 GiB" in wrong.stderr), (1, True), f"a negative size: {wrong}")
     node.cli("user", "change", "billing", "--limit", "none", "--message-bytes-max", "0")
-    with logins.session(node.smtp_port, "billing") as client:
+    with smtp_auth.session(node.smtp_port, "billing") as client:
         client.sendmail("a@shop.example", [f"{number}@one.test" for number in range(30)], MESSAGE)
 
 
@@ -146,11 +146,11 @@ def connections(nodes):
     nodes.nodes[0].cli("user", "change", "billing", "--connections-max", "2")
     with contextlib.ExitStack() as stack:
         for node in nodes.nodes[:2]:
-            client = stack.enter_context(logins.session(node.smtp_port, "billing"))
+            client = stack.enter_context(smtp_auth.session(node.smtp_port, "billing"))
             wait_until(lambda client=client: client.mail("a@shop.example")[0] == 250, 5, "MAIL")
 
         def third():
-            with logins.session(nodes.nodes[2].smtp_port, "billing") as client:
+            with smtp_auth.session(nodes.nodes[2].smtp_port, "billing") as client:
                 return client.mail("a@shop.example")
         wait_until(lambda: third()[0] == 421, 5, "a third connection is refused")
     wait_until(lambda: third()[0] == 250, 10, "it is welcome when others have ended")
@@ -167,9 +167,9 @@ def guess(node, count):
     replies = []
     while len(replies) < count:
         with contextlib.suppress(smtplib.SMTPServerDisconnected), \
-                logins.session(node.smtp_port, source=GUESSER) as client:
+                smtp_auth.session(node.smtp_port, source=GUESSER) as client:
             while len(replies) < count:
-                code = client.docmd("AUTH", f"PLAIN {logins.plain('billing', f'guess {len(replies)}')}")[0]
+                code = client.docmd("AUTH", f"PLAIN {smtp_auth.plain('billing', f'guess {len(replies)}')}")[0]
                 if code == 421:
                     break
                 replies.append(code)
@@ -182,7 +182,7 @@ def guessing(nodes):
     looked_at = 0
     for node in nodes.nodes:
         looked_at += guess(node, GUESSES // len(nodes.nodes)).count(535)
-        with logins.session(node.smtp_port, "billing") as client:
+        with smtp_auth.session(node.smtp_port, "billing") as client:
             client.sendmail("a@shop.example", ["owner@one.test"], MESSAGE)
     expect(5 <= looked_at <= 15, f"{looked_at} of {GUESSES} passwords were looked at")
     grown = control_log(nodes.nodes[0]) - before
@@ -232,11 +232,11 @@ def by_network(nodes):
 def bought_list(nodes):
     """Whose recipients don't exist is stopped on all nodes, until somebody starts it."""
     first, second, third = nodes.nodes
-    first.cli("user", "add", "bought", "--password-stdin", input_text=logins.PASSWORD)
+    first.cli("user", "add", "bought", "--password-stdin", input_text=smtp_auth.PASSWORD)
 
     def login(node, client_does=lambda client: None):
-        with logins.session(node.smtp_port) as client:
-            code = client.docmd("AUTH", f"PLAIN {logins.plain('bought', logins.PASSWORD)}")[0]
+        with smtp_auth.session(node.smtp_port) as client:
+            code = client.docmd("AUTH", f"PLAIN {smtp_auth.plain('bought', smtp_auth.PASSWORD)}")[0]
             if code == 235:
                 client_does(client)
             return code
@@ -258,11 +258,11 @@ def bought_list(nodes):
 def run(counter):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
             sink_module.Sink(sink_module.SinkOptions(defer_tries=1000)) as sink:
-        options = logins.secured_options(directory, sink)
+        options = smtp_auth.secured_options(directory, sink)
         options = dataclasses.replace(options, policy_extra=options.policy_extra + "\n" + POLICY)
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
-            nodes.nodes[0].cli("user", "add", "billing", "--password-stdin", input_text=logins.PASSWORD)
+            nodes.nodes[0].cli("user", "add", "billing", "--password-stdin", input_text=smtp_auth.PASSWORD)
             for name, case in (("a client at three nodes at once stays within its limit", three_at_once),
                                ("and when a node dies and comes back", a_node_dies),
                                ("recipients and size of one message", in_one_message),

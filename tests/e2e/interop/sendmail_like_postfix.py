@@ -1,6 +1,6 @@
 """The same calls of sendmail go to Postfix and to Holdfast, and the next hop must get the same envelopes from both.
 
-  tests/e2e/interop/sendmail_like_postfix.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/interop/sendmail_like_postfix.py [PART OF A CASE'S NAME]
 """
 
 import contextlib
@@ -8,18 +8,17 @@ import dataclasses
 import os
 import pathlib
 import smtplib
-import socketserver
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Iterator
 
-import common  # It finds ops/lib for the next ones.
-
+import emails
 import harness
-import logins
 import postfix as postfix_module
+import scripted_smtp
+import smtp_auth
+import tools
 from cases import Cases, expect, expect_equal, wait_until
 
 SENDER = "app@corp.example"
@@ -33,62 +32,32 @@ notify_classes =
 BOUNCE = f"<> <{SENDER}>"
 
 
-class NextHop(socketserver.ThreadingTCPServer):
-    """Offers DSN, which the sink does not, and records a line for each recipient: both paths with DSN parameters."""
-
-    daemon_threads = True
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Session)
-        self.port = self.server_address[1]
-        self.received: list[tuple[str, bytes]] = []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def __exit__(self, *_: object) -> None:
-        self.shutdown()
-        self.server_close()
+def next_hop() -> scripted_smtp.Host:
+    """Offers DSN, which the sink does not."""
+    return scripted_smtp.Host(keywords=("8BITMIME", "DSN"))
 
 
-class Session(socketserver.StreamRequestHandler):
-    def handle(self) -> None:
-        with contextlib.suppress(ConnectionError):  # One case kills the node.
-            self.converse()
-
-    def converse(self) -> None:
-        self.wfile.write(b"220 hop.test\r\n")
-        paths: list[str] = []
-        for line in self.rfile:
-            verb, reply = line[:4].upper(), b"250 ok"
-            if verb == b"EHLO":
-                reply = b"250-hop.test\r\n250-8BITMIME\r\n250 DSN"
-            elif verb in (b"MAIL", b"RCPT"):
-                path, *parameters = line.decode().split(":", 1)[1].split()
-                kept = sorted(one for one in parameters if one.startswith(("RET=", "ENVID=", "NOTIFY=")))
-                paths = (paths if verb == b"RCPT" else []) + [" ".join([path, *kept])]
-            elif verb == b"DATA":
-                self.wfile.write(b"354 go on\r\n")
-                content = b"".join(iter(lambda: self.rfile.readline() or b".\r\n", b".\r\n"))
-                self.server.received += [(f"{paths[0]} {to}", content) for to in paths[1:]]
-            elif verb == b"QUIT":
-                reply = b"221 bye"
-            self.wfile.write(reply + b"\r\n")
+def path_with_dsn(command: str) -> str:
+    path, *parameters = command.split(":", 1)[1].split()
+    return " ".join([path, *sorted(one for one in parameters if one.startswith(("RET=", "ENVID=", "NOTIFY=")))])
 
 
 @dataclasses.dataclass
 class Mailer:
     name: str
     command: list[str]
-    hop: NextHop
+    hop: scripted_smtp.Host
     environment: dict[str, str]
 
     def call(self, arguments: list[str], text: str) -> str:
-        return common.run_client([*self.command, *arguments], text.encode(), {**os.environ, **self.environment})
+        return tools.run_client([*self.command, *arguments], text.encode(), {**os.environ, **self.environment})
 
     def envelopes(self, subject: str) -> list[str]:
-        return sorted(line for line, content in self.hop.received if f"Subject: {subject}\r\n".encode() in content)
+        return sorted(f"{path_with_dsn(taken.mail)} {path_with_dsn(rcpt)}" for taken in self.hop.taken
+                      for rcpt in taken.rcpts if f"Subject: {subject}\r\n".encode() in taken.content)
 
     def expect_envelopes(self, subject: str, wanted: list[str]) -> None:
-        wait_until(lambda: len(self.envelopes(subject)) >= len(wanted), common.SECONDS,
+        wait_until(lambda: len(self.envelopes(subject)) >= len(wanted), emails.SECONDS,
                    lambda: f"{self.name}: {wanted}, and not only {self.envelopes(subject)}")
         expect_equal(self.envelopes(subject), sorted(wanted), f"envelopes from {self.name}")
 
@@ -145,7 +114,7 @@ def same_envelopes(call: Call, mailers: list[Mailer]) -> None:
 
 def nothing_came_later(mailers: list[Mailer], node: harness.Node) -> None:
     """Such as a bounce in spite of `-N never`."""
-    wait_until(lambda: not list((node.directory / "outbox").glob("*.mail")), common.SECONDS, "an empty outbox")
+    wait_until(lambda: not list((node.directory / "outbox").glob("*.mail")), emails.SECONDS, "an empty outbox")
     for mailer in mailers:
         for call in CALLS:
             expect(mailer.envelopes(call.subject) in ([], sorted(call.envelopes)), f"{mailer.name}: {call.subject}")
@@ -172,8 +141,8 @@ def options_wait_with_the_message(ours: Mailer, node: harness.Node) -> None:
 
 def smtp_on_standard_streams_with_a_login() -> None:
     """The node refuses clients without SMTP AUTH. The caller of sendmail knows nothing of the login."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, NextHop() as hop, \
-            harness.Node(logins.secured_options(directory, hop, "roles: SUBMISSION")) as node:
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, next_hop() as hop, \
+            harness.Node(smtp_auth.secured_options(directory, hop, "roles: SUBMISSION")) as node:
         node.start()
         node.cli("user", "add", "web1", "--senders", SENDER, "--password-stdin", input_text="simple one")
         settings = f'node: "127.0.0.1:{node.smtp_port}" user: "web1" password: "simple one"'
@@ -182,12 +151,12 @@ def smtp_on_standard_streams_with_a_login() -> None:
                           {"HOLDFAST_SENDMAIL_SOCKET": str(socket)})
             ours.call(["-bs"], dialogue("by -bs, with a login"))
             ours.expect_envelopes("by -bs, with a login", DIALOGUE_ENVELOPES)
-        expect(b"with ESMTPSA" in hop.received[0][1], f"{hop.received[0]}")
+        expect(b"with ESMTPSA" in hop.taken[0].content, f"{hop.taken[0]}")
 
 
 def root_at_localhost_over_smtp(mailers: list[Mailer], ports: list[int]) -> None:
     for mailer, port in zip(mailers, ports):
-        with smtplib.SMTP("127.0.0.1", port, "app.test", common.SECONDS) as client:
+        with smtplib.SMTP("127.0.0.1", port, "app.test", emails.SECONDS) as client:
             client.sendmail(SENDER, ["root@localhost"], b"Subject: root by SMTP\r\n\r\ntext\r\n")
         mailer.expect_envelopes("root by SMTP", [plain(POSTMASTER)])
 
@@ -202,7 +171,7 @@ def spooler(node: harness.Node, text: str = "", environment: dict[str, str] | No
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                           stderr=subprocess.DEVNULL, env={**os.environ, **(environment or {})}) as process:
         try:
-            wait_until(socket.exists, common.SECONDS, "the spooler's socket")
+            wait_until(socket.exists, emails.SECONDS, "the spooler's socket")
             yield socket
         finally:
             process.terminate()
@@ -211,7 +180,7 @@ def spooler(node: harness.Node, text: str = "", environment: dict[str, str] | No
 def main() -> int:
     counter = Cases(sys.argv[1] if len(sys.argv) > 1 else None)
     with contextlib.ExitStack() as stack:
-        their_hop, our_hop = stack.enter_context(NextHop()), stack.enter_context(NextHop())
+        their_hop, our_hop = stack.enter_context(next_hop()), stack.enter_context(next_hop())
         postfix = stack.enter_context(postfix_module.Postfix(their_hop.port, POSTFIX_SETTINGS))
         node = stack.enter_context(harness.Node(harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{our_hop.port}"}, node_extra='hostname: "relay.corp.example"\n',

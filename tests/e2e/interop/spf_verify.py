@@ -1,17 +1,15 @@
 """SPF as smtp/dns/spf_check.h judges it, and as pyspf does, over the same zones drawn from a seed.
 
-  tests/e2e/interop/spf_verify.py
+  ops/dev run tests/e2e/interop/spf_verify.py
 """
 
 import random
 import subprocess
 import sys
 
-import spf
-
-import common  # noqa: F401  # It finds the modules of the next ones.
 from cases import Cases, expect
 from harness import find_binary
+from spf_oracle import Zone, ask_pyspf
 
 SEED = 7208
 ZONES = 2500
@@ -28,8 +26,6 @@ TERMS = [
 WRONG = ["ip4:192.0.2.300", "ip4:192.0.2.0/33", "a:", "include", "mx:foo", "ip6:192.0.2.1", "exists:%{z}.example",
          "all:x"]
 ENDS = ["", "-all", "~all", "?all", "+all", "redirect=a.example", "redirect=c.example", "redirect=nobody.example"]
-
-Zone = dict[tuple[str, str], list[str]]
 
 
 def draw(rng: random.Random) -> Zone:
@@ -61,19 +57,6 @@ def draw(rng: random.Random) -> Zone:
     return zone
 
 
-def ask_pyspf(zone: Zone, client: str, domain: str) -> str:
-    def look_up(name: str, kind: str, _tcp: bool = True, _timeout: int = 0) -> list:
-        name = str(name).lower().rstrip(".")
-        found = zone.get((name, kind), [])
-        if kind == "MX":
-            return [((name, kind), (int(one.split(" ")[0]), one.split(" ")[1])) for one in found]
-        if kind == "TXT":
-            return [((name, kind), [one.encode()]) for one in found]
-        return [((name, kind), one) for one in found]
-    spf.DNSLookup = look_up
-    return str(spf.query(i=client, s=f"anna@{domain}", h="mx.a.example").check()[0])
-
-
 def same_verdicts() -> str:
     rng = random.Random(SEED)
     zones = [draw(rng) for _ in range(ZONES)]
@@ -82,8 +65,8 @@ def same_verdicts() -> str:
         lines.append("=")
         lines += [f"+\t{name}\t{kind}\t{value}" for (name, kind), values in zone.items() for value in values]
         lines += [f"?\t{client}\ta.example\tanna@a.example\tmx.a.example" for client in CLIENTS]
-    run = subprocess.run([find_binary("tests/e2e/interop/spf_check")], input="\n".join(lines) + "\n", capture_output=True,
-                         text=True, check=True)
+    run = subprocess.run([find_binary("tests/e2e/interop/spf_check")], input="\n".join(lines) + "\n",
+                         capture_output=True, text=True, check=True)
     said = iter(run.stdout.splitlines())
     seen: dict[str, int] = {}
     differ = []

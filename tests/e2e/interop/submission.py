@@ -1,6 +1,6 @@
 """Programs and mail servers of others send by login through a cluster of three, on both ports of the users' guide.
 
-  tests/e2e/interop/submission.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/interop/submission.py [PART OF A CASE'S NAME]
 """
 
 import contextlib
@@ -10,15 +10,14 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-import common  # It finds ops/lib for the next ones.
-
 import cluster as cluster_module
+import emails
 import exim
 import harness
 import in_nodemailer
-import logins
 import postfix
 import sink as sink_module
+import smtp_auth
 from cases import Cases, expect, expect_equal, wait_until
 
 SENDER = "news@shop.example"
@@ -55,14 +54,14 @@ class World:
 
     @staticmethod
     def _logs_in(node: harness.Node, password: str) -> bool:
-        with logins.session(node.smtp_port) as client:
-            return bool(client.docmd("AUTH", f"PLAIN {logins.plain('billing', password)}")[0] == 235)
+        with smtp_auth.session(node.smtp_port) as client:
+            return bool(client.docmd("AUTH", f"PLAIN {smtp_auth.plain('billing', password)}")[0] == 235)
 
 
 @contextlib.contextmanager
 def world() -> Iterator[World]:
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, sink_module.Sink() as sink, \
-            Cluster(3, logins.secured_options(directory, sink, "roles: SUBMISSION")) as nodes:
+            Cluster(3, smtp_auth.secured_options(directory, sink, "roles: SUBMISSION")) as nodes:
         nodes.start()
         made = nodes.nodes[0].cli("user", "add", "billing", "--senders", "@shop.example,@postfix.test,@exim.test")
         at = World(nodes, sink, made.stdout.split()[-1])
@@ -81,7 +80,7 @@ def by_nodemailer(at: World) -> str:
         said = in_nodemailer.send(in_nodemailer.transport(port, "billing", at.password, mechanism, implicit),
                                   {"from": SENDER, "to": to, "subject": "Grüße", "text": "."})
         expect(said["response"].startswith("250 "), f"{mechanism}, {implicit=}: {said}")
-        trace = common.trace_of(common.arrived_for(at.sink, to)[0])
+        trace = emails.trace_of(emails.arrived_for(at.sink, to)[0])
         expect("with ESMTPSA" in trace, f"RFC 3848: {trace!r}")
     return f"{len(ways)} ways"
 
@@ -116,7 +115,7 @@ class Relay:
     def send(self, domain: str, sender: str = SENDER) -> str:
         """Returns the recipient."""
         recipient = f"{self.name}@{domain}"
-        common.send(self._server.port, [recipient], CONTENT.replace(SENDER.encode(), sender.encode()), sender)
+        emails.send(self._server.port, [recipient], CONTENT.replace(SENDER.encode(), sender.encode()), sender)
         return recipient
 
     def wait_log(self, *words: str) -> None:
@@ -180,7 +179,7 @@ def by_each_port(at: World, relay: Relay) -> str:
     """Two on each node."""
     recipients = [relay.send(domain) for domain in at.ports()]
     for recipient in recipients:
-        trace = common.arrived_for(at.sink, recipient)[0].content.split(b"\r\nReceived:")[0]
+        trace = emails.arrived_for(at.sink, recipient)[0].content.split(b"\r\nReceived:")[0]
         expect(b"with ESMTPSA" in trace, f"RFC 3848: {trace!r}")
     return f"{len(recipients)} ports"
 
@@ -192,7 +191,7 @@ def waits_for_its_password(at: World, relay: Relay) -> None:
     relay.wait_log("535 5.7.8")
     relay.wait_log(recipient, "status=deferred" if relay.name == "postfix" else " == ")
     at.set_password(at.password)
-    common.arrived_for(at.sink, recipient)
+    emails.arrived_for(at.sink, recipient)
 
 
 def returned_to(at: World, sender: str, words: bytes) -> None:

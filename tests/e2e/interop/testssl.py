@@ -1,7 +1,7 @@
 """testssl.sh looks at both kinds of port of a node: by STARTTLS, and with TLS from the first byte. What it calls more
 than "low" is a fault, but for the test certificate, which nobody issued. Some minutes: `ops/dev soak` runs it.
 
-  tests/e2e/interop/testssl.py
+  ops/dev run tests/e2e/interop/testssl.py
 """
 
 import json
@@ -9,9 +9,9 @@ import pathlib
 import sys
 import tempfile
 
-import common  # It finds ops/lib for the next ones.
-
+import certs
 import harness
+import tools
 from cases import Cases, expect
 
 GRAVE = ("MEDIUM", "HIGH", "CRITICAL", "FATAL")  # WARN is about testssl.sh itself: a look that failed.
@@ -20,9 +20,9 @@ OF_THE_CERTIFICATE = ("cert", "intermediate_cert", "chain_of_trust", "OCSP", "DN
 
 def look(directory: str, port: int, *arguments: str) -> str:
     found = pathlib.Path(directory) / f"{port}.json"
-    common.run_client(["testssl", "--quiet", "--color", "0", "--warnings", "off", "--nodns", "none",
-                       "--ip", "127.0.0.1", "--jsonfile", str(found), *arguments, f"localhost:{port}"],
-                      codes=range(256), seconds=1800)
+    tools.run_client(["testssl", "--quiet", "--color", "0", "--warnings", "off", "--nodns", "none",
+                      "--ip", "127.0.0.1", "--jsonfile", str(found), *arguments, f"localhost:{port}"],
+                     codes=range(256), seconds=1800)
     findings = json.loads(found.read_text())
     grave = [f"{one['severity']} {one['id']}: {one['finding']}" for one in findings
              if one["severity"] in GRAVE and not one["id"].startswith(OF_THE_CERTIFICATE)]
@@ -35,7 +35,7 @@ def look(directory: str, port: int, *arguments: str) -> str:
 def main() -> int:
     counter = Cases()
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
-        certificate, key = common.self_signed(directory)
+        certificate, key = certs.self_signed(directory)
         implicit = harness.free_port()
         lines = f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n' \
                 f'listeners {{ address: "127.0.0.1:{implicit}" tls: IMPLICIT }}\n'

@@ -5,17 +5,14 @@ import smtplib
 import ssl
 import tempfile
 
-import common
+import cases
+import certs
+import emails
 import harness
 import sink as sink_module
+import tools
 from cases import expect
-
-
-def client_context():
-    context = ssl.create_default_context()
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
+from certs import client_context
 
 
 def in_smtplib(node, sink):
@@ -26,15 +23,15 @@ def in_smtplib(node, sink):
         client.ehlo()
         expect(not client.has_extn("starttls"), "STARTTLS is offered inside TLS")
         client.sendmail("sender@back.test", ["tls1@one.test"], b"Subject: x\r\n\r\nx\r\n")
-    trace = common.trace_of(common.arrived_for(sink, "tls1@one.test")[0])
+    trace = emails.trace_of(emails.arrived_for(sink, "tls1@one.test")[0])
     expect("with ESMTPS" in trace, f"RFC 3848: {trace!r}")
 
 
 def in_msmtp(node, sink):
-    common.run_client(["msmtp", "--file=/dev/null", "--host=127.0.0.1", f"--port={node.smtp_port}",
-                       "--domain=client.test", "--from=sender@back.test", "--tls=on", "--tls-starttls=on",
-                       "--tls-certcheck=off", "--auth=off", "--", "tls2@one.test"], stdin=b"Subject: x\n\nx\n")
-    common.arrived_for(sink, "tls2@one.test")
+    tools.run_client(["msmtp", "--file=/dev/null", "--host=127.0.0.1", f"--port={node.smtp_port}",
+                      "--domain=client.test", "--from=sender@back.test", "--tls=on", "--tls-starttls=on",
+                      "--tls-certcheck=off", "--auth=off", "--", "tls2@one.test"], stdin=b"Subject: x\n\nx\n")
+    emails.arrived_for(sink, "tls2@one.test")
 
 
 def in_with_weak_cipher_first(node, _sink):
@@ -50,10 +47,10 @@ def in_curl(node, sink):
     with tempfile.TemporaryDirectory() as directory:
         path = pathlib.Path(directory) / "message"
         path.write_bytes(b"Subject: x\r\n\r\nx\r\n")
-        common.run_client(["curl", "--silent", "--show-error", "--ssl-reqd", "--insecure", "--url",
-                           f"smtp://127.0.0.1:{node.smtp_port}", "--mail-from", "sender@back.test",
-                           "--mail-rcpt", "tls3@one.test", "--upload-file", str(path)])
-    common.arrived_for(sink, "tls3@one.test")
+        tools.run_client(["curl", "--silent", "--show-error", "--ssl-reqd", "--insecure", "--url",
+                          f"smtp://127.0.0.1:{node.smtp_port}", "--mail-from", "sender@back.test",
+                          "--mail-rcpt", "tls3@one.test", "--upload-file", str(path)])
+    emails.arrived_for(sink, "tls3@one.test")
 
 
 def injected_command(node, _sink):
@@ -76,34 +73,33 @@ def injected_command(node, _sink):
 
 
 def out_opportunistic(node, _sink, secure):
-    common.send(node.smtp_port, ["out@may.test"], b"Subject: x\r\n\r\nx\r\n")
-    expect(common.arrived_for(secure, "out@may.test")[0].tls, "STARTTLS was offered and not used")
+    emails.send(node.smtp_port, ["out@may.test"], b"Subject: x\r\n\r\nx\r\n")
+    expect(emails.arrived_for(secure, "out@may.test")[0].tls, "STARTTLS was offered and not used")
 
 
 def out_encrypt_to_plain_waits(node, sink, _secure):
     """Mandatory TLS where there is none: deferred, never in clear text."""
-    common.send(node.smtp_port, ["out@encrypt.test"], b"Subject: x\r\n\r\nx\r\n")
+    emails.send(node.smtp_port, ["out@encrypt.test"], b"Subject: x\r\n\r\nx\r\n")
 
     def deferred():
         return "event=deferred" in node.log_text() and "out@encrypt.test" in node.log_text()
-    common.cases.wait_until(deferred, common.SECONDS, "a deferral in the log")
+    cases.wait_until(deferred, emails.SECONDS, "a deferral in the log")
     expect(not [r for r in sink.records() if "out@encrypt.test" in r.recipients], "sent in clear text")
 
 
 def out_verify_unknown_authority_waits(node, _sink, secure):
-    common.send(node.smtp_port, ["out@verify.test"], b"Subject: x\r\n\r\nx\r\n")
+    emails.send(node.smtp_port, ["out@verify.test"], b"Subject: x\r\n\r\nx\r\n")
 
     def deferred():
         return any("event=deferred" in line and "out@verify.test" in line for line in node.log_text().splitlines())
-    common.cases.wait_until(deferred, common.SECONDS, "a deferral in the log")
+    cases.wait_until(deferred, emails.SECONDS, "a deferral in the log")
     expect(not [r for r in secure.records() if "out@verify.test" in r.recipients], "sent to an unknown certificate")
 
 
 def run(counter):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
-        certificate, key = common.self_signed(directory)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, key)
+        certificate, key = certs.self_signed(directory)
+        context = certs.server_context(certificate, key)
         with sink_module.Sink() as sink, sink_module.Sink(sink_module.SinkOptions(tls=context)) as secure:
             plain, tls = f"[127.0.0.1]:{sink.port}", f"[127.0.0.1]:{secure.port}"
             policy = "\n".join([

@@ -1,6 +1,6 @@
 """Postfix, as the next hop, sees TLS sessions resumed, and still gets mail after it has lost its ticket key.
 
-  tests/e2e/interop/tls_resumption.py [--only NAME]
+  ops/dev run tests/e2e/interop/tls_resumption.py [--only NAME]
 """
 
 import functools
@@ -9,9 +9,8 @@ import smtplib
 import sys
 import tempfile
 
-import common
-
 import cases
+import certs
 import harness
 import postfix
 import sink as sink_module
@@ -21,7 +20,7 @@ ONE_MESSAGE_EACH = 'next_hops { host: "127.0.0.1" messages_per_connection_max: 1
 
 def sessions_are_resumed(version):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, sink_module.Sink() as sink:
-        certificate, key = common.self_signed(pathlib.Path(folder))
+        certificate, key = certs.self_signed(pathlib.Path(folder))
         settings = (f"smtpd_tls_chain_files = {key} {certificate}\nsmtpd_tls_security_level = encrypt\n"
                     f"smtpd_tls_mandatory_protocols = <={version}\nsmtpd_tls_loglevel = 2\n")
         with postfix.Postfix(sink.port, settings) as server, harness.Node(harness.NodeOptions(

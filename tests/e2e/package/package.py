@@ -3,7 +3,7 @@ package asks for, and from `ops/dev install`. An upgrade leaves a running node a
 
 In namespaces of its own: port 25 is that of a loopback interface that nobody else sees.
 
-  tests/e2e/package/package.py [WORDS OF A CASE]
+  ops/dev run tests/e2e/package/package.py [WORDS OF A CASE]
 """
 
 import json
@@ -19,21 +19,17 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-FOLDER = pathlib.Path(__file__).absolute().parent
-ROOT = FOLDER.parents[2]
-sys.path[:0] = [str(ROOT / "ops" / "lib"), str(ROOT / "ops" / "package")]
-
-import cases  # noqa: E402
-import clean_tree  # noqa: E402
-import deb  # noqa: E402
-import harness  # noqa: E402
-import install  # noqa: E402
-import manual  # noqa: E402
-import netns  # noqa: E402
-import sendmail_package  # noqa: E402
-import sink as sink_module  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
-from clean_tree import ROOT as TREE  # noqa: E402
+import cases
+import clean_tree
+import deb
+import harness
+import install
+import manual
+import netns
+import sendmail_package
+import sink as sink_module
+from cases import expect, expect_equal, wait_until
+from clean_tree import ROOT as TREE
 
 PROGRAMS = pathlib.Path(harness.find_binary("node/holdfastd")).parent.parent
 # Notes what it is asked. Of that it only starts and restarts our service, as the unit says it.
@@ -274,8 +270,8 @@ class Installed:
 
 def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
     place = folder / "place"
-    must(subprocess.run([sys.executable, ROOT / "ops/package/install.py", "--programs", PROGRAMS, "--prefix", place],
-                        capture_output=True, text=True, check=False, cwd=folder))
+    must(subprocess.run([sys.executable, harness.ROOT / "ops/package/install.py", "--programs", PROGRAMS,
+                         "--prefix", place], capture_output=True, text=True, check=False, cwd=folder))
     with sink_module.Sink() as sink:
         command = [str(place / "bin/holdfast"), "setup", "--role", "smarthost", "--hostname", "relay.example.com",
                    "--postmaster", "ops@example.org", "--next-hop", f"127.0.0.1:{sink.port}", "--yes",
@@ -298,8 +294,7 @@ def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
 
 
 def main() -> int:
-    if not netns.inside():
-        netns.enter([str(pathlib.Path(__file__).absolute()), *sys.argv[1:]])
+    netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     counter = cases.Cases(" ".join(sys.argv[1:]))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:

@@ -1,15 +1,10 @@
 """Sets up a hosted domain, kept mail, a suppression and a mailing, and verifies each by its behaviour."""
 
 import collections
-import pathlib
-import sys
 
-sys.path += [str(pathlib.Path(__file__).absolute().parent.parent / name) for name in ("bulk", "cluster", "remote")]
-
-from bulk_world import SECONDS, SENDER, World  # noqa: E402,F401
-
-import mailing  # noqa: E402
-from cases import expect, expect_equal, wait_until  # noqa: E402
+import mailings
+from bulk_world import SECONDS
+from cases import expect, expect_equal, wait_until
 
 POLICY = """domain_profiles { name: "listed" verify: LIST_ONLY keep_delivered: "7d" }
 streams { name: "news" kind: BULK message_rate: "100/1s" }
@@ -50,16 +45,16 @@ def redeliver(world, count):
 
 class Mailing:
     def __init__(self, world, prefix, count):
-        self.world, self.prefix, self.people = world, prefix, mailing.addresses(prefix, count)
-        self.id = mailing.send(world, mailing.list_of([*self.people, SUPPRESSED]), prefix, "--user", "shop",
-                               "--stream", "news", "--no-wait")["mailing"]["id"]
+        self.world, self.prefix, self.people = world, prefix, mailings.addresses(prefix, count)
+        self.id = mailings.send(world, mailings.list_of([*self.people, SUPPRESSED]), prefix, "--user", "shop",
+                                "--stream", "news", "--no-wait")["mailing"]["id"]
         wait_until(self.copies, SECONDS, "the mailing has begun")
 
     def copies(self):
-        return mailing.copies(self.world, self.prefix)
+        return mailings.copies(self.world, self.prefix)
 
     def status(self):
-        return mailing.status(self.world.node, self.id)
+        return mailings.status(self.world.node, self.id)
 
     def pause(self):
         self.world.node.cli("mailing", "pause", self.id)

@@ -5,35 +5,35 @@ import os
 import shutil
 import sys
 
+import bulk_world
+import cases
+import disks
 import features
 
-import cases
-import space
 
-
-class World(features.World):
+class World(bulk_world.World):
     def _start_nodes(self, stack):
         self._mounts = stack
         super()._start_nodes(stack)
 
     def add_api(self, node):
         super().add_api(node)
-        self._mounts.enter_context(space.small_disk(node.data))
+        self._mounts.enter_context(disks.small_disk(node.data))
         self._mounts.callback(lambda: node in self.running() and node.kill())
 
 
 @contextlib.contextmanager
-def filled(nodes, left=space.RESERVE_BYTES * 3 // 4):
+def filled(nodes, left=disks.RESERVE_BYTES * 3 // 4):
     try:
         for node in nodes:
             with open(node.data / "filler", "wb") as file, contextlib.suppress(OSError):
                 os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - left)
-        cases.wait_until(lambda: not any(node.ready() for node in nodes), features.SECONDS, "the disks are full")
+        cases.wait_until(lambda: not any(node.ready() for node in nodes), bulk_world.SECONDS, "the disks are full")
         yield
     finally:
         for node in nodes:
             (node.data / "filler").unlink()
-    cases.wait_until(lambda: all(node.ready() for node in nodes), features.SECONDS, "mail is accepted again")
+    cases.wait_until(lambda: all(node.ready() for node in nodes), bulk_world.SECONDS, "mail is accepted again")
 
 
 def fill(world, count):
@@ -44,8 +44,8 @@ def fill(world, count):
             cases.expect_equal(client.mail("a@outside.test")[0], 452, "the reply to MAIL")
         before = len(running.copies())
         world.node.cli("mailing", "resume", running.id)
-        cases.wait_until(lambda: len(running.copies()) > before, features.SECONDS, "delivery continues", poll=0.2)
-        cases.wait_until(lambda: features.kept(world) == 0, features.SECONDS, "copies are evicted", poll=0.2)
+        cases.wait_until(lambda: len(running.copies()) > before, bulk_world.SECONDS, "delivery continues", poll=0.2)
+        cases.wait_until(lambda: features.kept(world) == 0, bulk_world.SECONDS, "copies are evicted", poll=0.2)
     result = running.finish()
     features.receive(world)
     features.redeliver(world, 1)
@@ -61,7 +61,7 @@ def fill_completely(world):
         cases.expect(len(running.copies()) < 600, "the mailing ended too early")
         for node in world.nodes:
             node.spawn()
-        cases.wait_until(lambda: all("event=no_space" in node.log_text() for node in world.nodes), features.SECONDS,
+        cases.wait_until(lambda: all("event=no_space" in node.log_text() for node in world.nodes), bulk_world.SECONDS,
                          "the nodes wait for space")
     world.node.wait_admin_service()
     result = running.finish()
@@ -71,7 +71,7 @@ def fill_completely(world):
 
 def main():
     counter = cases.Cases()
-    with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=space.RESERVE_BYTES) as world:
+    with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=disks.RESERVE_BYTES) as world:
         features.configure(world)
         features.receive(world)
         counter.run("one full disk", fill, world, 1)

@@ -2,26 +2,26 @@
 
 import sys
 
-import features
-
+import bulk_world
 import cases
+import features
 import harness
 
 
 def replace(world, unfinished):
     world.nodes[1].kill()
     cases.wait_until(lambda: all(int(one["leader_node_id"]) in (1, 3) for one in world.cluster.status()["groups"]),
-                     features.SECONDS, "new leaders", poll=0.2)
+                     bulk_world.SECONDS, "new leaders", poll=0.2)
     new = world.cluster.add(4)
     new.spawn()
     world.node.cli("cluster", "join", "--node", "4", "--address", f"127.0.0.1:{world.cluster.ports[4]}",
                    "--replaces", "2", "--reason", "test", "--timeout", "55")
-    cases.wait_until(new.ready, features.SECONDS, "the new node is ready")
+    cases.wait_until(new.ready, bulk_world.SECONDS, "the new node is ready")
     world.nodes = [new, *world.nodes[:3]]
     features.receive(world)
     features.redeliver(world, 2)
     cases.wait_until(lambda: not new.cli_json("queue", "list", "--destination", features.DOMAIN).get("messages"),
-                     features.SECONDS, "the outcomes are recorded", poll=0.2)
+                     bulk_world.SECONDS, "the outcomes are recorded", poll=0.2)
     cases.expect_equal(unfinished.status()["state"], "paused", "the mailing")
 
 
@@ -67,7 +67,7 @@ def show_backup(world, _):
 
 def main():
     counter = cases.Cases()
-    with features.World(nodes=3, policy=features.POLICY) as world:
+    with bulk_world.World(nodes=3, policy=features.POLICY) as world:
         features.configure(world)
         features.receive(world)
         unfinished = features.Mailing(world, "person", 600)

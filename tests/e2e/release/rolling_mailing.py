@@ -5,46 +5,44 @@ import json
 import sys
 import time
 
-import features
-
+import bulk_world
 import cases
 import fleet as fleets
-import mailing
-import rolling
+import mailings
 
 
 def mailings_during_a_rolling_upgrade(fleet):
     people, ids, starts = [], [], fleet.starts()
     fleet.folder = fleet.home
-    restart = fleet.spawn("--context", "ops1", *rolling.upgrade_command(fleet), "--all")
+    restart = fleet.spawn("--context", "ops1", *fleets.upgrade_command(fleet), "--all")
     fleet.stack.callback(restart.kill)
     while restart.poll() is None:
         due = time.monotonic() + 1
-        batch = mailing.addresses(f"person{len(ids)}-", 300)
-        command = mailing.arguments(fleet, mailing.list_of(batch), "news", "--no-wait")
+        batch = mailings.addresses(f"person{len(ids)}-", 300)
+        command = mailings.arguments(fleet, mailings.list_of(batch), "news", "--no-wait")
 
         def submitted():
             """A repeated command resumes the mailing."""
             runs = (node.cli("--output", "json", *command, check=False) for node in fleet.nodes.values())
             return next((run.stdout for run in runs if run.returncode == 0), None)
-        ids.append(json.loads(cases.wait_until(submitted, features.SECONDS, "a mailing", poll=0.3))["mailing"]["id"])
+        ids.append(json.loads(cases.wait_until(submitted, bulk_world.SECONDS, "a mailing", poll=0.3))["mailing"]["id"])
         people += batch
-        cases.wait_until(lambda: time.monotonic() >= due, features.SECONDS, "the next mailing is due")
+        cases.wait_until(lambda: time.monotonic() >= due, bulk_world.SECONDS, "the next mailing is due")
     cases.expect_equal(restart.returncode, 0, restart.stdout.read())
     cases.expect(not starts.items() & fleet.starts().items(), "a node was not restarted")
     for one in ids:
-        cases.wait_until(lambda: mailing.status(fleet.nodes[1], one)["state"] == "finished", features.SECONDS,
-                         lambda: str(mailing.status(fleet.nodes[1], one)), poll=0.3)
-        counts = mailing.status(fleet.nodes[1], one)["counts"]
+        cases.wait_until(lambda: mailings.status(fleet.nodes[1], one)["state"] == "finished", bulk_world.SECONDS,
+                         lambda: str(mailings.status(fleet.nodes[1], one)), poll=0.3)
+        counts = mailings.status(fleet.nodes[1], one)["counts"]
         cases.expect_equal((counts["accepted"], counts["delivered"]), (300, 300), "counters")
-    copies, wanted = mailing.copies(fleet, "person"), collections.Counter(people)
+    copies, wanted = mailings.copies(fleet, "person"), collections.Counter(people)
     cases.expect_equal((wanted - copies, copies - wanted), ({}, {}), "lost and repeated")
     return f"{len(ids)} mailings, {len(people)} recipients"
 
 
 def prepare(fleet, _):
     fleet.form()
-    rolling.link_hosts(fleet)
+    fleets.link_hosts(fleet)
     return [mailings_during_a_rolling_upgrade]
 
 

@@ -12,14 +12,15 @@ import socket
 import ssl
 import subprocess
 import sys
+import types
 
-import fleet as fleet_module  # It also finds ops/lib for the next ones.
-from fleet import host
+import grpc
 
 import cases
-import grpc
+import fleet as fleet_module
 import harness
 from cases import expect, expect_equal
+from fleet import host
 
 # Not read from the .proto files, so that opening a method to viewers takes a change here too.
 FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList QueueSummary QueueList QueueShow PolicyCheck
@@ -34,7 +35,8 @@ def generate_client(fleet):
     subprocess.run(["protoc", f"--python_out={fleet.home}", f"--grpc_out={fleet.home}",
                     f"--plugin=protoc-gen-grpc={shutil.which('grpc_python_plugin')}", "proto/health.proto",
                     *(f"proto/{path.name}" for path in sources)], cwd=harness.ROOT, check=True)
-    sys.path.insert(0, str(fleet.home))
+    sys.modules["proto"] = package = types.ModuleType("proto")
+    package.__path__ = [str(fleet.home / "proto")]
     return [(path.stem, method) for path in sorted(sources)
             for service in importlib.import_module(f"proto.{path.stem}_pb2").DESCRIPTOR.services_by_name.values()
             for method in service.methods]

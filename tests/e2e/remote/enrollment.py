@@ -3,11 +3,10 @@
 import shutil
 import sys
 
-import fleet as fleet_module  # It also finds ops/lib for the next ones.
-from fleet import Load, host
-
 import cases
+import fleet as fleet_module
 from cases import expect, expect_equal
+from fleet import Load, host
 
 TEMPLATE = """listeners {{ address: "0.0.0.0:25" }} http_address: "0.0.0.0:7080" policy_file: "policy.textproto"
 storage {{ disk_reserve_bytes: 16777216 }} admin {{ tcp {{ admin_authority_file: "{home}/ca/admin-ca.pem" }} }}

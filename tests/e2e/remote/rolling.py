@@ -11,33 +11,16 @@ import subprocess
 import sys
 import threading
 
-import fleet as fleet_module  # It also finds ops/lib for the next ones.
-from fleet import Load, host
+import grpc
 
 import cases
-import grpc
+import fleet as fleet_module
 import harness
 import released
 from cases import expect, expect_equal
+from fleet import Load, host, link_hosts, upgrade_command
 
 RESTART = ("cluster", "restart", "--settle", "1")
-
-
-def version(fleet):
-    return fleet.run("version").strip()
-
-
-def link_hosts(fleet):
-    """Lets upgrade_command() reach each node's directory by its host name."""
-    for number, node in fleet.nodes.items():
-        (fleet.home / host(number)).symlink_to(node.directory)
-
-
-def upgrade_command(fleet):
-    """Its installation is recorded in the file `installed`."""
-    program = harness.find_binary("node/holdfastd")
-    return ("cluster", "upgrade", "--to", version(fleet), "--settle", "2",
-            "--install", f"ln -sfn {program} {{host}}/holdfastd && echo {{node}} >> installed")
 
 
 def drains(fleet):
@@ -195,7 +178,7 @@ def prepare(fleet, options):
     if fleet.release:
         return (a_release_is_upgraded,)
     return (mistakes_stop_the_run_before_any_drain, an_interrupted_upgrade_resumes_and_excludes_a_second_operator,
-            a_lost_answer_is_an_unknown_outcome, a_dead_node_is_replaced)
+            a_lost_answer_is_an_unknown_outcome, a_dead_node_is_replaced, (a_release_is_upgraded, "it needs --release"))
 
 
 if __name__ == "__main__":

@@ -7,12 +7,11 @@ import smtplib
 import sys
 import time
 
-import fleet as fleet_module  # It also finds ops/lib for the next ones.
-from fleet import Load, host
-
 import cases
 import delay_line
+import fleet as fleet_module
 from cases import expect, expect_equal
+from fleet import Load, host
 
 
 def leaders(fleet):
@@ -120,7 +119,8 @@ def a_rolling_restart_includes_it(fleet):
 
 def prepare(fleet, options):
     fleet.form(store_only=(3,))
-    return (it_neither_accepts_nor_leads, *([distance_causes_no_election] if options.minutes else []),
+    distance = distance_causes_no_election
+    return (it_neither_accepts_nor_leads, distance if options.minutes else (distance, "it needs --minutes"),
             both_sites_work_while_their_link_is_cut, a_rolling_restart_includes_it, each_site_is_lost_in_turn,
             it_hands_over_the_only_complete_log, a_long_round_trip_is_reported)
 

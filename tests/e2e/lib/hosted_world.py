@@ -17,11 +17,10 @@ import os
 import smtplib
 import subprocess
 
-import common
-
 import cases
 import cluster
 import dns_responder
+import emails
 import harness
 import postfix
 import sink
@@ -201,5 +200,5 @@ class World:
         def delivered():
             found = sorted(address for record in self.mailboxes.find(identity) for address in record.recipients)
             return found if len(found) >= recipients else None
-        return cases.wait_until(delivered, common.SECONDS * 2,
+        return cases.wait_until(delivered, emails.SECONDS * 2,
                                 lambda: f"{identity} in {recipients} mailboxes:\n{self.node.log_tail(10)}")

@@ -14,19 +14,15 @@ import http.client
 import json
 import pathlib
 import smtplib
-import ssl
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parent.parent / "interop"))
-
-import common  # noqa: E402
-
-import cases  # noqa: E402
-import cluster  # noqa: E402
-import dns_responder  # noqa: E402
-import harness  # noqa: E402
-import sink  # noqa: E402
+import cases
+import certs
+import cluster
+import dns_responder
+import harness
+import sink
+import tools
 
 USER = "shop"
 PASSWORD = "correct horse"
@@ -72,10 +68,10 @@ class World:
         return self._stack.__exit__(*reason)
 
     def _start_nodes(self, stack):
-        self.certificate, key = common.self_signed(self.folder)
+        self.certificate, key = certs.self_signed(self.folder)
         self._tls = f'tls {{ certificate_file: "{self.certificate}" key_file: "{key}" }}'
         secrets = self.folder / "secrets.key"
-        common.run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", str(secrets)])
+        tools.create_secrets_key(secrets)
         options = dataclasses.replace(
             self._options, routes={"*": f"[127.0.0.1]:{self.sink.port}", **self._options.routes},
             node_extra=f'{self._options.node_extra}\n{self._tls}\nsecrets_key_file: "{secrets}"\n'
@@ -139,7 +135,7 @@ class World:
         if body is not None and not isinstance(body, bytes):
             body, fields["Content-Type"] = json.dumps(body).encode(), "application/json"
         port = (node or self.node).api_port
-        connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=SECONDS, context=_client_tls())
+        connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=SECONDS, context=certs.client_context())
                       if self._https else http.client.HTTPConnection("127.0.0.1", port, timeout=SECONDS))
         with contextlib.closing(connection):
             connection.request(method, path, body, {**fields, **(headers or {})})
@@ -150,7 +146,7 @@ class World:
         """An smtplib client after STARTTLS, logged in unless `user` is None."""
         client = smtplib.SMTP("127.0.0.1", (node or self.node).smtp_port, local_hostname="client.test",
                               timeout=SECONDS, source_address=(source, 0))
-        client.starttls(context=_client_tls())
+        client.starttls(context=certs.client_context())
         client.ehlo()
         if user:
             client.login(user, PASSWORD)
@@ -165,10 +161,3 @@ class World:
         cases.wait_until(lambda: len(self.arrived(address)) >= count, SECONDS,
                          lambda: f"{count} messages for {address}:\n{self.node.log_tail(10)}")
         return self.arrived(address)
-
-
-def _client_tls():
-    context = ssl.create_default_context()
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context

@@ -1,6 +1,6 @@
 """A private Dovecot as a mailbox store: LMTP on a loopback port, and one maildir for each user.
 
-It runs as ops/lib/dovecot.py describes, and needs root for the same reason.
+It runs as dovecot.py describes, and needs root for the same reason.
 """
 
 import email
@@ -8,14 +8,13 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 
-import common  # noqa: F401
 import cases
 import dovecot
 import harness
+import talk
 import unpacked
 
 CONFIGURATION = """protocols = lmtp
@@ -116,11 +115,7 @@ class DovecotLmtp:
     def _answers(self):
         if self._process.poll() is not None:
             raise cases.CaseFailed(f"Dovecot ended with {self._process.returncode}: {self.log_text()}")
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=5) as connection:
-                return connection.recv(100).startswith(b"220")
-        except OSError:
-            return False
+        return talk.greets(self.port)
 
     def __enter__(self):
         try:

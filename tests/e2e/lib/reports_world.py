@@ -5,13 +5,12 @@ import http.server
 import json
 import pathlib
 import smtplib
-import ssl
 import subprocess
 import threading
 
 import bulk_world
-
 import cases
+import certs
 import npm
 
 RETURN_DOMAIN = "bounce.shop.example"
@@ -113,8 +112,7 @@ class Receiver:
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self._server.handle_error = lambda *_: None
         if tls:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(*tls)
+            context = certs.server_context(*tls)
             self._server.socket = context.wrap_socket(self._server.socket, server_side=True,
                                                       do_handshake_on_connect=False)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self._server.server_port}"

@@ -4,7 +4,7 @@ Mail::DKIM, OpenDKIM's opendkim-testmsg, mailauth and rspamd.
     verify({"s._domainkey.shop.example": "v=DKIM1; k=rsa; p=..."}, {"one": content})     # CaseFailed: who refuses what
 
 They ask the name server of the machine, so they run in a network of their own that has nothing but a loopback, where
-that is the server of tests/e2e/cluster/dns_responder.py.
+that is the server of ops/lib/dns_responder.py.
 """
 
 import json
@@ -15,13 +15,10 @@ import sys
 import tempfile
 from collections.abc import Callable
 
-ROOT = pathlib.Path(__file__).absolute().parents[3]
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-
-import cases  # noqa: E402
-import dns_responder  # noqa: E402
-import npm  # noqa: E402
-import rspamd  # noqa: E402
+import cases
+import dns_responder
+import npm
+import rspamd
 
 PERL = """
 use Mail::DKIM::Verifier;

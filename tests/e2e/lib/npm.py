@@ -6,7 +6,7 @@ import pathlib
 
 import unpacked
 
-LOCK_FILE = pathlib.Path(__file__).absolute().parent.parent.parent / "tests/e2e/npm/package-lock.json"
+LOCK_FILE = pathlib.Path(__file__).absolute().parent.parent / "npm/package-lock.json"
 
 
 def modules() -> pathlib.Path:

@@ -8,12 +8,12 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 
 import cases
 import harness
+import talk
 import unpacked
 
 PROGRAM = "holdfast-unpacked/dovecot/usr/sbin/dovecot"
@@ -114,11 +114,7 @@ class Dovecot:
         assert self._process is not None
         if self._process.poll() is not None:
             raise cases.CaseFailed(f"Dovecot ended with {self._process.returncode}: {self.log_text()}")
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=5) as connection:
-                return connection.recv(100).startswith(b"220")
-        except OSError:
-            return False
+        return talk.greets(self.port)
 
     def __exit__(self, *_: object) -> None:
         assert self._process is not None

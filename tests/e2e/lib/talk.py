@@ -50,3 +50,11 @@ class Talk:
             if reply[:1] not in "23" or not reply:
                 return reply
         return reply
+
+
+def greets(port):
+    try:
+        with socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
+            return connection.recv(100).startswith(b"220")
+    except OSError:
+        return False

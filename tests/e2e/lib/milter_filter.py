@@ -1,6 +1,6 @@
 """A milter on libmilter (pymilter) that does what addresses and X-Do fields tell it.
 
-  tests/e2e/interop/milter_filter.py NAME SOCKET [--leading-space]
+  tests/e2e/lib/milter_filter.py NAME SOCKET [--leading-space]
 
 It obeys the fields `X-Do: NAME ACTION`, and adds X-Seen-NAME with a digest of all events of the message.
 """

@@ -8,18 +8,15 @@ import pathlib
 import shutil
 import smtplib
 import subprocess
-import sys
 import tempfile
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import cluster  # noqa: E402
-import harness  # noqa: E402
-import netns  # noqa: E402
-import sink  # noqa: E402
-import smtp_client  # noqa: E402
+import cases
+import cluster
+import harness
+import netns
+import sink
+import smtp_client
 
 SUPERVISOR = 'while :; do "$@" & echo $! > pid; wait $!; code=$?; [ $code = 75 ] || rm again || exit $code; done'
 SMTP_PORT, HTTP_PORT = 25, 7080
@@ -209,21 +206,39 @@ def offer(number, identity, recipient="user@one.test"):
 
 
 def main(about, prepare, *more_options):
-    """`prepare(fleet, options)` forms the cluster and returns the cases, which take the fleet."""
+    """`prepare(fleet, options)` forms the cluster and returns the cases, which take the fleet.
+    A pair (case, reason) is skipped."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", metavar="PART", help="of a case's name")
     parser.add_argument("--verbose", action="store_true", help="print each command and its output")
     for name in more_options:
         parser.add_argument(name)
     options = parser.parse_args()
-    if not netns.inside():
-        why = netns.impossible()
-        cases.expect(not why, f"this test needs network namespaces: {why}")
-        netns.enter(sys.argv)
+    netns.require()
     counter = cases.Cases(options.only)
     with contextlib.ExitStack() as stack:
         fleet = Fleet(stack, options.verbose)
         fleet.options = options
         for case in prepare(fleet, options):
-            counter.run(case.__name__.replace("_", " "), case, fleet)
+            if isinstance(case, tuple):
+                counter.skip(case[0].__name__.replace("_", " "), case[1])
+            else:
+                counter.run(case.__name__.replace("_", " "), case, fleet)
     return counter.finish()
+
+
+def version(fleet):
+    return fleet.run("version").strip()
+
+
+def link_hosts(fleet):
+    """Lets upgrade_command() reach each node's directory by its host name."""
+    for number, node in fleet.nodes.items():
+        (fleet.home / host(number)).symlink_to(node.directory)
+
+
+def upgrade_command(fleet):
+    """Its installation is recorded in the file `installed`."""
+    program = harness.find_binary("node/holdfastd")
+    return ("cluster", "upgrade", "--to", version(fleet), "--settle", "2",
+            "--install", f"ln -sfn {program} {{host}}/holdfastd && echo {{node}} >> installed")

@@ -1,4 +1,4 @@
-// The token server of ops/lib/token_server.py: oauth2-mock-server, with the answers of Microsoft's where
+// The token server of token_server.py: oauth2-mock-server, with the answers of Microsoft's where
 // they matter. What it goes by is read from FOLDER/state.json at each question, and each question for a
 // token is a line of FOLDER/asked.
 //

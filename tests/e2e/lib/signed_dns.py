@@ -20,6 +20,7 @@ import typing
 
 import cases
 import unpacked
+from tools import must
 
 KNOTD, KEYMGR = "holdfast-unpacked/knot/usr/sbin/knotd", "holdfast-unpacked/knot/usr/sbin/keymgr"
 UNBOUND = "holdfast-unpacked/unbound/usr/sbin/unbound"
@@ -100,12 +101,6 @@ class Zone:
     forged: tuple[str, str] = ("", "")
 
 
-def _run(*command: str) -> str:
-    run = subprocess.run(command, capture_output=True, text=True, check=False)
-    cases.expect_equal(run.returncode, 0, f"{' '.join(command)}: {run.stderr}")
-    return run.stdout
-
-
 class Servers:
     """`zones` by name, "." and "example", children before their parents."""
 
@@ -155,16 +150,16 @@ class Servers:
                 shutil.copyfile(plain, signed)
             else:
                 when = ["-t", str(LONG_AGO)] if zone.expired else []
-                _run("kzonesign", "-c", str(configuration), *when, "-o", str(signed.parent), full)
+                must("kzonesign", "-c", str(configuration), *when, "-o", str(signed.parent), full)
             if zone.forged[0]:
                 text, count = re.subn(*zone.forged, signed.read_text())
                 cases.expect(count > 0, f"nothing to forge in {name}")
                 signed.write_text(text)
             delegations.append(f"{full} 60 NS ns.example.")
             if zone.signed:
-                records = _run(str(unpacked.find(KEYMGR)), "-c", str(configuration), full, "ds").splitlines()
+                records = must(str(unpacked.find(KEYMGR)), "-c", str(configuration), full, "ds").splitlines()
                 delegations.append(records[0].replace(" DS ", " 60 DS ", 1))
-        self.anchor.write_text(_run(str(unpacked.find(KEYMGR)), "-c", str(configuration), ".", "dnskey"))
+        self.anchor.write_text(must(str(unpacked.find(KEYMGR)), "-c", str(configuration), ".", "dnskey"))
 
     def _start(self, name: str, program: pathlib.Path, flag: str, configuration: str, address: str) -> None:
         file = self._directory / f"{name}.conf"

@@ -14,6 +14,7 @@ import typing
 
 from aiosmtpd import smtp
 
+import certs
 import dns_responder
 import netns
 
@@ -91,9 +92,7 @@ class World(dns_responder.Responder):
         subject = ",".join(f"DNS:{name}" for name in sorted(names | {"world.test"}))
         subprocess.run([*SELF_SIGNED, "-subj", "/CN=world.test", "-addext", f"subjectAltName={subject}",
                         "-keyout", str(key), "-out", str(self.certificate)], check=True, capture_output=True)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(self.certificate, key)
-        return context
+        return certs.server_context(self.certificate, key)
 
     # What the responder asks, on its own thread.
 

@@ -5,10 +5,10 @@ and bad certificates. Nodes live in a network of their own behind it, for what i
 import contextlib
 import dataclasses
 import pathlib
-import ssl
 import subprocess
 from collections.abc import Iterator
 
+import certs
 import dns_responder
 import harness
 import netns
@@ -137,8 +137,7 @@ def world(directory: pathlib.Path) -> Iterator[World]:
         for host, address in HOSTS.items():
             tls = None
             if not host.startswith("plain"):
-                tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-                tls.load_cert_chain(authority.issue(host, ended=host.startswith("ended")))
+                tls = certs.server_context(authority.issue(host, ended=host.startswith("ended")))
             options = sink_module.SinkOptions(address=address, tls=tls)
             sinks[host] = stack.enter_context(sink_module.Sink(options, port=25))
         web = WebServer(directory)

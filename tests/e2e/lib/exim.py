@@ -10,12 +10,12 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 
 import cases
 import harness
+import talk
 import unpacked
 
 USER = "Debian-exim"
@@ -176,11 +176,7 @@ class Exim:
     def _answers(self):
         if self._process.poll() is not None:
             raise cases.CaseFailed(f"Exim ended with {self._process.returncode}: {self.log_text()}")
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=5) as connection:
-                return connection.recv(100).startswith(b"220")
-        except OSError:
-            return False
+        return talk.greets(self.port)
 
     def __exit__(self, *_):
         if self._process.poll() is None:

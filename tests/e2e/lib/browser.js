@@ -1,4 +1,4 @@
-// A browser for ops/lib/browser.py: headless Chromium by playwright-core. Each line of the standard input is a
+// A browser for browser.py: headless Chromium by playwright-core. Each line of the standard input is a
 // question, and gets a line for an answer: {"value": ...} or {"error": ...}. Its end ends the browser.
 //
 //   node browser.js CHROMIUM

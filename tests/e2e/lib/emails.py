@@ -1,31 +1,15 @@
-"""What the interop files share: paths, sending, waiting for the sink, comparing octets."""
+"""Sends a message, waits for it or its DSN at the sink, and compares what arrived with what was sent."""
 
 import asyncio
 import email
 import email.utils
-import pathlib
-import subprocess
-import sys
+import re
 
-sys.path.insert(0, str(pathlib.Path(__file__).absolute().parents[3] / "ops" / "lib"))
-
-import cases  # noqa: E402
-import harness  # noqa: E402,F401
-import smtp_client  # noqa: E402
-import sink as sink_module  # noqa: E402,F401
-
-import samples  # noqa: E402
+import cases
+import samples
+import smtp_client
 
 SECONDS = 30
-
-
-def run_client(command, stdin=b"", environment=None, codes=(0,), seconds=60):
-    """Runs a client program; CaseFailed with all that it said when it fails."""
-    run = subprocess.run(command, input=stdin, capture_output=True, timeout=seconds, env=environment, check=False)
-    text = (run.stdout + run.stderr).decode(errors="replace")
-    if run.returncode not in codes:
-        raise cases.CaseFailed(f"{command[0]} ended with {run.returncode}: {text[-1500:]}")
-    return text
 
 
 def send(port, recipients, content, sender="sender@back.test", parameters=""):
@@ -62,7 +46,7 @@ def expect_same(record, content, hops=1):
 
 
 def expect_sample(got, name, content):
-    """`got` is what stands below the trace of all hops. A text without a header gets one; the others stay as they are."""
+    """`got` is what stands below the trace of all hops. A text without a header gets one; others are unchanged."""
     cases.expect(got is not None, "too few Received fields on top")
     if name == "no-header":
         cases.expect(got.endswith(b"\r\n\r\n" + content), f"changed: {got[:400]!r}")
@@ -106,16 +90,6 @@ def trace_of(record):
     return record.content[:record.content.find(b"\r\n" + samples.below_our_trace(record.content)[:20])].decode()
 
 
-def self_signed(directory, name="localhost"):
-    """A certificate and its key for tests; returns both paths."""
-    certificate, key = pathlib.Path(directory) / "cert.pem", pathlib.Path(directory) / "key.pem"
-    run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name},IP:127.0.0.1",
-                "-keyout", str(key), "-out", str(certificate)])
-    key.chmod(0o600)
-    return certificate, key
-
-
 def arrived_for(sink, recipient):
     """Waits for the one record for a recipient; for clients that write their own header."""
     def found():
@@ -123,3 +97,12 @@ def arrived_for(sink, recipient):
     records = cases.wait_until(found, SECONDS, f"a message for {recipient} at the sink")
     cases.expect_equal(len(records), 1, f"messages for {recipient}")
     return records
+
+
+def signature_of(content: bytes) -> str:
+    """d= and s= of the field on top; "" if there is none."""
+    field = re.match(rb"DKIM-Signature:(.*?)\r\n(?! )", content, re.S)
+    if not field:
+        return ""
+    tags = dict(tag.strip().split("=", 1) for tag in field.group(1).decode().split(";"))
+    return f"{tags['d']} {tags['s']}"

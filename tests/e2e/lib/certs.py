@@ -1,0 +1,29 @@
+"""Certificates and TLS contexts. The client context verifies nothing."""
+
+import pathlib
+import ssl
+
+from tools import run_client
+
+
+def client_context():
+    context = ssl.create_default_context()
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+def self_signed(directory, name="localhost"):
+    """A certificate and its key for tests; returns both paths."""
+    certificate, key = pathlib.Path(directory) / "cert.pem", pathlib.Path(directory) / "key.pem"
+    run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name},IP:127.0.0.1",
+                "-keyout", str(key), "-out", str(certificate)])
+    key.chmod(0o600)
+    return certificate, key
+
+
+def server_context(certificate, key=None):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    return context

@@ -1,0 +1,31 @@
+"""Runs external programs and checks their exit codes."""
+
+import subprocess
+
+import cases
+import harness
+
+
+def run_client(command, stdin=b"", environment=None, codes=(0,), seconds=60):
+    """Runs a client program; CaseFailed with all that it said when it fails."""
+    run = subprocess.run(command, input=stdin, capture_output=True, timeout=seconds, env=environment, check=False)
+    text = (run.stdout + run.stderr).decode(errors="replace")
+    if run.returncode not in codes:
+        raise cases.CaseFailed(f"{command[0]} ended with {run.returncode}: {text[-1500:]}")
+    return text
+
+
+def create_secrets_key(path):
+    run_client([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", str(path)])
+
+
+def refusal(node: harness.Node, *arguments: str, input_text: str | None = None) -> str:
+    run = node.cli(*arguments, check=False, input_text=input_text)
+    cases.expect_equal(run.returncode, 1, f"exit code of {arguments}; it said {run.stdout}{run.stderr}")
+    return run.stderr.strip()
+
+
+def must(*command, **more):
+    run = subprocess.run(command, capture_output=True, text=True, check=False, **more)
+    cases.expect(run.returncode == 0, f"{' '.join(map(str, command))}: {run.stdout}{run.stderr}")
+    return run.stdout
