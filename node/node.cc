@@ -17,6 +17,7 @@
 #include "node/open_files.h"
 #include "node/outbound/delivery/attempt_edges.h"
 #include "node/replication/peers/peer_links.h"
+#include "node/replication/peers/removed_file.h"
 #include "node/replication/records/stored_secret.h"
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/store/amnesia.h"
@@ -85,7 +86,24 @@ absl::Status Node::Impl::Bind() {
   listener_ = std::make_unique<smtp::Listener>(io_.executors(), services, certificates_.tls(),
                                                std::move(options));
   HOLDFAST_RETURN_IF_ERROR(Annotate(listener_->Bind(), "listeners"));
-  return BindApiServer();
+  return bulk_.Bind(io_, certificates_);
+}
+
+absl::Status Node::Impl::AnswerEarly() {
+  io_.Start();
+  early_ = std::make_unique<StartupResponder>(
+      StartupResponder::Parts{io_.first(), *listener_, state_.health, [this] { return Listen(); }},
+      EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
+                 state_.level.build().min, state_.level.build().max, nullptr,
+                 [this] { return forming_.load(); }, settings_.admin.tcp});
+  room_.OnWaiting([this](const std::string& why) { early_->OnWaiting(why); });
+  room_.OnRemoved([this] {
+    state_.health.SetRemoved();
+    Log(LogLevel::kWarn, "removed_from_cluster", {{"advice", "stop this node"}});
+    // Only `cluster recover` reads it, for a warning. The next start tries again.
+    (void)WriteRemovedFile(settings_.data_dir);
+  });
+  return admin_.ServeHttp(logins_);
 }
 
 absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
@@ -183,28 +201,6 @@ double Node::Impl::MemoryUsed() const {
                   share(undecided_bytes, HostOptionsOf(settings_).undecided_bytes_max));
 }
 
-absl::Status Node::Impl::MakeHistory() {
-  History::Options options;
-  options.store.directory = settings_.data_dir + "/history";
-  options.store.bytes_max = settings_.history.bytes_max;
-  options.store.clock = &ProcessClock();
-  options.store.keep_for = settings_.history.keep_for;
-  options.disk_reserve_bytes = settings_.storage.disk_reserve_bytes;
-  for (uint32_t number = 1; number <= kQueueGroupsDefault; ++number) {
-    const GroupId group{number};
-    HOLDFAST_ASSIGN_OR_RETURN(const raft::GroupRecord record, store_->LoadGroup(group));
-    options.applied[group] = record.applied;
-  }
-  figures_ =
-      std::make_unique<TrafficStats>(settings_.data_dir + "/figures", options.applied, clock_);
-  if (settings_.history.keep) {
-    history_ = History::Start({room_, state_.level, clock_, figures_.get()}, options);
-    history_->Serve(room_.gate());
-  }
-  applied_ = std::make_unique<AppliedTap>(history_.get(), *figures_);
-  return absl::OkStatus();
-}
-
 absl::Status Node::Impl::MakeRelay() {
   HOLDFAST_ASSIGN_OR_RETURN(AttemptEdges attempts,
                             NetworkEdges(io_, settings_.resolver, settings_.BeyondLoopback()));
@@ -238,39 +234,40 @@ absl::Status Node::Impl::MakeRelay() {
   options.seed_policy_text = seed_policy_text_;
   options.first_level = first_level_;
   options.on_begun = [this] { ForgetFirstLevel(settings_); };
-  relay_ = std::make_unique<Relay>(
-      settings_, state_,
-      RelayEdges{*host_, *store_, room_, *apply_context_, clock_, *load_, std::move(attempts),
-                 *notes_, own_hosts_, boot_id, std::move(luck), applied_.get(), &ProcessClock()},
-      options);
+  relay_ =
+      std::make_unique<Relay>(settings_, state_,
+                              RelayEdges{*host_, *store_, room_, *apply_context_, clock_, *load_,
+                                         std::move(attempts), *notes_, own_hosts_, boot_id,
+                                         std::move(luck), history_.listener(), &ProcessClock()},
+                              options);
   return absl::OkStatus();
 }
 
-void Node::Impl::LimitSenders() {
-  rates_ = std::make_unique<SenderRateLimiter>(
-      SenderRateLimiter::Parts{relay_->groups(), room_, state_.policy, state_.records, clock_,
-                               kQueueGroupsDefault, Random::FromKernel().Next()});
-  relay_->submit().SetRates(*rates_);
-  state_.admission.SetRates(rates_.get());
-  state_.admission.SetClock(&clock_);
-  session_log_.SetRates(rates_.get());
-  verifier_ = std::make_unique<Verifier>(
-      Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
-                      relay_->queues().runner(), relay_->queues().shares(), *rates_,
-                      *apply_context_, clock_, state_.registry});
-  quota_gossip_ =
-      std::make_unique<QuotaGossip>(QuotaGossip::Parts{room_, *rates_, logins_.guard(), clock_});
-  room_.gate().Serve(peer_call::Request::kSendAsks,
-                     [this](NodeId, const peer_call::Request& request, const auto& reply) {
-                       rates_->Answer(request.send_asks(), reply);
-                     });
-  room_.gate().Serve(peer_call::Request::kTrustNews,
-                     [this](NodeId peer, const peer_call::Request& request, const auto& reply) {
-                       quota_gossip_->Hear(peer, request.trust_news());
-                       peer_call::Answer answer;
-                       answer.mutable_trust_news();
-                       reply(std::move(answer));
-                     });
+NodeParts Node::Impl::Parts() {
+  return NodeParts{process_,
+                   secret_keys_,
+                   logins_,
+                   dkim_keys_,
+                   session_log_,
+                   checks_,
+                   watches_,
+                   *sts_,
+                   history_.statistics(),
+                   history_.history(),
+                   dnssec_,
+                   *relay_,
+                   limits_.rates(),
+                   io_,
+                   certificates_,
+                   *listener_,
+                   *store_,
+                   room_,
+                   own_hosts_,
+                   *apply_context_,
+                   *host_,
+                   *records_,
+                   *domains_,
+                   *verbs_};
 }
 
 void Node::Impl::StartInboundChecks() {
@@ -301,9 +298,9 @@ absl::Status Node::Impl::StartGroups() {
       room_.transport(), clock_,
       [this](GroupId group) -> raft::StateMachine& { return relay_->Machine(group); });
   MakeLoadWatch();
-  HOLDFAST_RETURN_IF_ERROR(MakeHistory());
+  HOLDFAST_RETURN_IF_ERROR(history_.Start(settings_, *store_, room_, state_.level, clock_));
   HOLDFAST_RETURN_IF_ERROR(MakeRelay());
-  LimitSenders();
+  limits_.Start({state_, *relay_, room_, logins_, session_log_, *apply_context_, clock_});
   sink_.Set(&relay_->submit());
   checks_.Set(InboundChecks::kRecipients, &relay_->recipients());
   checks_.Set(InboundChecks::kEtrn, &state_.etrn);
@@ -319,7 +316,7 @@ absl::Status Node::Impl::StartGroups() {
       *apply_context_, relay_->queues(), clock_, settings_.node_id, settings_.timing.drain_deadline,
       [this](bool paused) { listener_->SetPaused(paused); },
       [this] { return listener_->sessions(); }, admin_port()});
-  HOLDFAST_RETURN_IF_ERROR(MakeBulkServices());
+  bulk_.Start(Parts());
   HOLDFAST_RETURN_IF_ERROR(relay_->Load());
   io_.Start();
   HOLDFAST_RETURN_IF_ERROR(host_->Start());
@@ -329,9 +326,9 @@ absl::Status Node::Impl::StartGroups() {
     peer_call::Beat beat = relay_->MakeBeat();
     beat.set_admin_port(admin_port());
     if (state_.level.Speaks(2) && !settings_.store_only) domains_->AddToBeat(&beat);
-    AddFindings(
-        LocalWarnings({own_hosts_, state_.health, certificates_, dnssec_.get(), history_.get()}),
-        relay_->queues().logins().Refused(*state_.policy.Current()), &beat);
+    AddFindings(LocalWarnings(
+                    {own_hosts_, state_.health, certificates_, dnssec_.get(), history_.history()}),
+                relay_->queues().logins().Refused(*state_.policy.Current()), &beat);
     return beat;
   });
   StartInboundChecks();
@@ -352,12 +349,10 @@ void Node::Impl::OnTick() {
   load_->Tick();
   relay_->Tick();
   early_->OnTick(state_.policy.known());
-  rates_->Tick();
-  verifier_->Tick();
-  quota_gossip_->Tick();
-  TickBulkServices();
+  limits_.Tick();
+  bulk_.Tick();
   state_.health.SetSessionsFull(listener_->sessions() >= sessions_max_);
-  PublishReadiness();
+  admin_.Tick();
   const absl::Duration now = clock_.SinceBoot();
   if (now - last_disk_probe_ < kDiskProbeInterval) return;
   last_disk_probe_ = now;
@@ -422,7 +417,9 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   early_->WaitsNoMore();
   HOLDFAST_RETURN_IF_ERROR(StartGroups());
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
-  HOLDFAST_RETURN_IF_ERROR(StartAdminServices());
+  admin_.Start(Parts(), bulk_);
+  early_->LeaveSocket();
+  HOLDFAST_RETURN_IF_ERROR(admin_.ServeGrpc());
   state_.health.SetStarting("");
   if (!settings_.store_only) HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
   (void)Listen();  // It may have begun before.
@@ -442,11 +439,9 @@ void Node::Impl::SayReady() {
     if (!smtp_text.empty()) smtp_text += ",";
     smtp_text += endpoint.ToString();
   }
-  const std::string http_text =
-      http_ == nullptr ? "off" : format("{}:{}", settings_.http_address->ip, http_->port());
   Log(LogLevel::kInfo, "ready",
       {{"smtp", smtp_text},
-       {"http", http_text},
+       {"http", admin_.HttpAddress()},
        {"admin", settings_.admin.socket},
        {"data_dir", settings_.data_dir},
        {"policy_version", state_.policy.Current()->version()}});
@@ -474,20 +469,22 @@ void Node::Impl::HandOverGroups() {
   }
 }
 
+// Not the reverse of Start(): sources of mail end while the groups can still commit, and operators
+// are answered until the attempts have drained.
 void Node::Impl::Stop() {
   if (std::exchange(stopped_, true)) return;
   if (early_ != nullptr) early_->LeaveSocket();
-  if (admin_ != nullptr) admin_->SetServing(false);
+  admin_.SetStopping();
   if (verbs_ != nullptr) verbs_->SetStopping();
   if (ticker_ != nullptr) HandOverGroups();
-  StopApiServer();
+  bulk_.StopRequests();
   if (listening_) {
     auto ended = std::make_shared<std::promise<void>>();
     listener_->Stop(settings_.timing.drain_deadline, [ended] { ended->set_value(); });
     state_.health.SetStopping();
     ended->get_future().wait();
   }
-  StopBulkServices();
+  bulk_.Stop();
   if (ticker_ != nullptr) {
     FlushConfirms();
     DrainAttempts();
@@ -495,21 +492,9 @@ void Node::Impl::Stop() {
   if (domains_ != nullptr) domains_->Stop();
   tokens_.Stop();
   policies_https_.Stop();
-  if (overview_ != nullptr) overview_->Stop();
-  if (admin_ != nullptr) admin_->Stop();
-  if (questions_context_ != nullptr) questions_context_->Stop();
-  for (HttpServer* const http : {http_.get(), ready_http_.get()}) {
-    if (http == nullptr) continue;
-    auto closed = std::make_shared<std::promise<void>>();
-    boost::asio::post(io_.first(), [http, closed] {
-      http->Stop();
-      closed->set_value();
-    });
-    closed->get_future().wait();
-  }
+  admin_.Stop();
   if (ticker_ != nullptr) ticker_->Stop();
-  if (verifier_ != nullptr) verifier_->Stop();
-  if (rates_ != nullptr) rates_->Stop();
+  limits_.Stop();
   if (relay_ != nullptr) relay_->Stop();
   if (host_ != nullptr) host_->Stop();
   room_.Stop();
@@ -517,9 +502,7 @@ void Node::Impl::Stop() {
   if (storage_context_ != nullptr) storage_context_->Stop();
   io_.Stop();
   if (apply_context_ != nullptr) apply_context_->Stop();
-  if (history_ != nullptr) history_->Stop();
-  if (applied_ != nullptr) applied_->Stop();
-  if (figures_ != nullptr) figures_->Save();
+  history_.Stop();
   listener_.reset();
   domains_.reset();
   sts_.reset();

@@ -1,6 +1,5 @@
 // node/node.h
-// Node is the process around a Relay. Stop() ends its parts in the opposite order of their
-// beginning, from the last to the first:
+// Node is the process around a Relay. Its parts:
 //
 //   peers                                                                other nodes
 //   store, contexts (raft, storage, apply), state machines, group host   consensus and queue

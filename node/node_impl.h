@@ -1,36 +1,24 @@
 // node/node_impl.h
-// The members of Node: node.cc starts and stops it, node_admin.cc serves admin requests, and
-// node_bulk.cc has the services for bulk senders.
+// The members of Node, which node.cc starts and stops.
 // Members are declared in order of construction where one must outlive another.
 #pragma once
-
-#include <grpcpp/impl/service_type.h>
 
 #include <atomic>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "base/context.h"
-#include "node/admin/core/admin_service.h"
-#include "node/admin/core/node_backend.h"
-#include "node/admin/overview/applied_tap.h"
-#include "node/admin/overview/overview_cache.h"
-#include "node/admin/overview/traffic_stats.h"
-#include "node/backup_mx/verify/verifier.h"
+#include "node/admin_services.h"
+#include "node/bulk_services.h"
 #include "node/common/https_client.h"
 #include "node/common/io_pool.h"
 #include "node/domain_services.h"
-#include "node/http/monitor/dashboard_auth.h"
-#include "node/http/monitor/http_server.h"
+#include "node/history_services.h"
 #include "node/inbound/checks/inbound_services.h"
 #include "node/inbound/filter/mail_filters.h"
 #include "node/inbound/health/disk_watch.h"
 #include "node/inbound/health/load_watch.h"
-#include "node/inbound/quota/quota_gossip.h"
-#include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/inbound/submit/late_sink.h"
 #include "node/inbound/submit/session_log.h"
 #include "node/node.h"
@@ -40,7 +28,6 @@
 #include "node/replication/records/secret_keys.h"
 #include "node/runtime/cluster/cluster_verbs.h"
 #include "node/runtime/dispatch/attempt_notes.h"
-#include "node/runtime/history/history.h"
 #include "node/runtime/relay/relay.h"
 #include "node/runtime/relay/relay_state.h"
 #include "node/runtime/store/node_store.h"
@@ -49,6 +36,7 @@
 #include "node/security/mta_sts/sts_policy_fetcher.h"
 #include "node/security/outbound_auth/stored_tokens.h"
 #include "node/security/tls/certificates.h"
+#include "node/sender_limits.h"
 #include "node/startup_responder.h"
 #include "raft/host/group_host.h"
 #include "raft/host/ticker.h"
@@ -56,12 +44,6 @@
 #include "smtp/server/listener.h"
 
 namespace holdfast::node {
-
-class ApiServer;
-class ApiService;
-class FeedbackServices;
-class Mailings;
-class SuppressionFrontend;
 
 class Node::Impl {
  public:
@@ -83,10 +65,10 @@ class Node::Impl {
   absl::Status JoinAgain(const std::function<bool()>& give_up);
   // Fails for a cluster's directory without its peers, or a single node's directory with peers.
   absl::Status CheckVoters() const;
-  absl::Status MakeHistory();
   absl::Status MakeRelay();
   absl::Status StartGroups();
-  void LimitSenders();
+  // Valid once StartGroups() has created them.
+  NodeParts Parts();
   // After all other sources are set in `checks_`.
   void StartInboundChecks();
   // Otherwise peers would treat messages as unconfirmed that this node knows to be confirmed.
@@ -100,33 +82,8 @@ class Node::Impl {
   // true.
   absl::Status WaitForMail(const std::function<bool()>& give_up) const;
   void SayReady();
-  // Does nothing if there is no address. The caller leaves `ready` in `sources` unset.
-  absl::Status StartHttp(const char* setting, const std::optional<SocketAddress>& address,
-                         HttpSources sources, std::unique_ptr<HttpServer>* server);
-  void AddMetrics();
-  absl::Status StartAdminServices();
-  absl::Status ServeAdmin();
-  // In node_bulk.cc. MakeBulkServices() runs before the groups start, StartApi() before the admin
-  // service, and StopBulkServices() while the groups still work.
-  absl::Status MakeBulkServices();
-  absl::Status StartApi();
-  // In node_api.cc. StopApiServer() lets requests in progress finish.
-  absl::Status BindApiServer();
-  void MakeApiService();
-  void StartApiServer();
-  void StopApiServer();
-  // In node_mailing.cc.
-  void MakeMailings();
-  void ServeMailings();
-  void StopMailings();
-  void AddMailingsTo(admin::OverviewResponse* overview) const;
-  void TickBulkServices();
-  void StopBulkServices();
-  std::string StatusJson();
   void OnTick();
   void InspectSecrets();
-  // Updates the gRPC health service and /readyz/caught-up.
-  void PublishReadiness();
   uint16_t admin_port() const {
     return settings_.admin.tcp ? settings_.admin.tcp->address.port : 0;
   }
@@ -150,13 +107,10 @@ class Node::Impl {
   StoredTokens tokens_;
   HttpsClient policies_https_;
   std::unique_ptr<StsPolicyFetcher> sts_;  // Fetches destinations' MTA-STS policies.
-  std::unique_ptr<TrafficStats> figures_;
-  std::unique_ptr<History> history_;  // Null if disabled.
-  std::unique_ptr<AppliedTap> applied_;
+  HistoryServices history_;
   std::shared_ptr<const smtp::DnssecWatch> dnssec_;  // Null without DNSSEC validation.
   std::unique_ptr<Relay> relay_;                     // Destroyed after the io contexts.
-  std::unique_ptr<SenderRateLimiter> rates_;
-  std::unique_ptr<Verifier> verifier_;
+  SenderLimits limits_;
   IoPool io_;
   Certificates certificates_;
   size_t sessions_max_ = 0;
@@ -174,33 +128,16 @@ class Node::Impl {
   std::unique_ptr<ThreadContext> raft_context_;
   std::unique_ptr<ThreadContext> storage_context_;
   std::unique_ptr<ThreadContext> apply_context_;
-  // Serves operators' requests from other nodes.
-  std::unique_ptr<ThreadContext> questions_context_;
   std::unique_ptr<raft::GroupHost> host_;
   std::unique_ptr<LoadWatch> load_;
   std::unique_ptr<raft::Ticker> ticker_;
   std::unique_ptr<RecordStore> records_;
-  std::unique_ptr<QuotaGossip> quota_gossip_;
   std::unique_ptr<DomainServices> domains_;
   std::unique_ptr<MailFilters> filters_;
   std::unique_ptr<InboundServices> inbound_;
   std::unique_ptr<ClusterVerbs> verbs_;
-  // Shared pointers, so that the types may be incomplete here.
-  std::shared_ptr<ApiService> api_;
-  std::shared_ptr<SuppressionFrontend> suppression_;
-  std::shared_ptr<Mailings> mailings_;
-  std::shared_ptr<FeedbackServices> feedback_;
-  std::shared_ptr<ApiServer> api_server_;  // Null if the node file has no `api`.
-  std::unique_ptr<NodeBackend> backend_;
-  std::unique_ptr<OverviewCache> overview_;
-  std::unique_ptr<DashboardAuth> dashboard_auth_;
-  std::unique_ptr<HttpServer> http_;
-  std::unique_ptr<HttpServer> ready_http_;                // For load balancers.
-  std::vector<std::unique_ptr<grpc::Service>> services_;  // In addition to backend_'s service.
-  std::unique_ptr<AdminService> admin_;
-  std::atomic<bool> backend_answers_{false};
-  std::atomic<bool> admin_started_{false};
-  std::atomic<bool> caught_up_{false};
+  BulkServices bulk_{settings_, state_, clock_};
+  AdminServices admin_{settings_, state_, io_, clock_};
   absl::Duration last_disk_probe_ = -absl::Hours(1);
   std::string no_secrets_;  // Why this node cannot read secrets. Used on the ticker.
   std::atomic<bool> listening_{false};

@@ -1,0 +1,251 @@
+#include "node/admin_services.h"
+
+#include <boost/asio/post.hpp>
+#include <future>
+#include <utility>
+
+#include "node/admin/core/attention_gauges.h"
+#include "node/admin/maintenance/maintenance_service.h"
+#include "node/admin/maintenance/revocation_service.h"
+#include "node/admin/services/backup_service.h"
+#include "node/admin/services/block_service.h"
+#include "node/admin/services/debug_service.h"
+#include "node/admin/services/diagnostic_services.h"
+#include "node/admin/services/hosted_service.h"
+#include "node/admin/services/kept_service.h"
+#include "node/admin/services/pause_service.h"
+#include "node/admin/services/secret_service.h"
+#include "node/admin/services/user_service.h"
+#include "node/common/cluster_health.h"
+#include "node/common/version.h"
+#include "node/http/monitor/admin_json.h"
+#include "node/outbound/delivery/dnssec_status.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/replication/records/stored_secret.h"
+#include "node/runtime/cluster/cluster_gauges.h"
+#include "proto/admin.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kQuestionsMax = 16;
+
+}  // namespace
+
+absl::Status AdminServices::ServeHttp(Logins& logins) {
+  state_.registry.AddGaugeFunction("holdfast_ready", "1 while mail is accepted.",
+                                   [this] { return state_.health.Ready().ok() ? 1.0 : 0.0; });
+  state_.registry.AddGaugeFunction("holdfast_store_only", "1 if the node is store-only.",
+                                   [this] { return settings_.store_only ? 1.0 : 0.0; });
+  state_.registry.AddGaugeFunction("holdfast_node_info",
+                                   "Always 1; the labels identify the node and its version.",
+                                   [] { return 1.0; },
+                                   {{"node", format("{}", settings_.node_id.value())},
+                                    {"hostname", settings_.hostname},
+                                    {"version", std::string(kVersion)}});
+  HttpSources all;
+  all.metrics_text = [this] { return state_.registry.Render(); };
+  all.status_json = [this] { return StatusJson(); };
+  all.overview_json = [this] { return backend_answers_.load() ? overview_->Json() : ""; };
+  dashboard_auth_ = std::make_unique<DashboardAuth>(
+      DashboardAuth::Parts{state_.policy,
+                           [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
+                             if (backend_answers_.load()) return StoredSecret(node_->records, name);
+                             return absl::UnavailableError("this node is starting");
+                           },
+                           logins.guard(), clock_});
+  all.may_view = [this](const PageVisit& visit) { return dashboard_auth_->Ask(visit); };
+  HOLDFAST_RETURN_IF_ERROR(
+      StartHttp("http_address", settings_.http_address, std::move(all), &http_));
+  return StartHttp("ready_address", settings_.ready_address, HttpSources(), &ready_http_);
+}
+
+std::string AdminServices::StatusJson() {
+  admin::StatusResponse status;
+  if (backend_answers_.load()) {
+    (void)backend_->GetStatus({}, &status);  // A partial status is still shown.
+  } else {
+    status.set_node_id(settings_.node_id.value());
+    status.set_hostname(settings_.hostname);
+    status.set_version(kVersion);
+    status.set_not_ready_reason(std::string(Message(state_.health.Ready())));
+  }
+  return AdminJson(status);
+}
+
+absl::Status AdminServices::StartHttp(const char* setting,
+                                      const std::optional<SocketAddress>& address,
+                                      HttpSources sources, std::unique_ptr<HttpServer>* server) {
+  if (!address) return absl::OkStatus();
+  HttpOptions options;
+  options.name = setting;
+  options.address = *address;
+  options.connections_max = settings_.admin.http_connections_max;
+  options.timeout = settings_.admin.http_timeout;
+  sources.ready = [this] { return state_.health.Ready(); };
+  sources.caught_up = [this] { return caught_up_.load(); };
+  auto started = HttpServer::Start(io_.first(), options, std::move(sources));
+  if (!started.ok()) return Annotate(started.status(), setting);
+  *server = *std::move(started);
+  return absl::OkStatus();
+}
+
+void AdminServices::AddMetrics() {
+  state_.registry.AddGaugeFunction(
+      "holdfast_disk_free_bytes", "Free bytes of the data directory's disk.",
+      [this] { return static_cast<double>(state_.health.disk().free_bytes()); });
+  state_.registry.AddGaugeFunction(
+      "holdfast_disk_reserve_bytes",
+      "The node refuses mail when less disk space than this is free.",
+      [this] { return static_cast<double>(state_.health.disk().reserve_bytes()); });
+  state_.registry.AddGaugeFunction("holdfast_smtp_sessions", "Open inbound SMTP sessions.", [this] {
+    return static_cast<double>(node_->listener.sessions());
+  });
+  state_.registry.AddGaugeFunction(
+      "holdfast_submission_memory_bytes", "Content held by submissions.",
+      [this] { return static_cast<double>(node_->relay.submit().memory_used_bytes()); });
+  state_.registry.AddGaugeFunction("holdfast_feature_level", "The cluster's feature level.",
+                                   [this] { return static_cast<double>(state_.level.agreed()); });
+  state_.registry.AddCounterFunction(
+      "holdfast_log_syncs_total", "Times that the log was synced to disk.",
+      [this] { return static_cast<double>(node_->store.Counters().syncs); });
+  state_.registry.AddCounterFunction(
+      "holdfast_logins_total", "Successful SMTP AUTH attempts.",
+      [this] { return static_cast<double>(node_->logins.accepted()); });
+  state_.registry.AddCounterFunction(
+      "holdfast_logins_refused_total", "Failed or throttled SMTP AUTH attempts.",
+      [this] { return static_cast<double>(node_->logins.refused()); });
+  if (node_->history != nullptr) {
+    state_.registry.AddGaugeFunction(
+        "holdfast_history_bytes", "Disk space used by history.",
+        [this] { return static_cast<double>(node_->history->bytes()); });
+  }
+  node_->certificates.AddGauges(state_.registry);
+  AddDnssecGauge(state_.registry, node_->dnssec);
+  node_->domains.AddGauges(state_.registry);
+  node_->sts.AddMetrics(state_.registry);
+  node_->peers.AddCounters(state_.registry);
+  backend_->AddGauges(state_.registry);
+  overview_->AddMetrics(state_.registry);
+  node_->relay.queues().AddGauges(state_.registry);
+  AddClusterGauges(state_.registry, clock_, [this](admin::ClusterStatusResponse* status) {
+    return node_->cluster.Status(status);
+  });
+  AddAttentionGauges(state_.registry,
+                     {state_.records, state_.policy, node_->relay.queues().logins(), clock_});
+}
+
+FreshRows AdminServices::MakeFreshRows() const {
+  return FreshRows({node_->relay.groups(), node_->peers, clock_, settings_.node_id});
+}
+
+void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
+  node_.emplace(node);
+  backend_ = std::make_unique<NodeBackend>(
+      NodeBackend::Parts{node_->host,
+                         node_->relay.groups(),
+                         node_->cluster,
+                         node_->store,
+                         node_->relay.control(),
+                         state_.policy,
+                         state_.records,
+                         state_.health,
+                         state_.metrics,
+                         clock_,
+                         settings_.node_id,
+                         settings_.hostname,
+                         settings_.BeyondLoopback(),
+                         settings_.ProxiesAtOpenDoors(),
+                         [this] { return node_->relay.submit().NextQueueId(); },
+                         [this] { return node_->listener.sessions(); },
+                         node_->relay.queues(),
+                         node_->apply,
+                         node_->own_hosts,
+                         MakeFreshRows(),
+                         node_->certificates,
+                         node_->dnssec.get(),
+                         node_->history});
+  overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
+      OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
+                           state_.policy, state_.records, node_->statistics, clock_,
+                           settings_.hostname, node_->cluster.beats(), state_.outages},
+      node_->statistics, node_->history,
+      [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
+  AddMetrics();
+  backend_answers_.store(true);
+  AddServices();
+  bulk.Serve(&services_);
+}
+
+void AdminServices::AddServices() {
+  services_.push_back(MakeSecretService({node_->records, state_.policy, clock_}));
+  services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_));
+  services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));
+  services_.push_back(MakeUserService({node_->records, state_.policy, node_->rates, clock_}));
+  services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
+  services_.push_back(
+      MakeBackupService({*backend_, node_->relay.control(), state_.policy, state_.records,
+                         node_->secret_keys, node_->relay.groups(), state_.level, state_.health,
+                         clock_, MakeFreshRows(), node_->relay.tables()}));
+  questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
+  AddDiagnosticServices(
+      {*backend_, node_->relay, node_->host, node_->store, node_->peers, node_->apply,
+       *questions_context_, state_.policy, state_.level, node_->dkim_keys, state_.records, clock_,
+       settings_.node_id, node_->history},
+      &services_);
+  services_.push_back(MakeDebugService({node_->watches, node_->relay.groups(), node_->peers,
+                                        state_.level, clock_, settings_.node_id},
+                                       node_->peers.gate()));
+  for (auto& service : node_->domains.Services()) services_.push_back(std::move(service));
+  services_.push_back(
+      MakeKeptService({node_->relay, state_, node_->host, node_->store, MakeFreshRows(), clock_}));
+  services_.push_back(MakeOverviewService(*overview_, clock_));
+  services_.push_back(MakeRevocationService(node_->records, state_.level));
+  services_.push_back(MakeMaintenanceService({settings_, node_->cluster, node_->records,
+                                              node_->relay.groups(), state_.level, clock_,
+                                              node_->process.config_file, node_->process.restart}));
+}
+
+absl::Status AdminServices::ServeGrpc() {
+  std::vector<grpc::Service*> services;
+  for (const auto& service : services_) services.push_back(service.get());
+  HOLDFAST_ASSIGN_OR_RETURN(
+      admin_, AdminService::Start(settings_.admin, *backend_, services, &state_.records));
+  admin_->SetServing(true);
+  admin_started_.store(true);
+  return absl::OkStatus();
+}
+
+void AdminServices::Tick() {
+  if (!admin_started_.load()) return;
+  const bool ready = state_.health.Ready().ok();
+  admin_->SetAcceptsMail(ready);
+  if (!ready || caught_up_.load()) return;
+  admin::ClusterStatusResponse cluster;
+  caught_up_.store(node_->cluster.Status(&cluster).ok() && HasCaughtUp(cluster, cluster.node_id()));
+}
+
+void AdminServices::SetStopping() {
+  if (admin_ != nullptr) admin_->SetServing(false);
+}
+
+void AdminServices::Stop() {
+  if (overview_ != nullptr) overview_->Stop();
+  if (admin_ != nullptr) admin_->Stop();
+  if (questions_context_ != nullptr) questions_context_->Stop();
+  for (HttpServer* const http : {http_.get(), ready_http_.get()}) {
+    if (http == nullptr) continue;
+    auto closed = std::make_shared<std::promise<void>>();
+    boost::asio::post(io_.first(), [http, closed] {
+      http->Stop();
+      closed->set_value();
+    });
+    closed->get_future().wait();
+  }
+}
+
+std::string AdminServices::HttpAddress() const {
+  return http_ == nullptr ? "off" : format("{}:{}", settings_.http_address->ip, http_->port());
+}
+
+}  // namespace holdfast::node
