@@ -232,7 +232,8 @@ int Main(int argc, char** argv) {
   if (chosen == "core" || chosen == "both") floors.push_back(CoreFloor());
   if (chosen == "host" || chosen == "both") floors.push_back(HostFloor());
   if (chosen == "node") floors.push_back(NodeFloor());
-  const auto all_of_it = std::chrono::minutes(arguments.minutes);
+  // Whole minutes would round the share of each floor down, even to zero.
+  const std::chrono::milliseconds all_of_it = std::chrono::minutes(arguments.minutes);
   Counts sum;
   for (const Floor& floor : floors) {
     Counts counts;
