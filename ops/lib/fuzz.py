@@ -8,7 +8,7 @@ and leaves the input in the test's outputs; put it into the target's corpus once
 import argparse
 import sys
 
-import run_tests
+import bazel_tests
 
 
 def main():
@@ -17,14 +17,18 @@ def main():
     parser.add_argument("seconds", type=int, nargs="?", default=30, help="for each target (default 30)")
     parser.add_argument("--target", default="", metavar="PART", help="only targets whose name has PART in it")
     options = parser.parse_args()
-    targets = [label for label in run_tests.fuzz_targets() if options.target in label]
+    fuzzers = bazel_tests.list_targets('attr(tags, "fuzz", kind(sh_test, //tests/fuzz/...))')
+    targets = [fuzzer.label for fuzzer in fuzzers if options.target in fuzzer.label]
     if not targets:
         print("fuzz: no target" + (f" with {options.target!r} in its name" if options.target else ""))
         return 1
     print(f"fuzz: {len(targets)} targets, {options.seconds} s each", flush=True)
-    passed, failed = run_tests.run_bazel(
-        "fuzz", targets, f"--test_env=FUZZ_SECONDS={options.seconds}",
-        f"--test_timeout={options.seconds + 300}", "--nocache_test_results")
+    passed = failed = 0
+    with bazel_tests.Bazel("fuzz", print) as bazel:
+        for result in bazel.test(targets, f"--test_env=FUZZ_SECONDS={options.seconds}",
+                                 f"--test_timeout={options.seconds + 300}", "--nocache_test_results"):
+            print(result.line(), flush=True)
+            passed, failed = passed + result.passed, failed + result.failed
     print(f"{passed} passed, {failed} failed", flush=True)
     return 1 if failed or not passed else 0
 

@@ -1,271 +1,205 @@
-"""`ops/dev test`: what decides whether a change is right, counted from the cases that really ran.
+"""Builds and runs the quick tests, or with --extended all others. CI runs both.
 
-Each source is compiled as few times as that needs: programs, simulation and tests of real processes optimised, all
-other tests and the fuzzers' inputs under AddressSanitizer, contexts under ThreadSanitizer. The latter two and the slow
-linters run while the tests of real processes wait for their timers. Everything here repeats itself exactly, seeds
-included; `ops/dev soak` looks further.
-
-The last line is `N passed, N failed`. Bazel's own summary counts targets, so the cases are read from
-the tests' XML (GoogleTest) or from the line `N passed, N failed` that a script test prints.
+Each test is printed as it finishes, also into build/test.log or build/test-extended.log. The last line is
+`N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones.
 """
 
 import argparse
 import concurrent.futures
 import contextlib
-import json
+import dataclasses
 import os
-import pathlib
-import re
-import shutil
+import signal
 import subprocess
 import sys
-import tempfile
+import threading
 import time
-import xml.etree.ElementTree as ElementTree
-import zlib
+from collections.abc import Iterator
+from typing import TextIO
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-BAZEL = os.environ.get("HOLDFAST_BAZEL", "bazel")
-CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache"))
-# How many seeds the simulation tried: no test cases, but worth a line.
-SEEDS_LINE = re.compile(r"^\w+: \d+ known seeds, .*$", re.M)
-COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
+import test_tiers
+from bazel_tests import ROOT, Bazel, list_targets, lower_priority
+from test_results import Result, count_target
+from test_tiers import Step, Target
 
-
-def count_xml(path):
-    """(passed, failed) of a GoogleTest XML file; None when it is not one."""
-    try:
-        root = ElementTree.parse(path).getroot()
-    except (ElementTree.ParseError, OSError):
-        return None
-    if root.tag != "testsuites" or root.get("disabled") is None:
-        return None
-    passed = failed = 0
-    for case in root.iter("testcase"):
-        if case.get("status") == "notrun" or case.find("skipped") is not None:
-            continue
-        if case.find("failure") is not None or case.find("error") is not None:
-            failed += 1
-        else:
-            passed += 1
-    return passed, failed
+EXPENSIVE_SHOWN = 20
+PROCESS_TEST_CPU_SECONDS_MAX = 60
+# From an empty cache on two cores: 65 minutes for both.
+QUICK_MINUTES_MAX, EXTENDED_MINUTES_MAX = 25, 40
 
 
-def count_target(outputs, ok):
-    """Counts of one test target from its output files; a crash without a count is one failure."""
-    for name in ("test.xml", "test.log"):
-        path = outputs.get(name)
-        if path is None:
-            continue
-        if name == "test.xml":
-            counted = count_xml(path)
-        else:
-            lines = COUNT_LINE.findall(pathlib.Path(path).read_text(errors="replace"))
-            counted = (int(lines[-1][0]), int(lines[-1][1])) if lines else None
-        if counted is not None:
-            passed, failed = counted
-            return passed, failed if ok else max(failed, 1)
-    return (0, 0) if ok else (0, 1)
+class Run:
+    """Runs steps, from any thread, and collects their results."""
 
-
-def read_events(path):
-    """Test results of a Bazel run: [(label, ok, {file name: path})]."""
-    results = {}
-    for line in pathlib.Path(path).read_text().splitlines():
-        event = json.loads(line)
-        if "testResult" not in event.get("id", {}) or "testResult" not in event:
-            continue
-        key = event["id"]["testResult"]
-        result = event["testResult"]
-        outputs = {o["name"]: o["uri"].removeprefix("file://") for o in result.get("testActionOutput", [])
-                   if o.get("uri", "").startswith("file://")}
-        label = (key["label"], key.get("shard", 0), key.get("run", 0))
-        results[label] = (result.get("status") == "PASSED", outputs)
-    return [(label[0], ok, outputs) for label, (ok, outputs) in sorted(results.items())]
-
-
-def bazel_command(config):
-    if config == "opt":
-        return [BAZEL]
-    base = CACHE / f"holdfast-{config}-{zlib.crc32(str(ROOT).encode())}"
-    return [BAZEL, f"--output_base={base}"]
-
-
-def print_seeds(label, outputs, out):
-    if "test.log" in outputs:
-        for line in SEEDS_LINE.findall(pathlib.Path(outputs["test.log"]).read_text(errors="replace")):
-            print(f"{label}: {line}", file=out, flush=True)
-
-
-def build_bazel(config, targets, *flags):
-    """Builds what run_bazel() would run, for a time of its own; what fails here fails there again."""
-    arguments = ["build", f"--config={config}", "--keep_going", "--noshow_progress", *flags, "--", *targets]
-    subprocess.run([*bazel_command(config), *arguments], cwd=ROOT, check=False, stderr=subprocess.DEVNULL)
-
-
-def run_bazel(config, targets, *flags, out=None):
-    """Runs tests; returns (passed, failed). A build that fails counts as one failure. `out`: a file instead of ours."""
-    command = bazel_command(config)
-    with tempfile.NamedTemporaryFile(suffix=".json") as events:
-        progress = sys.stderr.isatty() and out is None
-        arguments = ["test", f"--config={config}", "--keep_going", f"--build_event_json_file={events.name}",
-                     "--show_progress" if progress else "--noshow_progress"]
-        if "HOLDFAST_ORACLE" in os.environ:
-            arguments += ["--test_env=HOLDFAST_ORACLE"]
-        if os.environ.get("CI"):
-            # The commit, for whoever replays a seed, would make the cache useless elsewhere.
-            arguments += ["--nocache_test_results", "--test_env=HOLDFAST_COMMIT"]
-        code = subprocess.run([*command, *arguments, *flags, "--", *targets], cwd=ROOT, check=False,
-                              stdout=out, stderr=out).returncode
-        results = read_events(events.name)
-    passed = failed = 0
-    for label, ok, outputs in results:
-        p, f = count_target(outputs, ok)
-        passed, failed = passed + p, failed + f
-        if not ok:
-            print(f"FAILED {label} ({config})", file=out, flush=True)
-        print_seeds(label, outputs, out)
-    if code not in (0, 4) and failed == 0:
-        failed = 1
-        print(f"FAILED: bazel test --config={config} ended with {code}", file=out, flush=True)
-    if config != "opt":
-        # A Bazel server keeps about 500 MB; the sanitizer builds are not the ones a developer repeats.
-        subprocess.run([*command, "shutdown"], cwd=ROOT, check=False, stdout=out, stderr=out)
-    return passed, failed
-
-
-def give_way(config):
-    """What this configuration's Bazel does from now on leaves the processors to others that want them.
-
-    Schedulers that group processes by session look at the group's own value, and a server has a session for itself.
-    """
-    server = subprocess.run([*bazel_command(config), "info", "server_pid"], cwd=ROOT, check=False, capture_output=True,
-                            text=True).stdout.strip()
-    if not server.isdigit():
-        return
-    with contextlib.suppress(OSError):
-        pathlib.Path(f"/proc/{server}/autogroup").write_text("19")
-    for thread in pathlib.Path(f"/proc/{server}/task").iterdir():
-        with contextlib.suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, int(thread.name), 19)
-
-
-def run_lint():
-    passed = 0
-    checks = ("ops/lint/tidy.py", "ops/lint/layering.py")
-    for check in checks:
-        passed += subprocess.run(["/usr/bin/python3", check], cwd=ROOT, check=False).returncode == 0
-    # For run_linters(), which can't use Bazel while that runs tests.
-    prepared = subprocess.run(["ops/dev", "ide"], cwd=ROOT, check=False).returncode == 0
-    # Also the targets that no test depends on, such as benchmarks.
-    analyzed = subprocess.run([BAZEL, "build", "--config=opt", "--nobuild", "--noshow_progress", "//..."], cwd=ROOT,
-                              check=False).returncode == 0
-    return passed, len(checks) - passed + (not prepared) + (not analyzed)
-
-
-def run_linters(out):
-    """clang-tidy, flake8 and mypy, at the lowest priority and in a session of their own: see give_way()."""
-    command = ["nice", "-n", "19", "/usr/bin/python3", "ops/lint/linters.py", "--prepared"]
-    with subprocess.Popen(command, cwd=ROOT, stdout=out, stderr=out, start_new_session=True) as linters:
-        with contextlib.suppress(OSError):
-            pathlib.Path(f"/proc/{linters.pid}/autogroup").write_text("19")
-    return (1, 0) if linters.returncode == 0 else (0, 1)
-
-
-def run_counted(*command):
-    """Counts of a command whose output has the line `N passed, N failed`."""
-    run = subprocess.run(command, cwd=ROOT, check=False, capture_output=True, text=True)
-    print(run.stdout[-4000:], run.stderr[-2000:], flush=True)
-    lines = COUNT_LINE.findall(run.stdout)
-    if not lines:
-        return 0, 1
-    passed, failed = int(lines[-1][0]), int(lines[-1][1])
-    return passed, failed if run.returncode == 0 else max(failed, 1)
-
-
-def run_oracle(folder):
-    build = subprocess.run([BAZEL, "build", "--config=opt", "--noshow_progress", "//tests/raft/core:oracle"], cwd=ROOT,
-                           check=False)
-    if build.returncode != 0:
-        return 0, 1
-    return run_counted("build/bin/tests/raft/core/oracle", "--scripts", folder)
-
-
-def fuzz_targets():
-    query = subprocess.run([BAZEL, "query", "--noshow_progress", 'attr(tags, "fuzz", kind(sh_test, //tests/fuzz/...))'],
-                           cwd=ROOT, check=False, capture_output=True, text=True)
-    return query.stdout.split()
-
-
-# What needs an optimised build: real processes ("local"), and simulations that are too slow with a sanitizer.
-OPTIMISED = ("--test_tag_filters=local,noasan,-soak", "--build_tests_only")
-SANITIZED = ("--test_tag_filters=-local,-noasan,-soak", "--build_tests_only")
-THREADS = ("--test_tag_filters=tsan,-soak", "--build_tests_only")
-
-
-class Table:
-    """Counts and minutes of each step."""
-
-    def __init__(self):
+    def __init__(self, targets: list[Target], log: TextIO) -> None:
+        self.targets = targets
+        self._log = log
+        self._lock = threading.Lock()
         self._start = time.monotonic()
-        self._rows = []
+        self._steps: list[Result] = []
+        self._tests: list[Result] = []
+        self._warnings: list[str] = []
+        self._background: list[subprocess.Popen[str]] = []
 
-    def run(self, name, build, run, out=None):
-        """A step: builds if there is something to build, runs, and writes a line about it."""
-        print(f"== {name}", file=out, flush=True)
-        start = time.monotonic()
-        if build:
-            build()
-        built = time.monotonic()
-        passed, failed = run()
-        minutes = (built - start) / 60, (time.monotonic() - built) / 60
-        self._rows.append((name, passed, failed, *minutes))
-        print(f"== {name}: {passed} passed, {failed} failed; "
-              f"built in {minutes[0]:.1f} min, run in {minutes[1]:.1f} min", file=out, flush=True)
+    def say(self, text: str) -> None:
+        with self._lock:
+            for out in (sys.stdout, self._log):
+                print(text, file=out, flush=True)
 
-    def finish(self):
-        """Prints all of it; returns (passed, failed)."""
-        passed, failed = (sum(row[column] for row in self._rows) for column in (1, 2))
-        print(f"\n{'step':40}  passed  failed  build min  run min")
-        for name, step_passed, step_failed, building, running in self._rows:
-            print(f"{name:40}  {step_passed:6}  {step_failed:6}  {building:9.1f}  {running:7.1f}")
-        print(f"all, in {(time.monotonic() - self._start) / 60:.1f} minutes")
-        print(f"{passed} passed, {failed} failed", flush=True)
-        return passed, failed
+    @contextlib.contextmanager
+    def _step(self, name: str, bazel: Bazel | None = None) -> Iterator[Result]:
+        self.say(f"== {name}")
+        total, start, cpu_before = Result(name), time.monotonic(), bazel.cpu_seconds() if bazel else 0
+        yield total
+        total.seconds = time.monotonic() - start
+        if bazel:
+            total.cpu_seconds = bazel.cpu_seconds() - cpu_before
+        self._steps.append(total)
+        self.say(f"== {total.line()}")
+
+    def command(self, name: str, *command: str, has_cases: bool = False, background: bool = False) -> None:
+        """A step that is one case, unless the command prints a count of its own."""
+        with self._step(name) as total, \
+                subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                 errors="replace", start_new_session=background) as process:
+            if background:
+                self._background.append(process)
+                lower_priority(process.pid)
+            output = "".join(process.stdout or ())
+            _, status, usage = os.wait4(process.pid, 0)
+            self.say(output.rstrip() if status else output.rstrip().rpartition("\n")[2])
+            counted = count_target(name, status == 0, output if has_cases else f"{int(status == 0)} passed, 0 failed")
+            total.passed, total.failed = counted.passed, counted.failed
+            total.cpu_seconds = usage.ru_utime + usage.ru_stime
+
+    def build(self, name: str, config: str, labels: list[str], *flags: str, background: bool = False) -> None:
+        if not labels:
+            return
+        with Bazel(config, self.say) as bazel, self._step(name, bazel) as total:
+            if background:
+                lower_priority(bazel.pid)
+            total.failed = int(not bazel.build(labels, *flags))
+
+    def build_steps(self, steps: tuple[Step, ...], config: str, background: bool = False) -> None:
+        labels = [label for step in steps if step.config == config for label in step.labels(self.targets)]
+        self.build(f"build ({config})", config, labels, background=background)
+
+    def test(self, step: Step) -> None:
+        labels = step.labels(self.targets)
+        if not labels:
+            return
+        process_tests = {target.label for target in self.targets if target.has("e2e")}
+        done = set()
+        with Bazel(step.config, self.say) as bazel, self._step(step.name, bazel) as total:
+            for result in bazel.test(labels, f"--jobs={step.jobs}", f"--local_test_jobs={step.jobs}"):
+                done.add(result.name)
+                self.say(f"[{len(done)}/{len(labels)}] {result.line()}")
+                total.passed += result.passed
+                total.failed += result.failed
+                total.skipped += result.skipped
+                self._tests.append(dataclasses.replace(result, name=f"{result.name} ({step.config})"))
+                if result.name in process_tests and result.cpu_seconds > PROCESS_TEST_CPU_SECONDS_MAX:
+                    self._warnings.append(f"{result.name} used over {PROCESS_TEST_CPU_SECONDS_MAX} CPU seconds")
+
+    def interrupt(self) -> None:
+        """Ends the background commands, which Ctrl-C does not reach in their own sessions."""
+        for process in self._background:
+            if process.returncode is None:
+                os.killpg(process.pid, signal.SIGINT)
+
+    def finish(self, minutes_max: int, left_out: str) -> int:
+        """Prints the summary, and returns the exit code."""
+        expensive = sorted(self._tests, key=lambda test: -test.cpu_seconds)[:EXPENSIVE_SHOWN]
+        for title, rows in (("most expensive tests", expensive), ("step", self._steps)):
+            self.say(f"\n{title:62} passed  failed  skipped  wall s   CPU s")
+            for row in rows:
+                self.say(f"{row.name:62} {row.passed:6}  {row.failed:6}  {len(row.skipped):7}  {row.seconds:6.0f}  "
+                         f"{row.cpu_seconds:6.0f}")
+        minutes = (time.monotonic() - self._start) / 60
+        self.say(f"all, in {minutes:.1f} minutes; this output is also in {os.path.relpath(self._log.name, ROOT)}\n")
+        if minutes > minutes_max:
+            self._warnings.append(f"this tier took over {minutes_max} minutes")
+        lines = [f"skipped in {test.name}: {case}" for test in self._tests for case in test.skipped]
+        lines += [f"warning: {text}; turn cases into unit tests, or move large sizes to ops/dev soak"
+                  for text in self._warnings]
+        lines += [result.line() for result in self._tests + self._steps if result.failed]
+        passed, failed = sum(step.passed for step in self._steps), sum(step.failed for step in self._steps)
+        self.say("\n".join([*lines, f"Left out: {left_out}", f"{passed} passed, {failed} failed"]))
+        return 1 if failed or not passed else 0
 
 
-def run_sanitized(table, out):
-    """Beside the tests of real processes, which wait for timers most of the time, and never need all processors."""
-    for name, config, flags in (("all other tests, ASan and UBSan (clang)", "asan", SANITIZED),
-                                ("contexts under TSan", "tsan", THREADS)):
-        give_way(config)
-        # Built and run together: the longest tests wait for the disk, and begin while others are compiled.
-        table.run(name, None, lambda config=config, flags=flags: run_bazel(config, ["//..."], *flags, out=out), out)
-    table.run("clang-tidy, flake8, mypy", None, lambda: run_linters(out), out)
+def run_steps(run: Run, steps: tuple[Step, ...]) -> None:
+    for step in steps:
+        run.build_steps((step,), step.config)
+        run.test(step)
 
 
-def main():
+def run_quick(run: Run) -> str:
+    """Returns what it left out."""
+    run.command("format, layers, sizes", sys.executable, "ops/lint/tidy.py")
+    run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
+    # Also the targets that no test depends on, such as benchmarks.
+    run.build("analysis of all targets", "opt", ["//..."], "--nobuild")
+    run_steps(run, test_tiers.QUICK)
+    others = [target for target in run.targets if not target.quick]
+    processes = sum(target.has("e2e") for target in others)
+    return (f"{processes} process tests, {len(others) - processes} other test targets, the sanitizers, the linters and "
+            "the documentation site. `ops/dev test --extended` runs them.")
+
+
+def run_extended(run: Run, oracle: str | None) -> str:
+    """Returns what it left out. Work without time limits runs beside the tests, at the lowest priority."""
+    steps = test_tiers.EXTENDED
+    # The linters cannot use Bazel while it runs tests.
+    run.command("generated headers", "ops/dev", "ide")
+    if oracle:
+        run.command("etcd-io/raft's scripts", "ops/dev", "oracle", "--scripts", oracle, has_cases=True)
+    run.command("documentation site", "ops/dev", "docs")
+    background = concurrent.futures.ThreadPoolExecutor(1)
+    try:
+        builds = {config: background.submit(run.build_steps, steps, config, True) for config in ("asan", "tsan")}
+        linters = background.submit(run.command, "clang-tidy, flake8, mypy", sys.executable, "ops/lint/linters.py",
+                                    "--prepared", background=True)
+        run.build_steps(steps, "opt")
+        for step in steps:
+            if step.config in builds:
+                builds[step.config].result()
+            run.test(step)
+        linters.result()
+    finally:
+        background.shutdown(wait=False, cancel_futures=True)
+        run.interrupt()
+    return ("the quick tests (`ops/dev test`), " + ("" if oracle else "other projects' test data (--oracle DIR), ")
+            + "long and randomized tests (`ops/dev soak`).")
+
+
+def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/dev test", description=__doc__)
-    parser.add_argument("--oracle", metavar="DIR", help="folder of other projects' test data: see CONTRIBUTING.md")
+    parser.add_argument("names", nargs="*", metavar="NAME",
+                        help="only these tests, of either tier: a directory, a file or a name such as bulk/webhooks")
+    parser.add_argument("--extended", action="store_true",
+                        help="sanitizers, linters and the other process tests; with NAME, unit tests use sanitizers")
+    parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
     options = parser.parse_args()
-    table = Table()
-    table.run("format, layers, names", None, run_lint)
     if options.oracle:
+        if not os.path.isdir(options.oracle):
+            parser.error(f"--oracle: {options.oracle} is not a directory")
         os.environ["HOLDFAST_ORACLE"] = os.path.abspath(options.oracle)
-        table.run("etcd-io/raft's scripts", None, lambda: run_oracle(options.oracle))
-    beside = []
-    with tempfile.TemporaryFile("w+") as out, concurrent.futures.ThreadPoolExecutor(1) as pool:
-        def build():
-            build_bazel("opt", ["//..."], *OPTIMISED)
-            beside.append(pool.submit(run_sanitized, table, out))
-
-        table.run("real processes, simulation (g++, -O2)", build, lambda: run_bazel("opt", ["//..."], *OPTIMISED))
-        concurrent.futures.wait(beside)
-        out.seek(0)
-        shutil.copyfileobj(out, sys.stdout)
-    beside[0].result()  # An exception of its own ends this program, too.
-    passed, failed = table.finish()
-    return 1 if failed or passed == 0 else 0
+    try:
+        targets = test_tiers.select(list_targets(), options.names)
+    except LookupError as error:
+        parser.error(str(error))
+    if options.extended or options.names and not all(target.quick for target in targets):
+        subprocess.run(["ops/dev", "setup", "test"], cwd=ROOT, check=True)
+    (ROOT / "build").mkdir(exist_ok=True)
+    with open(ROOT / "build" / ("test-extended.log" if options.extended else "test.log"), "w") as log:
+        run = Run(targets, log)
+        if options.names:
+            run_steps(run, test_tiers.NAMED_EXTENDED if options.extended else test_tiers.NAMED)
+            left_out = "all tests with other names."
+        else:
+            left_out = run_extended(run, options.oracle) if options.extended else run_quick(run)
+        return run.finish(EXTENDED_MINUTES_MAX if options.extended else QUICK_MINUTES_MAX, left_out)
 
 
 if __name__ == "__main__":
