@@ -5,8 +5,7 @@ import re
 from collections.abc import Callable, Iterable
 
 # The unit tests of other directories take too long to compile twice, and run only under AddressSanitizer.
-QUICK_UNIT_TESTS = ("//base", "//raft", "//queue", "//smtp", "//node", "//ops", "//tests/queue",
-                    "//tests/raft/core", "//tests/smtp")
+QUICK_UNIT_TESTS = ("//base", "//raft", "//queue", "//smtp", "//tests/queue", "//tests/raft/core", "//tests/smtp")
 
 
 @dataclasses.dataclass(frozen=True)
