@@ -10,7 +10,7 @@ def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitize
 
     Args:
       name: NAME_test runs NAME.py of this package.
-      quick: it belongs to `ops/dev test`, and needs no package of the group `extended` in ops/packages.txt.
+      quick: it belongs to `ops/dev test`, and needs only the groups `build` and `quick` in ops/packages.txt.
       heavy: it keeps a core busy, or fails on a busy machine. Two such tests run at a time.
       soak: only `ops/dev soak` runs it.
       sanitized: its programs are built with AddressSanitizer and UBSan.
