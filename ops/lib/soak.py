@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 
+import bazel_tests
 import released
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
@@ -90,7 +91,8 @@ def steps(minutes: int, rounds: int) -> list[Step]:
         Step("mailing", ["ops/dev", "run", "tests/e2e/bulk/scenario.py", "--recipients", "200000"]),
         Step("idempotency keys", ["ops/dev", "run", "tests/e2e/bulk/idempotency.py", "--requests", "10000",
                                   "--kills", "10", "--only", "repeats"]),
-        Step("kept copies, full disk", ["ops/dev", "run", "tests/e2e/cluster/kept_space.py"]),
+        *(Step(target.label.partition(":")[2], ["ops/dev", "test", target.label])
+          for target in bazel_tests.list_targets() if target.has("soak")),
         Step("each file on its own", ["ops/dev", "soak", "per-file"]),
         # Shared by some fifteen targets.
         Step("fuzzing", ["ops/dev", "fuzz", str(max(10, minutes * 4))]),
