@@ -3,6 +3,7 @@
 #include <google/protobuf/util/time_util.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace holdfast::node {
 namespace {
@@ -16,19 +17,22 @@ int64_t RunOf(const admin::ClusterNode& node) {
 }  // namespace
 
 void NodeRates::Sample(const admin::ClusterStatusResponse& cluster, absl::Duration now) {
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    if (node.state() == admin::SILENT) continue;
+    const Counters reported{node.messages_accepted(), node.recipients_delivered()};
+    Progress& progress =
+        latest_.try_emplace(node.node_id(), Progress{RunOf(node), reported, {}}).first->second;
+    // After a restart the counters begin at zero.
+    if (std::exchange(progress.started, RunOf(node)) != RunOf(node)) progress.reported = {};
+    for (const auto counter : {&Counters::accepted, &Counters::delivered}) {
+      if (reported.*counter <= progress.reported.*counter) continue;
+      progress.total.*counter += reported.*counter - progress.reported.*counter;
+      progress.reported.*counter = reported.*counter;
+    }
+  }
   while (!samples_.empty() && now - samples_.front().at >= kWindowMax) samples_.pop_front();
   if (samples_.empty() || now - samples_.back().at >= kSampleInterval) {
-    samples_.push_back({now, {}});
-  }
-  incomplete_ = false;
-  for (const admin::ClusterNode& node : cluster.nodes()) {
-    if (node.state() == admin::SILENT) {
-      incomplete_ |= !samples_.back().nodes.contains(node.node_id());
-      continue;
-    }
-    const Counters counters{RunOf(node), node.messages_accepted(), node.recipients_delivered()};
-    // A node that an earlier sample lacks is counted from its first heartbeat.
-    for (Snapshot& sample : samples_) sample.nodes.try_emplace(node.node_id(), counters);
+    samples_.push_back({now, latest_});
   }
 }
 
@@ -37,23 +41,18 @@ absl::Duration NodeRates::Window(absl::Duration now) const {
   return std::max(absl::Ceil(window, absl::Seconds(1)), absl::Seconds(1));
 }
 
-void NodeRates::Fill(const admin::ClusterStatusResponse& cluster, absl::Duration now,
-                     admin::OverviewResponse* response) const {
+void NodeRates::Fill(absl::Duration now, admin::OverviewResponse* response) const {
   if (samples_.empty()) return;
   const double minutes = absl::ToDoubleMinutes(Window(now));
-  for (const admin::ClusterNode& node : cluster.nodes()) {
-    const auto first = samples_.front().nodes.find(node.node_id());
-    if (node.state() == admin::SILENT || first == samples_.front().nodes.end()) continue;
-    // After a restart the counters begin at zero.
-    const Counters from = first->second.started == RunOf(node) ? first->second : Counters();
-    const auto rate = [minutes](uint64_t before, uint64_t after) {
-      return static_cast<double>(after - std::min(before, after)) / minutes;
-    };
-    for (admin::NodeLook& look : *response->mutable_nodes()) {
-      if (look.node_id() != node.node_id()) continue;
-      look.set_accepted(rate(from.accepted, node.messages_accepted()));
-      look.set_delivered(rate(from.delivered, node.recipients_delivered()));
-    }
+  const auto& oldest = samples_.front().nodes;
+  for (admin::NodeLook& look : *response->mutable_nodes()) {
+    const auto last = latest_.find(look.node_id());
+    if (last == latest_.end()) continue;
+    const auto first = oldest.find(look.node_id());
+    const Counters from = first == oldest.end() ? Counters() : first->second.total;
+    const Counters& to = last->second.total;
+    look.set_accepted(static_cast<double>(to.accepted - from.accepted) / minutes);
+    look.set_delivered(static_cast<double>(to.delivered - from.delivered) / minutes);
   }
 }
 

@@ -19,30 +19,32 @@ class NodeRates {
  public:
   static constexpr absl::Duration kWindowMax = absl::Minutes(6);
 
-  // Call at least once a minute, and before Fill().
+  // Call every few seconds, and before Fill(). What a node counts between the last call and its
+  // restart is missing from its rate.
   void Sample(const admin::ClusterStatusResponse& cluster, absl::Duration now);
-  // The newest sample lacks a node that was silent.
-  bool incomplete() const { return incomplete_; }
 
   // From the oldest sample to `now`, rounded up to whole seconds.
   absl::Duration Window(absl::Duration now) const;
-  // Sets the rates of the nodes that `response` already has.
-  void Fill(const admin::ClusterStatusResponse& cluster, absl::Duration now,
-            admin::OverviewResponse* response) const;
+  // Sets the rates of the nodes that `response` already has, including those that are down now.
+  void Fill(absl::Duration now, admin::OverviewResponse* response) const;
 
  private:
   struct Counters {
-    int64_t started = 0;  // Identifies the run of the node, in which counters only grow.
     uint64_t accepted = 0;
     uint64_t delivered = 0;
   };
+  struct Progress {
+    int64_t started = 0;  // Identifies the run of the node, in which counters only grow.
+    Counters reported;    // In that run.
+    Counters total;       // Since the first heartbeat that was sampled, across restarts.
+  };
   struct Snapshot {
     absl::Duration at;
-    std::map<uint64_t, Counters> nodes;
+    std::map<uint64_t, Progress> nodes;
   };
 
   std::deque<Snapshot> samples_;  // The oldest first.
-  bool incomplete_ = true;
+  std::map<uint64_t, Progress> latest_;
 };
 
 }  // namespace holdfast::node

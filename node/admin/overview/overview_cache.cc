@@ -29,6 +29,8 @@ constexpr absl::Duration kSamplesForMax = absl::Minutes(5);
 // Destinations that get their own counters because of their traffic in the last hour.
 constexpr size_t kBusyMax = 50;
 constexpr absl::Duration kSaveInterval = absl::Minutes(1);
+// A node's counters must be read shortly before it restarts, even if nobody is watching.
+constexpr absl::Duration kTrafficInterval = absl::Seconds(1);
 constexpr absl::Duration kLookInterval = absl::Milliseconds(500);
 
 void Shorten(uint32_t destinations_max, admin::OverviewResponse* response) {
@@ -84,18 +86,15 @@ OverviewCache::Due OverviewCache::Await(absl::Duration until) {
 
 void OverviewCache::Run() {
   absl::Duration next_save = clock_.SinceBoot() + kSaveInterval;
-  // The first sample is repeated until it has every node, for at most one interval.
-  bool sampled_all = maker_.NoteTraffic();
+  maker_.NoteTraffic();
   parts_.figures.Recall(parts_.history);
   while (true) {
-    const Due due = Await(sampled_all ? next_save : clock_.SinceBoot());
+    const Due due = Await(clock_.SinceBoot() + kTrafficInterval);
     if (due.stop) return;
-    if (!sampled_all) sampled_all = maker_.NoteTraffic();
+    maker_.NoteTraffic();
     if (due.view || due.samples) Make(due);
     if (clock_.SinceBoot() < next_save) continue;
     next_save = clock_.SinceBoot() + kSaveInterval;
-    sampled_all = true;
-    maker_.NoteTraffic();
     CountApart(nullptr);
     parts_.figures.Save();
   }

@@ -259,12 +259,11 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
   add({left.begin(), left.end()}, self, admin::ATTENTION);
 }
 
-bool OverviewMaker::NoteTraffic() {
+void OverviewMaker::NoteTraffic() {
   admin::ClusterStatusResponse cluster;
-  if (!parts_.backend.ClusterStatus({}, &cluster).ok()) return false;
+  if (!parts_.backend.ClusterStatus({}, &cluster).ok()) return;
   rates_.Sample(cluster, parts_.clock.SinceBoot());
   NoteLeaders(cluster);
-  return !rates_.incomplete();
 }
 
 void OverviewMaker::NoteLeaders(const admin::ClusterStatusResponse& cluster) {
@@ -276,7 +275,7 @@ void OverviewMaker::FillRates(const admin::ClusterStatusResponse& cluster, absl:
                               admin::OverviewResponse* response) {
   const absl::Duration since_boot = parts_.clock.SinceBoot();
   rates_.Sample(cluster, since_boot);
-  rates_.Fill(cluster, since_boot, response);
+  rates_.Fill(since_boot, response);
   const absl::Duration window = rates_.Window(since_boot);
   const MailCounts counts =
       parts_.figures.Ask([&](const MailFigures& all) { return all.Recent(window, now); });

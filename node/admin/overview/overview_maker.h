@@ -57,8 +57,8 @@ class OverviewMaker {
   queue::Totals LedTotals() const;
   // Lists at most kDestinationsMax destinations.
   absl::StatusOr<admin::OverviewResponse> Make(const QueueByDestination& queue);
-  // Samples the nodes' counters; to be called once a minute. False if a node was silent.
-  bool NoteTraffic();
+  // Samples the nodes' counters; to be called every few seconds.
+  void NoteTraffic();
 
  private:
   void NoteLeaders(const admin::ClusterStatusResponse& cluster);
