@@ -68,6 +68,7 @@ nav:
       - LMTP: guides/lmtp.md
   - Operations:
       - Operating: operating.md
+      - Command-line conventions: guides/command-line.md
       - Troubleshooting: troubleshooting.md
       - Clusters: guides/cluster.md
       - Clusters across sites: guides/multiple-sites.md

@@ -1,4 +1,6 @@
 // `holdfast audit ...`: the audit log.
+#include <absl/time/clock.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
@@ -35,9 +37,23 @@ void PrintLines(const admin::AuditListResponse& all, std::ostream& out) {
   table.Print(out);
 }
 
+// The audit log keeps the names that commands had in their first release.
+std::string AuditedName(const std::string& command) {
+  for (const auto& [name, audited] :
+       {std::pair<const char*, const char*>{"user pause", "user stop"},
+        {"user resume", "user start"},
+        {"hosted import", "hosted load"},
+        {"recipients import", "recipients load"},
+        {"queue flush", "queue retry"}}) {
+    if (command == name) return audited;
+  }
+  return command;
+}
+
 // The node returns pages newest first; the output is oldest first.
 void RunAuditList(Session& session, admin::AuditListRequest request, uint32_t limit) {
   constexpr uint32_t kPageMax = 1000;
+  request.set_verb(AuditedName(request.verb()));
   admin::AuditListResponse all;
   while (true) {
     const auto have = static_cast<uint32_t>(all.lines_size());
@@ -70,12 +86,14 @@ void AddAudit(CLI::App& app, Session& session) {
   const auto request = std::make_shared<admin::AuditListRequest>();
   const auto limit = std::make_shared<uint32_t>(1000);
   list->add_option_function<std::string>(
-          "--since",
-          [request](const std::string& text) {
-            request->set_since_seconds(SecondsOf("--since", text));
-          },
-          "maximum age, such as 7d, 12h or 30m")
-      ->type_name("TIME");
+      "--since",
+      [request](const std::string& text) {
+        const int64_t since = MomentOf("--since", text);
+        const int64_t age = absl::ToUnixSeconds(absl::Now()) - since;
+        if (age < 0) throw CLI::ValidationError("--since", "the time is in the future");
+        request->set_since_seconds(static_cast<uint64_t>(std::max<int64_t>(age, 1)));
+      },
+      "from this time on: 7d, 12h, 30m, or \"2026-12-17 09:00\"");
   list->add_option("--actor", *request->mutable_actor(),
                    "only this user: the reported name, the system account or a uid");
   list->add_option("--verb", *request->mutable_verb(),

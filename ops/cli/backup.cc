@@ -313,7 +313,6 @@ void AddMake(CLI::App& app, Session& session) {
                                   ->add_option("--into", wanted->folder,
                                                "write a timestamped file into this directory, "
                                                "created if missing, and delete old ones")
-                                  ->type_name("DIR")
                                   ->excludes(file);
   backup->add_option("--keep", wanted->keep, "number of backups to keep in the directory")
       ->needs(folder)
@@ -322,12 +321,12 @@ void AddMake(CLI::App& app, Session& session) {
   CLI::App* const show = backup->add_subcommand(
       "show", "Show the contents of a backup, without secret values; needs no node");
   show->add_option("FILE", wanted->shown, "backup file; - for standard input")->required();
-  show->add_option("--policy", wanted->policy_version, "print this policy version instead")
-      ->type_name("VERSION");
+  show->add_option("--policy-version,--policy", wanted->policy_version,
+                   "print this policy version instead");
   show->footer(
       "Examples:\n"
       "  holdfast backup show holdfast.backup\n"
-      "  holdfast backup show holdfast.backup --policy 12 > policy.textproto");
+      "  holdfast backup show holdfast.backup --policy-version 12 > policy.textproto");
   backup->footer(
       "A backup contains no mail. Its secrets are encrypted with secrets.key, which is not "
       "included.\n"

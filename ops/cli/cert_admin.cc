@@ -97,7 +97,8 @@ void AddAdministrator(CLI::App& cert, Session& session) {
           "--ca", request->authority,
           "directory of ca.pem; admin-ca.pem and admin-ca.key are created there if missing")
       ->required();
-  verb->add_option("--node", request->nodes, "admin addresses for the bundle, HOST[:PORT]")
+  verb->add_option("--admin-address,--node", request->nodes,
+                   "admin addresses for the bundle, HOST[:PORT]")
       ->delimiter(',');
   verb->add_option("--out", request->out, "directory for NAME.bundle")->capture_default_str();
   verb->add_option("--days", request->days, "validity in days")
@@ -105,7 +106,7 @@ void AddAdministrator(CLI::App& cert, Session& session) {
       ->capture_default_str();
   verb->add_flag("--force", request->force, "replace an existing bundle, to renew the certificate");
   verb->footer(
-      "Examples:\n  holdfast cert admin --name ops1 --role operator --ca ca --node "
+      "Examples:\n  holdfast cert admin --name ops1 --role operator --ca ca --admin-address "
       "mx1.example.com");
   session.OnRun(verb, [&session, request] { RunAdministrator(session, *request); });
 }

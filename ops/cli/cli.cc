@@ -5,16 +5,19 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
+#include <sstream>
 
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/version.h"
 #include "node/config/config_values.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/help_format.h"
 #include "ops/cli/kept.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/vocabulary.h"
 
 namespace holdfast::cli {
 namespace {
@@ -26,9 +29,10 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
       ->envname("HOLDFAST_SOCKET");
   CLI::Option* const address =
       app.add_option("--address", options.address, "the node's admin address over TCP, HOST:PORT");
-  CLI::Option* const context = app.add_option(
-      "--context", options.context,
-      "administer a cluster over TCP with this saved context; default: $HOLDFAST_CONTEXT");
+  CLI::Option* const context =
+      app.add_option("--context", options.context,
+                     "administer a cluster over TCP with this saved context; default: "
+                     "$HOLDFAST_CONTEXT, or else that of `context use`");
   for (auto& [name, file, text] :
        {std::tuple<const char*, std::string&, const char*>{
             "--authority", options.authority_file,
@@ -37,13 +41,13 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
         {"--key", options.key_file, "private key of the client certificate (PEM file)"}}) {
     app.add_option(name, file, text)->needs(address)->excludes(context);
   }
-  app.add_option("--output", options.output,
+  app.add_option("-o,--output", options.output,
                  "output format; json writes 64-bit integers as strings (safe for JavaScript), "
                  "json-numbers as numbers")
       ->check(CLI::IsMember({"table", "json", "json-numbers"}))
       ->capture_default_str();
   app.add_option("--timeout", options.timeout_seconds,
-                 "time limit for the whole command, in seconds")
+                 "time limit for the whole command, such as 10s or 5m")
       ->check(CLI::Range(0.001, 3600.0))
       ->capture_default_str();
 }
@@ -101,9 +105,9 @@ void AddHelp(CLI::App& app, Session& session) {
     std::string path = app.get_name();
     for (const std::string& word : *words) {
       const std::vector<CLI::App*> found = command->get_subcommands(
-          [&word](const CLI::App* below) { return below->get_name() == word; });
+          [&word](const CLI::App* below) { return below->check_name(word); });
       if (found.empty()) throw CLI::ValidationError(UnknownCommandText(*command, path, word));
-      path += ' ' + word;
+      path += ' ' + found.front()->get_name();
       command = found.front();
     }
     session.out() << app.get_formatter()->make_help(command, path, CLI::AppFormatMode::Normal);
@@ -121,47 +125,28 @@ bool AreUtf8(const std::vector<std::string>& arguments, std::ostream& err) {
 }
 
 void AddVerbs(CLI::App& app, Session& session) {
-  AddSetup(app, session);
-  AddImport(app, session);
-  AddStatus(app, session);
-  AddOverview(app, session);
-  AddTop(app, session);
-  AddCluster(app, session);
-  AddNode(app, session);
-  AddQueue(app, session);
-  AddKept(app, session);
-  AddMailing(app, session);
-  AddTrace(app, session);
-  AddEvents(app, session);
-  AddWebhook(app, session);
-  AddDebug(app, session);
-  AddExplain(app, session);
-  AddDestination(app, session);
-  AddPool(app, session);
-  AddPolicy(app, session);
-  AddAudit(app, session);
-  AddUser(app, session);
-  AddAuth(app, session);
-  AddRoute(app, session);
-  AddSecret(app, session);
-  AddDkim(app, session);
-  AddDomain(app, session);
-  AddHosted(app, session);
-  AddRecipients(app, session);
-  AddSuppression(app, session);
-  AddBackup(app, session);
-  AddCert(app, session);
-  AddContext(app, session);
-  AddEnroll(app, session);
-  AddVersion(app, session);
-  AddHelp(app, session);
+  const auto add = [&](const char* task, std::initializer_list<void (*)(CLI::App&, Session&)> all) {
+    const size_t before = app.get_subcommands({}).size();
+    for (const auto add_commands : all) add_commands(app, session);
+    const std::vector<CLI::App*> commands = app.get_subcommands({});
+    for (size_t i = before; i < commands.size(); ++i) {
+      commands[i]->group(format("Commands for {}", task));
+    }
+  };
+  add("installation", {AddSetup, AddImport, AddEnroll});
+  add("monitoring", {AddOverview, AddTop, AddStatus, AddEvents, AddAudit});
+  add("troubleshooting", {AddTrace, AddExplain, AddRoute, AddDebug});
+  add("the queue and delivery", {AddQueue, AddDestination, AddPool});
+  add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
+  add("a backup MX", {AddHosted, AddRecipients, AddKept});
+  add("bulk mail", {AddMailing, AddSuppression, AddWebhook});
+  add("the cluster", {AddCluster, AddNode, AddCert, AddBackup});
+  add("this program", {AddContext, AddVersion, AddHelp});
 }
 
-}  // namespace
-
-int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
-  Session session(streams);
-  CLI::App app("holdfast: administer a Holdfast node or cluster", "holdfast");
+void DefineCommands(CLI::App& app, Session& session) {
+  app.name("holdfast")->description("holdfast: administer a Holdfast node or cluster");
+  UsePlainHelp(app);
   // So that the options above are understood behind a verb too.
   app.fallthrough();
   app.require_subcommand(1);
@@ -170,15 +155,32 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
       "  holdfast overview\n"
       "  holdfast cluster status\n"
       "  holdfast queue summary\n"
-      "  holdfast trace --to jane@big.example --since 3d\n"
+      "  holdfast trace jane@big.example --since 3d\n"
       "  holdfast destination list\n"
       "  holdfast queue list --destination example.com --output json\n"
-      "  holdfast policy apply policy.textproto --comment \"new smarthost\"\n"
+      "  holdfast policy apply policy.textproto --reason \"new smarthost\"\n"
       "  holdfast cert ca --out ca\n"
       "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 the node cannot be reached.");
   app.set_version_flag("--version", node::kVersion);
   AddGlobalOptions(app, session.options());
   AddVerbs(app, session);
+  ApplyVocabulary(app);
+}
+
+}  // namespace
+
+void InspectCommands(const std::function<void(CLI::App&)>& inspect) {
+  std::stringstream unused;
+  Session session({unused, unused, unused});
+  CLI::App app;
+  DefineCommands(app, session);
+  inspect(app);
+}
+
+int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
+  Session session(streams);
+  CLI::App app;
+  DefineCommands(app, session);
   // Whoever reads a file or a pipe wants all of a text.
   CutCells(session.to_terminal());
   if (!AreUtf8(arguments, streams.err)) return kUsage;
@@ -186,7 +188,8 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
     // CLI11 takes them from the end.
     std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
     app.parse(std::move(reversed));
-    return session.Run();  // May find more that is wrong with the arguments.
+    // May find more that is wrong with the arguments.
+    return session.Run(app.count("--socket") + app.count("--context") > 0);
   } catch (const CLI::RequiredError& error) {
     if (const std::string problem = MissingVerb(app); !problem.empty()) {
       streams.err << problem << "\nRun with --help for more information.\n";

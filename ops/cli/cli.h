@@ -7,10 +7,15 @@
 // Threads: one. Limits: --timeout for the whole command.
 #pragma once
 
+#include <functional>
 #include <istream>
 #include <ostream>
 #include <string>
 #include <vector>
+
+namespace CLI {
+class App;
+}
 
 namespace holdfast::cli {
 
@@ -24,5 +29,8 @@ struct Streams {
 
 // `arguments` without the program's name.
 int RunCli(const std::vector<std::string>& arguments, const Streams& streams);
+
+// Calls `inspect` with the tree of all commands and options, and runs none of them.
+void InspectCommands(const std::function<void(CLI::App&)>& inspect);
 
 }  // namespace holdfast::cli

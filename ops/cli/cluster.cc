@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/output/fault_tolerance.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -206,13 +207,13 @@ void AddTransfer(CLI::App& cluster, Session& session) {
       ->required();
   transfer
       ->add_option_function<uint64_t>(
-          "--to", [request](uint64_t node) { request->set_to_node_id(node); },
+          "--node,--to", [request](uint64_t node) { request->set_to_node_id(node); },
           "id of the new leader")
       ->required();
   transfer->footer(
       "Leader balancing returns the group to its home node after about a minute.\n"
       "Examples:\n"
-      "  holdfast cluster transfer --group 3 --to 2");
+      "  holdfast cluster transfer --group 3 --node 2");
   session.OnRun(transfer, [&session, request] {
     admin::ClusterTransferResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterTransfer, *request, &response)) return;
@@ -245,16 +246,17 @@ void AddJoin(CLI::App& cluster, Session& session) {
           "id of the new node, never used before in this cluster")
       ->required();
   join->add_option_function<std::string>(
-          "--address", [request](const std::string& text) { request->set_address(text); },
+          "--peer-address,--address",
+          [request](const std::string& text) { request->set_address(text); },
           "its cluster address as other nodes reach it, such as node4.example.com:7026")
       ->required();
   join->add_option_function<uint64_t>(
       "--replaces", [request](uint64_t node) { request->set_replaces_node_id(node); },
       "id of a member, running or not, that it replaces in every group");
   join->add_option_function<std::string>(
-          "--reason", [request](const std::string& text) { request->set_reason(text); },
-          "recorded in the audit log")
-      ->required();
+      "--reason", [request](const std::string& text) { request->set_reason(text); },
+      "recorded in the audit log");
+  request->set_reason(kNoReason);
   join->footer(
       "Before or after this command, start the new node with `join: true` and the members as "
       "`peers`\n"
@@ -262,9 +264,10 @@ void AddJoin(CLI::App& cluster, Session& session) {
       "file.\n"
       "If the command times out, the join continues in the background.\n"
       "Examples:\n"
-      "  holdfast cluster join --node 4 --address node4.example.com:7026 --reason 'more disk' "
+      "  holdfast cluster join --node 4 --peer-address node4.example.com:7026 --reason 'more disk' "
       "--timeout 300\n"
-      "  holdfast cluster join --node 4 --address node4.example.com:7026 --replaces 2 --reason "
+      "  holdfast cluster join --node 4 --peer-address node4.example.com:7026 --replaces 2 "
+      "--reason "
       "'disk lost'");
   session.OnRun(join, [&session, request] {
     admin::ClusterMembersResponse response;
@@ -293,17 +296,19 @@ void AddRemove(CLI::App& cluster, Session& session) {
           "--node", [request](uint64_t node) { request->set_node_id(node); },
           "id of the node to remove")
       ->required();
-  remove
-      ->add_option_function<std::string>(
-          "--reason", [request](const std::string& text) { request->set_reason(text); },
-          "recorded in the audit log")
-      ->required();
+  remove->add_option_function<std::string>(
+      "--reason", [request](const std::string& text) { request->set_reason(text); },
+      "recorded in the audit log");
+  request->set_reason(kNoReason);
+  AddYesFlag(remove);
   remove->footer(
       "Drain the node first if it is running. Its id cannot be reused: the machine can rejoin\n"
       "with `cluster join` under a new id and with an empty data directory.\n"
       "Examples:\n"
       "  holdfast cluster remove --node 2 --reason 'retired'");
-  session.OnRun(remove, [&session, request] {
+  session.OnRun(remove, [&session, request, remove] {
+    const std::string action = format("Remove node {}", request->node_id());
+    if (!ConfirmUnlessDeliberate(session, *remove, action)) return;
     admin::ClusterMembersResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterRemove, *request, &response)) return;
     if (session.json()) {
@@ -320,13 +325,26 @@ void AddRemove(CLI::App& cluster, Session& session) {
   });
 }
 
+void AddNodeList(CLI::App& node, Session& session) {
+  CLI::App* const list = node.add_subcommand("list", "List the nodes of the cluster");
+  list->footer(
+      "`holdfast cluster status` also shows the groups, and has the same JSON output.\n"
+      "Examples:\n  holdfast node list");
+  session.OnRun(list, [&session] {
+    admin::ClusterStatusResponse response;
+    if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    PrintNodes(response, session.out());
+  });
+}
+
 void AddDrain(CLI::App& node, Session& session) {
   CLI::App* const drain = node.add_subcommand(
       "drain", "Hand over this node's groups, stop accepting mail, and wait until it is idle");
   auto request = std::make_shared<admin::NodeDrainRequest>();
   drain->add_option_function<uint32_t>(
       "--deadline", [request](uint32_t seconds) { request->set_deadline_seconds(seconds); },
-      "seconds to wait for attempts and sessions; default: the node's drain_deadline");
+      "time to wait for attempts and sessions; default: the node's drain_deadline");
   drain->footer(
       "Set --timeout higher than the deadline.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"
@@ -385,8 +403,9 @@ void AddCluster(CLI::App& app, Session& session) {
 }
 
 void AddNode(CLI::App& app, Session& session) {
-  CLI::App* const node = app.add_subcommand("node", "Drain, undrain or restart a node");
+  CLI::App* const node = app.add_subcommand("node", "List, drain, undrain or restart nodes");
   node->require_subcommand(1);
+  AddNodeList(*node, session);
   AddDrain(*node, session);
   AddUndrain(*node, session);
   AddRestart(*node, session);

@@ -36,15 +36,15 @@ void AddRollingOptions(CLI::App* verb, Session& session,
   verb->add_option("--restart", options->restart_command,
                    "shell command that restarts a node of version 0.2.0 or older");
   verb->add_option("--settle", options->settle_seconds,
-                   "seconds that the cluster must stay healthy after each node")
+                   "time that the cluster must stay healthy after each node")
       ->check(CLI::Range(0, 86400))
       ->capture_default_str();
-  verb->add_option("--wait", options->wait_seconds, "seconds for a node to restart and catch up")
+  verb->add_option("--wait", options->wait_seconds, "time for a node to restart and catch up")
       ->check(CLI::Range(1, 86400))
       ->capture_default_str();
   verb->add_option("--deadline", options->drain_seconds,
-                   "seconds to wait for attempts and sessions; default: the node's drain_deadline")
-      ->check(CLI::Range(1, 240));
+                   "time to wait for attempts and sessions; default: the node's drain_deadline")
+      ->check(CLI::Range(uint32_t{1}, RollingOptions::kDrainSecondsMax));
   verb->add_flag("--all", options->all, "also restart the nodes that are already done");
   verb->add_flag("--no-lock", options->no_lock,
                  "run below feature level 3, where no lock excludes a second operator");
@@ -58,7 +58,9 @@ void AddRollingRestarts(CLI::App& cluster, Session& session) {
   const auto options = std::make_shared<RollingOptions>();
   CLI::App* const upgrade =
       cluster.add_subcommand("upgrade", "Install a version and restart the nodes, one at a time");
-  upgrade->add_option("--to", options->version, "the version, as `holdfastd --version` prints it")
+  upgrade
+      ->add_option("--release,--to", options->version,
+                   "the version, as `holdfastd --version` prints it")
       ->required()
       ->check([](const std::string& text) { return text.empty() ? "must not be empty" : ""; });
   upgrade->add_option("--install", options->install_command,
@@ -68,7 +70,8 @@ void AddRollingRestarts(CLI::App& cluster, Session& session) {
       "Commands run on this machine, with {host}, {node} and {version} replaced.\n"
       "The first failure stops the run; repeat the command to resume. --timeout does not apply.\n"
       "Examples:\n"
-      "  holdfast --context prod cluster upgrade --to 0.3.1 --install 'ssh {host} apt-get install "
+      "  holdfast --context prod cluster upgrade --release 0.3.1 --install 'ssh {host} apt-get "
+      "install "
       "-y holdfast'");
   CLI::App* const restart = cluster.add_subcommand("restart", "Restart all nodes, one at a time");
   AddRollingOptions(restart, session, options);

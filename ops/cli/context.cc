@@ -2,6 +2,7 @@
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <memory>
 
 #include "base/clock.h"
@@ -45,8 +46,9 @@ void PrintContexts(Session& session, const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     const absl::StatusOr<admin::ContextSummary> one = SummarizeContext(name);
     if (!session.Check(one.status())) continue;
-    table.AddRow({name, one->cluster_id(), one->administrator(), one->role(),
-                  format("{}", one->days_left()), format("{}", fmt::join(one->addresses(), ","))});
+    table.AddRow({name == CurrentContext() ? name + " *" : name, one->cluster_id(),
+                  one->administrator(), one->role(), format("{}", one->days_left()),
+                  format("{}", fmt::join(one->addresses(), ","))});
     *list.add_contexts() = *one;
   }
   if (session.json()) return session.PrintJson(list);
@@ -62,7 +64,7 @@ absl::Status ImportContext(const ContextRequest& request, const std::string& byt
   }
   HOLDFAST_RETURN_IF_ERROR(SetAdminAddresses(request.nodes, &*bundle));
   if (bundle->addresses().empty()) {
-    return absl::InvalidArgumentError("the bundle names no node; add --node HOST[:PORT]");
+    return absl::InvalidArgumentError("the bundle names no node; add --admin-address HOST[:PORT]");
   }
   return SaveContext(request.name, *bundle, request.force);
 }
@@ -73,6 +75,44 @@ absl::Status ExportContext(const ContextRequest& request) {
   HOLDFAST_RETURN_IF_ERROR(WriteNewFile(request.path + "/ca.pem", bundle.authority(), {}));
   HOLDFAST_RETURN_IF_ERROR(WriteNewFile(request.path + "/client.pem", bundle.certificate(), {}));
   return WriteNewFile(request.path + "/client.key", bundle.key(), {.secret = true});
+}
+
+void AddCurrentContext(CLI::App& context, Session& session) {
+  const auto name = std::make_shared<std::string>();
+  CLI::App* const use = context.add_subcommand("use", "Make a context the current one");
+  use->add_option("NAME", *name, "name of the context")->required();
+  use->footer(
+      "It applies unless --socket, --context, --key, HOLDFAST_SOCKET or HOLDFAST_CONTEXT is set.\n"
+      "Commands for the local machine, such as `setup` or `node drain` without --address, ignore "
+      "it.\n"
+      "Examples:\n  holdfast context use prod");
+  session.OnRun(use, [&session, name] {
+    if (!session.Check(UseContext(*name))) return;
+    PrintContexts(session, {*name});
+    for (const char* const variable : {"HOLDFAST_SOCKET", "HOLDFAST_CONTEXT"}) {
+      if (std::getenv(variable) == nullptr) continue;
+      session.err() << format("note: {} is set, and overrides the current context\n", variable);
+    }
+    if (!session.NodeAnswers()) return;
+    session.err() << format(
+        "note: this user's commands and scripts now need --socket {} to reach the local node\n",
+        session.options().socket);
+  });
+
+  CLI::App* const show = context.add_subcommand("show", "Show the current context");
+  show->footer("Exit code 1 if there is none.\nExamples:\n  holdfast context show");
+  session.OnRun(show, [&session] {
+    const std::string current = CurrentContext();
+    if (current.empty()) return session.Fail("no context is current; see `holdfast context use`");
+    PrintContexts(session, {current});
+  });
+
+  CLI::App* const unset =
+      context.add_subcommand("unset", "Use the local node again instead of the current context");
+  unset->footer("Examples:\n  holdfast context unset");
+  session.OnRun(unset, [&session] {
+    if (session.Check(UnsetCurrentContext())) PrintContexts(session, ContextNames());
+  });
 }
 
 }  // namespace
@@ -89,10 +129,13 @@ void AddContext(CLI::App& app, Session& session) {
   CLI::App* const add = context->add_subcommand("add", "Save an administrator's bundle");
   add->add_option("NAME", request->name, "name of the context")->required();
   add->add_option("--bundle", request->path, "file from `holdfast cert admin`")->required();
-  add->add_option("--node", request->nodes, "admin addresses, HOST[:PORT]; default: the bundle's")
+  add->add_option("--admin-address,--node", request->nodes,
+                  "admin addresses, HOST[:PORT]; default: the bundle's")
       ->delimiter(',');
   add->add_flag("--force", request->force, "replace an existing context");
-  add->footer("Examples:\n  holdfast context add prod --bundle ops1.bundle --node mx1.example.com");
+  add->footer(
+      "Examples:\n  holdfast context add prod --bundle ops1.bundle --admin-address "
+      "mx1.example.com");
   session.OnRun(add, [&session, request] {
     std::string bytes;
     if (session.ReadBytes(request->path, &bytes) && session.Check(ImportContext(*request, bytes))) {
@@ -100,7 +143,10 @@ void AddContext(CLI::App& app, Session& session) {
     }
   });
 
-  CLI::App* const list = context->add_subcommand("list", "List the saved contexts");
+  AddCurrentContext(*context, session);
+
+  CLI::App* const list =
+      context->add_subcommand("list", "List the saved contexts; * marks the current one");
   list->footer("Examples:\n  holdfast context list");
   session.OnRun(list, [&session] { PrintContexts(session, ContextNames()); });
 

@@ -38,22 +38,20 @@ void AddDebug(CLI::App& app, Session& session) {
   request->set_seconds(kDebugSecondsDefault);
   CLI::Option* const client = debug->add_option(
       "--client", *request->mutable_client(), "incoming sessions from this IP address or network");
-  client->type_name("ADDRESS");
   debug
       ->add_option("--destination", *request->mutable_destination(),
                    "delivery attempts for this recipient domain")
-      ->type_name("DOMAIN")
       ->excludes(client);
   debug
       ->add_option_function<uint32_t>(
-          "--seconds", [request](const uint32_t& seconds) { request->set_seconds(seconds); },
-          "end after this time; default 600")
+          "--for,--seconds", [request](const uint32_t& seconds) { request->set_seconds(seconds); },
+          "end after this time; default: 10m")
       ->check(CLI::Range(uint32_t{1}, kDebugSecondsDefault));
   debug->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   debug->footer(
       "Examples:\n"
       "  holdfast debug --client 192.0.2.7\n"
-      "  holdfast debug --destination customer.example --seconds 60");
+      "  holdfast debug --destination customer.example --for 1m");
   session.OnRun(debug, [&session, request] {
     session.AllowSeconds(request->seconds() + session.options().timeout_seconds);
     (void)session.Stream<admin::Debug::Stub, admin::DialoguesRequest, admin::DialogueLine>(

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/pauses.grpc.pb.h"
@@ -72,16 +73,13 @@ std::shared_ptr<Request> AddPauseTarget(CLI::App* verb, const char* reason) {
               "--next-hop",
               [request](const std::string& text) { request->mutable_place()->set_next_hop(text); },
               "all mail to this host or address; .example.com matches all hosts in that domain")
-          ->type_name("HOST")
           ->excludes(name)
           ->excludes(all);
   CLI::Option* const sender =
-      verb->add_option("--sender", *request->mutable_place()->mutable_sender(),
+      verb->add_option("--sender,--from", *request->mutable_place()->mutable_sender(),
                        "only mail from this address, or \"@shop.example\" for a whole domain")
-          ->type_name("ADDRESS")
           ->excludes(next_hop);
   verb->add_option("--user", *request->mutable_place()->mutable_user(), "only mail of this user")
-      ->type_name("NAME")
       ->excludes(next_hop)
       ->excludes(sender);
   verb->add_option("--reason", *request->mutable_reason(), reason);
@@ -110,10 +108,10 @@ std::string TargetText(const admin::PausedPlace& place) {
 void AddPause(CLI::App* destination, Session& session) {
   CLI::App* const verb = destination->add_subcommand(
       "pause", "Pause delivery on all nodes; new mail is still accepted and queued");
-  const auto request =
-      AddPauseTarget<admin::PauseBeginRequest>(verb, "required; shown with the queued mail");
+  const auto request = AddPauseTarget<admin::PauseBeginRequest>(
+      verb, "shown with the queued mail, and recorded in the audit log");
+  request->set_reason(kNoReason);
   verb->add_option("--for", *request->mutable_duration(), "duration: 4h, 1h30m, 2d; at most 30d")
-      ->type_name("TIME")
       ->required();
   verb->footer(
       "The paused time does not count towards the expiry of messages.\n"
@@ -162,10 +160,10 @@ void AddDestination(CLI::App& app, Session& session) {
       "  holdfast destination pause big.example --for 4h --reason \"asked their postmaster\"");
   CLI::App* const list = destination->add_subcommand(
       "list", "Show deferred mail, its cause, and this node's share of connection and rate limits");
-  list->footer("Examples:\n  holdfast destination list\n  holdfast destination list --rows 10");
+  list->footer("Examples:\n  holdfast destination list\n  holdfast destination list --limit 10");
   auto request = std::make_shared<admin::DestinationListRequest>();
   list->add_option_function<uint32_t>(
-          "--rows", [request](const uint32_t& rows) { request->set_rows_max(rows); },
+          "--limit,--rows", [request](const uint32_t& rows) { request->set_rows_max(rows); },
           "number of rows to show, delayed and busy ones first; default: 50")
       ->check(CLI::Range(1, 1000));
   session.OnRun(list, [&session, request] {

@@ -63,21 +63,16 @@ void AddEvents(CLI::App& app, Session& session) {
           },
           "only these event types: accepted, delivered, deferred, bounced, expired, suppressed, "
           "removed, held, released, complained, unsubscribed, unclassified")
-      ->delimiter(',')
-      ->type_name("TYPE,...");
-  events
-      ->add_option("--after", *request->mutable_after(),
-                   "resume after the event with this cursor (shown by --output json)")
-      ->type_name("CURSOR");
-  events
-      ->add_option_function<std::string>(
-          "--since",
-          [request](const std::string& text) {
-            *request->mutable_since() =
-                google::protobuf::util::TimeUtil::SecondsToTimestamp(MomentOf("--since", text));
-          },
-          "start time if there is no cursor: 3d, 12h, 30m, or \"2026-12-17 09:00\"; default: now")
-      ->type_name("TIME");
+      ->delimiter(',');
+  events->add_option("--after", *request->mutable_after(),
+                     "resume after the event with this cursor (shown by --output json)");
+  events->add_option_function<std::string>(
+      "--since",
+      [request](const std::string& text) {
+        *request->mutable_since() =
+            google::protobuf::util::TimeUtil::SecondsToTimestamp(MomentOf("--since", text));
+      },
+      "start time if there is no cursor: 3d, 12h, 30m, or \"2026-12-17 09:00\"; default: now");
   events->add_flag_function(
       "--follow", [request](int64_t) { request->set_follow(true); }, "keep waiting for new events");
   events->footer(

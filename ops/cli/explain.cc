@@ -67,16 +67,17 @@ void AddExplain(CLI::App& app, Session& session) {
   const auto request = std::make_shared<admin::ExplainRequest>();
   verb->add_option("RECIPIENT", *request->mutable_recipient(), "an address or a domain")
       ->required();
-  verb->add_option("--from", *request->mutable_sender(), "sender address; \"<>\" for DSNs");
+  verb->add_option("--sender,--from", *request->mutable_sender(),
+                   "sender address; \"<>\" for DSNs");
   verb->add_option("--user", *request->mutable_user(), "authenticated user who sends the mail");
   verb->add_flag_callback(
-      "--try", [request] { request->set_connect(true); },
+      "--test-route,--try", [request] { request->set_connect(true); },
       "connect, authenticate if the route requires it, and stop before MAIL");
   verb->footer(
       "This is the view of one node: rate limits and unreachable hosts differ between nodes.\n"
       "Examples:\n"
       "  holdfast explain jane@big.example --from news@shop.example\n"
-      "  holdfast explain big.example --try");
+      "  holdfast explain big.example --test-route");
   session.OnRun(verb, [&session, request] { RunExplain(session, *request); });
 }
 

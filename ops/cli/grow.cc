@@ -137,7 +137,7 @@ class Growth {
       const auto named = std::ranges::find(fresh_, id, &NewNode::node_id);
       if (named == fresh_.end()) {
         return absl::InvalidArgumentError(
-            format("--store-only {} is not one of the new nodes", id));
+            format("--store-only-node {} is not one of the new nodes", id));
       }
       named->store_only = true;
     }
@@ -378,7 +378,8 @@ void AddBundleCommand(CLI::App* command, Session& session,
                       "cluster port of this node; default: the current one, or 7026");
   command->add_option("--reason", request->reason, "recorded in the audit log");
   CLI::App* const app = command->get_parent()->get_parent();
-  const auto action = [&session, request, app] {
+  const auto action = [&session, request, app, command] {
+    if (command->count("--config") > 0) session.PreferLocalNode();
     if (app->count("--timeout") == 0) session.AllowSeconds(kGrowSeconds);
     Growth(session, *request).Run();
   };
@@ -393,7 +394,7 @@ void AddGrow(CLI::App& cluster, Session& session) {
   CLI::App* const grow = cluster.add_subcommand(
       "grow", "Grow from one node to three, or from three to five; run it on a node");
   const auto request = std::make_shared<GrowRequest>();
-  grow->add_option("--node", request->nodes,
+  grow->add_option("--new-node,--node", request->nodes,
                    "a new node: an unused id and its host name, such as 2=mail2.example.com")
       ->required();
   grow->add_option(
@@ -402,7 +403,7 @@ void AddGrow(CLI::App& cluster, Session& session) {
       ->required();
   grow->add_option("--service", request->service, "name of the systemd service")
       ->capture_default_str();
-  grow->add_option("--store-only", request->store_only,
+  grow->add_option("--store-only-node,--store-only", request->store_only,
                    "id of a new node that only votes and stores mail");
   AddBundleCommand(grow, session, request);
   grow->footer(
@@ -412,7 +413,8 @@ void AddGrow(CLI::App& cluster, Session& session) {
       "If the command is interrupted, run it again to resume. Afterwards, move ca.key off the "
       "node.\n"
       "Examples:\n"
-      "  holdfast cluster grow --node 2=mail2.example.com --node 3=mail3.example.com --ca ca");
+      "  holdfast cluster grow --new-node 2=mail2.example.com --new-node 3=mail3.example.com --ca "
+      "ca");
 }
 
 void AddReplace(CLI::App& cluster, Session& session) {
@@ -424,7 +426,7 @@ void AddReplace(CLI::App& cluster, Session& session) {
       ->required()
       ->check(CLI::Range(uint64_t{1}, uint64_t{UINT32_MAX}));
   replace
-      ->add_option("--with", request->nodes,
+      ->add_option("--new-node,--with", request->nodes,
                    "the new node's host name, optionally after an unused id: 4=mail4.example.com")
       ->required()
       ->expected(1);
@@ -440,7 +442,7 @@ void AddReplace(CLI::App& cluster, Session& session) {
       "node to the cluster. It may have the host name of the old one, if that is gone.\n"
       "If the command is interrupted, run it again to resume.\n"
       "Examples:\n"
-      "  holdfast cluster replace --node 2 --with 4=mail4.example.com --ca ca --reason 'disk "
+      "  holdfast cluster replace --node 2 --new-node 4=mail4.example.com --ca ca --reason 'disk "
       "lost'");
 }
 

@@ -36,14 +36,14 @@ void AddHostedAdd(CLI::App* hosted, Session& session) {
   AddHostedSettings(verb, settings, "");
   verb->get_option("--primary")->required();
   verb->add_flag_callback(
-      "--replace", [request] { request->set_replace(true); },
+      "--force,--replace", [request] { request->set_replace(true); },
       "replace all settings of a domain that is already hosted; its lists are kept");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer(
       "Examples:\n"
       "  holdfast hosted add example.com --primary '[mail.example.com]' --profile backup\n"
       "  holdfast hosted add example.com --primary '[192.0.2.25]' --contact it@example.org "
-      "--replace");
+      "--force");
   session.OnChange(verb, [&session, request] {
     admin::HostedChangeResponse response;
     if (!session.Call(&HostedStub::HostedAdd, *request, &response)) return;
@@ -138,7 +138,7 @@ void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions 
 }
 
 void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
-  CLI::App* const verb = hosted->add_subcommand("load", "Add or update the domains of a file");
+  CLI::App* const verb = hosted->add_subcommand("import", "Add or update the domains of a file");
   const auto options = std::make_shared<HostedLoadOptions>();
   verb->add_option("FILE", options->path,
                    "CSV or a Postfix transport map, with the columns domain, primary, profile and "
@@ -153,8 +153,8 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
       "Domains that the file does not name are kept, and so are the values of columns that it\n"
       "lacks. If any line is invalid, nothing changes.\n"
       "Examples:\n"
-      "  holdfast hosted load domains.csv --dry-run\n"
-      "  holdfast hosted load domains.txt --primary '[mail.example.com]' --profile backup");
+      "  holdfast hosted import domains.csv --dry-run\n"
+      "  holdfast hosted import domains.txt --primary '[mail.example.com]' --profile backup");
   session.OnRun(verb, [&app, &session, verb, options] {
     options->has_profile = verb->count("--profile") > 0;
     options->has_contact = verb->count("--contact") > 0;
@@ -283,7 +283,7 @@ void AddHostedShow(CLI::App* hosted, Session& session) {
 
 void AddHostedExport(CLI::App* hosted, Session& session) {
   CLI::App* const verb =
-      hosted->add_subcommand("export", "Print all domains as CSV, which `hosted load` reads");
+      hosted->add_subcommand("export", "Print all domains as CSV, which `hosted import` reads");
   verb->footer("Examples:\n  holdfast hosted export > domains.csv");
   session.OnRun(verb, [&session] {
     admin::HostedExportResponse all;
@@ -309,7 +309,7 @@ void AddHosted(CLI::App& app, Session& session) {
   hosted->footer(
       "Examples:\n"
       "  holdfast hosted add example.com --primary '[mail.example.com]' --profile backup\n"
-      "  holdfast hosted load domains.csv\n"
+      "  holdfast hosted import domains.csv\n"
       "  holdfast hosted list --down");
   AddHostedAdd(hosted, session);
   AddHostedRemove(hosted, session);

@@ -171,10 +171,10 @@ class ImportRun {
     }
     commands.insert(commands.end(), result_.users.begin(), result_.users.end());
     if (!result_.hosted.domains.empty()) {
-      commands.push_back(format("holdfast hosted load {}", HostedPath(kDomainsFile)));
+      commands.push_back(format("holdfast hosted import {}", HostedPath(kDomainsFile)));
     }
     if (!result_.hosted.recipients.empty()) {
-      commands.push_back(format("holdfast recipients load {}", HostedPath(kRecipientsFile)));
+      commands.push_back(format("holdfast recipients import {}", HostedPath(kRecipientsFile)));
     }
     const std::string policy = request_.out.empty() ? "FILE" : request_.out;
     if (request_.out.empty() && !request_.hosted.empty()) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/time_span.h"
 
@@ -31,18 +32,16 @@ void AddDomainOptions(CLI::App* verb, const SharedSelection& selection) {
             selection->mutable_domains()->Add(domains.begin(), domains.end());
           },
           "mail to this domain; may be repeated, or a comma-separated list")
-      ->type_name("DOMAIN")
       ->delimiter(',');
   verb->add_option("--primary", *selection->mutable_primary(),
-                   "mail to all hosted domains of this primary, as in `hosted list`")
-      ->type_name("HOST");
+                   "mail to all hosted domains of this primary, as in `hosted list`");
 }
 
-void AddMailOptions(CLI::App* verb, const SharedSelection& selection, const char* failed) {
+void AddMailOptions(CLI::App* verb, const SharedSelection& selection, const char* recipient_names,
+                    const char* failed) {
   AddDomainOptions(verb, selection);
-  verb->add_option("--recipient", *selection->mutable_recipient(),
-                   "only mail to this address, including its extensions such as user+tag")
-      ->type_name("ADDRESS");
+  verb->add_option(recipient_names, *selection->mutable_recipient(),
+                   "only mail to this address, including its extensions such as user+tag");
   AddTimeOptions(verb, selection);
   verb->add_flag_callback(
       "--failed", [selection] { selection->set_failed(true); }, failed);
@@ -124,12 +123,12 @@ void AddRedeliver(CLI::App& app, Session& session) {
       app.add_subcommand("redeliver", "Deliver kept copies again, after a primary has lost mail");
   const auto request = std::make_shared<admin::RedeliverBeginRequest>();
   const SharedSelection selection(request, request->mutable_selection());
-  AddMailOptions(verb, selection, "refused and expired mail, instead of delivered mail");
+  AddMailOptions(verb, selection, "--recipient",
+                 "refused and expired mail, instead of delivered mail");
   verb->add_flag_callback(
       "--waiting", [selection] { selection->set_waiting(true); },
-      "copy queued mail to the mailbox of --to; the originals stay queued");
-  verb->add_option("--to", *request->mutable_to(), "deliver to this mailbox instead")
-      ->type_name("ADDRESS");
+      "copy queued mail to the mailbox of --deliver-to; the originals stay queued");
+  verb->add_option("--deliver-to,--to", *request->mutable_to(), "deliver to this mailbox instead");
   verb->add_flag_callback(
       "--partial", [request] { request->set_partial(true); },
       "proceed although the copies do not reach back to --since");
@@ -139,8 +138,7 @@ void AddRedeliver(CLI::App& app, Session& session) {
   const std::vector<CLI::Option*> others = verb->get_options();
   const auto job = std::make_shared<std::string>();
   CLI::Option* const resume =
-      verb->add_option("--resume", *job, "continue an interrupted job; see `holdfast kept jobs`")
-          ->type_name("JOB");
+      verb->add_option("--resume", *job, "continue an interrupted job; see `holdfast kept jobs`");
   verb->footer(
       "Times select by delivery, not by arrival. Each copy is queued once for each job, with the\n"
       "same bytes under a new queue id, and causes no DSN. --timeout limits each step.\n"
@@ -148,7 +146,8 @@ void AddRedeliver(CLI::App& app, Session& session) {
       "  holdfast redeliver --domain customer.example --since 2027-01-04T02:00Z --dry-run\n"
       "  holdfast redeliver --primary '[mail.hoster.example]' --since 26h --reason \"restore\"\n"
       "  holdfast redeliver --recipient anna@customer.example --failed\n"
-      "  holdfast redeliver --recipient anna@customer.example --waiting --to anna@other.example");
+      "  holdfast redeliver --recipient anna@customer.example --waiting --deliver-to "
+      "anna@other.example");
   session.OnRun(verb, [&session, request, job, resume, others] {
     if (resume->count() == 0) return RunRedeliver(session, *request);
     for (const CLI::Option* other : others) {
@@ -216,14 +215,29 @@ void AddKeptJobs(CLI::App* kept, Session& session) {
   });
 }
 
-void RunPurge(Session& session, admin::KeptPurgeRequest request) {
-  admin::KeptPurgeResponse total;
+bool PurgeAllPages(Session& session, admin::KeptPurgeRequest request,
+                   admin::KeptPurgeResponse& total) {
   do {
     admin::KeptPurgeResponse part;
-    if (!CallWithRetries(session, &KeptStub::KeptPurge, request, &part)) return;
+    if (!CallWithRetries(session, &KeptStub::KeptPurge, request, &part)) return false;
     total.set_copies(total.copies() + part.copies());
     request.set_page_token(part.next_page_token());
   } while (!request.page_token().empty());
+  return true;
+}
+
+void RunPurge(Session& session, const CLI::App& verb, const admin::KeptPurgeRequest& request) {
+  const bool asks = !request.dry_run() && ShouldAsk(session, verb);
+  if (!request.dry_run() && !asks && !IsDeliberate(verb)) return session.Fail(kUnconfirmed);
+  admin::KeptPurgeRequest first = request;
+  if (asks) first.set_dry_run(true);
+  admin::KeptPurgeResponse total;
+  if (!PurgeAllPages(session, first, total)) return;
+  if (asks && total.copies() > 0) {
+    if (!Confirm(session, "Erase " + CopiesText(total.copies()))) return;
+    total.Clear();
+    if (!PurgeAllPages(session, request, total)) return;
+  }
   if (session.json()) return session.PrintJson(total);
   session.out() << format("{} {}\n", request.dry_run() ? "would erase" : "erased",
                           CopiesText(total.copies()));
@@ -233,38 +247,38 @@ void AddKeptPurge(CLI::App* kept, Session& session) {
   CLI::App* const verb = kept->add_subcommand("purge", "Erase kept copies on all nodes");
   const auto request = std::make_shared<admin::KeptPurgeRequest>();
   const SharedSelection selection(request, request->mutable_selection());
-  AddMailOptions(verb, selection, "only copies of refused and expired mail");
+  AddMailOptions(verb, selection, "--recipient,--to", "only copies of refused and expired mail");
   verb->add_flag_callback(
       "--all", [selection] { selection->set_all(true); }, "copies of all domains");
   verb->add_flag_callback(
       "--dry-run", [request] { request->set_dry_run(true); }, "only count the copies");
-  verb->add_option("--reason", *request->mutable_reason(), "required; recorded in the audit log");
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  request->set_reason(kNoReason);
+  AddYesFlag(verb);
   verb->footer(
       "This cannot be undone. Queued mail is not affected. If it is interrupted, run it again.\n"
       "Examples:\n"
       "  holdfast kept purge --domain customer.example --reason \"contract ended\"\n"
       "  holdfast kept purge --recipient anna@customer.example --reason \"erasure request\"\n"
       "  holdfast kept purge --all --until 3d --dry-run");
-  session.OnRun(verb, [&session, request] { RunPurge(session, *request); });
+  session.OnRun(verb, [&session, request, verb] { RunPurge(session, *verb, *request); });
 }
 
 }  // namespace
 
 void AddTimeOptions(CLI::App* verb, const std::shared_ptr<admin::KeptSelection>& selection) {
   verb->add_option_function<std::string>(
-          "--since",
-          [selection](const std::string& text) {
-            selection->mutable_since()->set_seconds(MomentOf("--since", text));
-          },
-          "from this time on: 2027-01-04T02:00Z, \"2027-01-04 03:00\" in local time, or 26h ago")
-      ->type_name("TIME");
+      "--since",
+      [selection](const std::string& text) {
+        selection->mutable_since()->set_seconds(MomentOf("--since", text));
+      },
+      "from this time on: 2027-01-04T02:00Z, \"2027-01-04 03:00\" in local time, or 26h ago");
   verb->add_option_function<std::string>(
-          "--until",
-          [selection](const std::string& text) {
-            selection->mutable_until()->set_seconds(MomentOf("--until", text));
-          },
-          "before this time")
-      ->type_name("TIME");
+      "--until",
+      [selection](const std::string& text) {
+        selection->mutable_until()->set_seconds(MomentOf("--until", text));
+      },
+      "before this time");
 }
 
 void AddKept(CLI::App& app, Session& session) {

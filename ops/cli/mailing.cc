@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/formats/mailing_list.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
@@ -165,6 +166,16 @@ void AddMailingFailures(CLI::App& mailing, Session& session) {
   session.OnRun(verb, [&session, request, csv] { PrintMailingFailures(session, *request, *csv); });
 }
 
+bool ConfirmCancellation(Session& session, const std::string& id) {
+  admin::GetMailingRequest request;
+  request.set_id(id);
+  admin::MailingResponse response;
+  return session.Call(&MailingStub::GetMailing, request, &response) &&
+         Confirm(session,
+                 format("Cancel the mailing for {}",
+                        CountOf(response.mailing().counts().waiting(), "waiting recipient")));
+}
+
 void AddMailingChange(CLI::App& mailing, Session& session,
                       admin::ChangeMailingRequest::Action action, const std::string& name,
                       const std::string& description) {
@@ -177,7 +188,12 @@ void AddMailingChange(CLI::App& mailing, Session& session,
       format("Examples:\n  holdfast mailing {} 0M3KQ7T2V8X1B4CD\n"
              "Exit code 1 if a queue group has not confirmed the change yet.",
              name));
-  session.OnRun(verb, [&session, request] {
+  const bool cancels = action == admin::ChangeMailingRequest::CANCEL;
+  if (cancels) AddYesFlag(verb);
+  session.OnRun(verb, [&session, request, verb, cancels] {
+    if (cancels && ShouldAsk(session, *verb) && !ConfirmCancellation(session, request->id())) {
+      return;
+    }
     admin::MailingResponse response;
     if (!session.Call(&MailingStub::ChangeMailing, *request, &response)) return;
     const admin::Mailing& changed = response.mailing();

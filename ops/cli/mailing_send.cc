@@ -510,7 +510,8 @@ void AddMailingContentOptions(CLI::App& verb, MailingSendArguments& arguments) {
       ->required();
   verb.add_option("--column", arguments.list_options.address_column,
                   "the address column, if it is not recognized");
-  verb.add_option("--from", *content.mutable_from(), "sender: ADDRESS or \"NAME <ADDRESS>\"")
+  verb.add_option("--sender,--from", *content.mutable_from(),
+                  "sender: ADDRESS or \"NAME <ADDRESS>\"")
       ->required();
   verb.add_option("--subject", *content.mutable_subject(), "subject (a template)")->required();
   verb.add_option("--html", arguments.html, "file with the HTML part (a template)");

@@ -14,6 +14,7 @@
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/restart_lease.h"
+#include "ops/cli/remote/rolling_restart.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
@@ -155,13 +156,38 @@ bool Restart(Session& session, const RestartRequest& request) {
   return AwaitHealthyCluster(session);
 }
 
+bool RestartOverTcp(Session& session, const RestartRequest& request) {
+  if (request.service != kService || !request.config.empty()) {
+    throw CLI::ValidationError("--service and --config apply only to the local node");
+  }
+  RollingOptions options;
+  options.version = request.version;
+  options.drain_seconds = request.drain.deadline_seconds();
+  if (options.drain_seconds > RollingOptions::kDrainSecondsMax) {
+    throw CLI::ValidationError(
+        "--deadline", format("at most {}s with --address", RollingOptions::kDrainSecondsMax));
+  }
+  options.wait_seconds = static_cast<uint32_t>(session.options().timeout_seconds);
+  admin::AdminBundle context;
+  if (!session.ReadCredentials(&context)) return false;
+  const absl::Status status = RestartRemoteNode(
+      options, context,
+      [&session](const std::string& line) { session.err() << Shown(line) << '\n'; });
+  session.AllowSeconds(session.options().timeout_seconds);
+  if (!absl::IsUnavailable(status)) return session.Check(status);
+  session.FailToReach(Message(status));
+  return false;
+}
+
 void RunRestart(Session& session, const RestartRequest& request) {
-  if (!request.version.empty() && request.version != node::kVersion) {
+  if (!session.is_remote() && !request.version.empty() && request.version != node::kVersion) {
     return session.Fail(
         format("not restarted: version {} is installed, not {}", node::kVersion, request.version));
   }
+  const bool restarted =
+      session.is_remote() ? RestartOverTcp(session, request) : Restart(session, request);
   admin::StatusResponse status;
-  if (!Restart(session, request) || !session.Call(&Stub::Status, admin::StatusRequest(), &status)) {
+  if (!restarted || !session.Call(&Stub::Status, admin::StatusRequest(), &status)) {
     return;
   }
   if (session.json()) {
@@ -194,8 +220,7 @@ bool RestartThisNode(Session& session, const std::string& service, const std::st
 
 void AddRestart(CLI::App& node, Session& session) {
   CLI::App* const restart = node.add_subcommand(
-      "restart",
-      "Drain the local node, restart its service, and wait until the cluster is healthy");
+      "restart", "Drain a node, restart it, and wait until the cluster is healthy");
   const auto request = std::make_shared<RestartRequest>();
   restart->add_option("--service", request->service, "name of the systemd service")
       ->capture_default_str();
@@ -203,17 +228,18 @@ void AddRestart(CLI::App& node, Session& session) {
                       "node file, which is checked first; default: /etc/holdfast/node.textproto");
   restart->add_option_function<uint32_t>(
       "--deadline", [request](uint32_t seconds) { request->drain.set_deadline_seconds(seconds); },
-      "seconds to wait for attempts and sessions; default: the node's drain_deadline");
-  restart->add_option("--expect-version", request->version,
+      "time to wait for attempts and sessions; default: the node's drain_deadline");
+  restart->add_option("--release,--expect-version", request->version,
                       "refuse unless this version is installed");
   restart->footer(
       "The restart is refused while another node is down or behind, or if the node file has an "
       "error.\n"
       "The default --timeout is ten minutes.\n"
       "Examples:\n"
-      "  holdfast node restart");
+      "  holdfast node restart\n"
+      "  holdfast --context prod --address mx2.example.com node restart");
   CLI::App* const app = node.get_parent();
-  session.OnLocal(restart, [&session, request, app] {
+  session.OnOneNode(restart, [&session, request, app] {
     if (app->count("--timeout") == 0) session.AllowSeconds(kRestartSeconds);
     RunRestart(session, *request);
   });

@@ -66,7 +66,8 @@ void AddOverview(CLI::App& app, Session& session) {
   const auto request = std::make_shared<admin::OverviewRequest>();
   const auto watch = std::make_shared<bool>(false);
   verb->add_option_function<uint32_t>(
-          "--destinations", [request](const uint32_t& max) { request->set_destinations_max(max); },
+          "--limit,--destinations",
+          [request](const uint32_t& max) { request->set_destinations_max(max); },
           "number of destinations to show, those with problems first; default: 20")
       ->check(CLI::Range(1, 200));
   verb->add_flag("--watch", *watch, "refresh every 2 seconds until Ctrl-C");

@@ -14,6 +14,7 @@
 #include "base/written_text.h"
 #include "node/config/config_reader.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/formats/size_units.h"
 #include "ops/cli/output/table_print.h"
@@ -132,13 +133,17 @@ void AddDiff(CLI::App* policy, Session& session) {
   const auto to = std::make_shared<uint64_t>(0);
   CLI::Option* const file_option =
       verb->add_option("FILE", *file, "policy file; - for standard input");
-  verb->add_option("--from", *from, "version to compare with; default: the current one");
-  verb->add_option("--to", *to, "compare this version instead of a file")->excludes(file_option);
+  verb->add_option("--from-version,--from", *from,
+                   "version to compare with; default: the current one");
+  verb->add_option("--to-version,--to", *to, "compare this version instead of a file")
+      ->excludes(file_option);
   verb->footer(
-      "Examples:\n  holdfast policy diff policy.textproto\n  holdfast policy diff --from 3 --to 4");
+      "Examples:\n  holdfast policy diff policy.textproto\n  holdfast policy diff --from-version 3 "
+      "--to-version 4");
   session.OnRun(verb, [&session, file, from, to] {
     if (file->empty() && *to == 0 && *from == 0) {
-      throw CLI::ValidationError("FILE", "specify a file, or versions with --from and --to");
+      throw CLI::ValidationError(
+          "FILE", "specify a file, or versions with --from-version and --to-version");
     }
     admin::PolicyDiffRequest request;
     admin::PolicyDiffResponse response;
@@ -297,13 +302,13 @@ void EditPolicy(Session& session, admin::PolicyApplyRequest request) {
 void AddPolicyEdit(CLI::App* policy, Session& session) {
   CLI::App* const verb = policy->add_subcommand("edit", "Edit the current policy and apply it");
   const auto request = std::make_shared<admin::PolicyApplyRequest>();
-  verb->add_option("--comment", *request->mutable_comment(),
+  verb->add_option("--reason,--comment", *request->mutable_comment(),
                    "reason for the change, recorded with the new version");
   verb->footer(
       "Runs $VISUAL, $EDITOR or vi. If the policy has errors or was changed meanwhile, nothing is\n"
       "applied and the edited file is kept. The same holds if only comments were changed.\n"
       "An empty file cancels the edit.\n"
-      "Examples:\n  holdfast policy edit --comment \"new smarthost\"");
+      "Examples:\n  holdfast policy edit --reason \"new smarthost\"");
   session.OnRun(verb, [&session, request] { EditPolicy(session, *request); });
 }
 
@@ -313,28 +318,27 @@ void AddApply(CLI::App* policy, Session& session) {
   const auto file = std::make_shared<std::string>();
   const auto request = std::make_shared<admin::PolicyApplyRequest>();
   verb->add_option("FILE", *file, "policy file; - for standard input")->required();
-  verb->add_option("--comment", *request->mutable_comment(),
+  verb->add_option("--reason,--comment", *request->mutable_comment(),
                    "reason for the change, recorded with the new version");
   verb->add_option_function<uint64_t>(
       "--expected-version",
       [request](const uint64_t& version) { request->set_expected_version(version); },
       "refuse if this version is no longer the current one");
-  const auto yes = std::make_shared<bool>(false);
-  verb->add_flag("--yes", *yes, "do not ask for confirmation");
+  AddYesFlag(verb);
   verb->footer(
       "The file replaces the whole policy, and removed settings are listed. On a terminal, a file\n"
       "that lacks recent changes needs confirmation. Sizes such as \"50M\" are stored as numbers.\n"
       "Examples:\n"
       "  holdfast policy show > policy.textproto    # then edit it\n"
-      "  holdfast policy apply policy.textproto --comment \"new smarthost\"\n"
+      "  holdfast policy apply policy.textproto --reason \"new smarthost\"\n"
       "  holdfast policy apply policy.textproto --expected-version 7");
-  session.OnRun(verb, [&session, file, request, yes] {
+  session.OnRun(verb, [&session, file, request, verb] {
     if (!ReadPolicyFile<admin::PolicyApplyResponse>(*file, session,
                                                     request->mutable_policy_text())) {
       return;
     }
-    const bool may_ask = session.from_terminal() && session.to_terminal() && !session.json() &&
-                         !*yes && *file != "-" && request->expected_version() == 0;
+    const bool may_ask =
+        ShouldAsk(session, *verb) && *file != "-" && request->expected_version() == 0;
     if (!may_ask || ConfirmIfStale(session, *file, request.get())) Apply(session, *request, *file);
   });
 }
@@ -343,10 +347,12 @@ void AddPolicyShow(CLI::App* policy, Session& session) {
   CLI::App* const verb = policy->add_subcommand("show", "Print the policy, including its comments");
   const auto request = std::make_shared<admin::PolicyShowRequest>();
   verb->add_option_function<uint64_t>(
-      "--version", [request](const uint64_t& version) { request->set_version(version); },
+      "--policy-version,--version",
+      [request](const uint64_t& version) { request->set_version(version); },
       "version to print; default: the current one");
   verb->footer(
-      "Examples:\n  holdfast policy show\n  holdfast policy show --version 3 > policy.textproto");
+      "Examples:\n  holdfast policy show\n  holdfast policy show --policy-version 3 > "
+      "policy.textproto");
   session.OnRun(verb, [&session, request] {
     admin::PolicyShowResponse response;
     if (!session.Call(&Stub::PolicyShow, *request, &response)) return;
@@ -394,8 +400,9 @@ void AddRollback(CLI::App* policy, Session& session) {
   verb->add_option("VERSION", *version, "see `holdfast policy history`")
       ->required()
       ->check(CLI::PositiveNumber);
-  verb->add_option("--comment", *comment, "reason for the change, recorded with the new version");
-  verb->footer("Examples:\n  holdfast policy rollback 3 --comment \"4 broke the smarthost\"");
+  verb->add_option("--reason,--comment", *comment,
+                   "reason for the change, recorded with the new version");
+  verb->footer("Examples:\n  holdfast policy rollback 3 --reason \"4 broke the smarthost\"");
   session.OnRun(verb, [&session, version, comment] {
     admin::PolicyShowRequest show;
     show.set_version(*version);
@@ -430,7 +437,7 @@ void AddPolicy(CLI::App& app, Session& session) {
       "Examples:\n"
       "  holdfast policy check policy.textproto\n"
       "  holdfast policy diff policy.textproto\n"
-      "  holdfast policy apply policy.textproto --comment \"new smarthost\"");
+      "  holdfast policy apply policy.textproto --reason \"new smarthost\"");
   AddCheck(policy, session);
   AddDiff(policy, session);
   AddApply(policy, session);

@@ -78,7 +78,8 @@ void AddPool(CLI::App& app, Session& session) {
       "list", "List source addresses with their nodes, traffic, warm-up and throttling");
   const auto request = std::make_shared<admin::PoolListRequest>();
   verb->add_option_function<uint32_t>(
-          "--receivers", [request](const uint32_t& count) { request->set_receivers_max(count); },
+          "--limit,--receivers",
+          [request](const uint32_t& count) { request->set_receivers_max(count); },
           "number of receivers to list for each address; default: 10")
       ->check(CLI::Range(1, 1000));
   verb->footer(
@@ -86,7 +87,7 @@ void AddPool(CLI::App& app, Session& session) {
       "addresses listed as (nodes).\n"
       "Examples:\n"
       "  holdfast pool list\n"
-      "  holdfast pool list --receivers 100 --output json");
+      "  holdfast pool list --limit 100 --output json");
   session.OnRun(verb, [&session, request] {
     admin::PoolListResponse response;
     if (!session.Call(&admin::Pools::Stub::PoolList, *request, &response)) return;

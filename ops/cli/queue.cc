@@ -1,14 +1,15 @@
 // `holdfast queue ...`: what waits, and what to do with it.
-#include <absl/time/time.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <map>
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/time_span.h"
 
 namespace holdfast::cli {
 namespace {
@@ -41,12 +42,15 @@ struct Choice {
   admin::QueueFilter filter;
   std::string older_than;
 
-  void AddOptions(CLI::App* verb) {
+  // In `queue reroute`, --to names the target.
+  void AddOptions(CLI::App* verb, bool has_target = false) {
     for (const auto& [name, field, text] :
          {std::tuple{"--destination", filter.mutable_destination(),
                      "recipient domain, or .example.com for its subdomains"},
-          {"--sender", filter.mutable_sender(), "address, @example.com, or <> for the null sender"},
-          {"--recipient", filter.mutable_recipient(), "address, or @example.com"},
+          {"--sender,--from", filter.mutable_sender(),
+           "address, @example.com, or <> for the null sender"},
+          {has_target ? "--recipient" : "--recipient,--to", filter.mutable_recipient(),
+           "address, or @example.com"},
           {"--next-hop", filter.mutable_next_hop(),
            "host or address of the route or of the last attempt, with an optional :PORT"},
           {"--user", filter.mutable_user(), "SMTP AUTH user that submitted it"},
@@ -56,19 +60,14 @@ struct Choice {
     }
     verb->add_option_function<std::string>(
             "--state", [this](const std::string& name) { filter.set_state(States().at(name)); },
-            "active, deferred, held or in-doubt")
+            "only messages in this state")
         ->check(CLI::IsMember(States()));
     verb->add_option_function<std::string>(
         "--older-than",
         [this](const std::string& text) {
-          absl::Duration age;
-          if (!absl::ParseDuration(text, &age) || age < absl::Seconds(1)) {
-            throw CLI::ValidationError("--older-than",
-                                       "expected a duration of at least 1s, such as 30m or 4h");
-          }
-          filter.set_age_seconds_min(static_cast<uint64_t>(absl::ToInt64Seconds(age)));
+          filter.set_age_seconds_min(SecondsOf("--older-than", text));
         },
-        "accepted at least this long ago: 30m, 4h");
+        "accepted at least this long ago: 30m, 4h, 2d");
   }
 };
 
@@ -123,7 +122,7 @@ void PrintSummary(const admin::QueueSummaryResponse& summary, bool by_sender, st
   for (const admin::QueueSummaryRow& row : summary.rows()) add(row.destination(), row);
   table.Print(out);
   if (summary.rows_omitted() > 0) {
-    out << format("and {} more (see --rows)\n", CountText(summary.rows_omitted()));
+    out << format("and {} more (see --limit)\n", CountText(summary.rows_omitted()));
   }
   if (summary.partial())
     out << "the counts are incomplete: the request timed out (see --timeout)\n";
@@ -134,7 +133,7 @@ void AddSummary(CLI::App* queue, Session& session) {
       queue->add_subcommand("summary", "Count queued recipients by destination and age in minutes");
   const auto request = std::make_shared<admin::QueueSummaryRequest>();
   verb->add_option_function<uint32_t>(
-          "--rows", [request](const uint32_t& rows) { request->set_rows_max(rows); },
+          "--limit,--rows", [request](const uint32_t& rows) { request->set_rows_max(rows); },
           "number of destinations to show, the largest first; default: 50")
       ->check(CLI::Range(1, 10000));
   verb->add_flag_callback(
@@ -144,7 +143,7 @@ void AddSummary(CLI::App* queue, Session& session) {
           "count only messages in this state")
       ->check(CLI::IsMember(States()));
   verb->footer(
-      "Examples:\n  holdfast queue summary\n  holdfast queue summary --state held --rows 10");
+      "Examples:\n  holdfast queue summary\n  holdfast queue summary --state held --limit 10");
   session.OnRun(verb, [&session, request] {
     admin::QueueSummaryResponse response;
     if (!session.Call(&Stub::QueueSummary, *request, &response)) return;
@@ -294,17 +293,22 @@ struct Action {
   const char* name;
   const char* done;  // "removed 3 messages".
   const char* text;
-  bool needs_reason;
+  bool needs_reason;  // In the admin API.
   bool needs_target;
   Session::Method<Stub, admin::QueueActionRequest, admin::QueueActionResponse> method;
+  const char* question = nullptr;  // Only for actions that end mail.
 };
 
 constexpr Action kActions[] = {
     {"retry", "due now:", "Retry messages now", false, false, &Stub::QueueRetry},
+    {"flush", "due now:", "Retry all messages now, or the selected ones", false, false,
+     &Stub::QueueRetry},
     {"hold", "held", "Put messages on hold", true, false, &Stub::QueueHold},
     {"release", "released", "Release held messages", false, false, &Stub::QueueRelease},
-    {"remove", "removed", "Delete messages without a bounce", true, false, &Stub::QueueRemove},
-    {"bounce", "bounced", "Bounce messages to their senders", true, false, &Stub::QueueBounce},
+    {"remove", "removed", "Delete messages without a bounce", true, false, &Stub::QueueRemove,
+     "Remove"},
+    {"bounce", "bounced", "Bounce messages to their senders", true, false, &Stub::QueueBounce,
+     "Bounce"},
     {"reroute", "rerouted", "Deliver messages through another domain's route", true, true,
      &Stub::QueueReroute},
 };
@@ -319,13 +323,17 @@ void AddTo(admin::QueueActionResponse& sum, const admin::QueueActionResponse& pa
   sum.mutable_late_groups()->MergeFrom(part.late_groups());
 }
 
+std::string TouchedText(const admin::QueueActionResponse& sum) {
+  return format("{} ({})", CountOf(sum.messages_touched(), "message"),
+                CountOf(sum.recipients_touched(), "recipient"));
+}
+
 void PrintAction(const Action& action, bool dry_run, const admin::QueueActionResponse& sum,
                  Session& session) {
   if (session.json()) {
     session.PrintJson(sum);
   } else {
-    const std::string touched = format("{} ({})", CountOf(sum.messages_touched(), "message"),
-                                       CountOf(sum.recipients_touched(), "recipient"));
+    const std::string touched = TouchedText(sum);
     if (dry_run) {
       session.out() << format("would {} {}; nothing was done\n", action.name, touched);
     } else {
@@ -334,22 +342,25 @@ void PrintAction(const Action& action, bool dry_run, const admin::QueueActionRes
   }
 }
 
-void RunAction(const Action& action, admin::QueueActionRequest request, Session& session) {
-  admin::QueueActionResponse sum;
-  bool failed = false;
+// False when it failed; `sum` then has what was done before.
+bool CallForAllPages(const Action& action, admin::QueueActionRequest request, Session& session,
+                     admin::QueueActionResponse& sum) {
   while (true) {
     admin::QueueActionResponse part;
-    failed = !session.Call(action.method, request, &part);
-    if (failed) break;
+    if (!session.Call(action.method, request, &part)) return false;
     AddTo(sum, part);
-    if (part.next_cursor().empty()) break;
+    if (part.next_cursor().empty()) return true;
     if (part.next_cursor() == request.cursor()) {
       session.Fail("the node returned the same cursor twice; not all messages were processed");
-      failed = true;
-      break;
+      return false;
     }
     request.set_cursor(part.next_cursor());
   }
+}
+
+void RunAction(const Action& action, const admin::QueueActionRequest& request, Session& session) {
+  admin::QueueActionResponse sum;
+  const bool failed = !CallForAllPages(action, request, session, sum);
   // What was done before a failure was done, and is said too.
   if (!failed || sum.messages_touched() > 0) PrintAction(action, request.dry_run(), sum, session);
   if (!request.dry_run() && sum.messages_touched() > 0) session.TellWhere();
@@ -359,6 +370,27 @@ void RunAction(const Action& action, admin::QueueActionRequest request, Session&
   session.FailLate(sum.late_groups());
 }
 
+// Counts the selected messages and asks. Narrows `request` so that it spares mail which arrives
+// while the question is open, to within a second.
+bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, Session& session) {
+  admin::QueueActionRequest count = request;
+  count.set_dry_run(true);
+  admin::QueueActionResponse sum;
+  if (!CallForAllPages(action, count, session, sum)) return false;
+  if (!sum.late_groups().empty()) session.err() << "note: the count may be too low\n";
+  session.NoteLate(sum.late_groups());
+  if (sum.messages_touched() == 0 && sum.late_groups().empty() && sum.refused().empty()) {
+    PrintAction(action, /*dry_run=*/false, sum, session);
+    return false;
+  }
+  const auto asked = std::chrono::steady_clock::now();
+  if (!Confirm(session, format("{} {}", action.question, TouchedText(sum)))) return false;
+  const auto waited = (std::chrono::steady_clock::now() - asked) / std::chrono::seconds(1);
+  admin::QueueFilter& filter = *request.mutable_filter();
+  filter.set_age_seconds_min(filter.age_seconds_min() + static_cast<uint64_t>(waited));
+  return true;
+}
+
 void AddAction(CLI::App* queue, const Action& action, Session& session) {
   CLI::App* const verb = queue->add_subcommand(action.name, action.text);
   const auto choice = std::make_shared<Choice>();
@@ -366,16 +398,16 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
   const auto request = std::make_shared<admin::QueueActionRequest>();
   const auto all = std::make_shared<bool>(false);
   verb->add_option("ID", *ids, "queue ids; or select messages with the options below");
-  choice->AddOptions(verb);
+  choice->AddOptions(verb, action.needs_target);
   verb->add_flag("--all", *all, "every message in the queue");
   if (action.needs_target) {
-    verb->add_option("--to", *request->mutable_to_destination(),
+    verb->add_option("--via,--to", *request->mutable_to_destination(),
                      "domain whose route or MX hosts are used; recipient addresses do not change")
         ->required();
   }
-  CLI::Option* const reason = verb->add_option(
-      "--reason", *request->mutable_reason(),
-      action.needs_reason ? "required; recorded in the audit log" : "recorded in the audit log");
+  if (action.needs_reason) request->set_reason(kNoReason);
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  if (action.question != nullptr) AddYesFlag(verb);
   verb->add_flag_callback(
       "--dry-run", [request] { request->set_dry_run(true); },
       "show what would be done, and change nothing");
@@ -385,22 +417,26 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
              "  holdfast queue {0} --destination example.com{2}{1}\n"
              "  holdfast queue {0} --all{2} --dry-run",
              action.name, action.needs_reason ? " --reason \"asked by Alice\"" : "",
-             action.needs_target ? " --to other.example" : ""));
-  session.OnRun(verb, [&session, &action, choice, ids, request, all, reason] {
+             action.needs_target ? " --via other.example" : ""));
+  session.OnRun(verb, [&session, &action, choice, ids, request, all, verb] {
     admin::QueueFilter filter = choice->filter;
-    filter.set_all(*all);
+    // An option with an empty value must not select everything.
+    const bool has_selection =
+        verb->count_all() > verb->count() + verb->count("--dry-run") + verb->count("--reason");
+    filter.set_all(*all || (verb->get_name() == "flush" && !has_selection));
     const bool filtered = filter.ByteSizeLong() > 0;
     if (ids->empty() == !filtered) {
       throw CLI::ValidationError("ID", ids->empty()
                                            ? "give queue ids, or select messages with options"
                                            : "give queue ids or options, not both");
     }
-    if (action.needs_reason && !request->dry_run() && reason->count() == 0) {
-      throw CLI::ValidationError("--reason", "is required");
-    }
+    const bool is_guarded = action.question != nullptr && filtered && !request->dry_run();
+    const bool asks = is_guarded && ShouldAsk(session, *verb);
+    if (is_guarded && !asks && !IsDeliberate(*verb)) throw CLI::ValidationError(kUnconfirmed);
     for (const std::string& id : *ids) request->add_queue_ids(id);
     if (filtered) *request->mutable_filter() = filter;
-    if (NodeSupports(filter, session)) RunAction(action, *request, session);
+    if (!NodeSupports(filter, session)) return;
+    if (!asks || ConfirmSelection(action, *request, session)) RunAction(action, *request, session);
   });
 }
 

@@ -147,13 +147,10 @@ void AddQueueExport(CLI::App& queue, Session& session) {
   const auto request = std::make_shared<admin::QueueExportRequest>();
   const std::shared_ptr<admin::KeptSelection> selection(request, request->mutable_selection());
   const auto path = std::make_shared<std::string>();
-  verb->add_option("--recipient", *selection->mutable_recipient(),
+  verb->add_option("--recipient,--to", *selection->mutable_recipient(),
                    "the address, including its extensions such as user+tag")
-      ->type_name("ADDRESS")
       ->required();
-  verb->add_option("--maildir", *path, "the directory to create; it must not exist")
-      ->type_name("DIR")
-      ->required();
+  verb->add_option("--maildir", *path, "the directory to create; it must not exist")->required();
   AddTimeOptions(verb, selection);
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer(

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {
@@ -14,16 +15,16 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
       "raise-level", "Permanently enable the features of the new version on all nodes");
   auto request = std::make_shared<admin::ClusterRaiseLevelRequest>();
   raise->add_option_function<uint32_t>(
-      "--to", [request](uint32_t level) { request->set_level(level); },
+      "--level,--to", [request](uint32_t level) { request->set_level(level); },
       "the new feature level; default: the highest released level that all nodes support");
   raise->add_flag_callback(
       "--unreleased", [request] { request->set_unreleased(true); },
       "allow a level that is still in development; later builds may not read its data");
-  raise
-      ->add_option_function<std::string>(
-          "--reason", [request](const std::string& text) { request->set_reason(text); },
-          "recorded in the audit log")
-      ->required();
+  raise->add_option_function<std::string>(
+      "--reason", [request](const std::string& text) { request->set_reason(text); },
+      "recorded in the audit log");
+  request->set_reason(kNoReason);
+  AddYesFlag(raise);
   raise->footer(
       "Nodes can be downgraded until the level is raised; afterwards older versions refuse to "
       "start.\n"
@@ -31,7 +32,8 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
       "level.\n"
       "Examples:\n"
       "  holdfast cluster raise-level --reason 'all nodes run 0.3.0 since Monday'");
-  session.OnRun(raise, [&session, request] {
+  session.OnRun(raise, [&session, request, raise] {
+    if (!ConfirmUnlessDeliberate(session, *raise, "Raise the feature level")) return;
     admin::ClusterRaiseLevelResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterRaiseLevel, *request, &response)) return;
     if (session.json()) {

@@ -245,7 +245,7 @@ constexpr const char* kRecipientsForceHelp =
 
 void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& session) {
   CLI::App* const verb =
-      recipients->add_subcommand("load", "Replace the lists of the domains that a file names");
+      recipients->add_subcommand("import", "Replace the lists of the domains that a file names");
   const auto options = std::make_shared<RecipientsLoadOptions>();
   admin::RecipientsLoadRequest* const request = &options->request;
   verb->add_option("FILE", options->path,
@@ -278,9 +278,9 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
   verb->footer(
       "Each list is replaced atomically. If any line is invalid, nothing changes.\n"
       "Examples:\n"
-      "  holdfast recipients load addresses.txt --dry-run\n"
-      "  holdfast recipients load exchange.ldif --skip-unhosted\n"
-      "  holdfast recipients load /etc/postfix/virtual --aliases");
+      "  holdfast recipients import addresses.txt --dry-run\n"
+      "  holdfast recipients import exchange.ldif --skip-unhosted\n"
+      "  holdfast recipients import /etc/postfix/virtual --aliases");
   session.OnRun(verb, [&app, &session, options] { RecipientsLoad(app, session, *options).Run(); });
 }
 
@@ -331,8 +331,8 @@ void PrintRecipientList(std::ostream& out, const admin::RecipientList& list) {
 }
 
 void AddRecipientsExport(const CLI::App& app, CLI::App* recipients, Session& session) {
-  CLI::App* const verb =
-      recipients->add_subcommand("export", "Print lists in the form that `recipients load` reads");
+  CLI::App* const verb = recipients->add_subcommand(
+      "export", "Print lists in the form that `recipients import` reads");
   const auto request = std::make_shared<admin::RecipientsExportRequest>();
   const auto domains = std::make_shared<std::vector<std::string>>();
   verb->add_option("DOMAIN", *domains, "default: all domains that have a list");
@@ -389,7 +389,7 @@ void AddRecipients(CLI::App& app, Session& session) {
   recipients->require_subcommand(1);
   recipients->footer(
       "Examples:\n"
-      "  holdfast recipients load addresses.txt --dry-run\n"
+      "  holdfast recipients import addresses.txt --dry-run\n"
       "  holdfast recipients add anna@example.com\n"
       "  holdfast recipients check anna@example.com");
   AddRecipientsLoad(app, recipients, session);

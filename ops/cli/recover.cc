@@ -55,14 +55,10 @@ void AddRecover(CLI::App& cluster, Session& session) {
   recover->add_option("--config", given->config, "node file of this node, which must be stopped");
   recover->add_flag("--accept-loss", given->accept_loss,
                     "make this node the only voter; mail that only other nodes had is lost");
-  recover
-      ->add_option("--yes-i-accept-loss", given->yes_accept_loss,
-                   "confirm with the cluster id instead of at the prompt")
-      ->type_name("CLUSTER_ID");
-  recover
-      ->add_option("--beside", given->beside,
-                   "the `position` line of another surviving node, to compare the logs")
-      ->type_name("LINE");
+  recover->add_option("--yes-i-accept-loss", given->yes_accept_loss,
+                      "confirm with the cluster id instead of at the prompt");
+  recover->add_option("--beside", given->beside,
+                      "the `position` line of another surviving node, to compare the logs");
   recover->add_option("--daemon", given->daemon, "path of holdfastd, which reads the store")
       ->capture_default_str();
   recover->footer(

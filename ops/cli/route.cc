@@ -23,7 +23,7 @@ void AddTest(CLI::App* route, Session& session) {
   const auto request = std::make_shared<admin::RouteTestRequest>();
   verb->add_option("DESTINATION", *request->mutable_destination(), "an address or a domain")
       ->required();
-  verb->add_option("--from", *request->mutable_sender(),
+  verb->add_option("--sender,--from", *request->mutable_sender(),
                    "sender address, for sender-dependent routes; \"<>\" for DSNs");
   verb->footer(
       "The test runs on the node that answers this command. Exit code 1 if it cannot deliver.\n"

@@ -89,6 +89,7 @@ void Session::OnChange(CLI::App* verb, std::function<void()> action) {
 
 void Session::OnLocal(CLI::App* verb, std::function<void()> action) {
   OnRun(verb, [this, action = std::move(action)] {
+    PreferLocalNode();
     if (!options_.address.empty()) {
       throw CLI::ValidationError(
           "--address",
@@ -107,6 +108,7 @@ void Session::OnLocal(CLI::App* verb, std::function<void()> action) {
 
 void Session::OnOneNode(CLI::App* verb, std::function<void()> action) {
   OnRun(verb, [this, action = std::move(action)] {
+    PreferLocalNode();
     if (is_remote() && options_.address.empty()) {
       throw CLI::ValidationError("--context",
                                  "this command acts on one node; name it with --address");
@@ -135,11 +137,21 @@ void Session::TellWhere() {
   if (!where.empty()) err() << "note: applied " << where << '\n';
 }
 
-int Session::Run() {
+void Session::PreferLocalNode() {
+  if (!uses_current_context_ || !options_.address.empty()) return;
+  options_.context.clear();
+  node_is_named_ = false;
+}
+
+int Session::Run(bool has_target) {
   const char* const context = std::getenv("HOLDFAST_CONTEXT");
   if (context != nullptr && options_.context.empty() && options_.socket.empty() &&
       options_.key_file.empty()) {
     options_.context = context;
+  } else if (!has_target && options_.authority_file.empty() && options_.certificate_file.empty() &&
+             options_.key_file.empty()) {
+    options_.context = CurrentContext();
+    uses_current_context_ = is_remote();
   }
   if (!options_.address.empty() && options_.context.empty() &&
       (options_.authority_file.empty() || options_.certificate_file.empty() ||
@@ -209,6 +221,10 @@ void Session::FailToReach(std::string_view text) {
 bool Session::Unreachable(std::string_view why) {
   FailToReach(is_remote() ? format("{}: {}", options_.address, why)
                           : format("{}: {} (is holdfastd running?)", options_.socket, why));
+  if (quiet_ || node_is_named_ || ContextNames().empty()) return false;
+  err() << (uses_current_context_
+                ? "note: this command uses the current context only with --address\n"
+                : "note: to use a saved context, run `holdfast context use NAME`\n");
   return false;
 }
 

@@ -57,7 +57,10 @@ class Session {
   void OnLocal(CLI::App* verb, std::function<void()> action);
   // The same for one that acts on the node that answers, which a context must not choose.
   void OnOneNode(CLI::App* verb, std::function<void()> action);
-  int Run();
+  // `has_target`: --socket or --context was given, if only with an empty value.
+  int Run(bool has_target);
+  // Ignores the context of `context use`, unless --address names one of its nodes.
+  void PreferLocalNode();
 
   bool is_remote() const { return !options_.address.empty() || !options_.context.empty(); }
   // Of a remote session, with its addresses. False when it failed, as with Call().
@@ -247,6 +250,7 @@ class Session {
   bool quiet_ = false;  // Ask() connects.
   bool told_where_ = false;
   bool node_is_named_ = false;
+  bool uses_current_context_ = false;
 };
 
 }  // namespace holdfast::cli

@@ -403,7 +403,7 @@ class Setup {
                request_.try_way_out)) {
       TestOutbound(steps_, domain);
     } else {
-      steps_.Say(kOutboundStep, "not tested (use --try-way-out)");
+      steps_.Say(kOutboundStep, "not tested (use --test-route)");
     }
     if (Agrees(format("Send a test mail to {}?", postmaster), request_.test_mail)) {
       SendTestMail(steps_, facts, postmaster);
@@ -441,7 +441,7 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
   setup->add_option("--directory", answers.directory, "configuration directory")
       ->capture_default_str();
   setup->add_option("--data", answers.data_dir, "data directory; default: /var/lib/holdfast");
-  setup->add_flag("--try-way-out", request.try_way_out,
+  setup->add_flag("--test-route,--try-way-out", request.try_way_out,
                   "test outbound SMTP by connecting to the mail server of the postmaster address");
   setup->add_flag("--test-mail", request.test_mail, "send a test mail to the postmaster");
   setup->add_flag("--yes", request.yes, "do not prompt; use defaults for missing options");

@@ -27,14 +27,12 @@ using SuppressionChoice = std::shared_ptr<admin::SuppressionSelection>;
 constexpr std::string_view kSuppressionColumns[] = {
     "address", "hash", "owner", "stream", "reason", "since", "until", "note", "forgotten"};
 
-// --user, --trusted-clients, --everybody, --stream and --reason.
+// --user, --trusted-clients, --everybody, --stream and --cause.
 SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
   const auto scope = std::make_shared<admin::SuppressionSelection>();
-  CLI::Option* const user =
-      verb->add_option_function<std::string>(
-              "--user", [scope](const std::string& name) { scope->set_owner(name); },
-              adds ? "stop only this user's mail" : "only rows for this user's mail")
-          ->type_name("NAME");
+  CLI::Option* const user = verb->add_option_function<std::string>(
+      "--user", [scope](const std::string& name) { scope->set_owner(name); },
+      adds ? "stop only this user's mail" : "only rows for this user's mail");
   CLI::Option* const trusted =
       verb->add_flag_callback(
               "--trusted-clients", [scope] { scope->set_owner(""); },
@@ -46,13 +44,11 @@ SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
       ->excludes(user)
       ->excludes(trusted);
   verb->add_option_function<std::string>(
-          "--stream", [scope](const std::string& name) { scope->set_stream(name); },
-          adds ? "stop only mail in this stream; default: all streams"
-               : "only rows for this stream")
-      ->type_name("NAME");
+      "--stream", [scope](const std::string& name) { scope->set_stream(name); },
+      adds ? "stop only mail in this stream; default: all streams" : "only rows for this stream");
   verb->add_option(
-          "--reason", *scope->mutable_reason(),
-          adds ? "why the address is suppressed; default: manual" : "only rows with this reason")
+          "--cause,--reason", *scope->mutable_reason(),
+          adds ? "why the address is suppressed; default: manual" : "only rows with this cause")
       ->check(CLI::IsMember(std::vector<std::string>{"manual", "unknown_recipient", "mailbox_full",
                                                      "complaint", "unsubscribe"}));
   return scope;
@@ -71,15 +67,15 @@ std::string SuppressionOwnerText(const std::string& owner) {
   return owner == "*" ? "everybody" : format("user {}", Shown(owner));
 }
 
-// False when a call failed.
+// False when a call failed. `take` ends the list by clearing the token of the next page.
 bool ForEachSuppressionPage(Session& session, admin::SuppressionListRequest request,
                             const std::function<void(admin::SuppressionListResponse&)>& take) {
   do {
     session.AllowSeconds(session.options().timeout_seconds);
     admin::SuppressionListResponse page;
     if (!session.Call(&SuppressionStub::SuppressionList, request, &page)) return false;
-    request.set_page_token(page.next_page_token());
     take(page);
+    request.set_page_token(page.next_page_token());
   } while (!request.page_token().empty());
   return true;
 }
@@ -123,7 +119,7 @@ void AddSuppressionAdd(CLI::App* group, Session& session) {
       "Queued mail is stopped too. Mail outside streams is not checked against this table.\n"
       "Examples:\n"
       "  holdfast suppression add anna@example.com --note \"asked by phone\"\n"
-      "  holdfast suppression add anna@example.com --user shop --stream news --reason unsubscribe");
+      "  holdfast suppression add anna@example.com --user shop --stream news --cause unsubscribe");
   session.OnChange(verb, [&session, scope, entry] { RunSuppressionAdd(session, *scope, *entry); });
 }
 
@@ -155,8 +151,12 @@ void AddSuppressionRemove(CLI::App* group, Session& session) {
   });
 }
 
-void PrintSuppressions(const admin::SuppressionListResponse& rows, std::ostream& out) {
-  Table table({{"MAIL OF"}, {"STREAM"}, {"REASON"}, {"SINCE"}, {"STATE"}, {"NOTE"}});
+void PrintSuppressions(const admin::SuppressionListResponse& rows, bool with_address,
+                       std::ostream& out) {
+  std::vector<Column> columns = {{"MAIL OF"}, {"STREAM"}, {"REASON"},
+                                 {"SINCE"},   {"STATE"},  {"NOTE"}};
+  if (with_address) columns.insert(columns.begin(), Column{"ADDRESS"});
+  Table table(std::move(columns));
   for (const admin::SuppressionEntry& row : rows.entries()) {
     std::string state = "suppressed";
     if (row.has_removed()) {
@@ -165,10 +165,17 @@ void PrintSuppressions(const admin::SuppressionListResponse& rows, std::ostream&
       const bool is_over = row.until().seconds() <= absl::ToUnixSeconds(absl::Now());
       state = format("{} {}", is_over ? "expired" : "suppressed until", TimeText(row.until()));
     }
-    table.AddRow({SuppressionOwnerText(row.owner()),
-                  row.stream().empty() ? "all" : Shown(row.stream()), row.reason(),
-                  TimeText(row.since()), state,
-                  row.forgotten() ? "(address erased)" : ReasonText(row.note())});
+    std::vector<std::string> cells = {
+        SuppressionOwnerText(row.owner()),
+        row.stream().empty() ? "all" : Shown(row.stream()),
+        row.reason(),
+        TimeText(row.since()),
+        state,
+        row.forgotten() ? "(address erased)" : ReasonText(row.note())};
+    if (with_address) {
+      cells.insert(cells.begin(), row.address().empty() ? row.hash() : Shown(row.address()));
+    }
+    table.AddRow(std::move(cells));
   }
   table.Print(out);
 }
@@ -188,8 +195,42 @@ void AddSuppressionShow(CLI::App* group, Session& session) {
     const auto take = [&all](auto& page) { all.mutable_entries()->MergeFrom(page.entries()); };
     if (!ForEachSuppressionPage(session, request, take)) return;
     if (session.json()) return session.PrintJson(all);
-    if (!all.entries().empty()) return PrintSuppressions(all, session.out());
+    if (!all.entries().empty()) {
+      return PrintSuppressions(all, /*with_address=*/false, session.out());
+    }
     session.out() << format("{} is not in the suppression table\n", Shown(scope->address()));
+  });
+}
+
+void AddSuppressionList(CLI::App* group, Session& session) {
+  CLI::App* const verb = group->add_subcommand("list", "List the suppressions in force");
+  const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  const auto limit = std::make_shared<uint32_t>(100);
+  verb->add_option("--limit", *limit, "number of rows to show; 0 for all")->capture_default_str();
+  verb->footer(
+      "For a large table, use `holdfast suppression export`.\n"
+      "Examples:\n  holdfast suppression list --user shop --cause complaint");
+  session.OnRun(verb, [&session, scope, limit] {
+    admin::SuppressionListRequest request;
+    *request.mutable_selection() = *scope;
+    admin::SuppressionListResponse all;
+    bool has_more = false;
+    const auto take = [&](admin::SuppressionListResponse& page) {
+      for (const admin::SuppressionEntry& row : page.entries()) {
+        has_more = *limit != 0 && std::cmp_equal(all.entries_size(), *limit);
+        if (has_more) return page.clear_next_page_token();
+        *all.add_entries() = row;
+      }
+    };
+    if (!ForEachSuppressionPage(session, request, take)) return;
+    if (session.json()) {
+      session.PrintJson(all);
+    } else if (all.entries().empty()) {
+      session.err() << "no suppressions\n";
+    } else {
+      PrintSuppressions(all, /*with_address=*/true, session.out());
+    }
+    if (has_more) session.err() << format("there are more than {} (see --limit)\n", *limit);
   });
 }
 
@@ -208,7 +249,7 @@ void AddSuppressionExport(CLI::App* group, Session& session) {
       "With --output json, it writes one JSON object in each line.\n"
       "Examples:\n"
       "  holdfast suppression export > suppressions.csv\n"
-      "  holdfast suppression export --user shop --reason unsubscribe");
+      "  holdfast suppression export --user shop --cause unsubscribe");
   session.OnRun(verb, [&session, scope] {
     admin::SuppressionListRequest request;
     *request.mutable_selection() = *scope;
@@ -361,14 +402,13 @@ void AddSuppressionImport(CLI::App* group, Session& session) {
   verb->add_option("FILE", *path, "CSV, or one address in each line; - is standard input")
       ->required();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
-  verb->add_option("--address-column", options->address_column,
-                   "the column with the addresses, if its name is not recognized")
-      ->type_name("NAME");
+  verb->add_option("--column,--address-column", options->address_column,
+                   "the column with the addresses, if its name is not recognized");
   verb->footer(
       "A file from `holdfast suppression export` keeps its users, streams, reasons and times.\n"
       "Bad rows are listed and skipped. Repeating an import is safe.\n"
       "Examples:\n"
-      "  holdfast suppression import bounces.csv --user shop --reason unknown_recipient");
+      "  holdfast suppression import bounces.csv --user shop --cause unknown_recipient");
   session.OnChange(verb, [&session, path, options, scope] {
     const std::optional<std::string> bytes = ReadListFile(session, *path);
     if (bytes) SuppressionImport(session, *path, *scope).Run(*bytes, *options);
@@ -401,6 +441,7 @@ void AddSuppression(CLI::App& app, Session& session) {
       "  holdfast suppression import bounces.csv --user shop");
   AddSuppressionAdd(group, session);
   AddSuppressionRemove(group, session);
+  AddSuppressionList(group, session);
   AddSuppressionShow(group, session);
   AddSuppressionImport(group, session);
   AddSuppressionExport(group, session);

@@ -1,22 +1,27 @@
 #include "ops/cli/time_span.h"
 
+#include <absl/strings/numbers.h>
 #include <absl/time/clock.h>
 #include <absl/time/time.h>
 
 #include <CLI/CLI.hpp>
-#include <charconv>
+
+#include "node/config/config_values.h"
 
 namespace holdfast::cli {
 
 uint64_t SecondsOf(const std::string& option, const std::string& text) {
-  uint64_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto [unit, error] = std::from_chars(text.data(), end, count);
-  constexpr uint64_t kCountMax = 100'000;
-  if (error == std::errc() && end - unit == 1 && count > 0 && count <= kCountMax) {
-    if (*unit == 'd') return count * 24 * 3600;
-    if (*unit == 'h') return count * 3600;
-    if (*unit == 'm') return count * 60;
+  // The configuration's syntax has neither fractions nor more than 10,000 days.
+  absl::Duration duration = node::ParseDuration(text).value_or(absl::ZeroDuration());
+  uint32_t days = 0;
+  if (text.ends_with('d') && absl::SimpleAtoi(text.substr(0, text.size() - 1), &days)) {
+    duration = absl::Hours(24) * days;
+  } else if (absl::Duration fractional; absl::ParseDuration(text, &fractional)) {
+    duration = fractional;
+  }
+  constexpr int kDaysMax = 100'000;
+  if (duration >= absl::Seconds(1) && duration <= absl::Hours(24 * kDaysMax)) {
+    return static_cast<uint64_t>(absl::ToInt64Seconds(duration));
   }
   throw CLI::ValidationError(option, "expected a duration such as 7d, 12h or 30m");
 }

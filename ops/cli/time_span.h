@@ -1,5 +1,5 @@
 // ops/cli/time_span.h
-// Durations and times in option values: "7d", "12h" or "30m".
+// Durations and times in option values: "7d", "1h30m" or "10s".
 // Threads: any; MomentOf() reads the clock.
 // Errors:  CLI::ValidationError names the option.
 #pragma once
@@ -9,7 +9,7 @@
 
 namespace holdfast::cli {
 
-// In seconds; at most 100,000 of a unit.
+// In seconds; from one second to 100,000 days.
 uint64_t SecondsOf(const std::string& option, const std::string& text);
 // A moment, in seconds since 1970: "3d" ago, or "2026-12-17 09:00" in this machine's time zone,
 // also without the time of day or with seconds, or "2026-12-17T09:00:00Z".

@@ -60,7 +60,7 @@ void PrintMessages(const admin::TraceResponse& response, Session& session) {
   }
   PrintMissing(response, style, session.err());
   if (!response.next_page_token().empty()) {
-    session.err() << format("more results may follow: repeat the command with --page {}\n",
+    session.err() << format("more results may follow: repeat the command with --after {}\n",
                             response.next_page_token());
   }
 }
@@ -95,22 +95,14 @@ void AddTimes(CLI::App* trace, const std::shared_ptr<admin::TraceRequest>& reque
                               const std::string& text) {
     *to = TimeUtil::SecondsToTimestamp(MomentOf(option, text));
   };
-  trace
-      ->add_option_function<std::string>(
-          "--since",
-          [request, time](const std::string& text) {
-            time("--since", request->mutable_since(), text);
-          },
-          "accepted after this time: 3d, 12h, 30m, or \"2026-12-17 09:00\"")
-      ->type_name("TIME");
-  trace
-      ->add_option_function<std::string>(
-          "--until",
-          [request, time](const std::string& text) {
-            time("--until", request->mutable_until(), text);
-          },
-          "accepted before this time")
-      ->type_name("TIME");
+  trace->add_option_function<std::string>(
+      "--since",
+      [request, time](const std::string& text) { time("--since", request->mutable_since(), text); },
+      "accepted after this time: 3d, 12h, 30m, or \"2026-12-17 09:00\"");
+  trace->add_option_function<std::string>(
+      "--until",
+      [request, time](const std::string& text) { time("--until", request->mutable_until(), text); },
+      "accepted before this time");
 }
 
 }  // namespace
@@ -121,43 +113,38 @@ void AddTrace(CLI::App& app, Session& session) {
       "Show the cluster-wide history of messages, including those that have left the queue");
   const auto request = std::make_shared<admin::TraceRequest>();
   const auto complaint = std::make_shared<std::string>();
-  trace->add_option("ID", *request->mutable_queue_id(), "a queue id");
-  trace->add_option("--to,--recipient", *request->mutable_to(), "a recipient address, or @domain")
-      ->type_name("ADDRESS");
-  trace
-      ->add_option("--from,--sender", *request->mutable_from(),
-                   "the envelope sender or the address in From; also @domain, or <> for bounces")
-      ->type_name("ADDRESS");
+  trace->add_option("ID", *request->mutable_queue_id(),
+                    "a queue id, or an address as for --recipient");
+  trace->add_option("--recipient,--to", *request->mutable_to(), "a recipient address, or @domain");
+  trace->add_option("--sender,--from", *request->mutable_from(),
+                    "the envelope sender or the address in From; also @domain, or <> for bounces");
   trace->add_option("--user", *request->mutable_user(), "the SMTP AUTH user who sent it");
   trace->add_option("--client", *request->mutable_client(),
                     "the client's address or network, or its name in the policy's `clients`");
-  trace->add_option("--message-id", *request->mutable_message_id(), "its Message-ID")
-      ->type_name("ID");
-  trace
-      ->add_option("--remote-id", *request->mutable_remote_id(),
-                   "the id that the next hop gave it in its reply")
-      ->type_name("ID");
-  trace
-      ->add_option("--headers", *complaint,
-                   "a forwarded complaint or its headers; \"-\" for standard input")
-      ->type_name("FILE");
+  trace->add_option("--message-id", *request->mutable_message_id(), "its Message-ID");
+  trace->add_option("--remote-id", *request->mutable_remote_id(),
+                    "the id that the next hop gave it in its reply");
+  trace->add_option("--headers", *complaint,
+                    "a forwarded complaint or its headers; \"-\" for standard input");
   AddTimes(trace, request);
   trace
       ->add_option_function<uint32_t>(
-          "--rows", [request](const uint32_t& rows) { request->set_messages_max(rows); },
+          "--limit,--rows", [request](const uint32_t& rows) { request->set_messages_max(rows); },
           "maximum number of messages, newest first; default 50")
       ->check(CLI::Range(1, 500));
-  trace
-      ->add_option("--page", *request->mutable_page_token(),
-                   "continue after an earlier page of results")
-      ->type_name("TOKEN");
+  trace->add_option("--after,--page", *request->mutable_page_token(),
+                    "continue after an earlier page of results");
   trace->footer(
       "Examples:\n"
       "  holdfast trace 01JFK3ZB8T40G8ZV\n"
-      "  holdfast trace --to jane@big.example --since 3d\n"
+      "  holdfast trace jane@big.example --since 3d\n"
       "  holdfast trace --recipient @big.example --sender news@shop.example\n"
       "  holdfast trace --headers complaint.eml");
   session.OnRun(trace, [&session, request, complaint] {
+    if (request->queue_id().find('@') != std::string::npos) {
+      if (!request->to().empty()) throw CLI::ExcludesError("an address as ID", "--recipient");
+      request->mutable_to()->swap(*request->mutable_queue_id());
+    }
     admin::TraceResponse response;
     const bool found = complaint->empty()
                            ? session.Call(&admin::History::Stub::Trace, *request, &response)

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/time_span.h"
@@ -78,7 +79,7 @@ void AddRights(CLI::App* verb, admin::UserRights* rights) {
   AddListOption(verb, "--networks", rights->mutable_networks(),
                 "networks that it may authenticate from, such as 10.1.0.0/16; default: any");
   verb->add_option("--contact", *rights->mutable_contact(), "contact person for this user's mail");
-  verb->add_option("--limit", *rights->mutable_limit(),
+  verb->add_option("--rate-limit,--limit", *rights->mutable_limit(),
                    "cluster-wide rate limit in recipients, such as 2000/1h; or none");
   verb->add_option_function<uint64_t>(
           "--message-bytes-max",
@@ -106,7 +107,7 @@ void AddUserAdd(CLI::App* user, Session& session) {
   verb->footer(
       "Examples:\n"
       "  holdfast user add billing --senders @shop.example --contact anna@example.com\n"
-      "  holdfast user add shop --senders @shop.example --limit 2000/1h\n"
+      "  holdfast user add shop --senders @shop.example --rate-limit 2000/1h\n"
       "  holdfast user add scanner --senders scans@example.com --networks 10.1.0.0/16\n"
       "  holdfast user add billing --senders @shop.example --password-stdin < file");
   session.OnChange(verb, [&session, request, password] {
@@ -272,13 +273,14 @@ void AddUserRemove(CLI::App* user, Session& session) {
 
 void AddStop(CLI::App* user, Session& session) {
   CLI::App* const verb =
-      user->add_subcommand("stop", "Suspend a user on all nodes, including its open sessions");
+      user->add_subcommand("pause", "Suspend a user on all nodes, including its open sessions");
   const auto request = std::make_shared<admin::UserStopRequest>();
   const auto hold_queued = std::make_shared<bool>(false);
   verb->add_option("NAME", *request->mutable_name(), "see `holdfast user list`")->required();
   verb->add_flag("--hold-queued", *hold_queued, "also hold the user's queued mail");
-  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log")->required();
-  verb->footer("Examples:\n  holdfast user stop billing --hold-queued --reason \"phished\"");
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  request->set_reason(kNoReason);
+  verb->footer("Examples:\n  holdfast user pause billing --hold-queued --reason \"phished\"");
   session.OnChange(verb, [&session, request, hold_queued] {
     admin::UserStopResponse response;
     if (!session.Call(&UserStub::UserStop, *request, &response)) return;
@@ -292,13 +294,13 @@ void AddStop(CLI::App* user, Session& session) {
 }
 
 void AddStart(CLI::App* user, Session& session) {
-  CLI::App* const verb = user->add_subcommand("start", "Accept mail from a suspended user again");
+  CLI::App* const verb = user->add_subcommand("resume", "Accept mail from a suspended user again");
   const auto request = std::make_shared<admin::UserStartRequest>();
   verb->add_option("NAME", *request->mutable_name(), "see `holdfast user list`")->required();
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer(
       "Examples:\n"
-      "  holdfast user start billing\n"
+      "  holdfast user resume billing\n"
       "  holdfast queue release --user billing     # if its mail was held");
   session.OnChange(verb, [&session, request] {
     admin::UserStartResponse response;
@@ -314,7 +316,7 @@ void AddApiKeyAdd(CLI::App* key, Session& session) {
   verb->add_option("USER", *request->mutable_user(), "see `holdfast user list`")->required();
   AddListOption(verb, "--scopes", request->mutable_scopes(),
                 "what the key may do: send, events, suppressions; default: send");
-  verb->add_option("--comment", *request->mutable_comment(), "what the key is used for");
+  verb->add_option("--note,--comment", *request->mutable_comment(), "what the key is used for");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user key add shop --scopes send,events");
   session.OnChange(verb, [&session, request] {
@@ -378,7 +380,7 @@ void AddUser(CLI::App& app, Session& session) {
       "Examples:\n"
       "  holdfast user add billing --senders @shop.example\n"
       "  holdfast user passwd billing --keep-old 7d\n"
-      "  holdfast user stop billing --hold-queued --reason \"phished\"");
+      "  holdfast user pause billing --hold-queued --reason \"phished\"");
   AddUserAdd(user, session);
   AddChange(user, session);
   AddPassword(user, session);

@@ -48,8 +48,7 @@ void AddWebhookAdd(CLI::App* webhook, Session& session) {
             for (const std::string& type : types) settings->add_types(type);
           },
           "only these event types, as in `holdfast events`")
-      ->delimiter(',')
-      ->type_name("TYPE,...");
+      ->delimiter(',');
   verb->add_option("--user", *settings->mutable_user(), "only events of this user's mail");
   verb->add_option("--stream", *settings->mutable_stream(), "only events of this stream");
   verb->add_option("--format", *settings->mutable_format(),
@@ -103,7 +102,6 @@ void AddWebhookChange(CLI::App* webhook, const WebhookAction& action, Session& s
               request->mutable_since()->set_seconds(MomentOf("--since", text));
             },
             "start time: 2d, 12h, 30m, or \"2026-12-17 09:00\"")
-        ->type_name("TIME")
         ->required();
   }
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");

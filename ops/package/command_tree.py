@@ -11,7 +11,10 @@ import subprocess
 from collections.abc import Callable, Iterator, Sequence
 
 TEXT_COLUMN = 30  # Where CLI11 begins the texts of a list.
-SECTIONS = ("Positionals:", "Options:", "Subcommands:")
+SECTION = re.compile(r"(Positionals|Options|Subcommands|Commands for [\w ]+):")
+# The layout of ops/cli/help_format.h.
+PLAIN_LABEL = re.compile(r"(?P<names>\S+)(?: (?:(?P<value>[A-Z_]+|HOST:PORT|ID=HOST)|(?P<choices>\S+\|\S+)))?")
+# CLI11's own layout, which holdfastd and releases up to 0.3.0 use.
 LABEL = re.compile(r"""
     (?P<names>\S+)
     (?:\ (?P<value>(?!REQUIRED)[A-Z][A-Z_]*(?:,\.\.\.)?)
@@ -48,6 +51,8 @@ class Command:
     options: tuple[Option, ...]
     commands: tuple["Command", ...]
     footer: str
+    aliases: tuple[str, ...] = ()
+    heading: str = ""  # Under which its parent lists it.
 
     def walk(self) -> Iterator["Command"]:
         """Itself, and all below it."""
@@ -55,8 +60,26 @@ class Command:
         for command in self.commands:
             yield from command.walk()
 
+    def spellings(self) -> Iterator["Command"]:
+        """Like walk(), and a command with aliases once more under each of them."""
+        for command in self.walk():
+            yield command
+            for alias in command.aliases:
+                yield dataclasses.replace(command, path=(*command.path[:-1], alias))
+
+
+def read_plain_label(label: re.Match[str], text: str) -> Option:
+    text, _, notes = text.partition("  [")
+    is_word = not label["names"].startswith("-")
+    value = label["value"] or (label["names"] if is_word else "NAME" if label["choices"] else "")
+    return Option(tuple(label["names"].split(",")), value,
+                  tuple(label["choices"].split("|")) if label["choices"] else (),
+                  tuple(note[0].upper() + note[1:] for note in notes.removesuffix("]").split("; ") if note), text)
+
 
 def read_label(label: str, text: str) -> Option:
+    if text and (plain := PLAIN_LABEL.fullmatch(label)):
+        return read_plain_label(plain, text)
     found = LABEL.fullmatch(label)
     if not found or not text:
         raise ValueError(f"no option with a text, or written in a new way: {label!r} {text!r}")
@@ -99,15 +122,19 @@ def read_command(path: tuple[str, ...], help_text: str, read_below: Callable[[tu
     if not text or not rest:
         raise ValueError(f"{' '.join(path)} --help says nothing, or says it in a new way: {help_text!r}")
     usage, _, rest = rest.partition("\n")
-    lists: dict[str, list[tuple[str, str]]] = {name: [] for name in SECTIONS}
+    lists: dict[str, list[tuple[str, str]]] = {}
     lines = rest.strip("\n").splitlines()
-    while lines and lines[0] in SECTIONS:
+    while lines and SECTION.fullmatch(lines[0]):
         end = lines.index("") if "" in lines else len(lines)
-        lists[lines[0]] = read_items(lines[1:end])
+        lists[lines[0].removesuffix(":")] = read_items(lines[1:end])
         lines = lines[end + 1:]
-    words, options = ([read_label(*item) for item in lists[name]] for name in SECTIONS[:2])
+    words, options = ([read_label(*item) for item in lists.pop(name, [])] for name in ("Positionals", "Options"))
+    commands = []
+    for heading, items in lists.items():
+        for name, *aliases in (label.split(", ") for label, _ in items):
+            commands.append(dataclasses.replace(read_below((*path, name)), aliases=tuple(aliases), heading=heading))
     return Command(path, text.strip(), usage.strip(), tuple(words), tuple(options),
-                   tuple(read_below((*path, name)) for name, _ in lists[SECTIONS[2]]), "\n".join(lines).strip("\n"))
+                   tuple(commands), "\n".join(lines).strip("\n"))
 
 
 def read_program(program: pathlib.Path) -> Command:

@@ -41,7 +41,7 @@ def _case(pattern: str, action: str) -> str:
 
 def bash(program: Command) -> str:
     """Words that are no command and no option are taken for names of files, as are most options' values."""
-    _, *below = program.walk()
+    _, *below = program.spellings()
     values, words = [], []
     for command in (*below, program):
         path = " ".join(command.path)
@@ -116,7 +116,7 @@ def _zsh_case(pattern: str, action: str) -> str:
 
 
 def zsh(program: Command) -> str:
-    _, *below = program.walk()
+    _, *below = program.spellings()
     values, words = [], []
     for command in (*below, program):
         path = " ".join(command.path)
@@ -134,7 +134,7 @@ def zsh(program: Command) -> str:
 
 def fish(program: Command) -> str:
     name = program.path[0]
-    _, *below = program.walk()
+    _, *below = program.spellings()
     lines = []
     for command in (program, *below):
         path = " ".join(command.path)

@@ -93,6 +93,24 @@ def labels_are_read_in_each_form() -> None:
         expect_equal((option.value, option.notes), (value, notes), label)
 
 
+def the_plain_layout_is_read() -> None:
+    relay = command_tree.read_command(("relay",), """A relay
+Usage: relay
+
+Options:
+  -o,--output table|json      format  [default: table; not with --a, --b]
+  --new-node ID=HOST          such as 2=[::1]
+
+Commands for the queue:
+  mail, post                  Mail
+""", read)
+    expect_equal([(one.value, one.choices, one.notes, one.text) for one in relay.options],
+                 [("NAME", ("table", "json"), ("Default: table", "Not with --a, --b"), "format"),
+                  ("ID=HOST", (), (), "such as 2=[::1]")], "options")
+    expect_equal([one.path[-1] for one in relay.spellings() if one.heading == "Commands for the queue"],
+                 ["mail", "post"], "commands")
+
+
 def fails(wrong: Callable[[], object], words: str) -> None:
     try:
         wrong()
@@ -172,6 +190,7 @@ def main() -> int:
     counter = cases.Cases()
     for function in (help_becomes_values, labels_are_read_in_each_form, what_explains_nothing_is_an_error,
                      a_page_has_each_verb_once_and_examples_as_they_stand, bash_offers_verbs_options_and_their_values,
+                     the_plain_layout_is_read,
                      fish_offers_the_same, zsh_offers_the_same, each_field_of_our_files_is_explained):
         counter.run(function.__name__.replace("_", " "), function)
     return counter.finish()

@@ -56,6 +56,7 @@ def _usage(command: Command) -> str:
 
 def _command(command: Command, above: Command) -> list[str]:
     lines = [f'.SS "{escape(" ".join(command.path[1:]))}"', _usage(command), ".PP", escape(_sentence(command.text))]
+    lines += [f"Alias: \\fB{escape(alias)}\\fP." for alias in command.aliases]
     for option in (*command.words, *command.options):
         if "--help" not in option.names:
             lines += _option(option)

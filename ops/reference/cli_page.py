@@ -1,5 +1,6 @@
 """docs/reference/cli.md, from the programs' --help. Pure."""
 
+import itertools
 import re
 from collections.abc import Iterator, Sequence
 
@@ -19,12 +20,12 @@ def _row(option: Option) -> list[str]:
 
 def _section(command: Command, inherited_footer: str) -> Iterator[str]:
     yield f"{'##' if len(command.path) <= 2 else '###'} {' '.join(command.path)}"
-    yield escape(command.text.removesuffix(".")) + "."
+    yield escape(command.text.removesuffix(".")) + "." + "".join(f" Alias: `{name}`." for name in command.aliases)
     yield f"    {command.usage}"
     yield table(["Argument", "Description"],
                 [_row(option) for option in (*command.words, *command.options) if "--help" not in option.names])
-    yield table(["Subcommand", "Description"],
-                [[link(" ".join(below.path)), escape(below.text)] for below in command.commands])
+    for heading, group in itertools.groupby(command.commands, lambda below: below.heading):
+        yield table([heading, "Description"], [[link(" ".join(below.path)), escape(below.text)] for below in group])
     # CLI11 repeats the parent's footer for a subcommand that has none.
     if command.footer != inherited_footer:
         yield from prose(command.footer)

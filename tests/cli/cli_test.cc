@@ -37,6 +37,7 @@ class CliTest : public ::testing::Test {
     EXPECT_NE(mkdtemp(directory_.data()), nullptr);
     settings_.socket = directory_ + "/admin.sock";
     setenv("HOLDFAST_SOCKET", settings_.socket.c_str(), 1);
+    setenv("XDG_CONFIG_HOME", directory_.c_str(), 1);
     setenv("SUDO_USER", "alice", 1);
     auto service = node::AdminService::Start(settings_, backend_);
     EXPECT_TRUE(service.ok()) << Message(service.status());
@@ -116,11 +117,8 @@ TEST_F(CliTest, HelpIsAWordToo) {
   const Ran verb = Run({"help", "queue", "list"});
   EXPECT_EQ(verb.code, 0) << verb.err;
   EXPECT_EQ(verb.out, Run({"queue", "list", "--help"}).out);
-  // Before that CLI11 has some names in another order each time.
-  const auto commands_of = [](const Ran& ran) {
-    return ran.out.substr(ran.out.find("Subcommands"));
-  };
-  EXPECT_EQ(commands_of(Run({"help"})), commands_of(Run({"--help"})));
+  EXPECT_EQ(Run({"help"}).out, Run({"--help"}).out);
+  EXPECT_EQ(Run({"help", "user", "delete"}).out, Run({"user", "remove", "--help"}).out);
   const Ran none = Run({"help", "queue", "lst"});
   EXPECT_EQ(none.code, 2);
   EXPECT_NE(none.err.find("has no command `lst`; did you mean `list`?"), std::string::npos)
@@ -316,18 +314,12 @@ TEST_F(CliTest, RefusedMessagesAreNamedAndTheCodeSaysSo) {
   EXPECT_EQ(ran.err, std::string(kWhere) + "holdfast: 01AAAAAAAAAAAA99: no such message\n");
 }
 
-TEST_F(CliTest, DestructiveVerbsNeedAReasonAndAChoice) {
+TEST_F(CliTest, ScriptsEndMailOnlyWithASelectionAndYesOrAReason) {
   AddMessages(1);
-  for (const std::vector<std::string>& words : std::vector<std::vector<std::string>>{
-           {"hold"}, {"remove"}, {"bounce"}, {"reroute", "--to", "c.example"}}) {
-    std::vector<std::string> arguments = {"queue"};
-    arguments.insert(arguments.end(), words.begin(), words.end());
-    arguments.push_back("01AAAAAAAAAAAA10");
-    const Ran ran = Run(arguments);
-    const std::string& verb = words.front();
-    EXPECT_EQ(ran.code, 2) << verb;
-    EXPECT_NE(ran.err.find("--reason"), std::string::npos) << ran.err;
+  for (const char* const verb : {"remove", "bounce"}) {
+    EXPECT_EQ(Run({"queue", verb, "--all"}, "y\n").code, 2) << verb;
   }
+  EXPECT_EQ(Run({"queue", "flush", "--to", ""}).code, 2);
   EXPECT_EQ(Run({"queue", "remove", "--reason", "x"}).code, 2) << "nothing chosen";
   EXPECT_EQ(Run({"queue", "remove", "--reason", "x", "--all", "01AAAAAAAAAAAA10"}).code, 2);
   EXPECT_TRUE(backend_.calls().empty()) << "found before anything was asked";
@@ -342,7 +334,9 @@ TEST_F(CliTest, WrongUsageIsTwo) {
   EXPECT_EQ(Run({"queue", "show"}).code, 2);
   EXPECT_EQ(Run({"queue", "list", "--older-than", "soon"}).code, 2);
   EXPECT_EQ(Run({"queue", "list", "--state", "lost"}).code, 2);
-  EXPECT_EQ(Run({"status", "--timeout", "0"}).code, 2);
+  for (const char* const wrong : {"0", "0s", "2h", "10x"}) {
+    EXPECT_EQ(Run({"status", "--timeout", wrong}).code, 2) << wrong;
+  }
   EXPECT_EQ(Run({"status", "--address", "localhost:1"}).code, 2) << "without certificates";
 }
 
@@ -420,8 +414,6 @@ TEST_F(CliTest, AMisspeltCommandIsNamedWithThoseThatExist) {
   EXPECT_NE(swapped.find("did you mean `status`?"), std::string::npos) << swapped;
   const std::string nothing = Run({"queue"}).err;
   EXPECT_TRUE(nothing.starts_with("holdfast queue requires a command: ")) << nothing;
-  EXPECT_EQ(Run({"queue", "hold", "--all"}).err,
-            "--reason: is required\nRun with --help for more information.\n");
 }
 
 TEST_F(CliTest, FailuresSayWhatIsKnown) {
@@ -430,7 +422,7 @@ TEST_F(CliTest, FailuresSayWhatIsKnown) {
   EXPECT_EQ(refused.code, 1);
   EXPECT_EQ(refused.err, "holdfast: no majority?[2J\n");
   backend_.FailWith(absl::Status(absl::StatusCode::kDeadlineExceeded, ""));
-  const Ran unknown = Run({"--timeout", "7", "queue", "retry", "--all"});
+  const Ran unknown = Run({"--timeout", "7s", "queue", "retry", "--all"});
   EXPECT_EQ(unknown.code, 1);
   EXPECT_EQ(unknown.err,
             "holdfast: no answer within 7 s, so the outcome is unknown; check the state before you "
@@ -546,7 +538,6 @@ TEST_F(CliTest, APolicyIsCheckedWithoutANode) {
 TEST_F(CliTest, CommandsThatActOnThisMachineRefuseAnAddress) {
   const std::string none = directory_ + "/none";
   for (std::vector<std::string> arguments : std::vector<std::vector<std::string>>{
-           {"node", "restart"},
            {"setup", "--bundle", none},
            {"cluster", "grow", "--node", "2=b.example", "--ca", none},
            {"cluster", "recover", "--daemon", none},
@@ -640,9 +631,7 @@ TEST_F(CliTest, ANodeJoinsWithAReason) {
   EXPECT_EQ(ran.err,
             "holdfast: timed out: node 5 is a voter in 5 of 13 groups and a learner in 8. The "
             "change continues in the background; see `holdfast cluster status`\n");
-  ran = Run({"cluster", "join", "--node", "5", "--address", "mail5.test:7026"});
-  EXPECT_EQ(ran.code, 2);
-  EXPECT_NE(ran.err.find("--reason"), std::string::npos);
+  EXPECT_EQ(Run({"cluster", "join", "--node", "4", "--peer-address", "mail4.test:7026"}).code, 0);
 }
 
 TEST_F(CliTest, ANodeIsRemovedWithAReason) {
@@ -652,6 +641,8 @@ TEST_F(CliTest, ANodeIsRemovedWithAReason) {
   EXPECT_EQ(backend_.calls().back().verb, "cluster remove 2 retired");
   ran = Run({"cluster", "remove", "--node", "2"});
   EXPECT_EQ(ran.code, 2);
+  EXPECT_EQ(Run({"cluster", "remove", "--node", "2", "--yes"}).code, 0);
+  EXPECT_EQ(backend_.calls().back().verb, "cluster remove 2 no reason given");
 }
 
 TEST_F(CliTest, TheLevelIsRaisedWithAReason) {

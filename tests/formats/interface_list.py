@@ -29,7 +29,7 @@ FIELD = descriptor_pb2.FieldDescriptorProto
 
 
 def commands(program):
-    for command in command_tree.read_program(pathlib.Path(harness.find_binary(program))).walk():
+    for command in command_tree.read_program(pathlib.Path(harness.find_binary(program))).spellings():
         items = []
         for position, option in enumerate((*command.words, *command.options), 1):
             names = option.names if option in command.options else [str(position)]

@@ -12,7 +12,7 @@
 
 namespace holdfast::cli {
 
-// The files for `holdfast hosted load` and `holdfast recipients load`. Empty: not needed.
+// The files for `holdfast hosted import` and `holdfast recipients import`. Empty: not needed.
 struct PostfixHostedLists {
   std::string domains;
   std::string recipients;

@@ -21,7 +21,7 @@ constexpr Group kGroups[] = {
      "canonical_maps masquerade_domains recipient_canonical_maps sender_canonical_maps "
      "smtp_generic_maps"},
     {PostfixVerdict::kNotPossible,
-     "aliases are not imported: for hosted domains, use `holdfast recipients load --aliases`",
+     "aliases are not imported: for hosted domains, use `holdfast recipients import --aliases`",
      "virtual_alias_maps virtual_maps"},
     {PostfixVerdict::kNotPossible,
      "relocated addresses are not reported: mail is relayed to the old address", "relocated_maps"},

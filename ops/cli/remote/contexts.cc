@@ -23,6 +23,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kContextSuffix = ".textproto";
+constexpr const char* kCurrentContextFile = "current";
 
 // Empty if the user has no home directory.
 fs::path ContextDirectory() {
@@ -134,10 +135,31 @@ absl::Status SaveContext(const std::string& name, const admin::AdminBundle& bund
 
 absl::Status RemoveContext(const std::string& name) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string path, ContextFile(name));
+  if (name == CurrentContext()) HOLDFAST_RETURN_IF_ERROR(UnsetCurrentContext());
   std::error_code error;
   if (fs::remove(path, error)) return absl::OkStatus();
   if (!error) return NoSuchContext(name);
   return MakeStatus(absl::StatusCode::kUnavailable, "cannot remove {}: {}", path, error.message());
+}
+
+std::string CurrentContext() {
+  std::string name;
+  if (!ContextDirectory().empty()) std::ifstream(ContextDirectory() / kCurrentContextFile) >> name;
+  return name;
+}
+
+absl::Status UseContext(const std::string& name) {
+  HOLDFAST_RETURN_IF_ERROR(LoadContext(name).status());
+  return WriteNewFile(ContextDirectory() / kCurrentContextFile, name + "\n", {.replace = true});
+}
+
+absl::Status UnsetCurrentContext() {
+  const fs::path path = ContextDirectory() / kCurrentContextFile;
+  std::error_code error;
+  if (!ContextDirectory().empty()) fs::remove(path, error);
+  if (!error) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kUnavailable, "cannot remove {}: {}", path.string(),
+                    error.message());
 }
 
 }  // namespace holdfast::cli

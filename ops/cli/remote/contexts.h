@@ -30,6 +30,12 @@ std::vector<std::string> AdminAddresses(const admin::AdminBundle& bundle);
 std::vector<std::string> ContextNames();
 absl::StatusOr<admin::AdminBundle> LoadContext(const std::string& name);
 absl::Status SaveContext(const std::string& name, const admin::AdminBundle& bundle, bool replace);
+// If it was current, none is afterwards.
 absl::Status RemoveContext(const std::string& name);
+
+// The name that UseContext() has stored; empty if there is none.
+std::string CurrentContext();
+absl::Status UseContext(const std::string& name);
+absl::Status UnsetCurrentContext();
 
 }  // namespace holdfast::cli

@@ -91,6 +91,22 @@ class RollingRestart {
     return locked_ ? lease_.SavePlan({}) : absl::OkStatus();
   }
 
+  // The node itself refuses while another one is down or behind.
+  absl::Status RunOnFirstNode() {
+    const uint64_t id = cluster_.node_id();
+    if (MemberOf(cluster_, id).feature_level() < node::kRestartLockLevel) {
+      return Refusal("version {} cannot restart itself; use `holdfast node restart` on it",
+                     MemberOf(cluster_, id).version());
+    }
+    const std::string needed = node::WhyIndispensable(cluster_, id);
+    if (!needed.empty()) return Refusal("{}; use `holdfast node restart` on it", needed);
+    if (cluster_.feature_level() >= node::kRestartLockLevel) {
+      HOLDFAST_RETURN_IF_ERROR(lease_.Acquire().status());
+    }
+    addresses_[id] = candidates_.front();
+    return Annotate(RestartNode(id), format("node {}", id));
+  }
+
  private:
   // Requests for the lock are idempotent, so any node may get one again.
   absl::StatusOr<admin::RestartLockResponse> SendLock(const admin::RestartLockRequest& request) {
@@ -318,6 +334,13 @@ absl::Status RunRollingRestart(const RollingOptions& options, const admin::Admin
   HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode first, ChooseNode(AdminAddresses(context), context));
   const absl::Status status = RollingRestart(options, context, say, first).Run(report);
   report->set_done(status.ok());
+  return status.ok() ? status : absl::AbortedError(status.message());
+}
+
+absl::Status RestartRemoteNode(const RollingOptions& options, const admin::AdminBundle& context,
+                               const std::function<void(const std::string&)>& say) {
+  HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ChooseNode({context.addresses(0)}, context));
+  const absl::Status status = RollingRestart(options, context, say, node).RunOnFirstNode();
   return status.ok() ? status : absl::AbortedError(status.message());
 }
 

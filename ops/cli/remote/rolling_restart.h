@@ -15,6 +15,8 @@
 namespace holdfast::cli {
 
 struct RollingOptions {
+  static constexpr uint32_t kDrainSecondsMax = 240;
+
   std::string version;  // Empty: a restart without an upgrade.
   // Shell commands, with the placeholders {host}, {node} and {version}. Either may be empty.
   std::string install_command;
@@ -32,5 +34,10 @@ struct RollingOptions {
 absl::Status RunRollingRestart(const RollingOptions& options, const admin::AdminBundle& context,
                                const std::function<void(const std::string&)>& say,
                                admin::RollingRestartReport* report);
+
+// Restarts only the context's first node, and waits until the cluster is healthy. That node
+// may be unhealthy before. An interrupted rolling restart stays resumable. kUnavailable as above.
+absl::Status RestartRemoteNode(const RollingOptions& options, const admin::AdminBundle& context,
+                               const std::function<void(const std::string&)>& say);
 
 }  // namespace holdfast::cli

@@ -73,8 +73,8 @@ class Scenario:
         domains.write_text("domain,primary,profile,contact\n" + "".join(
             f"{user.partition('@')[2]},{self.store.primary},test,{CONTACT}\n" for user in self.users))
         recipients.write_text("".join(f"{user}\n" for user in self.users))
-        self.holdfast("hosted", "load", str(domains))
-        self.holdfast("recipients", "load", str(recipients))
+        self.holdfast("hosted", "import", str(domains))
+        self.holdfast("recipients", "import", str(recipients))
 
     def offer(self, client, number):
         """True once the message has its final reply."""

@@ -18,14 +18,18 @@ from cases import expect, expect_equal, wait_until
 SECONDS = 60
 
 
-def on_terminal(node, *arguments, typed=""):
+def on_terminal(node, *arguments, typed="", when_asked=None):
     """Returns the exit code, and all that the terminal showed."""
     ours, theirs = pty.openpty()
     command = [harness.find_binary(node.client), "--socket", str(node.socket), *arguments]
     with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs) as process:
         os.close(theirs)
-        os.write(ours, typed.encode() + b"\n")
         shown = b""
+        if when_asked:
+            while b"[y/N]" not in shown:
+                shown += os.read(ours, 4096)
+            when_asked()
+        os.write(ours, typed.encode() + b"\n")
         try:
             while part := os.read(ours, 4096):
                 shown += part
@@ -133,6 +137,83 @@ def queue_cat_keeps_tabs_on_a_terminal(node, sink):
     expect(code == 0 and "\n\tby " in shown and "one\ttwo?[2J" in shown, repr(shown))
 
 
+def queue_mail(node, *recipients):
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=SECONDS) as client:
+        for recipient in recipients:
+            client.sendmail("a@example.org", [recipient], "Subject: s\r\n\r\nx\r\n")
+
+
+def queued_for(node, recipient, *more):
+    return [one["queue_id"] for one in node.cli_json("queue", "list", "--to", recipient, *more)["messages"]]
+
+
+def regular_spellings_are_accepted(node, _):
+    node.cli("destination", "pause", "words.example", "--for", "1h")
+    queue_mail(node, "a@words.example", "b@words.example")
+    [first] = queued_for(node, "a@words.example", "--from", "@example.org", "--timeout", "1m30s")
+    expect_equal(queued_for(node, "a@words.example", "--older-than", "2d"), [], "old mail")
+    wait_until(lambda: first in node.cli("trace", "a@words.example", "--limit", "1").stdout, SECONDS, "the trace")
+    for name in "ab":
+        node.cli("suppression", "add", f"{name}@words.example", "--cause", "complaint")
+    for command, says in (("status -o json", '{"node_id"'), ("node list", "1 *"), ("queue flush", "due now"),
+                          ("queue flush --to x@words.example", " 0 messages"), (f"queue hold {first}", "held 1"),
+                          ("suppression list", "b@words.example"), ("suppression list --limit 1", "more than 1"),
+                          ("suppression list --cause manual", "no suppressions"),
+                          ("user add delete --rate-limit 9/1h", "delete"), ("user pause delete", "is stopped"),
+                          ("user resume delete", "may send again"), ("user delete delete", "was removed")):
+        run = node.cli(*command.split())
+        expect(says in run.stdout + run.stderr, f"{run}")
+    audit = node.cli("audit", "list", "--verb", "user pause", "--since", "2020-01-01").stdout
+    expect("no reason given" in audit, audit)
+
+
+def ending_mail_by_a_selection_needs_confirmation(node, _):
+    node.cli("destination", "pause", "ask.example", "--for", "1h", "--reason", "test")
+    for verb in ("remove", "bounce"):
+        command = ("queue", verb, "--destination", "ask.example", "--reason", "test")
+        queue_mail(node, "a@ask.example", "b@ask.example")
+        for typed, wanted, left in (("", 1, 2), ("y", 0, 0)):
+            code, shown = on_terminal(node, *command, typed=typed)
+            expect(code == wanted and f"{verb.title()} 2 messages (2 recipients)?" in shown, shown)
+            expect_equal(len(queued_for(node, "@ask.example")), left, "queued")
+        queue_mail(node, "a@ask.example")
+        for more, says in ((["--dry-run"], "would"), (["--yes"], "1 message"), ([], "0 messages")):
+            code, shown = on_terminal(node, *command, *more)
+            expect(code == 0 and says in shown and "[y/N]" not in shown, shown)
+
+
+def mail_that_arrives_during_the_question_is_spared(node, _):
+    def meanwhile():
+        queue_mail(node, "clock@late.example")
+        wait_until(lambda: queued_for(node, "clock@late.example", "--older-than", "2s"), SECONDS, "time passes")
+        queue_mail(node, "a@late.example")
+    node.cli("destination", "pause", "late.example", "--for", "1h")
+    queue_mail(node, "a@late.example")
+    _, shown = on_terminal(node, "queue", "remove", "--to", "a@late.example", typed="y", when_asked=meanwhile)
+    expect("removed 1 message" in shown and queued_for(node, "a@late.example"), shown)
+
+
+def other_irreversible_commands_ask(node, sink):
+    file = node.directory / "list.csv"
+    file.write_text("email\na@list.example\nb@list.example\n")
+    mailing = node.cli_json("mailing", "send", "--list", str(file), "--text", str(file), "--sender", "a@shop.invalid",
+                            "--subject", "s", "--at", "2h")["mailing"]["id"]
+    for command, says in ((f"mailing cancel {mailing}", "2 waiting recipients?"), ("cluster raise-level", "level?"),
+                          ("cluster remove --node 2", "node 2?")):
+        code, shown = on_terminal(node, *command.split(), typed="n")
+        expect(code == 1 and says in shown and "not confirmed" in shown, shown)
+    expect(": cancelled" in on_terminal(node, "mailing", "cancel", mailing, typed="y")[1], "cancelled")
+
+    node.cli("policy", "apply", "-", input_text=policy(node) + 'domain_profiles { name: "k" keep_delivered: "1d" }\n')
+    node.cli("hosted", "add", "kept.test", "--primary", f"[127.0.0.1]:{sink.port}", "--profile", "k")
+    queue_mail(node, "a@kept.test")
+    wait_until(lambda: "1 copy" in node.cli("kept", "show").stdout, SECONDS, "a kept copy")
+    expect_equal(node.cli("kept", "purge", "--all", check=False).returncode, 1, "a script without --yes")
+    for typed, says in (("n", "not confirmed"), ("y", "erased 1 copy")):
+        _, shown = on_terminal(node, "kept", "purge", "--all", typed=typed)
+        expect("Erase 1 copy?" in shown and says in shown, shown)
+
+
 def blank_lines_after_a_secret_are_ignored(node, _):
     expect("space" not in node.cli("secret", "set", "one", input_text="hush\r\n  \t\r\n\r\n").stderr, "a note")
     expect("ends with a space" in node.cli("secret", "set", "two", input_text="hush \n \n").stderr, "no note")
@@ -147,7 +228,9 @@ def main():
                      setup_applies_nothing_once_the_node_file_is_edited,
                      setup_does_not_revert_later_changes, an_option_for_an_edited_file_fails,
                      a_stale_policy_file_needs_confirmation, queue_cat_keeps_tabs_on_a_terminal,
-                     blank_lines_after_a_secret_are_ignored):
+                     blank_lines_after_a_secret_are_ignored,
+                     regular_spellings_are_accepted, ending_mail_by_a_selection_needs_confirmation,
+                     mail_that_arrives_during_the_question_is_spared, other_irreversible_commands_ask):
             counter.run(case.__name__.replace("_", " "), case, node, sink)
     return counter.finish()
 

@@ -150,6 +150,12 @@ def an_outage_is_reported_by_its_next_hop() -> None:
             node.cli(*retry)
             wait_until(lambda: len(primary.records()) == domains, SECONDS, "the retried mail arrives")
             wait_until(lambda: set(concerns(look(node))) == {AWAY}, SECONDS, lambda: f"{concerns(look(node))}")
+            restarted = cluster.nodes[2]
+            restarted.terminate()
+            restarted.start()
+            wait_until(cluster.all_led, SECONDS, "each group has a leader")
+            send(restarted, FINE)
+            wait_until(lambda: rates_agree(node, domains + 2), SECONDS, lambda: f"rates after a restart: {look(node)}")
 
 
 def every_node_reports_a_refused_login() -> None:

@@ -181,7 +181,29 @@ def wrong_input_names_its_cause(fleet):
     fleet.run("--context", "mailed", "status", code=1, says="there is no context")
     fleet.operate("cert", "revoke", "guest.bundle", code=1, says="not a file")
     fleet.operate("node", "drain", code=2, says="name it with --address")
-    fleet.operate("node", "restart", code=2, says="local machine")
+    fleet.operate("node", "restart", code=2, says="name it with --address")
+
+
+def a_context_is_current_only_after_context_use(fleet):
+    """The default socket is that of node 2, and the context begins with node 1."""
+    (fleet.home / "holdfast-data").symlink_to(fleet.nodes[2].data)
+    fleet.run("context", "add", "prod", "--bundle", "ops1.bundle", "--admin-address", host(1))
+    fleet.run("context", "use", "typo", code=1, says="there is no context")
+    for end in (("unset",), ("remove", "prod")):
+        fleet.run("node", "list", says="2 *")
+        fleet.run("context", "use", "prod", says="now need --socket")
+        fleet.run("context", "show", says="prod *")
+        fleet.run("node", "list", says="1 *")
+        fleet.run("node", "list", "--address", host(3), says="3 *")
+        fleet.run("node", "list", "--socket", fleet.nodes[3].socket, says="3 *")
+        fleet.run("node", "list", HOLDFAST_SOCKET=str(fleet.nodes[3].socket), says="3 *")
+        fleet.run("node", "list", HOLDFAST_CONTEXT="", says="2 *")
+        fleet.run("queue", "flush", HOLDFAST_CONTEXT="guest", code=1, says="permission denied")
+        fleet.run("node", "undrain")
+        fleet.run("secret", "key", "create", "--file", f"{end[0]}.key")
+        fleet.run("context", *end)
+        fleet.run("context", "show", code=1, says="no context is current")
+    (fleet.home / "holdfast-data").unlink()
 
 
 def policy_edit_applies_or_keeps_the_file(fleet):
@@ -259,6 +281,7 @@ def prepare(fleet, _options):
     fleet.methods = generate_client(fleet)
     return (every_method_declares_a_role, the_guides_python_example_works, an_administrator_is_no_peer,
             a_node_certificate_still_administers, wrong_input_names_its_cause, policy_edit_applies_or_keeps_the_file,
+            a_context_is_current_only_after_context_use,
             a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
             a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
             a_context_skips_a_frozen_node)

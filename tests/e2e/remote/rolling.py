@@ -66,6 +66,7 @@ def mistakes_stop_the_run_before_any_drain(fleet):
     last.config.write_text(text)
     last.kill()
     fleet.operate(*RESTART, code=1, says="node 3")
+    fleet.operate("--address", host(1), "node", "restart", code=1, says="node 3")
     last.options.environment["HOLDFAST_SUPERVISED"] = ""
     last.start()
     fleet.wait_healthy()
@@ -97,6 +98,17 @@ def an_interrupted_upgrade_resumes_and_excludes_a_second_operator(fleet):
     expect_equal(drains(fleet), [count + 1 for count in before], "drains")
     audit = fleet.operate("audit", "list")
     expect_equal((audit.count("node restart"), audit.count("restart lock")), (3, 0), "audit entries")
+    return load.verify()
+
+
+def one_node_is_restarted(fleet):
+    command, before = ("--address", host(2), "node", "restart"), fleet.starts()
+    fleet.operate(*command, "--release", "9.9", code=1, says=", not 9.9")
+    fleet.operate(*command, "--service", "other", code=2, says="only to the local node")
+    with Load(fleet, "one") as load:
+        fleet.operate(*command, "--deadline", "1m", says="restarted: node 2")
+        load.wait_for(10)
+    expect_equal([number for number, start in fleet.starts().items() if start != before[number]], [2], "restarted")
     return load.verify()
 
 
@@ -178,7 +190,8 @@ def prepare(fleet, options):
     if fleet.release:
         return (a_release_is_upgraded,)
     return (mistakes_stop_the_run_before_any_drain, an_interrupted_upgrade_resumes_and_excludes_a_second_operator,
-            a_lost_answer_is_an_unknown_outcome, a_dead_node_is_replaced, (a_release_is_upgraded, "it needs --release"))
+            one_node_is_restarted, a_lost_answer_is_an_unknown_outcome, a_dead_node_is_replaced,
+            (a_release_is_upgraded, "it needs --release"))
 
 
 if __name__ == "__main__":

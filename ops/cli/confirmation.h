@@ -1,0 +1,29 @@
+// ops/cli/confirmation.h
+// Questions before changes that cannot be undone. They are asked only on a terminal.
+// Threads: one.
+#pragma once
+
+#include <string_view>
+
+#include "ops/cli/session.h"
+
+namespace holdfast::cli {
+
+// The default of --reason for calls in which the admin API requires one.
+inline constexpr const char* kNoReason = "no reason given";
+inline constexpr const char* kUnconfirmed =
+    "this cannot be undone; confirm it with --yes, or give a --reason";
+
+// The functions below need a `verb` with this flag.
+void AddYesFlag(CLI::App* verb);
+// Standard input and output are a terminal, and neither --yes nor JSON output was given.
+bool ShouldAsk(const Session& session, const CLI::App& verb);
+// --yes or --reason was given.
+bool IsDeliberate(const CLI::App& verb);
+
+// Asks "`action`?", and restarts --timeout. Any answer but yes is printed as a failure.
+bool Confirm(Session& session, std::string_view action);
+// True if IsDeliberate(). Otherwise it asks, or throws a usage error if it cannot.
+bool ConfirmUnlessDeliberate(Session& session, const CLI::App& verb, std::string_view action);
+
+}  // namespace holdfast::cli

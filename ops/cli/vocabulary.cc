@@ -1,0 +1,93 @@
+#include "ops/cli/vocabulary.h"
+
+#include <CLI/CLI.hpp>
+#include <string>
+#include <utility>
+
+#include "base/text.h"
+#include "node/config/config_values.h"
+
+namespace holdfast::cli {
+namespace {
+
+// A placeholder, and the options that take such a value.
+constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
+    {"",
+     "--accept-loss --again --aliases --all --allow-raw-html --any-network --any-sender --body "
+     "--by-sender --checksums --configured --csv --down --dry-run --ed25519 --everybody --failed "
+     "--follow --force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline "
+     "--partial --password-stdin --problems --secret-stdin --skip-invalid --skip-unhosted "
+     "--store-only --test-mail --test-route --trusted-clients --undo --unreleased --version "
+     "--waiting --watch --yes"},
+    {"ADDRESS",
+     "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
+    {"CLUSTER_ID", "--cluster-id --yes-i-accept-loss"},
+    {"COMMAND", "--install --restart --verb"},
+    {"CURSOR", "--after"},
+    {"DATE", "--expires"},
+    {"DIR", "--ca --data --directory --hosted --into --maildir --secrets"},
+    {"DOMAIN", "--cname --destination --domain --via"},
+    {"DURATION", "--deadline --for --keep-old --older-than --settle --timeout --wait"},
+    {"FILE",
+     "--attach --authority --bundle --certificate --config --daemon --file --headers --html --key "
+     "--list --master --node-file --signing-table --template --text"},
+    {"HOST", "--host --hostname --next-hop --peers --primary --slot"},
+    {"HOST:PORT", "--address --admin-address --listen --peer-address"},
+    {"ID", "--message-id --remote-id --resume"},
+    {"ID=HOST", "--new-node"},
+    {"NAME",
+     "--actor --cause --column --context --format --name --output --profile --role --scopes "
+     "--selector --service --sort --stage --state --stream --tag --types --user"},
+    {"NETWORK", "--client --networks --trust"},
+    {"NODE_ID", "--node --replaces --store-only-node"},
+    {"NUMBER",
+     "--bits --connections-max --days --expected-version --from-version --group --keep --level "
+     "--limit --policy-version --to-version"},
+    {"PATH", "--out --socket"},
+    {"PORT", "--port"},
+    {"RATE", "--rate-limit"},
+    {"SIZE", "--message-bytes-max"},
+    {"TEXT", "--beside --header --note --reason --reply --subject"},
+    {"TIME", "--at --not-after --since --until"},
+    {"VERSION", "--release"},
+};
+
+constexpr std::pair<const char*, const char*> kSubcommandSynonyms[] = {
+    {"import", "load"}, {"pause", "stop"}, {"remove", "delete"}, {"resume", "start"}};
+
+// A CLI11 validator, which returns the error. A plain number already means seconds.
+std::string ConvertToSeconds(std::string& text) {
+  if (const std::optional<absl::Duration> duration = node::ParseDuration(text)) {
+    text = format("{}", absl::ToDoubleSeconds(*duration));
+  }
+  double seconds = 0;
+  return text.empty() || CLI::detail::lexical_cast(text, seconds)
+             ? ""
+             : "expected a duration such as 10s, 5m or 1h30m";
+}
+
+}  // namespace
+
+std::optional<std::string_view> PlaceholderOf(std::string_view option) {
+  const std::string word = format(" {} ", option);
+  for (const auto& [placeholder, options] : kOptionsByValue) {
+    if (format(" {} ", options).find(word) != std::string::npos) return placeholder;
+  }
+  return std::nullopt;
+}
+
+void ApplyVocabulary(CLI::App& command) {
+  for (CLI::Option* const option : command.get_options()) {
+    if (option->get_type_name() != "TEXT" && PlaceholderOf(option->get_name()) == "DURATION") {
+      option->transform(CLI::Validator(ConvertToSeconds, ""));
+    }
+  }
+  for (CLI::App* const below : command.get_subcommands({})) {
+    for (const auto& [name, synonym] : kSubcommandSynonyms) {
+      if (command.get_parent() != nullptr && below->get_name() == name) below->alias(synonym);
+    }
+    ApplyVocabulary(*below);
+  }
+}
+
+}  // namespace holdfast::cli
