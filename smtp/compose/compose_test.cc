@@ -235,6 +235,9 @@ TEST(ComposeTest, ReadsAddressLists) {
             expected);
   EXPECT_EQ(ParseNamedAddresses(NamedAddressesText(expected)).value(), expected);
   EXPECT_EQ(ParseNamedAddress("Shop, Inc. <a@a.example>")->name, "Shop, Inc.");
+  EXPECT_EQ(SplitAfterAddresses(R"(a@a.example; Berg, Bo <b@b.example>, "c@c, d" <c@c.example>)"),
+            (std::vector<std::string_view>{"a@a.example", "Berg, Bo <b@b.example>",
+                                           R"("c@c, d" <c@c.example>)"}));
   EXPECT_FALSE(ParseNamedAddresses("a@a.example b@b.example").ok());
 }
 

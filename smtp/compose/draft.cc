@@ -80,6 +80,18 @@ absl::StatusOr<std::vector<NamedAddress>> ParseNamedAddresses(std::string_view t
   return addresses;
 }
 
+std::vector<std::string_view> SplitAfterAddresses(std::string_view text) {
+  std::vector<std::string_view> entries;
+  while (!text.empty()) {
+    const size_t address = std::min(FindUnquoted(text, '@'), FindUnquoted(text, '<'));
+    const std::string_view rest = text.substr(address);
+    const size_t end = address + std::min(FindUnquoted(rest, ','), FindUnquoted(rest, ';'));
+    entries.push_back(Trimmed(text.substr(0, end)));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return entries;
+}
+
 std::string NamedAddressesText(const std::vector<NamedAddress>& addresses) {
   std::string text;
   for (const NamedAddress& one : addresses) {

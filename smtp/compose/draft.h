@@ -88,6 +88,8 @@ std::string DraftErrorPointer(const absl::Status& error);
 absl::StatusOr<std::vector<NamedAddress>> ParseNamedAddresses(std::string_view text);
 // The same for exactly one address, whose name may contain commas without quotes.
 absl::StatusOr<NamedAddress> ParseNamedAddress(std::string_view text);
+// Splits at each comma or semicolon that follows an address, and not at those within a name.
+std::vector<std::string_view> SplitAfterAddresses(std::string_view text);
 // The text that ParseNamedAddresses() reads as `addresses`. It is not encoded for a header.
 std::string NamedAddressesText(const std::vector<NamedAddress>& addresses);
 

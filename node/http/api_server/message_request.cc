@@ -47,13 +47,31 @@ smtp::NamedAddress ReadNamedAddress(const JsonField& field) {
   return std::move(address).value_or(smtp::NamedAddress());
 }
 
+// In "anna@a.example, Bo <bo@b.example>", Anna is a recipient, and not a part of Bo's name.
+void AddNamedAddress(const JsonField& field, std::vector<smtp::NamedAddress>& addresses) {
+  const smtp::NamedAddress whole = ReadNamedAddress(field);
+  std::vector<smtp::NamedAddress> listed;
+  if (field.Is(JsonValue::Kind::kString) && whole.name.find('@') != std::string::npos) {
+    for (const std::string_view entry : smtp::SplitAfterAddresses(field.value()->text)) {
+      absl::StatusOr<smtp::NamedAddress> one = smtp::ParseNamedAddress(entry);
+      if (!one.ok()) return addresses.push_back(whole);
+      listed.push_back(*std::move(one));
+    }
+  }
+  if (listed.empty()) listed.push_back(whole);
+  addresses.insert(addresses.end(), listed.begin(), listed.end());
+}
+
 // One address, or an array of them.
 std::vector<smtp::NamedAddress> ReadNamedAddresses(const JsonField& field) {
   if (!field.present()) return {};
-  if (!field.Is(JsonValue::Kind::kArray)) return {ReadNamedAddress(field)};
   std::vector<smtp::NamedAddress> addresses;
+  if (!field.Is(JsonValue::Kind::kArray)) {
+    AddNamedAddress(field, addresses);
+    return addresses;
+  }
   for (const JsonField& item : field.Items(smtp::kDraftAddressesMax)) {
-    addresses.push_back(ReadNamedAddress(item.Required()));
+    AddNamedAddress(item.Required(), addresses);
   }
   return addresses;
 }

@@ -172,6 +172,13 @@ def a_scheduled_message_waits(world):
     expect(world.wait_for("later@people.test")[0].at - start > 1.9, "it came early")
 
 
+def an_address_before_a_name_is_a_recipient(world):
+    for number, separator in enumerate(",;"):
+        addresses = (f"anna{number}@people.test", f"bo{number}@people.test")
+        expect_equal(post(world, letter(f"{addresses[0]}{separator} Bo <{addresses[1]}>")).status, 202, "the status")
+        expect_equal(world.wait_for(addresses[1])[0].recipients, addresses, "the recipients")
+
+
 def bad_requests_are_named_and_queue_nothing(world):
     to, before = "never@people.test", accepted(world)
     for body, pointer in ((letter(to, subjekt="x"), "/subjekt"), (letter(to, subject="a\r\nBcc: x@y.test"), "/subject"),
@@ -335,6 +342,7 @@ def main():
         world.description = api_schema.Description(world)
         world.node_file = world.node.config.read_text()
         for case in (the_guides_commands_work, tls_is_required_beyond_loopback, redocly_accepts_the_description,
+                     an_address_before_a_name_is_a_recipient,
                      every_field_arrives, a_scheduled_message_waits, bad_requests_are_named_and_queue_nothing,
                      a_key_has_its_users_rights, a_repeat_does_not_count_against_the_limit, milters_see_the_message,
                      a_connection_is_used_again, a_renewed_certificate_is_served, a_stop_lets_a_request_finish,
