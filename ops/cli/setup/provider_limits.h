@@ -15,17 +15,17 @@ inline constexpr std::string_view kProviderLimits =
 # address_message_rate each source address of mail in streams.
 
 # Google: Gmail and Workspace.
-next_hops { host: ".google.com" connections_max: 10 messages_per_connection_max: 50
+next_hops { host: ".google.com" connections_max: 5 messages_per_connection_max: 50
             address_message_rate: "600/1m" }
-next_hops { host: ".googlemail.com" connections_max: 10 messages_per_connection_max: 50
+next_hops { host: ".googlemail.com" connections_max: 5 messages_per_connection_max: 50
             address_message_rate: "600/1m" }
 
 # Microsoft: Outlook.com and Hotmail, then Microsoft 365 without and with DANE.
-next_hops { host: ".olc.protection.outlook.com" connections_max: 10 messages_per_connection_max: 50
+next_hops { host: ".olc.protection.outlook.com" connections_max: 5 messages_per_connection_max: 50
             address_message_rate: "300/1m" }
-next_hops { host: ".mail.protection.outlook.com" connections_max: 10 messages_per_connection_max: 50
+next_hops { host: ".mail.protection.outlook.com" connections_max: 5 messages_per_connection_max: 50
             address_message_rate: "300/1m" }
-next_hops { host: ".mx.microsoft" connections_max: 10 messages_per_connection_max: 50
+next_hops { host: ".mx.microsoft" connections_max: 5 messages_per_connection_max: 50
             address_message_rate: "300/1m" }
 
 # Yahoo and AOL.
@@ -35,6 +35,16 @@ next_hops { host: ".yahoodns.net" connections_max: 10 messages_per_connection_ma
 # Apple: iCloud Mail.
 next_hops { host: ".icloud.com" connections_max: 10 messages_per_connection_max: 5
             address_message_rate: "200/1m" }
+
+# Orange.
+next_hops { host: ".orange.fr" connections_max: 2 }
+
+# GMX and WEB.DE.
+next_hops { host: ".gmx.net" connections_max: 4 messages_per_connection_max: 20 }
+next_hops { host: ".web.de" connections_max: 4 messages_per_connection_max: 20 }
+
+# Mimecast.
+next_hops { host: ".mimecast.com" connections_max: 10 }
 )";
 
 }  // namespace holdfast::cli
