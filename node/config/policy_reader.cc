@@ -566,7 +566,7 @@ class PolicyReader {
   void ReadReplyRules() {
     for (int i = 0; i < root_.CountOf("reply_rules"); ++i) {
       const ConfigScope scope = root_.Nested("reply_rules", i);
-      ReplyRule& rule = settings_.reply_rules.emplace_back();
+      smtp::ReplyRule& rule = settings_.reply_rules.emplace_back();
       if (const std::string text = scope.Text("next_hop"); !text.empty()) {
         const bool below = text[0] == '.';
         const std::optional<std::string> key = HostKey(below ? text.substr(1) : text);
@@ -583,9 +583,16 @@ class PolicyReader {
       if (!rule.match.empty() && rule.match.find_first_not_of("* ") == std::string::npos) {
         scope.Problem("match", "this pattern matches every reply; include some text of the reply");
       }
-      if (!scope.Has("wait")) {
-        scope.Problem("wait",
-                      "wait is required: how long matching mail is deferred, such as \"1h\"");
+      if (scope.Has("cause")) {
+        rule.cause = smtp::ParseReplyCause(scope.Text("cause"));
+        if (!rule.cause) {
+          scope.Problem("cause", format("`{}` is not a cause; expected one of: {}",
+                                        scope.Text("cause"), smtp::ReplyCauseNames()));
+        }
+      } else if (!scope.Has("wait")) {
+        scope.Problem(
+            "wait",
+            "wait is required: how long matching mail is deferred, such as \"1h\"; or set a cause");
       }
       scope.ReadDuration("wait", &rule.wait, {absl::ZeroDuration(), absl::Hours(7 * 24)});
     }

@@ -19,6 +19,7 @@
 #include "node/config/network_address.h"
 #include "node/config/node_settings.h"
 #include "node/config/trust_settings.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
@@ -131,7 +132,7 @@ struct PolicySettings {
   std::vector<std::string> public_addresses;  // IP addresses.
   std::string also_sign_as;                   // A domain; empty: none.
   std::vector<ClientSettings> clients;
-  std::vector<ReplyRule> reply_rules;  // The first that fits counts.
+  std::vector<smtp::ReplyRule> reply_rules;  // The first that fits counts.
   bool keep_subjects = false;
   bool root_to_postmaster = false;
   std::shared_ptr<const BlocklistSettings> blocklists;  // Null: there are none.

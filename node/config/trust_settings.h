@@ -1,6 +1,5 @@
 // node/config/trust_settings.h
-// The policy settings (settings.h) for permitted senders, credentials at providers, and reply
-// rules.
+// The policy settings (settings.h) for permitted senders and credentials at providers.
 // Threads: values.
 #pragma once
 
@@ -79,13 +78,6 @@ struct ClientSettings {
   std::vector<Network> networks;
   std::set<std::string> senders;  // "user@example.com" or "@example.com", lower case.
   SendLimits limits;
-};
-
-// A refusal that is not about the message.
-struct ReplyRule {
-  std::string next_hop;  // "smtp.example.com", ".example.com", an address, or empty: any host.
-  std::string match;     // Lower case; "*" stands for any text.
-  absl::Duration wait;   // Zero: as the reply's code says.
 };
 
 }  // namespace holdfast::node

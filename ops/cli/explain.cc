@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/explain_reply.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/explain.grpc.pb.h"
@@ -65,20 +66,26 @@ void AddExplain(CLI::App& app, Session& session) {
   CLI::App* const verb = app.add_subcommand(
       "explain", "Show how mail to a recipient would be routed, and what would delay it");
   const auto request = std::make_shared<admin::ExplainRequest>();
-  verb->add_option("RECIPIENT", *request->mutable_recipient(), "an address or a domain")
-      ->required();
+  CLI::Option* const recipient = verb->add_option("RECIPIENT", *request->mutable_recipient(),
+                                                  "an address or a domain; omit it with --reply")
+                                     ->required();
   verb->add_option("--sender,--from", *request->mutable_sender(),
                    "sender address; \"<>\" for DSNs");
   verb->add_option("--user", *request->mutable_user(), "authenticated user who sends the mail");
   verb->add_flag_callback(
       "--test-route,--try", [request] { request->set_connect(true); },
       "connect, authenticate if the route requires it, and stop before MAIL");
+  const auto reply = AddReplyOptions(*verb, *recipient);
   verb->footer(
       "This is the view of one node: rate limits and unreachable hosts differ between nodes.\n"
       "Examples:\n"
       "  holdfast explain jane@big.example --from news@shop.example\n"
-      "  holdfast explain big.example --test-route");
-  session.OnRun(verb, [&session, request] { RunExplain(session, *request); });
+      "  holdfast explain big.example --test-route\n"
+      "  holdfast explain --reply '550 5.1.1 User unknown'");
+  session.OnRun(verb, [&session, request, reply, recipient] {
+    if (recipient->empty()) return RunExplainReply(session, *reply);
+    RunExplain(session, *request);
+  });
 }
 
 void AddWhy(CLI::App& queue, Session& session) {

@@ -86,6 +86,8 @@ def steps(minutes: int, rounds: int) -> list[Step]:
                                      "--seed", fresh]),
         Step("backup MX", ["ops/dev", "run", "tests/e2e/backup_mx/backup_mx_scenario.py", "--domains", "10000",
                            "--messages", "100000"]),
+        Step("mixed receivers", ["ops/dev", "run", "tests/e2e/backup_mx/mixed_receivers.py", "--only", "like Postfix",
+                                 "--seeds", "100", "--seed", fresh]),
         Step("two million recipients", ["ops/dev", "run", "tests/e2e/backup_mx/hosted_domains.py",
                                         "--addresses", "2000000"]),
         Step("mailing", ["ops/dev", "run", "tests/e2e/bulk/scenario.py", "--recipients", "200000"]),

@@ -294,6 +294,9 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
     RecipientFinal final = FinalOf(key.queue_id, message, *unit, *row, outcome.ended_us());
     SetHost(said, recorded, &final.reply);
     final.dsn_withheld = said.dsn_withheld();
+    final.bounce_class = said.bounce_class();
+    final.suppresses = said.has_suppression() &&
+                       said.suppression().cause() == command::PendingSuppression::UNKNOWN_RECIPIENT;
     mailings_.OnRecipient(message, said.recipient(), final, &said, outcome.in_doubt());
     if (row->end() == rows::RecipientRow::OPEN) {
       ++recorded.deferred;

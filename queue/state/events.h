@@ -139,6 +139,8 @@ struct RecipientFinal {
   bool dsn_withheld = false;  // The sender was not told, to prevent backscatter.
   // After this command, the group has no mail for the destination.
   bool destination_empty = false;
+  std::string bounce_class = {};  // As the leader classified the reply; empty if it did not.
+  bool suppresses = false;        // The address is added to the suppression table.
 };
 
 struct RecipientDeferred {

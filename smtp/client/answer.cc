@@ -24,12 +24,29 @@ Answer OwnAnswer(int code, EnhancedCode enhanced, std::string_view text) {
           .from_remote = false};
 }
 
-const ReplyMeaning& LookUpAnswer(Phase phase, const Answer& answer, std::string_view smarthost) {
-  const ReplyStage stage = phase == Phase::kAuth   ? ReplyStage::kAuth
-                           : phase <= Phase::kData ? ReplyStage::kBeforeContent
-                                                   : ReplyStage::kAfterContent;
-  const std::string text = answer.ToString();
-  return LookUpReply({answer.code, answer.enhanced, text, stage, smarthost});
+ReplyStage StageOf(Phase phase) {
+  if (phase == Phase::kAuth) return ReplyStage::kAuth;
+  if (phase == Phase::kMail) return ReplyStage::kMail;
+  if (phase == Phase::kRcpt) return ReplyStage::kRcpt;
+  if (phase == Phase::kData) return ReplyStage::kData;
+  return phase < Phase::kMail ? ReplyStage::kConnect : ReplyStage::kContent;
+}
+
+ReplyMeaning ClassifyAnswer(Phase phase, const Answer& answer, ReplyFacts origin,
+                            ReplyRules rules) {
+  std::string text;
+  for (const std::string& line : answer.lines) text.append(text.empty() ? "" : " / ").append(line);
+  origin.code = answer.code;
+  origin.enhanced = answer.enhanced;
+  origin.text = text;
+  origin.stage = StageOf(phase);
+  return ClassifyReply(origin, rules);
+}
+
+Answer RemoteRefusal(Phase phase, const ReceivedReply& reply) {
+  Answer answer = RemoteAnswer(reply);
+  answer.meaning = ClassifyAnswer(phase, answer);
+  return answer;
 }
 
 }  // namespace holdfast::smtp

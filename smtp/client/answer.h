@@ -16,8 +16,11 @@ Answer RemoteAnswer(const ReceivedReply& reply);
 // `text` may hold foreign bytes; it is made printable.
 Answer OwnAnswer(int code, EnhancedCode enhanced, std::string_view text);
 
-// The row of the reply table for a refusal in `phase`. `smarthost`: see ReplyFacts.
-const ReplyMeaning& LookUpAnswer(Phase phase, const Answer& answer,
-                                 std::string_view smarthost = {});
+ReplyStage StageOf(Phase phase);
+// Classifies a refusal in `phase`. Of `origin`, only `host`, `configured` and `shared` are read.
+ReplyMeaning ClassifyAnswer(Phase phase, const Answer& answer, ReplyFacts origin = {},
+                            ReplyRules rules = {});
+// RemoteAnswer() with its meaning by the built-in table.
+Answer RemoteRefusal(Phase phase, const ReceivedReply& reply);
 
 }  // namespace holdfast::smtp

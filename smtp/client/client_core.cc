@@ -449,13 +449,13 @@ void ClientCore::DecideOpen(const Refusal& why, const Answer& answer) {
 }
 
 void ClientCore::Refuse(size_t index, const ReceivedReply& reply) {
-  Answer answer = RemoteAnswer(reply);
+  Answer answer = RemoteRefusal(phase_, reply);
   const Refusal why = JudgeRefusal(phase_, answer, lacks());
   Decide(index, why, std::move(answer));
 }
 
 void ClientCore::RefuseOpen(const ReceivedReply& reply) {
-  const Answer answer = RemoteAnswer(reply);
+  const Answer answer = RemoteRefusal(phase_, reply);
   DecideOpen(JudgeRefusal(phase_, answer, lacks()), answer);
 }
 

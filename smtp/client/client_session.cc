@@ -55,7 +55,7 @@ ClientStep ClientCore::FailSession(const Refusal& why, Answer answer) {
 
 ClientStep ClientCore::FailSession(const ReceivedReply& reply) {
   if (reply.code == kServiceClosing) listens_ = false;
-  Answer answer = RemoteAnswer(reply);
+  Answer answer = RemoteRefusal(phase_, reply);
   const Refusal why = JudgeRefusal(phase_, answer, lacks());
   return FailSession(why, std::move(answer));
 }
@@ -197,7 +197,7 @@ ClientStep ClientCore::OnAuth(const ReceivedReply& reply) {
   if (reply.code == kNotThisMechanism) return LogIn();
   if (!reply.positive()) {
     // A connection limit says nothing about the credentials.
-    if (reply.temporary() && LookUpAnswer(phase_, RemoteAnswer(reply)).cause == ReplyCause::kRate) {
+    if (reply.temporary() && RemoteRefusal(phase_, reply).meaning.cause == ReplyCause::kRate) {
       return FailSession(reply);
     }
     // Wrong credentials are our configuration's fault and must not bounce anybody's mail. Who is

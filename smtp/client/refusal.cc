@@ -1,6 +1,5 @@
 #include "smtp/client/refusal.h"
 
-#include "smtp/client/answer.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::smtp {
@@ -28,6 +27,9 @@ About AboutCommand(Phase phase, const Answer& answer, const SessionLacks& lacks)
       // So far the server knows only the sender, this host and the session.
       const bool unspecific = code.subject == 0 || (code.subject == kPolicy && code.detail <= 1);
       if (unspecific && lacks.any()) return About::kSession;
+      if (answer.meaning.certain && answer.meaning.cause != ReplyCause::kReputation) {
+        return About::kMessage;
+      }
       return code.subject == kPolicy && code.detail <= 1 ? About::kAddress : About::kMessage;
     }
     case Phase::kRcpt:
@@ -43,11 +45,12 @@ About AboutCommand(Phase phase, const Answer& answer, const SessionLacks& lacks)
 About WhomItIsAbout(Phase phase, const Answer& answer, const SessionLacks& lacks,
                     ReplyCause cause) {
   if (cause == ReplyCause::kRate) return About::kPace;
-  if (cause == ReplyCause::kSession) return About::kSession;
+  if (cause == ReplyCause::kSession || cause == ReplyCause::kAccount) return About::kSession;
   const bool is_sender = cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
   // Gmail rate-limits unauthenticated mail with 421 before it begins to reject it.
   if (answer.code == kServiceClosing) return is_sender ? About::kPace : About::kHost;
-  if (cause == ReplyCause::kServer) return About::kHost;
+  if (cause == ReplyCause::kServer && answer.meaning.scope == ReplyScope::kHost)
+    return About::kHost;
   if (cause == ReplyCause::kClientAddress || cause == ReplyCause::kSpf) return About::kAddress;
   if (is_sender && phase >= Phase::kMail) return About::kMessage;
   return AboutCommand(phase, answer, lacks);
@@ -56,7 +59,7 @@ About WhomItIsAbout(Phase phase, const Answer& answer, const SessionLacks& lacks
 }  // namespace
 
 Refusal JudgeRefusal(Phase phase, const Answer& answer, const SessionLacks& lacks) {
-  const ReplyCause cause = LookUpAnswer(phase, answer).cause;
+  const ReplyCause cause = answer.meaning.cause;
   const About about = WhomItIsAbout(phase, answer, lacks, cause);
   Refusal refusal{.about = about, .outcome = OutcomeClass::kTemporary, .elsewhere = true};
   if (answer.code < 500 || cause == ReplyCause::kGreylisting) return refusal;

@@ -37,7 +37,7 @@ struct Refusal {
   bool elsewhere = true;
 };
 
-// `answer` is a 4yz or 5yz that came in `phase`.
+// `answer` is a 4yz or 5yz that came in `phase`, with its meaning.
 Refusal JudgeRefusal(Phase phase, const Answer& answer, const SessionLacks& lacks);
 // The mail needs an extension that was not offered.
 Refusal JudgeMissingOffer(const SessionLacks& lacks);

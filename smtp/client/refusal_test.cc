@@ -15,7 +15,7 @@ namespace {
 std::string Judged(Phase phase, const std::string& reply, const SessionLacks& lacks = {}) {
   ReplyParser parser;
   parser.Feed(reply + "\r\n");
-  const Refusal refusal = JudgeRefusal(phase, RemoteAnswer(parser.Take()), lacks);
+  const Refusal refusal = JudgeRefusal(phase, RemoteRefusal(phase, parser.Take()), lacks);
   return format("{}, {}{}", ToString(refusal.about), ToString(refusal.outcome),
                 refusal.elsewhere ? " +" : "");
 }
@@ -39,6 +39,8 @@ TEST(RefusalTest, WhatIsTemporaryIsAskedElsewhere) {
   EXPECT_EQ(Judged(Phase::kMail, "452 4.3.1 no space"), "the host, temporary +");
   EXPECT_EQ(Judged(Phase::kRcpt, "450 4.2.0 greylisted"), "the recipient, temporary +");
   EXPECT_EQ(Judged(Phase::kFinalDot, "451 4.3.0 filter away"), "the host, temporary +");
+  EXPECT_EQ(Judged(Phase::kRcpt, "451 4.3.0 lookup failure"), "the recipient, temporary +");
+  EXPECT_EQ(Judged(Phase::kRcpt, "452 4.3.1 no space"), "the host, temporary +");
   // A backup MX may queue mail for a full mailbox.
   EXPECT_EQ(Judged(Phase::kRcpt, "452 4.2.2 over quota"), "the recipient, temporary +");
 }

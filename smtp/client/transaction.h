@@ -15,6 +15,7 @@
 #include "smtp/protocol/esmtp_params.h"
 #include "smtp/protocol/ip_address.h"
 #include "smtp/protocol/reply.h"
+#include "smtp/protocol/reply_meaning.h"
 #include "smtp/stream/tls_context.h"
 
 namespace holdfast::smtp {
@@ -83,6 +84,7 @@ struct Answer {
   EnhancedCode enhanced{4, 4, 2};
   std::vector<std::string> lines;  // Printable; a remote's enhanced code is still in front.
   bool from_remote = false;
+  ReplyMeaning meaning = {};  // Of a remote's refusal.
 
   std::string ToString() const;  // "550 5.1.1 no such user / second line"
   // The outcome is not as final as the words: the enhanced code says so too, as a notice of a delay

@@ -5,18 +5,83 @@
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
 namespace {
 
-ReplyCause CauseOf(std::string_view line) { return LookUpStoredReply(line).cause; }
+ReplyCause CauseOf(std::string_view line) { return ClassifyReply(RecordedReply(line)).cause; }
+
+// "cause scope", with "?" unless that is certain.
+std::string Classified(std::string_view line, ReplyStage stage = ReplyStage::kRcpt,
+                       ReplyRules rules = {}) {
+  ReplyFacts reply = RecordedReply(line, "MX.big.example [192.0.2.1]:25");
+  reply.stage = stage;
+  const ReplyMeaning meaning = ClassifyReply(reply, rules);
+  return format("{} {}{}", ToString(meaning.cause), ToString(meaning.scope),
+                meaning.certain ? "" : "?");
+}
+
+TEST(ReplyMeaningTest, AStatementOutranksTheStatusButAWordDoesNot) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"552 5.1.1 This user is over the allowed quota", "mailbox_full mailbox"},
+      {"550 5.1.1 Unknown sender", "sender sender"},
+      {"550 The sender's address does not exist", "sender sender"},
+      {"550 5.1.2 Relay not allowed.", "relaying domain"},
+      {"550 5.4.1 [a@b.example]: Relay Access Denied", "relaying domain"},
+      {"550 5.1.1 We do not relay", "relaying domain"},
+      {"550 5.1.1 User unknown in relay recipient table", "unknown_recipient mailbox"},
+      {"550 User unknown; returning to sender", "unknown_recipient mailbox"},
+      {"554 5.7.1 Refused: Invalid-Recipient", "unknown_recipient mailbox"},
+      {"550 <a@b.example> does not exist", "unknown_recipient mailbox"},
+      {"550 nobody of that name (#5.1.1)", "unknown_recipient mailbox"},
+      {"550 #5.1.0 Address rejected.", "unknown_recipient mailbox"},
+      {"550 5.1.0 No", "other message?"},
+      {"550 mailbox unavailable / by local policy", "policy message?"},
+      {"550 Too many invalid recipients", "reputation message"},
+      {"550 5.2.1 Mailbox temporarily disabled", "mailbox_disabled mailbox"},
+      {"552 refused", "mailbox_full mailbox?"},
+      {"550 5.7.513 Client host [192.0.2.1] blocked by b.example", "source_address domain"},
+      {"554 5.7.1 A URL in it is blacklisted", "content message"},
+      {"421 [IPTS04] deferred", "rate host"},
+      {"451 4.7.550 Access denied", "rate host"},
+      {"451 4.7.5 TLS failed", "policy message?"},
+  };
+  for (const auto& [line, expected] : cases) EXPECT_EQ(Classified(line), expected) << line;
+}
+
+TEST(ReplyMeaningTest, TheCodesOfAQuotedReplyDecide) {
+  EXPECT_EQ(Classified("5.1.0 - Unknown address error 554-'5.7.1 No'"), "policy message?");
+  EXPECT_EQ(Classified("5.1.0 - Unknown address error 550-'5.1.1 No'"),
+            "unknown_recipient mailbox");
+  EXPECT_EQ(Classified("550 5.1.1 host said: 554 No"), "other message?");
+  EXPECT_EQ(Classified("550 5.1.1 host said: 450 User unknown"), "unknown_recipient mailbox?");
+  EXPECT_EQ(Classified("550 Sender verify: host said: 550 5.1.1 User unknown"), "sender sender");
+}
+
+TEST(ReplyMeaningTest, TheStageLimitsWhomAReplyConcerns) {
+  EXPECT_EQ(Classified("550 5.1.1 User unknown", ReplyStage::kConnect), "other host?");
+  EXPECT_EQ(Classified("550 5.1.1 User unknown", ReplyStage::kMail), "sender sender?");
+  EXPECT_EQ(Classified("550 User unknown", ReplyStage::kContent), "unknown_recipient mailbox?");
+  EXPECT_EQ(Classified("550 Nein", ReplyStage::kMail), "other message?");
+  EXPECT_EQ(Classified("451 4.3.0 Lookup failure"), "server mailbox?");
+}
+
+TEST(ReplyMeaningTest, ARuleSetsTheCauseWithinTheSameLimits) {
+  const ReplyRule rules[] = {{".other.example", "nein", {}, ReplyCause::kSize},
+                             {"mx.big.example", "nein danke", {}, ReplyCause::kNoSuchRecipient}};
+  EXPECT_EQ(Classified("550 5.7.1 Nein / 5.7.1 danke", ReplyStage::kRcpt, rules),
+            "unknown_recipient mailbox");
+  EXPECT_EQ(Classified("450 Nein danke", ReplyStage::kRcpt, rules), "unknown_recipient mailbox?");
+  EXPECT_EQ(Classified("550 Nein danke", ReplyStage::kMail, rules), "sender sender?");
+}
 
 TEST(ReplyMeaningTest, RepliesOfProvidersHaveTheirCause) {
   using enum ReplyCause;
   const std::pair<ReplyCause, std::string_view> cases[] = {
       {kSpf, "550 5.7.27 This mail has been blocked because SPF does not pass. x - gsmtp"},
-      {kPolicy, "550 5.7.27 <a@b.example>: Sender address has null MX"},
+      {kSender, "550 5.7.27 <a@b.example>: Sender address has null MX"},
       {kSenderDomain, "550 5.7.30 This mail has been blocked because DKIM does not pass."},
       {kSenderDomain, "550 5.7.32 The From: header isn't aligned. x - gsmtp"},
       {kSenderDomain, "550 5.7.40 The sending domain has no DMARC record. x - gsmtp"},
@@ -36,8 +101,8 @@ TEST(ReplyMeaningTest, RepliesOfProvidersHaveTheirCause) {
       {kRecipientBusy, "432 4.3.2 STOREDRV.Deliver; recipient thread limit exceeded"},
       {kNoSuchRecipient, "550 5.4.1 Recipient address rejected: Access denied."},
       {kRate, "550 5.1.1 <a@b.example> - 192.0.2.1 has sent to too many recipients this hour."},
-      {kPolicy, "553 5.1.8 <a@b.example>... Domain of sender address a@b.example does not exist"},
-      {kPolicy, "550 5.1.1 <a@b.example>: Sender address rejected: User unknown"},
+      {kSender, "553 5.1.8 <a@b.example>... Domain of sender address a@b.example does not exist"},
+      {kSender, "550 5.1.1 <a@b.example>: Sender address rejected: User unknown"},
       {kNoSuchRecipient, "5.4.4 Name service error for name=b.example type=A: Host not found"},
       {kUnknown, "5.4.4 Name service error for name=b.example: Malformed name server reply"},
       {kServer, "451 4.3.0 try again later"},
@@ -62,17 +127,18 @@ TEST(ReplyMeaningTest, EchoedAddressesAreNotMatched) {
 
 TEST(ReplyMeaningTest, TheStageAndTheSmarthostCount) {
   ReplyFacts reply{554, {5, 7, 9}, "no", ReplyStage::kAuth};
-  EXPECT_EQ(LookUpReply(reply).cause, ReplyCause::kSession);
-  reply.stage = ReplyStage::kAfterContent;
-  EXPECT_EQ(LookUpReply(reply).cause, ReplyCause::kPolicy);
+  EXPECT_EQ(ClassifyReply(reply).cause, ReplyCause::kSession);
+  reply.stage = ReplyStage::kContent;
+  EXPECT_EQ(ClassifyReply(reply).cause, ReplyCause::kPolicy);
   reply = {550, {5, 7, 64}, "Relay Access Denied"};
-  EXPECT_EQ(LookUpReply(reply).wait_minutes, 0);
-  reply.smarthost = "shop.mail.protection.outlook.com";
-  EXPECT_EQ(LookUpReply(reply).wait_minutes, 30);
+  EXPECT_EQ(ClassifyReply(reply).wait, absl::ZeroDuration());
+  reply.configured = true;
+  reply.host = "shop.mail.protection.outlook.com";
+  EXPECT_EQ(ClassifyReply(reply).wait, absl::Minutes(30));
 }
 
 TEST(ReplyMeaningTest, EveryRowIsWellFormed) {
-  for (const ReplyMeaning& row : ReplyTable()) {
+  for (const ReplyRow& row : ReplyTable()) {
     SCOPED_TRACE(std::string(row.status) + " " + std::string(row.words));
     EXPECT_EQ(row.words, ToLowerAscii(row.words));
     EXPECT_FALSE(row.code.empty() && row.status.empty() && row.words.empty());
@@ -80,7 +146,7 @@ TEST(ReplyMeaningTest, EveryRowIsWellFormed) {
     // An empty alternative would match every reply.
     for (const std::string_view condition : {row.code, row.status, row.words}) {
       EXPECT_FALSE(condition.starts_with('|') || condition.ends_with('|') ||
-                   ContainsPattern(condition, "||"));
+                   condition.find("||") != std::string_view::npos);
     }
   }
 }

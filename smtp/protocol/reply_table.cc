@@ -209,10 +209,42 @@ constexpr Note kNoEncryption = {
     "the receiver requires TLS",
     "set tls: TLS_ENCRYPT for this route",
 };
+constexpr Note kRelayingNote = {
+    "the host does not accept mail for this domain from this relay",
+    "correct the route, or have the host's administrator add the domain or permit this relay",
+};
+constexpr Note kAddressNote = {
+    "our IP address is on a blocklist, or has a poor reputation there",
+    "ask the host's administrator to exempt it, or request its removal from the list",
+};
+constexpr Note kSpfNote = {
+    "SPF does not allow our address for the sender's domain",
+    "run `holdfast domain check` if that domain is yours; a primary must exempt this relay from "
+    "SPF",
+};
+constexpr Note kOwnListNote = {
+    "our address is on the block list of the recipient's organization",
+    "ask the postmaster of that domain to remove it",
+    kMicrosoft365,
+};
+constexpr Note kNoPasswords = {
+    "the provider accepts no passwords",
+    "use `oauth` in the route's login instead of a password",
+};
 
-constexpr ReplyMeaning AtSmarthost(std::string_view host, ReplyCause cause, std::string_view code,
-                                   std::string_view status, std::string_view words,
-                                   int wait_minutes) {
+// The row suggests its cause, but the reply does not state it.
+constexpr ReplyRow Uncertain(ReplyRow row) {
+  row.certain = false;
+  return row;
+}
+
+constexpr ReplyRow ForOneDomain(ReplyRow row) {
+  row.scope = ReplyScope::kDomain;
+  return row;
+}
+
+constexpr ReplyRow AtSmarthost(std::string_view host, ReplyCause cause, std::string_view code,
+                               std::string_view status, std::string_view words, int wait_minutes) {
   return {cause, code, status, words, nullptr, ReplyStage::kUnknown, host, wait_minutes};
 }
 
@@ -222,8 +254,49 @@ constexpr std::string_view kSenderMailboxFull =
 constexpr std::string_view kMailboxConnections =
     "concurrent connections limit exceeded|sender thread limit exceeded";
 
+// Statements that servers make in many variants, and under any code.
+constexpr std::string_view kRelayingDenied =
+    "relay{ing,} ~{denied,prohibited,disallowed,forbidden,refused}|"
+    "relay{ing,} ~not {allowed,permitted,authori,supported}|"
+    "{not,unable,cannot,can't,don't,won't,refuse} ~to relay$|"
+    "{not,cannot,can't,don't,won't,no} {allow ,permit ,}relay{ing,}$|not an open relay|as a relay|"
+    "allowed rcpthosts|domain ~not ~{hosted,handled,served} {here,by,on}";
+constexpr std::string_view kSenderRefused =
+    "sender {address,verif,callout}|{your,sending} {e-mail ,email ,}{address,account} {is,does} "
+    "not|"
+    "{sender,originator,return path,reverse path,mail from$,from address}{'s,:,} {e-mail ,email ,}"
+    "{domain ,address ,mailbox ,account ,}{is ,was ,has been ,}"
+    "{rejected,refused,denied,blocked,blacklisted,blocklisted,invalid,unknown,not$,does,must}|"
+    "{invalid,unknown,bad,blocked,banned,unverified,unauthori,unroutable,unrouteable,no such,"
+    "not a valid,verify}{zed,sed,} {envelope ,}{sender,originator,return path,from address}";
+constexpr std::string_view kQuotaExceeded =
+    "{mailbox,mail box,inbox,mailfolder,maildir,folder,account} ~full$|over ~quota|overquota|"
+    "quota ~{exceed,full,reached,violation}|quotaexceeded|exceed{s,ed,} ~{quota,storage}|"
+    "out of {storage,quota}|mailbox size ~exceed|mailbox ~exceed";
+constexpr std::string_view kAddressDoesNotExist =
+    "no such ~{user,recipient,mailbox,person,address,account,alias,e-mail,email}|"
+    "{unknown,invalid,nonexistent,non existent,illegal} {local ,virtual ,final delivery ,}"
+    "{user,recipient,mailbox,addressee,alias,local part}|"
+    "{user,recipient,mailbox,addressee,account}{name, name, address,:,} {is ,was ,}"
+    "{unknown,not known,invalid,not valid,not recogni,not listed,unallocated}|"
+    "{user,recipient,mailbox,address,account,alias}{name,(s),} ~{not,doesn't,no longer} exist|"
+    "{user,recipient,mailbox,address,account} ~{not,couldn't,wasn't,cannot} {be ,}found|"
+    "recip{ient,}notfound|no mailbox {here,by,found,with,for}|"
+    "^ {: ,... ,}{does not,doesn't} exist|recipient address rejected: {does not,doesn't} exist|"
+    "{not,unable to,couldn't,cannot} {find,locate} {the ,this ,}{user,recipient,mailbox}|not a "
+    "{valid,known} {user,recipient,mailbox}|"
+    "not our {user,customer}|not a registered gateway user|not in ~recipient list|"
+    "unrout{e,}able address|not listed in ~{directory,address book}";
+constexpr std::string_view kMailboxIsDisabled =
+    "{mailbox,account,user,recipient,address} ~{disabled,inactive,suspended,deactivated,locked,"
+    "frozen,expired,not active}|{disabled,inactive,suspended} "
+    "{mailbox,account,user,recipient}|"
+    "rejected: inactive|inactivity";
+constexpr std::string_view kAddressListed =
+    "block list|blocklist|black list|blacklist|dnsbl|rbl$|ip address";
+
 // Columns: cause, reply code, enhanced code, words, explanation, stage.
-constexpr ReplyMeaning kRows[] = {
+constexpr ReplyRow kRows[] = {
     // Quotas and account problems at smarthosts; docs/guides/providers.md lists them. The MX hosts
     // of a provider's customers may have the same names, so these apply only to routes.
     AtSmarthost(".amazonaws.com", kRate, "454", "", "daily message quota exceeded", 60),
@@ -237,6 +310,8 @@ constexpr ReplyMeaning kRows[] = {
     AtSmarthost(kOffice365, kRate, "", "", kSenderMailboxFull, 30),
     AtSmarthost(kOffice365, kRate, "", "", kMailboxConnections, 1),
     AtSmarthost(kOffice365, kRate, "550", "2.", "sender throttled", 60),
+    AtSmarthost(kOffice365, kRate, "5", "1.90", "", 60),
+    AtSmarthost(kOffice365, kAccount, "5", "1.8", "bad outbound sender", 30),
     AtSmarthost(".mail.protection.outlook.com", kAccount, "5", "7.64", "", 30),
     AtSmarthost(".gmail.com", kRate, "550", "4.5", "", 60),
     AtSmarthost(".gmail.com", kRate, "550", "7.", "daily*limit", 60),
@@ -263,7 +338,9 @@ constexpr ReplyMeaning kRows[] = {
 
     // Yahoo and AOL.
     {kClientAddress, "", "", "[tss09]|[tss11]|[ts03]|will be permanently deferred", &kYahooBlock},
-    {kRate, "4", "", "[tss|[ts0", &kYahooRate},
+    {kRate, "4", "", "[tss|[ts0|[ipts", &kYahooRate},
+    {kNoSuchRecipient, "554", "", "user doesn't have a|dd is no longer valid"},
+    {kNoSuchRecipient, "552|554", "", "action aborted, mailbox not found"},
     {kSenderDomain, "55", "7.9", "policy reasons|unauthenticated", &kYahooAuth},
 
     // Outlook.com and Microsoft 365.
@@ -273,12 +350,17 @@ constexpr ReplyMeaning kRows[] = {
     {kClientAddress, "", "", "(s3150)|(s3140)|network is on our block list", &kOutlookBlock},
     {kClientAddress, "", "", "banned sending ip", &kM365Block},
     {kClientAddress, "5", "7.511|7.708", "", &kM365Ban},
-    {kClientAddress, "5", "7.507|7.513"},
+    {kClientAddress, "5", "7.507"},
+    ForOneDomain({kClientAddress, "5", "7.513", "", &kOwnListNote}),
+    ForOneDomain({kClientAddress, "", "", "customer block list", &kOwnListNote}),
+    {kRecipientBusy, "", "2.121|2.122"},
+    {kAccount, "", "", "basic authentication is {not supported,disabled}", &kNoPasswords},
     {kRate, "", "", "(s775)|rate limited due to ip reputation", &kOutlookRate},
     {kRate, "4", "7.500", "server busy", &kM365Rate},
     {kSenderDomain, "", "7.515", "", &kOutlookAuth},
     {kSenderDomain, "", "7.509", "", &kDomainAuth},
-    {kNoSuchRecipient, "5", "4.1", "access denied", &kM365NoUser},
+    {kRate, "4", "7.5xx|7.6xx|7.85x|7.86x|7.87x|7.88x|7.89x"},
+    {kNoSuchRecipient, "5", "4.1", "recipient address rejected: access denied", &kM365NoUser},
 
     // Apple, GMX and WEB.DE, T-Online, GoDaddy, Tencent, Mimecast.
     {kPolicy, "", "", "[cs0*local policy", &kAppleFilter},
@@ -288,11 +370,17 @@ constexpr ReplyMeaning kRows[] = {
     {kClientAddress, "", "", "ask your postmaster for help or to contact", &kTelekomBlock},
     {kRate, "", "", "too many recipients this hour|frequency limited"},
     {kClientAddress, "", "", "host network not allowed"},
+    Uncertain({kRecipientBusy, "", "", "mailbox unavailable or access denied"}),
 
     // Some servers greylist with a 5yz.
     {kGreylisting, "", "", "greylist|graylist|grey-list|grey list", &kGreylisted},
 
     // Block lists. Servers report them under any code, even X.1.1.
+    {kContent, "", "",
+     "{url,uri,link}{s,} ~{listed,blacklist,blocklist}|{blacklisted,blocklisted,spam} "
+     "{url,uri,link}|"
+     "uribl|surbl|{contains,containing,having} a ~{url,uri,link,domain}"},
+    {kClientAddress, "", "", "helo domain is listed in spamhaus", &kSpamhaus},
     {kSenderDomain, "", "",
      "domain is listed in spamhaus|sender address blocked using|reputation of the sending domain",
      &kDomainListed},
@@ -301,10 +389,16 @@ constexpr ReplyMeaning kRows[] = {
     {kClientAddress, "", "", "spamcop", &kSpamCop},
     {kClientAddress, "", "", "ipcheck.proofpoint.com|proofpoint.com/dnsbl", &kProofpoint},
 
-    // Some servers use X.1.1 for a sender that they cannot verify, or that the recipient blocks.
-    {kPolicy, "", "1.", "sender address|sender rejected|sender verify|recipient preferences"},
+    // Statements about relaying, the sender or a quota outrank a status about the address.
+    {kClientAddress, "", "", "ip name lookup failed", &kNoPtr},
+    {kRelaying, "45|55|57", "", kRelayingDenied},
+    {kSender, "", "1.", kSenderRefused},
+    {kSender, "", "1.", "recipient preferences"},
+    {kMailboxFull, "", "1.", kQuotaExceeded},
 
-    // A code that says that the address does not exist outranks the general words below.
+    {kReputation, "", "", "too many ~{invalid,unknown,bad,nonexistent,non existent}"},
+
+    // A status and a statement that agree outrank the single words below.
     {kNoSuchRecipient, "5", "1.1|1.2|1.6|1.10", "user unknown|unknown user|no such"},
 
     // Rate limits, some of which come as 5yz. X.4.5 is congestion, X.7.28 a mail flood.
@@ -319,63 +413,90 @@ constexpr ReplyMeaning kRows[] = {
     {kSession, "503|530|534|535|538"},
     {kSession, "", "7.10|7.11"},
     {kSession, "", "7.9", "", nullptr, ReplyStage::kAuth},
-    {kSession, "", "7.8", "", nullptr, ReplyStage::kBeforeContent},
+    {kSession, "", "7.8", "", nullptr, ReplyStage::kData},
     {kSession, "", "",
      "starttls|tls required|requires tls|require tls|tls is required|use tls|encryption required|"
      "encryption is required|requires encryption",
-     nullptr, ReplyStage::kBeforeContent},
+     nullptr, ReplyStage::kData},
     {kUnencrypted, "", "7.29", "", &kNoEncryption},
 
     // Sendmail reports a null MX of the recipient with the code that RFC 7505 has for the sender.
     {kNoSuchRecipient, "550", "7.27", "host does not accept mail"},
 
     // Sender authentication and reverse DNS (RFC 7372).
-    {kPolicy, "", "7.27", "null mx"},
-    {kSpf, "", "7.23|7.24|7.26|7.27", "", &kDomainAuth},
+    {kSender, "", "7.27", "null mx"},
+    {kSpf, "", "7.23|7.24|7.27"},
+    {kSpf, "", "7.26", "", &kDomainAuth},
     {kSenderDomain, "", "7.20|7.21|7.22|7.30|7.32|7.40", "", &kDomainAuth},
     {kClientAddress, "", "7.25", "", &kNoPtr},
-    {kSenderDomain, "", "", "dmarc policy|dmarc check|dmarc verification", &kDomainAuth},
-    {kSpf, "", "", "spf record|spf check|spf fail", &kDomainAuth},
+    {kSenderDomain, "", "", "dmarc$", &kDomainAuth},
+    {kSpf, "", "", "spf$"},
     {kClientAddress, "", "",
-     "ptr record|no ptr|reverse dns|rdns|reverse lookup|reverse hostname|find your hostname|"
-     "find your reverse|ip name lookup failed",
+     "ptr ~record|no ptr|reverse dns|rdns|reverse lookup|reverse hostname|find your hostname|"
+     "find your reverse",
      &kNoPtr},
     {kClientAddress, "", "",
-     "blocked using|block list|blocklist|black list|blacklist|dnsbl|client host|your ip|ip address|"
-     "sending ip|ip reputation|mta's poor reputation"},
+     "blocked using|client host|your ip$|sending ip$|ip reputation|mta's poor reputation|"
+     "ip ~{blocked,banned,listed,blacklisted,blocklisted,denied,not allowed}|ip based|helo command "
+     "rejected"},
+    {kSender, "", "1.7|1.8"},
+    {kSender, "", "", kSenderRefused},
+    {kPolicy, "", "", "{recipient,user,mailbox,email address} ~{black,block}{ ,}list"},
+    // After the content, these words may also be about a link or a header.
+    {kClientAddress, "", "", kAddressListed, nullptr, ReplyStage::kData},
+    Uncertain({kClientAddress, "", "", kAddressListed}),
     {kReputation, "", "", "reputation|barracuda"},
     {kUnknown, "", "", "postmaster.gmx|postmaster.web.de", &kGmxRule},
-    {kPolicy, "", "", "unsolicited*gsmtp", &kGoogleSpam},
+    {kContent, "", "", "unsolicited*gsmtp", &kGoogleSpam},
 
-    // Many servers give every refusal the code 5.7.1 or 5.0.0, so clear words come first. A sender
-    // that "does not exist" is not an unknown recipient.
-    {kPolicy, "", "1.7|1.8"},
-    {kPolicy, "", "", "sender address|sender rejected|sender verify failed"},
-    {kMailboxFull, "", "",
-     "mailbox full|mailbox is full|over quota|quota exceeded|exceeded storage|out of storage"},
-    {kNoSuchRecipient, "", "",
-     "user unknown|unknown user|no such user|no such recipient|no such mailbox|mailbox not found|"
-     "mailbox unavailable|user not found|recipient not found|does not exist|doesn't exist|"
-     "user not exist|invalid recipient|unknown recipient|recipient unknown|account is disabled|"
-     "mailbox is disabled|disabled recipient|user doesn't have a|not our user|"
-     "not a registered gateway user|address couldn't be found"},
+    // Many servers give every refusal the code 5.7.1 or 5.0.0, so statements come first.
+    {kRelaying, "", "", kRelayingDenied},
+    {kSize, "", "", "too {large,big}|message {size,length} ~exceed|exceeds ~message size"},
+    {kMailboxFull, "", "", kQuotaExceeded},
+    {kMailboxDisabled, "", "", kMailboxIsDisabled},
+    {kRecipientBusy, "", "", "receiving mail too|too many recent messages"},
+    {kNoSuchRecipient, "", "", kAddressDoesNotExist},
     // X.4.4 is also used for a failed lookup.
     {kNoSuchRecipient, "5", "4.4", "host not found|invalid domain|illegal host"},
+    // A bouncing server's own lookup. In an SMTP reply, the same words may be about the sender.
+    {kNoSuchRecipient, "5.", "", "no such domain|^ domain does not exist"},
 
-    // RFC 3463, and RFC 5321 4.2.3 for 552.
-    {kNoSuchRecipient, "", "1.0|1.1|1.2|1.3|1.6|1.10|2.1"},
+    // RFC 3463.
     {kMailboxFull, "", "2.2"},
-    {kPolicy, "", "2.3|3.4|6.|7."},
-    {kServer, "", "3."},
-    {kPolicy, "", "",
-     "too many recipients|too large|too big|virus|content rejected|message "
-     "filtered|policy|policies"},
-    {kMailboxFull, "552"},
+    {kSize, "", "2.3|3.4"},
+    {kContent, "", "6."},
+    {kServer, "", "3.1|3.2"},
+    Uncertain({kServer, "4", "3."}),
+
+    // A word that points to another cause outranks a general phrase, or a status alone.
+    {kContent, "", "", "spam$|virus|malware|phish|content$|attachment|message filtered"},
+    Uncertain({kPolicy, "", "",
+               "too many recipients|polic{y,ies}|blocked|denied|banned|prohibit|abuse|restrict|"
+               "not {allowed,permitted,authori}|unauthori"}),
+    Uncertain({kMailboxDisabled, "5", "2.1"}),
+    Uncertain({kRecipientBusy, "4", "2."}),
+    Uncertain({kPolicy, "", "7."}),
+    Uncertain({kServer, "", "3."}),
+    {kUnknown, "", "", "temporar|try ~later|quota|limit$|too many|disabled|suspended|loop$"},
+    {kNoSuchRecipient, "", "1.1|1.2|1.3|1.6|1.10"},
+    {kNoSuchRecipient, "", "", "mailbox unavailable"},
+    // Cisco. By itself, X.1.0 may be about either address.
+    {kNoSuchRecipient, "550", "1.0", "#5.1.0 address rejected"},
+    Uncertain({kNoSuchRecipient, "", "", "{not,doesn't} exist|invalid address"}),
+    // RFC 5321 4.2.3. It also stands for a message that is too large.
+    Uncertain({kSize, "552", "", "", nullptr, ReplyStage::kMail}),
+    Uncertain({kMailboxFull, "552"}),
 };
 
 }  // namespace
 }  // namespace reply_table
 
-std::span<const ReplyMeaning> ReplyTable() { return reply_table::kRows; }
+std::span<const ReplyRow> ReplyTable() { return reply_table::kRows; }
+
+const ReplyExplanation* GeneralExplanation(ReplyCause cause) {
+  if (cause == ReplyCause::kRelaying) return &reply_table::kRelayingNote;
+  if (cause == ReplyCause::kSpf) return &reply_table::kSpfNote;
+  return cause == ReplyCause::kClientAddress ? &reply_table::kAddressNote : nullptr;
+}
 
 }  // namespace holdfast::smtp

@@ -1,66 +1,36 @@
 #include "smtp/reports/failure.h"
 
 #include <algorithm>
-#include <array>
-#include <span>
 
 #include "base/ascii.h"
-#include "base/characters.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/phrases.h"
+#include "smtp/reports/text_bounce.h"
 
 namespace holdfast::smtp {
 namespace {
 
-// How Postfix, Exim and Sendmail say that the reply was to MAIL. No DSN field has the command.
-constexpr std::array kRepliesToMail = std::to_array<std::string_view>(
-    {"in reply to mail from", "after mail from:", "after pipelined mail from:", ">>> mail from:"});
-
-constexpr std::array kRepliesToContent =
-    std::to_array<std::string_view>({"in reply to end of data", "after end of data:", ">>> data"});
-
-// With pipelining, Sendmail's transcript has the replies to RCPT after ">>> DATA". These replies to
-// DATA show that no content was sent.
-constexpr std::array kDataRefusals =
-    std::to_array<std::string_view>({"no valid recipients", "<<< 503"});
-
-// Stricter than kDisabledWords, because an explanation may list possible causes.
-constexpr std::array kDisabledStatements =
-    std::to_array<std::string_view>({"account is disabled", "mailbox is disabled"});
-
-constexpr std::array kDisabledWords =
-    std::to_array<std::string_view>({"disabled", "inactive", "suspended"});
-
-std::string OneLine(std::string_view text) {
-  std::string line;
-  for (const char c : text) {
-    if (!IsBlankOrLineEnd(c)) {
-      line.push_back(c);
-    } else if (!line.empty() && !line.ends_with(' ')) {
-      line.push_back(' ');
-    }
+// No DSN field has the command that was refused, but mail systems name it in their text.
+ReplyStage ReportedStage(const Report& report, std::string_view diagnostic) {
+  const std::string text =
+      ToLowerAscii(ReportLine(WithoutReturnedMessage(report.explanation), kReportPartBytesMax));
+  const auto says = [&text](std::string_view words) { return !FindPhrase(text, words).empty(); };
+  if (says("{in reply to,after,after pipelined,>>>,like our,smtp command} mail from|sender was "
+           "rejected")) {
+    return ReplyStage::kMail;
   }
-  return line;
-}
-
-bool Mentions(std::string_view lines, std::span<const std::string_view> phrases) {
-  const std::string text = ToLowerAscii(OneLine(lines));
-  return std::any_of(phrases.begin(), phrases.end(),
-                     [&text](std::string_view words) { return ContainsPattern(text, words); });
-}
-
-// "550 : User unknown" is "550 <address>: User unknown" without a current recipient, so it is not a
-// reply to RCPT. The reporting server may quote it after its own words.
-bool LacksRecipient(std::string_view diagnostic) {
-  return diagnostic.find("550 : ") != std::string_view::npos;
-}
-
-// A disabled mailbox may be enabled again. Some mobile carriers answer "unknown user" after the
-// content when an existing user blocks the sender, but not with a status about the address (X.1).
-bool MailboxMayExist(const Report& report, const ReportedFailure& failure) {
-  if (failure.enhanced.subject == 1) return false;
-  const std::string& explanation = report.explanation;
-  return Mentions(failure.text, kDisabledWords) || Mentions(explanation, kDisabledStatements) ||
-         (Mentions(explanation, kRepliesToContent) && !Mentions(explanation, kDataRefusals));
+  if (says("after initial connection|refused to talk to me|greeting failed|my name was rejected")) {
+    return ReplyStage::kConnect;
+  }
+  // "550 : User unknown" is "550 <address>: User unknown" without a current recipient.
+  if (!FindPhrase(diagnostic, "550{:,} : ").empty()) return ReplyStage::kContent;
+  // With pipelining, Sendmail's transcript has the replies to RCPT after ">>> DATA".
+  if (says("{in reply to,after} end of data|>>> data|after i sent the message|our final data|smtp "
+           "command data") &&
+      !says("no valid recipients|<<< 503")) {
+    return ReplyStage::kContent;
+  }
+  return ReplyStage::kUnknown;
 }
 
 // Removes "550 " or "550-" from the front, and returns the code; 0 if there is none.
@@ -81,7 +51,9 @@ std::string JoinedLines(std::string_view text, int code) {
   for (const char separator : {'-', ' '}) {
     const std::string prefix = format(" {}{}", code, separator);
     for (size_t at = 0; (at = joined.find(prefix, at)) != std::string::npos;) {
-      joined.erase(at + 1, prefix.size() - 1);
+      const bool is_quoted = at > 0 && (joined[at - 1] == ':' || joined[at - 1] == '>');
+      if (!is_quoted) joined.erase(at + 1, prefix.size() - 1);
+      ++at;
     }
   }
   return joined;
@@ -98,12 +70,13 @@ std::string ReasonInExplanation(const Report& report, const std::string& address
     rest = rest.substr(0, rest.find(other.final_recipient));
   }
   rest.remove_prefix(std::min(rest.find_first_not_of(">:. \t\r\n"), rest.size()));
-  return Printable(Trimmed(OneLine(rest)), kReportFieldBytesMax);
+  return ReportLine(rest);
 }
 
 }  // namespace
 
-ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& recipient) {
+ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& recipient,
+                                ReplyRules rules) {
   ReportedFailure failure;
   if (recipient.action == "delayed") {
     failure.kind = ReportedFailure::Kind::kDelayed;
@@ -115,9 +88,9 @@ ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& r
   }
   std::string_view text = recipient.diagnostic;
   failure.code = TakeReplyCode(text);
-  if (text.starts_with('#')) text.remove_prefix(1);  // As qmail and its descendants write it.
   // Many servers write 5.0.0 into Status whatever the reply said.
-  failure.enhanced = ParseEnhancedCode(text).value_or(recipient.status);
+  failure.enhanced =
+      ParseEnhancedCode(text.substr(text.starts_with('#') ? 1 : 0)).value_or(recipient.status);
   if (failure.enhanced.subject == 0 && recipient.status.subject != 0) {
     failure.enhanced = recipient.status;
   }
@@ -127,22 +100,17 @@ ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& r
                        ? ReasonInExplanation(report, recipient.final_recipient)
                        : recipient.status_comment;
   }
-  failure.cause = LookUpReply({failure.code, failure.enhanced, failure.text}).cause;
-  // The reporting server's own lookup. In an SMTP reply, the same words may be about the sender.
-  if (failure.cause == ReplyCause::kUnknown && failure.code == 0 &&
-      ToLowerAscii(failure.text).starts_with("no such domain")) {
-    failure.cause = ReplyCause::kNoSuchRecipient;
-  }
-  if (failure.cause == ReplyCause::kNoSuchRecipient &&
-      Mentions(report.explanation, kRepliesToMail)) {
-    failure.cause = ReplyCause::kPolicy;
-  }
-  const int reply_class = failure.code != 0 ? failure.code / 100 : failure.enhanced.class_digit;
-  const bool permanent = failure.kind == ReportedFailure::Kind::kFailed && reply_class == 5 &&
-                         recipient.status.class_digit != 4;
-  failure.unknown_recipient = permanent && failure.cause == ReplyCause::kNoSuchRecipient &&
-                              !LacksRecipient(recipient.diagnostic) &&
-                              !MailboxMayExist(report, failure);
+  const ReplyStage stage = ReportedStage(report, recipient.diagnostic);
+  failure.meaning = ClassifyReply(
+      {failure.code, failure.enhanced, failure.text, stage, recipient.remote_mta}, rules);
+  if (failure.meaning.cause != ReplyCause::kNoSuchRecipient) return failure;
+  const bool permanent =
+      failure.kind == ReportedFailure::Kind::kFailed && recipient.status.class_digit != 4;
+  // Some systems quote "User unknown", and explain that the mailbox is only disabled.
+  const bool may_exist =
+      failure.enhanced.subject != 1 && !failure.meaning.rule &&
+      !FindPhrase(ToLowerAscii(report.explanation), "{account,mailbox} is disabled").empty();
+  if (!permanent || may_exist) failure.meaning.certain = false;
   return failure;
 }
 

@@ -17,13 +17,11 @@ struct ReportedFailure {
   int code = 0;             // Of the SMTP reply that the DSN quotes; 0 if there is none.
   EnhancedCode enhanced;
   std::string text;
-  ReplyCause cause = ReplyCause::kUnknown;
-  // The failure is permanent and says that the address does not exist. It is false for delays,
-  // expired messages, disabled mailboxes, and refusals of the sender, the client or the content.
-  bool unknown_recipient = false;
+  ReplyMeaning meaning;  // An unknown recipient is never certain for a delay or an expiry.
 };
 
 // `recipient` is one of the report's.
-ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& recipient);
+ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& recipient,
+                                ReplyRules rules = {});
 
 }  // namespace holdfast::smtp

@@ -8,22 +8,12 @@
 #include "base/characters.h"
 #include "smtp/mime/header_fields.h"
 #include "smtp/mime/mime_reader.h"
+#include "smtp/mime/subject_text.h"
 #include "smtp/protocol/address.h"
+#include "smtp/reports/text_bounce.h"
 
 namespace holdfast::smtp {
 namespace {
-
-std::string Unfolded(std::string_view text) {
-  std::string line;
-  for (const char c : Trimmed(text)) {
-    if (!IsBlankOrLineEnd(c)) {
-      line.push_back(c);
-    } else if (!line.ends_with(' ')) {
-      line.push_back(' ');
-    }
-  }
-  return Printable(line, kReportFieldBytesMax);
-}
 
 // "rfc822; jane@big.example" becomes "jane@big.example".
 std::string WithoutType(const std::string& value) {
@@ -169,7 +159,7 @@ std::vector<ReportedRecipient> ReadRecipients(std::string_view fields) {
     }
     seen.push_back(name);
     ReportedRecipient& recipient = recipients.back();
-    const std::string value = Unfolded(field->text);
+    const std::string value = ReportLine(field->text);
     if (name == "final-recipient") {
       recipient.final_recipient = WithoutBrackets(WithoutType(value));
     } else if (name == "original-recipient") {
@@ -239,7 +229,7 @@ ReportParts FindReportParts(std::string_view content) {
 std::vector<std::string> FieldValues(std::string_view header, std::string_view name) {
   std::vector<std::string> values;
   while (const std::optional<HeaderField> field = TakeField(header)) {
-    if (EqualsIgnoreCase(field->name, name)) values.push_back(Unfolded(field->text));
+    if (EqualsIgnoreCase(field->name, name)) values.push_back(ReportLine(field->text));
   }
   return values;
 }
@@ -247,6 +237,8 @@ std::vector<std::string> FieldValues(std::string_view header, std::string_view n
 Report ParseReport(std::string_view content) {
   ReportParts parts = FindReportParts(content);
   Report report;
+  const std::string_view header = HeaderSectionOf(content);
+  report.subject = ReportLine(SubjectText(header));
   report.explanation = std::move(parts.explanation);
   report.original_header = HeaderSectionOf(parts.original);
   report.feedback_type = Keyword(FirstValue(parts.feedback, "Feedback-Type"));
@@ -256,6 +248,7 @@ Report ParseReport(std::string_view content) {
     return report;
   }
   report.recipients = ReadRecipients(parts.status);
+  if (report.recipients.empty()) report.recipients = ReadTextBounce(header, report.explanation);
   if (!report.recipients.empty()) report.kind = ReportKind::kDeliveryStatus;
   return report;
 }

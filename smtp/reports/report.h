@@ -2,7 +2,8 @@
 // ParseReport reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (ARF,
 // RFC 5965). It finds the machine-readable part by its media type, in any multipart. A report
 // inside an attached message is ignored, because it is about another message, unless both are from
-// MAILER-DAEMON and the outer message has no report of its own.
+// MAILER-DAEMON and the outer message has no report of its own. A bounce in plain text is read as
+// a DSN (text_bounce.h).
 //
 // Threads: pure functions.
 // Errors:  none. Real reports often violate the grammar, so what cannot be read is left empty, and
@@ -39,6 +40,7 @@ struct ReportedRecipient {
 
 struct Report {
   ReportKind kind = ReportKind::kUnknown;
+  std::string subject;
   std::string explanation;  // The first text part, which is meant for people.
   // The header section of the message that is reported on, as it was returned.
   std::string original_header;

@@ -147,7 +147,9 @@ TEST(ReportTest, OnlyAClearPermanentFailureNamesAnUnknownRecipient) {
         ParseReport(DsnWith(one.explanation, format("Action: {}\nStatus: {}\nDiagnostic-Code: {}",
                                                     one.action, one.status, one.diagnostic)));
     ASSERT_EQ(report.recipients.size(), 1);
-    EXPECT_EQ(ClassifyFailure(report, report.recipients[0]).unknown_recipient, one.unknown)
+    EXPECT_EQ(ClassifyFailure(report, report.recipients[0])
+                  .meaning.IsCertainly(ReplyCause::kNoSuchRecipient),
+              one.unknown)
         << one.action << " " << one.status << " " << one.diagnostic << " " << one.explanation;
   }
 }

@@ -18,6 +18,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   HOLDFAST_CHECK(report.recipients.size() <= kReportRecipientsMax);
   HOLDFAST_CHECK(report.recipients.empty() == (report.kind != ReportKind::kDeliveryStatus));
   HOLDFAST_CHECK(report.original_header.size() <= kReportPartBytesMax);
+  check(report.subject);
   check(report.feedback_type);
   check(report.original_mail_from);
   for (const std::string& value : FieldValues(report.original_header, "Return-Path")) check(value);
@@ -26,7 +27,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     check(recipient.remote_mta);
     const ReportedFailure failure = ClassifyFailure(report, recipient);
     check(failure.text);
-    HOLDFAST_CHECK(!failure.unknown_recipient || failure.kind == ReportedFailure::Kind::kFailed);
+    HOLDFAST_CHECK(!failure.meaning.IsCertainly(ReplyCause::kNoSuchRecipient) ||
+                   failure.kind == ReportedFailure::Kind::kFailed);
   }
   return 0;
 }

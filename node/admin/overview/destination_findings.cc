@@ -8,7 +8,6 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/explain/known_answers.h"
 #include "node/admin/overview/overview_text.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -32,7 +31,8 @@ struct DestinationVerdict {
 
 // A next hop that fails for several destinations.
 struct Outage {
-  const Deferral* cause = nullptr;  // The last deferral there.
+  const Deferral* cause = nullptr;           // The last deferral there.
+  const DestinationFacts* latest = nullptr;  // The destination that had it.
   absl::Time last_final = absl::InfinitePast();
   uint64_t destinations = 0;
   uint64_t failed = 0;  // Destinations that were attempted; the others wait for the backoff.
@@ -53,9 +53,25 @@ uint64_t FewOf(const std::vector<DestinationFacts>& all) {
   return std::clamp<uint64_t>(handled / 100, 1, kMany);
 }
 
-bool IsGreylisting(const Deferral& deferral) {
-  return !deferral.text.empty() &&
-         smtp::LookUpStoredReply(deferral.text).cause == smtp::ReplyCause::kGreylisting;
+smtp::ReplyMeaning MeaningAt(const DestinationFacts& one, std::string_view reply) {
+  if (reply.empty()) return {};
+  return smtp::ClassifyReply(smtp::RecordedReply(reply, one.deferral.remote),
+                             one.reply_rules ? *one.reply_rules : smtp::ReplyRules());
+}
+
+bool IsGreylisting(const DestinationFacts& one) {
+  return one.deferral.kind == Deferral::Kind::kReply &&
+         MeaningAt(one, one.deferral.text).cause == smtp::ReplyCause::kGreylisting;
+}
+
+// The mail waits after a 5yz, which time alone will not change.
+bool NeedsRepair(const DestinationFacts& one) {
+  if (smtp::RecordedReply(one.deferral.text).code < 500) return false;
+  const smtp::ReplyCause cause = MeaningAt(one, one.deferral.text).cause;
+  // Deliveries of other senders' mail do not show that an SPF check was repaired.
+  if (cause == smtp::ReplyCause::kSpf) return true;
+  return one.deferral.at > one.last_final &&
+         (cause == smtp::ReplyCause::kRelaying || cause == smtp::ReplyCause::kClientAddress);
 }
 
 bool AwaitsDelivery(const DestinationFacts& one, absl::Time now) {
@@ -66,7 +82,8 @@ bool IsPartOf(const Outage& outage, const DestinationFacts& one, absl::Time now)
   if (outage.cause == nullptr || !AwaitsDelivery(one, now) || one.login_refused) return false;
   if (one.primary_is_down) return false;
   return outage.unreachable() || one.deferral.text.empty() ||
-         one.deferral.text == outage.cause->text;
+         one.deferral.text == outage.cause->text ||
+         (NeedsRepair(one) && NeedsRepair(*outage.latest));
 }
 
 Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl::Time now) {
@@ -76,7 +93,10 @@ Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl
     Outage& outage = outages[one.next_hop];
     outage.last_final = std::max(outage.last_final, one.last_final);
     if (one.deferral.text.empty()) continue;
-    if (outage.cause == nullptr || one.deferral.at > outage.cause->at) outage.cause = &one.deferral;
+    if (outage.cause == nullptr || one.deferral.at > outage.cause->at) {
+      outage.cause = &one.deferral;
+      outage.latest = &one;
+    }
   }
   for (const DestinationFacts& one : all) {
     const auto found = outages.find(one.next_hop);
@@ -91,7 +111,7 @@ Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl
     const Outage& outage = entry.second;
     if (outage.destinations < 2 || outage.cause->at <= outage.last_final) return true;
     if (outage.unreachable()) return outage.recipients < few;
-    return outage.failed < 2 || outage.recipients < kMany || IsGreylisting(*outage.cause);
+    return outage.failed < 2 || outage.recipients < kMany || IsGreylisting(*outage.latest);
   });
   return outages;
 }
@@ -106,11 +126,11 @@ DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time n
   // After a restart only the age may be known.
   const bool failed =
       !one.deferral.text.empty() || hour.deferred > 0 || !one.held_up.empty() || age >= kLong;
-  if (waits && failed && hour.delivered == 0 &&
-      (age >= kVeryLong || !IsGreylisting(one.deferral))) {
-    const bool many = one.waiting >= kMany;
-    if (many && age >= kLong) return {Trouble::kStuck, admin::TROUBLE};
-    if (many || (age >= kLong && one.waiting >= few)) return {Trouble::kStuck, admin::ATTENTION};
+  const bool many = one.waiting >= kMany;
+  if (waits && NeedsRepair(one)) return {Trouble::kStuck, many ? admin::TROUBLE : admin::ATTENTION};
+  if (waits && failed && hour.delivered == 0 && (many || (age >= kLong && one.waiting >= few)) &&
+      (age >= kVeryLong || !IsGreylisting(one))) {
+    return {Trouble::kStuck, many && age >= kLong ? admin::TROUBLE : admin::ATTENTION};
   }
   if (hour.bounced >= kMany && hour.bounced > hour.delivered / 4) {
     return {Trouble::kRefuses, hour.delivered == 0 ? admin::TROUBLE : admin::ATTENTION};
@@ -172,10 +192,10 @@ const std::string& CauseOf(const Judged& one) {
   return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
 }
 
-std::string AdviceFor(const std::string& reply) {
-  const KnownAnswer* const known = MeaningOf(reply);
+std::string AdviceFor(const smtp::ReplyMeaning& meaning) {
+  const smtp::ReplyExplanation* const known = meaning.explanation;
   if (known == nullptr) return "";
-  if (smtp::LookUpStoredReply(reply).cause == smtp::ReplyCause::kGreylisting) {
+  if (meaning.cause == smtp::ReplyCause::kGreylisting) {
     return "Greylisting normally ends within minutes. Contact the destination's postmaster.";
   }
   if (known->meaning.empty()) return Sentence(known->advice);
@@ -200,7 +220,7 @@ void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewRes
   concern.set_mood(one.verdict.mood);
   concern.set_subject(one.facts->name);
   concern.set_text(WhatIsWrong(one, now));
-  concern.set_advice(AdviceFor(CauseOf(one)));
+  concern.set_advice(AdviceFor(MeaningAt(*one.facts, CauseOf(one))));
   concern.set_command(format("holdfast explain {}", one.facts->name));
   const bool waits = one.verdict.trouble != Trouble::kRefuses && one.facts->oldest <= now;
   if (waits) SetTimestamp(one.facts->oldest, concern.mutable_since());
@@ -218,7 +238,7 @@ void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Tim
   concern.set_advice(outage.unreachable()
                          ? "Check the host and the network path to it. Mail is retried "
                            "automatically; to retry at once:"
-                         : AdviceFor(outage.cause->text));
+                         : AdviceFor(MeaningAt(*outage.latest, outage.cause->text)));
   const bool needs_quotes = next_hop.starts_with('[');
   concern.set_command(format("holdfast queue {0} --next-hop {1}{2}{1}",
                              outage.unreachable() ? "retry" : "list", needs_quotes ? "'" : "",
@@ -273,7 +293,7 @@ void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
   look->set_deferred(facts.hour.deferred);
   look->set_bounced(facts.hour.bounced);
   look->set_last_answer(CauseOf(one));
-  if (const KnownAnswer* const known = MeaningOf(CauseOf(one))) {
+  if (const auto* const known = MeaningAt(facts, CauseOf(one)).explanation) {
     look->set_meaning(std::string(known->meaning));
   }
   if (facts.paused_until <= now) return;

@@ -8,12 +8,14 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "node/admin/core/deferral.h"
 #include "node/admin/overview/rolling_counts.h"
 #include "proto/overview.pb.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
@@ -32,6 +34,7 @@ struct DestinationFacts {
   bool primary_is_down = false;                  // Of a hosted domain; reported separately.
   absl::Time paused_until = absl::InfinitePast();
   std::string pause_reason;
+  std::shared_ptr<const std::vector<smtp::ReplyRule>> reply_rules;  // May be null.
 };
 
 // Adds the concerns, and at most `destinations_max` destinations, those with problems first.

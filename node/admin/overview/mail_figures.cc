@@ -65,7 +65,7 @@ void MailFigures::CountFinal(const queue::RecipientFinal& final, Seen seen, absl
      : expired ? entry.outcomes->expired
                : entry.outcomes->bounced);
   if (delivered || expired) return;
-  ++bounces_[BounceClass(final.reply.code, final.reply.enhanced, final.reply.text)];
+  ++bounces_[BounceClass(final)];
 }
 
 void MailFigures::CountDeferred(const queue::RecipientDeferred& deferred, Seen seen,

@@ -98,6 +98,7 @@ std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueByDestinati
   std::unordered_set<std::string_view> busy;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const auto add_route = [&](std::string_view remote, DestinationFacts* to) {
+    to->reply_rules = {policy, &policy->settings().reply_rules};
     const RouteSettings& route = policy->RouteFor(to->name);
     to->next_hop = NextHopName(route, remote);
     const std::optional<WaitText> wait = LoginWait(logins, route);

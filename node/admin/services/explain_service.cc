@@ -68,6 +68,11 @@ class ExplainService final : public admin::Explain::Service {
                         admin::WhyResponse* response) override {
     return Answer(Why(CallOf(*context), *request, response), response);
   }
+  grpc::Status ExplainReply(grpc::ServerContext* /*context*/,
+                            const admin::ExplainReplyRequest* request,
+                            admin::ExplainReplyResponse* response) override {
+    return Answer(parts_.explainer.ExplainReply(*request, response), response);
+  }
 
   using Reply = std::function<void(absl::StatusOr<peer_call::Answer>)>;
   // Serves a forwarded request about a message whose group this node leads.
@@ -113,7 +118,7 @@ absl::Status ExplainService::AddQueueLines(const AdminCall& call, const ExplainQ
                    waiting.next_page_token().empty() ? "" : " or more",
                    by_recipient ? question.recipient : question.destination),
             format("`holdfast queue why {}`", latest->queue_id()), response);
-    AddLastAnswer(latest->last_status(), response);
+    parts_.explainer.AddLastAnswer(latest->last_status(), "", response);
     break;
   }
   return absl::OkStatus();
@@ -173,7 +178,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     WaitText wait;
     HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, &one, &wait));
     if (!read.ok()) AddLine("content", std::string(Message(read)), "", &one);
-    AddLastAnswer(recipient.last_status(), &one);
+    parts_.explainer.AddLastAnswer(recipient.last_status(), recipient.remote(), &one);
     if (!own.empty()) {
       AddLine("now", own, advice, &one);
     } else if (!shown.message().state_reason().empty() && wait.text.empty()) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/explain/known_answers.h"
+#include "node/admin/explain/reply_explainer.h"
 #include "node/common/ask_context.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
@@ -127,8 +127,16 @@ void AddLine(std::string topic, std::string text, std::string advice,
   line.set_advice(std::move(advice));
 }
 
-void AddLastAnswer(const std::string& answer, admin::ExplainResponse* response) {
-  const KnownAnswer* const known = MeaningOf(answer);
+absl::Status RouteExplainer::ExplainReply(const admin::ExplainReplyRequest& request,
+                                          admin::ExplainReplyResponse* response) const {
+  return DescribeReply(request, parts_.policy.Current()->settings().reply_rules, response);
+}
+
+void RouteExplainer::AddLastAnswer(const std::string& answer, const std::string& remote,
+                                   admin::ExplainResponse* response) const {
+  const smtp::ReplyFacts reply = smtp::RecordedReply(answer, remote);
+  const smtp::ReplyExplanation* const known =
+      smtp::ClassifyReply(reply, parts_.policy.Current()->settings().reply_rules).explanation;
   if (known == nullptr) return AddLine("last answer", answer, "", response);
   const std::string see = known->source.empty() ? "" : format(" ({})", known->source);
   AddLine("last answer",

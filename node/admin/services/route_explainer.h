@@ -54,6 +54,12 @@ class RouteExplainer {
   // there is none.
   absl::Status Explain(const ExplainQuestion& question, absl::Time deadline,
                        admin::ExplainResponse* response, WaitText* wait) const;
+  // Adds the last reply, with its explanation if there is one. `remote` may be empty.
+  void AddLastAnswer(const std::string& answer, const std::string& remote,
+                     admin::ExplainResponse* response) const;
+  // See DescribeReply().
+  absl::Status ExplainReply(const admin::ExplainReplyRequest& request,
+                            admin::ExplainReplyResponse* response) const;
 
  private:
   absl::StatusOr<RouteProbeReport> Probe(RouteProbeTask task, absl::Time deadline) const;
@@ -69,7 +75,5 @@ class RouteExplainer {
 // Adds one line to an explanation, unless `text` is empty.
 void AddLine(std::string topic, std::string text, std::string advice,
              admin::ExplainResponse* response);
-// Adds the last reply, with its explanation if there is one.
-void AddLastAnswer(const std::string& answer, admin::ExplainResponse* response);
 
 }  // namespace holdfast::node

@@ -157,7 +157,7 @@ void OutageCoordinator::Step() {
     const PrimaryDomains& primary = *index->Find(name);
     Advance(primary, suspects, watched.monitor);
     if (probes_ >= kProbesMax) continue;
-    const bool for_mailboxes = watched.monitor.TakeMailboxProbe();
+    const bool for_mailboxes = watched.monitor.TakeMailboxProbe(parts_.clock.Now());
     if (for_mailboxes || watched.monitor.TakeProbe(parts_.clock.Now())) {
       Probe(name, primary, for_mailboxes);
     }
@@ -206,9 +206,10 @@ void OutageCoordinator::Probe(const std::string& name, const PrimaryDomains& pri
       if (found == watched_.end()) return;
       PrimaryMonitor& monitor = found->second.monitor;
       if (!for_mailboxes) return monitor.OnProbe(report.ready, StorableNow(parts_.clock));
-      monitor.OnMailboxProbe(std::ranges::any_of(report.recipients, [](const auto& one) {
+      const bool accepted = std::ranges::any_of(report.recipients, [](const auto& one) {
         return one.phase == smtp::Phase::kRcpt && one.answer.code / 100 == 2;
-      }));
+      });
+      monitor.OnMailboxProbe(accepted, StorableNow(parts_.clock));
     });
   });
 }

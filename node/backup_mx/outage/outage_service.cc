@@ -134,7 +134,10 @@ void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
 void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
                                const queue::RecipientDeferred& deferred, absl::Time started) {
   const queue::Reply& reply = deferred.reply;
-  const DeferralKind deferral = ClassifyDeferral(reply.code, reply.enhanced, reply.text);
+  const PrimaryDeferral found =
+      ClassifyDeferral(smtp::RecordedReply(reply.code, reply.enhanced, reply.text, reply.remote),
+                       parts_.policy.Current()->settings().reply_rules);
+  const DeferralKind deferral = found.kind;
   if (deferral == DeferralKind::kUnreachable) parts_.status.NoteFailure(domain.primary, started);
   // The sweep has missed an attempt that was in progress at the return.
   const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain.primary);
@@ -148,8 +151,8 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
   if (!coordinator_.leading()) return;
   const std::string text = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
   const auto is_known = [&] {
-    // A refusal of our own, such as for the size, says nothing about mailboxes.
-    if (reply.code == 0) return false;
+    // Other refusals say nothing about mailboxes.
+    if (found.cause != smtp::ReplyCause::kNoSuchRecipient) return false;
     const std::string_view address = deferred.address;
     const absl::StatusOr<bool> listed = IsListedRecipient(
         parts_.tables.reader(), domain.name, address.substr(0, address.rfind('@')),
@@ -180,7 +183,8 @@ std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
   const PrimaryDomains* const primary = index->Find(domain->primary);
   const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain->primary);
   const GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
-                       parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok()};
+                       parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
+                       policy->settings().reply_rules};
   std::optional<AttemptReport> guarded =
       GuardRefusals(view, message.units[task.unit].row, task.recipients, report);
   if (guarded) parts_.status.deferred_refusals().Increment();

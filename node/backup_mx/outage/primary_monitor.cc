@@ -42,6 +42,9 @@ PrimaryMonitor::Sample::Verdict PrimaryMonitor::Sample::Decide(bool complete) co
 PrimaryMonitor::PrimaryMonitor(PrimaryState state, const OutageTimes& times, absl::Time now)
     : state_(std::move(state)), times_(times) {
   if (state_.phase == PrimaryPhase::kReturning && !state_.paused()) state_.retry_at = now;
+  if (state_.phase == PrimaryPhase::kUp && state_.stalled_since != kNotYet) {
+    deferral_probe_ = MailboxProbe::kNeeded;
+  }
 }
 
 // --- outcomes ---
@@ -54,6 +57,9 @@ void PrimaryMonitor::OnOutcome(const PrimaryOutcome& outcome, absl::Time now) {
   if (!outcome.deferral) {
     if (outcome.started < failed_at_) return;
     futile_returns_ = 0;
+    deferral_probe_ = MailboxProbe::kNotNeeded;
+    broken_.clear();
+    broken_at_ = kNotYet;
     delivered_at_ = std::max(delivered_at_, outcome.started);
     if (!state_.down()) state_.stalled_since = kNotYet;
     if (failing) Return(now);
@@ -63,11 +69,13 @@ void PrimaryMonitor::OnOutcome(const PrimaryOutcome& outcome, absl::Time now) {
     // A node knows of an outage that was never recorded.
     if (state_.phase == PrimaryPhase::kUp && now > state_.guard_until + kGuardSlack) Return(now);
     if (state_.phase == PrimaryPhase::kReturning && !state_.passed) Stall(outcome);
-  } else if (outcome.deferral == DeferralKind::kUnreachable ||
-             (outcome.deferral == DeferralKind::kBroken && !overtaken)) {
+  } else if (outcome.deferral == DeferralKind::kUnreachable) {
     return OnFailure(outcome, now);
   } else if (outcome.deferral != DeferralKind::kMailbox && !overtaken) {
-    Stall(outcome);
+    OnDeferral(outcome);
+  } else if (state_.down() && deferral_probe_ != MailboxProbe::kRunning) {
+    // If only such mail waits, no delivery will end the outage.
+    deferral_probe_ = MailboxProbe::kNeeded;
   }
   if (state_.phase == PrimaryPhase::kReturning) Count(outcome);
 }
@@ -77,15 +85,22 @@ void PrimaryMonitor::OnFailure(const PrimaryOutcome& outcome, absl::Time now) {
   Stall(outcome);
   failed_at_ = std::max(failed_at_, outcome.started);
   if (state_.phase == PrimaryPhase::kFailing) return;
-  if (state_.phase == PrimaryPhase::kReturning && outcome.deferral == DeferralKind::kBroken) {
-    futile_returns_ = std::min(futile_returns_ + 1, kFutileReturnsMax);
-  }
   state_.last_error = StoredReply(outcome.reply);
   Fail(outcome.started, now);
 }
 
+void PrimaryMonitor::OnDeferral(const PrimaryOutcome& outcome) {
+  Stall(outcome);
+  if (deferral_probe_ != MailboxProbe::kRunning) deferral_probe_ = MailboxProbe::kNeeded;
+  if (outcome.deferral != DeferralKind::kBroken) return;
+  broken_at_ = std::max(broken_at_, outcome.started);
+  if (broken_.size() < kBrokenMailboxesMin)
+    broken_.insert(NameHash(smtp::ToLowerAscii(outcome.address)));
+}
+
 void PrimaryMonitor::Stall(const PrimaryOutcome& outcome) {
   if (state_.stalled_since != kNotYet) return;
+  stall_confirmed_ = false;
   state_.stalled_since = std::max(outcome.started, delivered_at_);
   state_.last_error = StoredReply(outcome.reply);
 }
@@ -95,6 +110,7 @@ void PrimaryMonitor::Fail(absl::Time since, absl::Time now) {
   state_.passed = false;
   state_.passed_domains.clear();
   failing_since_ = since;
+  deferral_probe_ = MailboxProbe::kNotNeeded;
   probed_at_ = now;
 }
 
@@ -239,6 +255,7 @@ void PrimaryMonitor::FollowOutage(const PrimaryContext& context, absl::Time now)
   if (!state_.down()) {
     if (context.waiting == 0) state_.stalled_since = kNotYet;
     if (state_.stalled_since == kNotYet || now < state_.stalled_since + times_.down_after) return;
+    if (!failing && deferral_probe_ != MailboxProbe::kNotNeeded && !stall_confirmed_) return;
     state_.down_since = state_.stalled_since;
     if (state_.phase == PrimaryPhase::kUp) Fail(state_.stalled_since, now);
   } else if (!failing && (state_.passed || context.waiting == 0)) {
@@ -297,16 +314,40 @@ void PrimaryMonitor::OnProbe(bool ready, absl::Time now) {
   state_.retry_at = now;
 }
 
-bool PrimaryMonitor::TakeMailboxProbe() {
-  if (mailbox_probe_ != MailboxProbe::kNeeded) return false;
-  mailbox_probe_ = MailboxProbe::kRunning;
-  return true;
+bool PrimaryMonitor::TakeMailboxProbe(absl::Time now) {
+  const bool for_sample = mailbox_probe_ == MailboxProbe::kNeeded;
+  const bool for_deferral = deferral_probe_ == MailboxProbe::kNeeded &&
+                            state_.phase != PrimaryPhase::kFailing && !state_.paused() &&
+                            absl::AbsDuration(now - deferral_probed_at_) >= times_.probe_interval;
+  if (for_sample) mailbox_probe_ = MailboxProbe::kRunning;
+  if (for_deferral) {
+    deferral_probe_ = MailboxProbe::kRunning;
+    deferral_probed_at_ = now;
+  }
+  return for_sample || for_deferral;
 }
 
-void PrimaryMonitor::OnMailboxProbe(bool accepted) {
-  if (mailbox_probe_ != MailboxProbe::kRunning) return;
-  mailbox_probe_ = MailboxProbe::kDone;
-  if (accepted) sample_.accepted.insert(NameHash(""));
+void PrimaryMonitor::OnMailboxProbe(bool accepted, absl::Time now) {
+  if (mailbox_probe_ == MailboxProbe::kRunning) {
+    mailbox_probe_ = MailboxProbe::kDone;
+    if (accepted) sample_.accepted.insert(NameHash(""));
+  }
+  if (deferral_probe_ != MailboxProbe::kRunning) return;
+  deferral_probe_ = MailboxProbe::kNotNeeded;
+  const absl::Time broken_at = std::exchange(broken_at_, kNotYet);
+  stall_confirmed_ = !accepted || broken_.size() >= kBrokenMailboxesMin;
+  if (!stall_confirmed_) {
+    sample_.accepted.insert(NameHash(""));
+    if (state_.down()) return;
+    state_.stalled_since = kNotYet;
+    state_.last_error.clear();
+  } else if (!accepted && broken_at > state_.returned_at) {
+    if (state_.phase == PrimaryPhase::kReturning) {
+      futile_returns_ = std::min(futile_returns_ + 1, kFutileReturnsMax);
+    }
+    failed_at_ = std::max(failed_at_, broken_at);
+    Fail(broken_at, now);
+  }
 }
 
 void PrimaryMonitor::OnResumed(const std::string& domain, absl::Time now) {

@@ -14,6 +14,10 @@
 // either, kGuardSample refusals fail the primary. With fewer it stays undecided, and no refusal is
 // final.
 //
+// A primary that answers and defers may have a problem with only that mail. It fails, or is down,
+// only if a mailbox probe finds no known recipient either. A probe sends no content, so it does not
+// refute system errors for kBrokenMailboxesMin mailboxes; only a delivery does.
+//
 // Samples are not replicated: a new leader makes the waiting mail due, and takes them again.
 //
 // Threads: thread-compatible. Pure.
@@ -36,6 +40,7 @@
 namespace holdfast::node {
 
 inline constexpr size_t kGuardSample = 20;
+inline constexpr size_t kBrokenMailboxesMin = 3;
 // A sample is decided after this many deferrals, even if they were for fewer addresses.
 inline constexpr uint64_t kGuardDeferralsMax = 1000;
 inline constexpr absl::Duration kGuardPause = absl::Hours(30 * 24);
@@ -57,7 +62,7 @@ struct PrimaryOutcome {
   absl::Time started;           // Of the attempt.
   absl::Time accepted;          // Of the message.
   std::string_view reply = {};  // Of a deferral.
-  // Whether the address is in a list or was verified. Called only if a sample needs it.
+  // Whether the reply denies an address that is listed or verified. Called only for a sample.
   std::function<bool()> is_known = nullptr;
 };
 
@@ -87,8 +92,8 @@ class PrimaryMonitor {
   bool TakeProbe(absl::Time now);
   void OnProbe(bool ready, absl::Time now);
   // The same for a mailbox probe. `accepted`: the primary accepted a known address.
-  bool TakeMailboxProbe();
-  void OnMailboxProbe(bool accepted);
+  bool TakeMailboxProbe(absl::Time now);
+  void OnMailboxProbe(bool accepted, absl::Time now);
 
   // The pause of `domain` ("" for the primary) was lifted or has run out. It is tested again.
   void OnResumed(const std::string& domain, absl::Time now);
@@ -111,6 +116,7 @@ class PrimaryMonitor {
   };
 
   void OnFailure(const PrimaryOutcome& outcome, absl::Time now);
+  void OnDeferral(const PrimaryOutcome& outcome);
   void Stall(const PrimaryOutcome& outcome);
   void Fail(absl::Time since, absl::Time now);
   void Return(absl::Time now);
@@ -128,6 +134,11 @@ class PrimaryMonitor {
   OutageTimes times_;
   Sample sample_;
   MailboxProbe mailbox_probe_ = MailboxProbe::kNotNeeded;
+  MailboxProbe deferral_probe_ = MailboxProbe::kNotNeeded;  // Tests the cause of a stall.
+  absl::Time deferral_probed_at_ = kNotYet;
+  bool stall_confirmed_ = false;
+  std::set<uint64_t> broken_;       // Addresses with DeferralKind::kBroken since the last delivery.
+  absl::Time broken_at_ = kNotYet;  // The last such attempt that no probe has tested.
   std::map<std::string, Sample, std::less<>> domain_samples_;  // Of undecided domains.
   absl::Time failing_since_ = kNotYet;
   absl::Time failed_at_ = kNotYet;  // Attempts that began earlier say nothing about the return.

@@ -48,6 +48,10 @@ class PrimaryMonitorTest : public testing::Test {
     ASSERT_TRUE(monitor_.TakeProbe(now_));
     monitor_.OnProbe(true, now_);
   }
+  void ProbeMailboxes(bool accepted) {
+    ASSERT_TRUE(monitor_.TakeMailboxProbe(now_));
+    monitor_.OnMailboxProbe(accepted, now_);
+  }
   void ChangeLeader() {
     monitor_ = PrimaryMonitor(*DecodePrimaryState(EncodePrimaryState(state())), {}, now_);
   }
@@ -105,12 +109,44 @@ TEST_F(PrimaryMonitorTest, IsNotDownWithoutWaitingMail) {
 
 TEST_F(PrimaryMonitorTest, APrimaryThatOnlyDefersIsDownUntilItDelivers) {
   Outcome(DeferralKind::kOther, "u@a.test");
+  ProbeMailboxes(false);
   Pass(absl::Minutes(15));
   EXPECT_TRUE(state().down());
   Answer();
   Pass(absl::Hours(3));
   EXPECT_EQ(Notices(), std::vector{Told::kDown});
   Deliver(10);
+  Pass();
+  EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
+}
+
+TEST_F(PrimaryMonitorTest, ADeferralIsNoOutageIfAProbeFindsAnotherRecipient) {
+  for (const DeferralKind kind : {DeferralKind::kOther, DeferralKind::kBroken}) {
+    for (int i = 0; i < 5; ++i) Outcome(kind, "u@a.test");
+    Pass(absl::Hours(1));
+    ChangeLeader();
+    Pass();
+    ProbeMailboxes(true);
+    Pass();
+    EXPECT_EQ(state(), PrimaryState());
+  }
+  Outcome(DeferralKind::kBroken, "u@a.test");
+  EXPECT_FALSE(monitor_.TakeMailboxProbe(now_)) << "once in an interval";
+}
+
+TEST_F(PrimaryMonitorTest, AProbeDoesNotRefuteSystemErrorsForSeveralMailboxes) {
+  for (int i = 0; i < 3; ++i) Outcome(DeferralKind::kBroken, format("u{}@a.test", i));
+  ProbeMailboxes(true);
+  Pass(absl::Minutes(15));
+  EXPECT_TRUE(state().down());
+}
+
+TEST_F(PrimaryMonitorTest, AnOutageEndsIfOnlyMailForAFullMailboxWaits) {
+  waiting_["a.test"] = 1;
+  GoDown();
+  Answer();
+  Outcome(DeferralKind::kMailbox, "full@a.test");
+  ProbeMailboxes(true);
   Pass();
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
 }
@@ -179,6 +215,7 @@ TEST_F(PrimaryMonitorTest, ProbesLessOftenIfItAnswersAndThenDefersEverything) {
   GoDown();
   Answer();
   Outcome(DeferralKind::kBroken, "u@a.test");
+  ProbeMailboxes(false);
   EXPECT_FALSE(monitor_.TakeProbe(now_ + absl::Seconds(119)));
   EXPECT_TRUE(monitor_.TakeProbe(now_ + absl::Seconds(120)));
 }
@@ -319,8 +356,7 @@ TEST_F(PrimaryMonitorTest, WithoutKnownRecipientsRefusingEverybodyPauses) {
   Refuse(500, "a.test", /*known=*/false);
   Pass();
   EXPECT_FALSE(state().paused());
-  ASSERT_TRUE(monitor_.TakeMailboxProbe());
-  monitor_.OnMailboxProbe(false);
+  ProbeMailboxes(false);
   Pass();
   EXPECT_TRUE(state().paused());
 }
@@ -330,8 +366,7 @@ TEST_F(PrimaryMonitorTest, IfOnlySpamWaitsAMailboxProbeEndsTheOutage) {
   Answer();
   Refuse(500, "a.test", /*known=*/false);
   Pass();
-  ASSERT_TRUE(monitor_.TakeMailboxProbe());
-  monitor_.OnMailboxProbe(true);
+  ProbeMailboxes(true);
   Pass();
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
 }

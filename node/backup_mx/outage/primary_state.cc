@@ -103,12 +103,25 @@ std::optional<PrimaryState> DecodePrimaryState(const std::string& bytes) {
   return state;
 }
 
-DeferralKind ClassifyDeferral(uint32_t code, std::string_view enhanced, std::string_view text) {
+bool IsOrdinaryRefusal(smtp::ReplyCause cause) {
+  using enum smtp::ReplyCause;
+  return cause == kMailboxFull || cause == kRecipientBusy || cause == kContent || cause == kSize ||
+         cause == kSender || cause == kSenderDomain || cause == kSpf;
+}
+
+PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules) {
   // A remote cannot imitate the remark with a temporary reply of its own.
-  if ((code == 0 || code >= 500) && text.ends_with(kGuardRemark)) return DeferralKind::kRefused;
-  if (code == 0 || code == smtp::kServiceClosing) return DeferralKind::kUnreachable;
-  if (enhanced.starts_with("4.3.") || enhanced.starts_with("4.4.")) return DeferralKind::kBroken;
-  return enhanced.starts_with("4.2.") ? DeferralKind::kMailbox : DeferralKind::kOther;
+  const bool guarded = (reply.code == 0 || reply.code >= 500) && reply.text.ends_with(kGuardRemark);
+  if (reply.code == 0) return {guarded ? DeferralKind::kRefused : DeferralKind::kUnreachable};
+  if (reply.code == smtp::kServiceClosing) return {DeferralKind::kUnreachable};
+  if (guarded) reply.text.remove_suffix(kGuardRemark.size());
+  reply.configured = true;
+  const smtp::ReplyCause cause = smtp::ClassifyReply(reply, rules).cause;
+  if (guarded) return {DeferralKind::kRefused, cause};
+  if (cause == smtp::ReplyCause::kServer) return {DeferralKind::kBroken, cause};
+  const bool is_narrow = IsOrdinaryRefusal(cause) || cause == smtp::ReplyCause::kMailboxDisabled ||
+                         cause == smtp::ReplyCause::kGreylisting;
+  return {is_narrow ? DeferralKind::kMailbox : DeferralKind::kOther, cause};
 }
 
 bool IsPrimaryTrusted(const PrimaryState& state, std::string_view domain, absl::Time failed_at) {

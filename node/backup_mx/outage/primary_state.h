@@ -20,6 +20,8 @@
 #include <string_view>
 #include <vector>
 
+#include "smtp/protocol/reply_meaning.h"
+
 namespace holdfast::node {
 
 inline constexpr absl::Time kNotYet = absl::InfinitePast();
@@ -105,13 +107,20 @@ std::optional<PrimaryState> DecodePrimaryState(const std::string& row);
 // What the reply of a deferred recipient says about the primary.
 enum class DeferralKind {
   kUnreachable,  // No reply, or 421.
-  kBroken,       // 4.3.x or 4.4.x: it answers, but its mail system does not work.
+  kBroken,       // It answers, but its mail system does not work, at least for this recipient.
   kRefused,      // A permanent refusal that the guard made temporary.
-  kMailbox,      // 4.2.x: about one mailbox.
+  kMailbox,      // About one mailbox, message or sender.
   kOther,
 };
-// `code` is 0 if there was no reply.
-DeferralKind ClassifyDeferral(uint32_t code, std::string_view enhanced, std::string_view text);
+struct PrimaryDeferral {
+  DeferralKind kind = DeferralKind::kOther;
+  smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;
+};
+// The reply's code is 0 if there was none.
+PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules);
+
+// Whether a primary that has all its mailboxes refuses mail for this cause too.
+bool IsOrdinaryRefusal(smtp::ReplyCause cause);
 
 // What the node that made an attempt knows beyond the replicated state, which may lag.
 struct RefusalEvidence {

@@ -31,14 +31,18 @@ TEST(PrimaryStateTest, EveryFieldSurvivesItsRow) {
 }
 
 TEST(PrimaryStateTest, ClassifiesDeferrals) {
+  const auto kind_of = [](uint32_t code, std::string_view enhanced, std::string_view text) {
+    return ClassifyDeferral(smtp::RecordedReply(code, enhanced, text), {}).kind;
+  };
+  EXPECT_EQ(kind_of(450, "4.1.8", "Sender address rejected"), DeferralKind::kMailbox);
   const std::string remarked = format("no such user / {}", kGuardRemark);
-  EXPECT_EQ(ClassifyDeferral(0, "4.4.1", "refused"), DeferralKind::kUnreachable);
-  EXPECT_EQ(ClassifyDeferral(421, "4.7.0", "closing"), DeferralKind::kUnreachable);
-  EXPECT_EQ(ClassifyDeferral(451, "4.3.0", "lookup failure"), DeferralKind::kBroken);
-  EXPECT_EQ(ClassifyDeferral(452, "4.2.2", "full"), DeferralKind::kMailbox);
-  EXPECT_EQ(ClassifyDeferral(550, "4.1.1", remarked), DeferralKind::kRefused);
-  EXPECT_EQ(ClassifyDeferral(550, "4.1.1", "deferred by a reply rule"), DeferralKind::kOther);
-  EXPECT_EQ(ClassifyDeferral(450, "4.1.1", remarked), DeferralKind::kOther);
+  EXPECT_EQ(kind_of(0, "4.4.1", "refused"), DeferralKind::kUnreachable);
+  EXPECT_EQ(kind_of(421, "4.7.0", "closing"), DeferralKind::kUnreachable);
+  EXPECT_EQ(kind_of(451, "4.3.0", "lookup failure"), DeferralKind::kBroken);
+  EXPECT_EQ(kind_of(452, "4.2.2", "full"), DeferralKind::kMailbox);
+  EXPECT_EQ(kind_of(550, "4.1.1", remarked), DeferralKind::kRefused);
+  EXPECT_EQ(kind_of(550, "4.1.1", "deferred by a reply rule"), DeferralKind::kOther);
+  EXPECT_EQ(kind_of(450, "4.1.1", remarked), DeferralKind::kOther);
 }
 
 TEST(PrimaryStateTest, TheRampStartsWithTwoConnectionsAndDoubles) {

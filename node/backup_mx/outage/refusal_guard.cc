@@ -27,13 +27,24 @@ RefusalEvidence EvidenceOf(const GuardView& view, const queue::rows::UnitRow& un
   for (const queue::rows::RecipientRow& row : unit.recipients()) {
     if (row.recipient() != recipient) continue;
     const absl::Time last = absl::FromUnixMicros(unit.last_started_us());
-    const DeferralKind deferral = ClassifyDeferral(row.code(), row.enhanced(), row.text());
+    const smtp::ReplyFacts reply =
+        smtp::RecordedReply(row.code(), row.enhanced(), row.text(), unit.last_remote());
+    const DeferralKind deferral = ClassifyDeferral(reply, view.rules).kind;
     if (deferral == DeferralKind::kRefused) evidence.refused_at = last;
     if (deferral == DeferralKind::kUnreachable || deferral == DeferralKind::kBroken) {
       evidence.failed_at = std::max(evidence.failed_at, last);
     }
   }
   return evidence;
+}
+
+// Whether a primary that has lost its mailboxes or its configuration could explain the refusal.
+bool NeedsGuard(const smtp::RecipientOutcome& refused) {
+  if (!refused.answer.from_remote || refused.phase < smtp::Phase::kMail) return true;
+  const smtp::ReplyCause cause = refused.answer.meaning.cause;
+  if (refused.phase <= smtp::Phase::kRcpt) return !IsOrdinaryRefusal(cause);
+  // A recipient that passed RCPT exists, unless the reply says otherwise.
+  return cause == smtp::ReplyCause::kNoSuchRecipient || cause == smtp::ReplyCause::kServer;
 }
 
 void AddGuardRemark(smtp::Answer* answer) {
@@ -53,6 +64,7 @@ std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::r
   std::optional<AttemptReport> guarded;
   for (size_t i = 0; i < report.outcomes.size() && i < recipients.size(); ++i) {
     if (report.outcomes[i].outcome != smtp::OutcomeClass::kPermanent) continue;
+    if (!NeedsGuard(report.outcomes[i])) continue;
     const RefusalEvidence evidence = EvidenceOf(view, unit, recipients[i].index, report.started);
     const bool is_final = IsRefusalFinal(view.state, unit.destination(), evidence);
     // A name that is missing from DNS, or a refused connection, is an outage and not a verdict.

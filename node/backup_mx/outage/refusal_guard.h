@@ -19,6 +19,7 @@ struct GuardView {
   OutageTimes times;
   absl::Time failed_at = kNotYet;  // OutageStatus::FailedAt().
   bool current = true;             // False: this node may be behind the control log.
+  smtp::ReplyRules rules = {};
 };
 
 // Returns the report to record instead if the guard makes any refusal temporary. `unit` is the row

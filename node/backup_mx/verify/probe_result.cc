@@ -1,7 +1,5 @@
 #include "node/backup_mx/verify/probe_result.h"
 
-#include "smtp/client/answer.h"
-#include "smtp/protocol/address.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -13,19 +11,16 @@ AddressResult::Kind JudgeRcptReply(const smtp::RecipientOutcome& outcome) {
   if (!answer.from_remote || outcome.phase != smtp::Phase::kRcpt) return kUndecided;
   if (answer.code / 100 == 2) return kAccepted;
   if (outcome.outcome != smtp::OutcomeClass::kPermanent) return kUndecided;
-  const smtp::ReplyCause cause = smtp::LookUpAnswer(outcome.phase, answer).cause;
-  if (cause == smtp::ReplyCause::kNoSuchRecipient) return kNoSuchAddress;
-  // Exim's default for an unknown user. It also says this about senders, but then in several lines.
-  const bool is_exim = answer.lines.size() == 1 &&
-                       smtp::EqualsIgnoreCase(answer.lines.front(), "Unrouteable address");
-  return is_exim ? kNoSuchAddress : kRejected;
+  return answer.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient) ? kNoSuchAddress
+                                                                        : kRejected;
 }
 
 // The first recipient's outcome shows whether the primary could accept any mail now.
 bool ShowsOutage(const smtp::RecipientOutcome& first) {
   if (first.outcome != smtp::OutcomeClass::kTemporary) return false;
   if (!first.answer.from_remote) return first.about == smtp::About::kSession;
-  return first.phase < smtp::Phase::kRcpt || first.about == smtp::About::kHost;
+  return first.phase < smtp::Phase::kRcpt || first.about == smtp::About::kHost ||
+         first.answer.meaning.cause == smtp::ReplyCause::kServer;
 }
 
 }  // namespace

@@ -1,23 +1,22 @@
 #include "node/outbound/bounce/bounce_class.h"
 
-#include "smtp/protocol/reply_meaning.h"
-
 namespace holdfast::node {
 
-std::string_view BounceClass(uint32_t code, std::string_view enhanced, std::string_view text) {
+std::string_view BounceClass(const smtp::ReplyMeaning& meaning) {
   using enum smtp::ReplyCause;
-  const smtp::ReplyFacts reply{static_cast<int>(code),
-                               smtp::ParseEnhancedCode(enhanced).value_or(smtp::EnhancedCode{}),
-                               text};
-  switch (smtp::LookUpReply(reply).cause) {
+  switch (meaning.cause) {
     case kNoSuchRecipient:
-      return "unknown_user";
+      return meaning.certain ? "unknown_user" : "other";
     case kMailboxFull:
-      return "full";
+      return meaning.certain ? "full" : "other";
     case kClientAddress:
     case kReputation:
       return "blocked";
+    case kContent:
+    case kSize:
     case kPolicy:
+    case kSender:
+    case kRelaying:
     case kSenderDomain:
     case kSpf:
     case kUnencrypted:
@@ -25,6 +24,7 @@ std::string_view BounceClass(uint32_t code, std::string_view enhanced, std::stri
     case kAccount:
       return "policy";
     case kUnknown:
+    case kMailboxDisabled:
     case kRecipientBusy:
     case kRate:
     case kGreylisting:
@@ -32,6 +32,15 @@ std::string_view BounceClass(uint32_t code, std::string_view enhanced, std::stri
       break;
   }
   return "other";
+}
+
+std::string_view BounceClass(const queue::RecipientFinal& bounced) {
+  for (const std::string_view name : {"unknown_user", "full", "blocked", "policy", "other"}) {
+    if (bounced.bounce_class == name) return name;
+  }
+  const queue::Reply& reply = bounced.reply;
+  return BounceClass(
+      smtp::ClassifyReply(smtp::RecordedReply(reply.code, reply.enhanced, reply.text)));
 }
 
 }  // namespace holdfast::node

@@ -4,8 +4,10 @@
 // Threads: pure function.
 #pragma once
 
-#include <cstdint>
 #include <string_view>
+
+#include "queue/state/events.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
@@ -14,7 +16,9 @@ namespace holdfast::node {
 // "blocked"       the host rejects this relay: its address, its reputation, a block list
 // "policy"        the host rejects this message: sender, content, authentication
 // "other"
-// `enhanced` and `code` may be empty and 0; `text` may supply the missing information.
-std::string_view BounceClass(uint32_t code, std::string_view enhanced, std::string_view text);
+// The first two count against the recipient, and so need a certain cause.
+std::string_view BounceClass(const smtp::ReplyMeaning& meaning);
+// The class that was recorded with the bounce, or else that of its text. The result is a literal.
+std::string_view BounceClass(const queue::RecipientFinal& bounced);
 
 }  // namespace holdfast::node

@@ -34,7 +34,10 @@ queue::ReportRecipient RecipientOf(const queue::MessageView& message, const Noti
   out.retry_until = fact.retry_until;
   const RouteSettings& route =
       policy.RouteFor(recipient.destination(), message.row.envelope().sender());
-  out.topic = ReplyTopicOf(out, /*via_smarthost=*/route.kind != NextHopKind::kMx);
+  smtp::ReplyFacts reply = smtp::RecordedReply(fact.code, fact.enhanced, fact.text, fact.remote);
+  reply.stage = fact.stage;
+  reply.configured = route.kind != NextHopKind::kMx;
+  out.topic = ReplyTopicOf(smtp::ClassifyReply(reply, policy.settings().reply_rules));
   return out;
 }
 

@@ -17,6 +17,7 @@
 #include "queue/dsn/notice_rules.h"
 #include "queue/queue_view.h"
 #include "raft/storage/store.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
@@ -37,6 +38,7 @@ struct NoticeFact {
   absl::Time last_attempt = absl::InfinitePast();
   queue::Verdict verdict = queue::Verdict::kAnswered;
   absl::Time retry_until = absl::InfinitePast();  // Of a delay.
+  smtp::ReplyStage stage = smtp::ReplyStage::kUnknown;
 };
 
 class NoticeWriter {

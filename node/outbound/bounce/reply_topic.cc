@@ -1,21 +1,13 @@
 #include "node/outbound/bounce/reply_topic.h"
 
-#include <string_view>
-
-#include "smtp/protocol/reply_meaning.h"
-
 namespace holdfast::node {
 
-queue::ReplyTopic ReplyTopicOf(const queue::ReportRecipient& recipient, bool via_smarthost) {
+queue::ReplyTopic ReplyTopicOf(const smtp::ReplyMeaning& meaning) {
   using queue::ReplyTopic;
   using smtp::ReplyCause;
-  smtp::ReplyFacts reply{static_cast<int>(recipient.code),
-                         smtp::ParseEnhancedCode(recipient.enhanced).value_or(smtp::EnhancedCode{}),
-                         recipient.text};
-  const std::string_view remote = recipient.remote;
-  if (via_smarthost) reply.smarthost = remote.substr(0, remote.find(' '));
-  switch (smtp::LookUpReply(reply).cause) {
+  switch (meaning.cause) {
     case ReplyCause::kUnknown:
+    case ReplyCause::kMailboxDisabled:
       break;
     case ReplyCause::kNoSuchRecipient:
       return ReplyTopic::kNoSuchRecipient;
@@ -23,7 +15,11 @@ queue::ReplyTopic ReplyTopicOf(const queue::ReportRecipient& recipient, bool via
       return ReplyTopic::kMailboxFull;
     case ReplyCause::kRecipientBusy:
       return ReplyTopic::kRecipientBusy;
+    case ReplyCause::kContent:
+    case ReplyCause::kSize:
     case ReplyCause::kPolicy:
+    case ReplyCause::kSender:
+    case ReplyCause::kRelaying:
       return ReplyTopic::kPolicy;
     case ReplyCause::kReputation:
       return ReplyTopic::kReputation;

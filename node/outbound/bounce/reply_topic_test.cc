@@ -9,12 +9,10 @@ using queue::ReplyTopic;
 
 ReplyTopic TopicOfReply(uint32_t code, const std::string& enhanced, const std::string& text,
                         bool via_smarthost = false) {
-  queue::ReportRecipient recipient;
-  recipient.code = code;
-  recipient.enhanced = enhanced;
-  recipient.text = text;
-  recipient.remote = "smtp.sendgrid.net [192.0.2.1]:587";
-  return ReplyTopicOf(recipient, via_smarthost);
+  smtp::ReplyFacts reply =
+      smtp::RecordedReply(code, enhanced, text, "smtp.sendgrid.net [192.0.2.1]:587");
+  reply.configured = via_smarthost;
+  return ReplyTopicOf(smtp::ClassifyReply(reply));
 }
 
 TEST(ReplyTopicTest, TheTextOutranksAMisleadingStatusCode) {
@@ -31,7 +29,7 @@ TEST(ReplyTopicTest, TheTextOutranksAMisleadingStatusCode) {
 TEST(ReplyTopicTest, RowsForSmarthostsApplyOnlyToRoutes) {
   const std::string text = "The from address does not match a verified Sender Identity";
   EXPECT_EQ(TopicOfReply(550, "4.0.0", text, /*via_smarthost=*/true), ReplyTopic::kRelayAccount);
-  EXPECT_EQ(TopicOfReply(550, "4.0.0", text), ReplyTopic::kUnknown);
+  EXPECT_EQ(TopicOfReply(550, "4.0.0", text), ReplyTopic::kPolicy);
 }
 
 }  // namespace

@@ -33,6 +33,10 @@ std::string RemoteText(const smtp::RemoteFacts& remote) {
                      remote.endpoint.port);
 }
 
+ReplyContext ReplyContextFor(const AttemptTask& task) {
+  return ReplyContextOf(*task.policy, task.destination, task.transaction.reverse_path);
+}
+
 bool NeedsOwnTransaction(const AttemptRecipient& recipient) {
   return recipient.tokens != nullptr && recipient.tokens->own_transaction;
 }
@@ -319,6 +323,9 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   std::vector<smtp::NextHop> hops(1, hop);
   smtp::Connection::Opened opened =
       co_await smtp::Connection::Open(place_.executor, std::move(hops), *std::move(options));
+  for (smtp::HopFailure& one : opened.failures) {
+    ApplyReplyRules(ReplyContextFor(*task_), one.remote.host, &one.failure);
+  }
   EndLogin(pass, opened);
   if (report_.not_sent) co_return false;
   if (opened.connection == nullptr) {
@@ -445,8 +452,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   if (!result.own_failure.ok() && !result.dot_sent) {
     TakeOwnFailure(result.own_failure, stored);
   }
-  report_.wait = std::max(report_.wait, ApplyReplyRules(task_->policy->settings().reply_rules,
-                                                        route_.kind != NextHopKind::kMx, &result));
+  report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
   const std::string remote = RemoteText(result.remote);
   NoteHost(result.remote);
   if (!leaving.signed_by().empty()) report_.dkim = leaving.signed_by();

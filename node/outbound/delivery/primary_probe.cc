@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "smtp/dns/mx_lookup.h"
 #include "smtp/stream/timer.h"
@@ -84,6 +85,7 @@ boost::asio::awaitable<void> RunPrimaryProbe(ProbeTarget target, PrimaryProbeTas
       transaction.recipients.push_back({mailbox, std::nullopt, std::nullopt});
     }
     smtp::TransactionResult result = co_await state->connection->Verify(std::move(transaction));
+    ApplyReplyRules({task.policy->settings().reply_rules, /*configured=*/true}, &result);
     state->report.recipients = std::move(result.recipients);
   }
   co_await state->connection->Quit();

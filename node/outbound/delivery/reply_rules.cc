@@ -2,11 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <string>
+#include <optional>
 
-#include "base/text.h"
-#include "smtp/protocol/address.h"
-#include "smtp/protocol/reply.h"
+#include "smtp/client/answer.h"
+#include "smtp/client/refusal.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -15,70 +14,73 @@ namespace {
 // The subject of an enhanced code (RFC 3463 3.3).
 constexpr int kMailboxStatus = 2;
 
-// The reply's codes and text, without the enhanced code that each line repeats.
-std::string TextOf(const smtp::Answer& answer) {
-  std::string text = std::to_string(answer.code);
-  bool first = true;
-  for (std::string_view line : answer.lines) {
-    size_t code_bytes = 0;
-    const bool has_code = smtp::ParseEnhancedCode(line, &code_bytes).has_value();
-    if (has_code && !first) line.remove_prefix(code_bytes);
-    text += ' ';
-    text += line;
-    first = false;
-  }
-  return smtp::ToLowerAscii(text);
-}
-
 // RFC 4954 section 6: the server requires authentication, or a stronger mechanism.
 bool WantsLogin(const smtp::Answer& answer) {
   constexpr std::array kCodes = {530, 534, 535, 538};
   return answer.from_remote && std::find(kCodes.begin(), kCodes.end(), answer.code) != kCodes.end();
 }
 
-}  // namespace
-
-std::optional<absl::Duration> WaitByRule(const std::vector<ReplyRule>& rules, bool by_route,
-                                         std::string_view host, const smtp::Answer& answer) {
-  if (!answer.from_remote || answer.code < 400) return std::nullopt;
-  // An address as host is written in brackets.
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  const std::string text = TextOf(answer);
-  const auto fits = [&](const ReplyRule& rule) {
-    return smtp::MatchesHost(host, rule.next_hop) && smtp::ContainsPattern(text, rule.match);
-  };
-  const auto own = std::find_if(rules.begin(), rules.end(), fits);
-  absl::Duration wait;
-  if (own != rules.end()) {
-    wait = own->wait;
-  } else if (by_route) {
-    const smtp::ReplyFacts reply{
-        .code = answer.code, .enhanced = answer.enhanced, .text = text, .smarthost = host};
-    wait = absl::Minutes(smtp::LookUpReply(reply).wait_minutes);
-  }
-  return wait > absl::ZeroDuration() ? std::optional(wait) : std::nullopt;
+// Sets the answer's meaning. Returns what follows if a rule of the policy has set the cause.
+std::optional<smtp::Refusal> Reclassify(smtp::ReplyRules rules, const smtp::ReplyFacts& origin,
+                                        smtp::Phase phase, smtp::Answer* answer) {
+  if (!answer->from_remote || answer->code < 400) return std::nullopt;
+  if (rules.empty() && !origin.configured && !origin.shared) return std::nullopt;
+  answer->meaning = smtp::ClassifyAnswer(phase, *answer, origin, rules);
+  if (!answer->meaning.rule || !rules[*answer->meaning.rule].cause) return std::nullopt;
+  const smtp::Refusal refusal = smtp::JudgeRefusal(phase, *answer, {});
+  answer->enhanced.class_digit = refusal.outcome == smtp::OutcomeClass::kPermanent ? 5 : 4;
+  return refusal;
 }
 
-absl::Duration ApplyReplyRules(const std::vector<ReplyRule>& rules, bool by_route,
-                               smtp::TransactionResult* result) {
+}  // namespace
+
+ReplyContext ReplyContextOf(const PolicySnapshot& policy, const std::string& destination,
+                            const std::string& sender) {
+  const RouteSettings& route = policy.RouteFor(destination, sender);
+  return {policy.settings().reply_rules,
+          route.kind != NextHopKind::kMx || policy.Hosted(destination) != nullptr, route.lmtp};
+}
+
+void ApplyReplyRules(const ReplyContext& context, const std::string& host,
+                     smtp::SessionFailure* failure) {
+  const smtp::ReplyFacts origin{.host = host, .configured = context.configured};
+  if (const auto refusal = Reclassify(context.rules, origin, failure->phase, &failure->answer)) {
+    failure->outcome = refusal->outcome;
+    failure->about = refusal->about;
+  }
+}
+
+absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionResult* result) {
+  const auto passed_rcpt = [](const auto& one) { return one.phase > smtp::Phase::kRcpt; };
+  const auto accepted =
+      std::count_if(result->recipients.begin(), result->recipients.end(), passed_rcpt);
+  smtp::ReplyFacts origin{.host = result->remote.host, .configured = context.configured};
   absl::Duration longest;
   for (smtp::RecipientOutcome& one : result->recipients) {
     const bool refused = one.outcome == smtp::OutcomeClass::kTemporary ||
                          one.outcome == smtp::OutcomeClass::kPermanent;
     if (!refused) continue;
-    // The route lacks credentials, so all mail fails. Retry periodically, not for each message.
-    if (by_route && WantsLogin(one.answer)) one.about = smtp::About::kPace;
-    const auto wait = WaitByRule(rules, by_route, result->remote.host, one.answer);
+    const bool has_own_reply = context.lmtp && one.phase == smtp::Phase::kFinalDot;
+    origin.shared = accepted > 1 && passed_rcpt(one) && !has_own_reply;
+    if (const auto refusal = Reclassify(context.rules, origin, one.phase, &one.answer)) {
+      one.outcome = refusal->outcome;
+      one.about = refusal->about;
+      one.elsewhere = refusal->elsewhere;
+    } else if (context.configured && WantsLogin(one.answer)) {
+      // The route lacks credentials, so all mail fails. Retry periodically, not for each message.
+      one.about = smtp::About::kPace;
+    }
+    const absl::Duration wait = one.answer.meaning.wait;
     // X.2.X would make a DSN blame the recipient's mailbox for a quota of ours.
     if (one.about == smtp::About::kPace && one.answer.enhanced.subject == kMailboxStatus) {
       one.answer.enhanced = {4, 7, 0};
     }
-    if (!wait) continue;
+    if (wait == absl::ZeroDuration()) continue;
     one.outcome = smtp::OutcomeClass::kTemporary;
     one.answer.MakeTemporary();
     // The provider's other hosts would say the same.
     one.elsewhere = false;
-    longest = std::max(longest, *wait);
+    longest = std::max(longest, wait);
   }
   return longest;
 }

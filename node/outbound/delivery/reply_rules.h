@@ -1,32 +1,35 @@
 // node/outbound/delivery/reply_rules.h
-// Rules for rejections that do not concern the message, such as a provider's daily quota or an
-// incomplete account. RFC 5321 would bounce the mail on 5yz; these rules defer it instead.
-//
-// The policy's own rules come first, then the smarthost rows of the reply table
-// (smtp/protocol/reply_meaning.h), which apply only to hosts that a route names.
-//
+// The SMTP client classifies a refusal without knowing the policy or the route. These functions
+// complete Answer::meaning with both, before anything else reads it. A rule may set another cause,
+// or defer mail that RFC 5321 would bounce, as for a provider's daily quota.
 // Threads: pure functions.
 #pragma once
 
 #include <absl/time/time.h>
 
-#include <optional>
-#include <string_view>
-#include <vector>
+#include <string>
 
-#include "node/config/settings.h"
+#include "node/replication/control/policy.h"
+#include "smtp/client/client_core.h"
 #include "smtp/client/transaction.h"
 
 namespace holdfast::node {
 
-// How long to defer mail after this rejection by `host`; nullopt if no rule matches.
-std::optional<absl::Duration> WaitByRule(const std::vector<ReplyRule>& rules, bool by_route,
-                                         std::string_view host, const smtp::Answer& answer);
+struct ReplyContext {
+  smtp::ReplyRules rules = {};
+  bool configured = false;  // See smtp::ReplyFacts.
+  bool lmtp = false;
+};
 
-// Applies the rules to all rejections of a transaction, making the matching ones temporary. Returns
-// the longest delay, or zero. A smarthost that requires authentication gets a backoff, as if it had
-// replied with a rate limit.
-absl::Duration ApplyReplyRules(const std::vector<ReplyRule>& rules, bool by_route,
-                               smtp::TransactionResult* result);
+// The result refers to `policy`.
+ReplyContext ReplyContextOf(const PolicySnapshot& policy, const std::string& destination,
+                            const std::string& sender);
+
+// For all refusals of a transaction. Returns the longest wait of a rule, or zero. A smarthost that
+// requires authentication gets a backoff, as if it had replied with a rate limit.
+absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionResult* result);
+// For a refusal before MAIL. The host's backoff applies, and not a rule's wait.
+void ApplyReplyRules(const ReplyContext& context, const std::string& host,
+                     smtp::SessionFailure* failure);
 
 }  // namespace holdfast::node

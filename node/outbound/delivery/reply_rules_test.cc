@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 
 namespace holdfast::node {
@@ -16,13 +17,17 @@ smtp::Answer Said(int code, std::vector<std::string> lines) {
   answer.lines = std::move(lines);
   answer.enhanced = smtp::ParseEnhancedCode(answer.lines.front()).value_or(smtp::EnhancedCode{});
   answer.from_remote = true;
+  answer.meaning = smtp::ClassifyAnswer(smtp::Phase::kRcpt, answer);
   return answer;
 }
 
 // The delay in hours; 0 if no rule matches.
 double Hours(const std::string& host, const smtp::Answer& answer, bool by_route = true,
-             const std::vector<ReplyRule>& rules = {}) {
-  return absl::ToDoubleHours(WaitByRule(rules, by_route, host, answer).value_or(absl::Duration()));
+             const std::vector<smtp::ReplyRule>& rules = {}) {
+  smtp::TransactionResult result;
+  result.remote.host = host;
+  result.recipients.push_back({smtp::OutcomeClass::kPermanent, smtp::Phase::kRcpt, answer});
+  return absl::ToDoubleHours(ApplyReplyRules({rules, by_route}, &result));
 }
 
 TEST(ReplyRulesTest, AQuotaOfTheDayIsNoBounce) {
@@ -60,12 +65,25 @@ TEST(ReplyRulesTest, LimitsOfAMicrosoftMailboxDeferMail) {
   const smtp::Refusal refusal = smtp::JudgeRefusal(smtp::Phase::kFinalDot, one.answer, {});
   one.outcome = refusal.outcome;
   one.about = refusal.about;
-  EXPECT_EQ(ApplyReplyRules({}, true, &result), absl::Minutes(30));
+  EXPECT_EQ(ApplyReplyRules({.configured = true}, &result), absl::Minutes(30));
   EXPECT_EQ(one.outcome, smtp::OutcomeClass::kTemporary);
   EXPECT_EQ(one.answer.enhanced.ToString(), "4.7.0") << "not the recipient's mailbox";
-  EXPECT_EQ(WaitByRule({}, true, "smtp.office365.com",
-                       Said(432, {"4.3.2 Concurrent connections limit exceeded."})),
-            absl::Minutes(1));
+  EXPECT_DOUBLE_EQ(
+      Hours("smtp.office365.com", Said(432, {"4.3.2 Concurrent connections limit exceeded."})),
+      1.0 / 60);
+  EXPECT_EQ(Hours("smtp.office365.com", Said(550, {"5.1.90 You've reached your daily limit"})), 1);
+  EXPECT_EQ(Hours("smtp.office365.com", Said(550, {"5.1.8 Access denied, bad outbound sender"})),
+            0.5);
+}
+
+TEST(ReplyRulesTest, ARefusalOfSeveralRecipientsAtOnceIsCertainForNone) {
+  for (const bool lmtp : {false, true}) {
+    smtp::TransactionResult result;
+    result.recipients.assign(2, {smtp::OutcomeClass::kPermanent, smtp::Phase::kFinalDot,
+                                 Said(550, {"5.1.1 no such user"})});
+    ApplyReplyRules({.lmtp = lmtp}, &result);
+    EXPECT_EQ(result.recipients[0].answer.meaning.certain, lmtp);
+  }
 }
 
 TEST(ReplyRulesTest, WhatIsAboutTheMessageIsNoneOfTheirBusiness) {
@@ -83,8 +101,8 @@ TEST(ReplyRulesTest, BuiltInRulesAreForMailThatARouteHandsOver) {
 
 TEST(ReplyRulesTest, ThePolicysOwnRulesComeFirst) {
   const smtp::Answer denied = Said(550, {"5.7.1 Daily limit of this Account"});
-  const std::vector<ReplyRule> rules = {{".gmail.com", "daily limit", absl::ZeroDuration()},
-                                        {"192.0.2.1", "550 5.7.1*account", absl::Hours(3)}};
+  const std::vector<smtp::ReplyRule> rules = {{".gmail.com", "daily limit", absl::ZeroDuration()},
+                                              {"192.0.2.1", "550 5.7.1*account", absl::Hours(3)}};
   EXPECT_EQ(Hours("smtp-relay.gmail.com", denied, true, rules), 0) << "switched off";
   EXPECT_EQ(Hours("[192.0.2.1]", denied, /*by_route=*/false, rules), 3);
   EXPECT_EQ(Hours("192.0.2.2", denied, true, rules), 0);
@@ -103,7 +121,7 @@ TEST(ReplyRulesTest, OnlyTheRecipientsThatARuleIsAboutWait) {
   result.recipients[1].answer = Said(550, {"5.1.1 no such user"});
   result.recipients[2].outcome = smtp::OutcomeClass::kPermanent;
   result.recipients[2].answer = Said(550, {"5.4.5 Daily user sending limit exceeded"});
-  EXPECT_EQ(ApplyReplyRules({}, true, &result), absl::Hours(1));
+  EXPECT_EQ(ApplyReplyRules({.configured = true}, &result), absl::Hours(1));
   EXPECT_EQ(result.recipients[0].outcome, smtp::OutcomeClass::kDelivered);
   EXPECT_EQ(result.recipients[1].outcome, smtp::OutcomeClass::kPermanent);
   EXPECT_EQ(result.recipients[2].outcome, smtp::OutcomeClass::kTemporary);
@@ -115,9 +133,9 @@ TEST(ReplyRulesTest, WhereARouteLacksALoginNotEachMessageFindsOut) {
   result.recipients[0].outcome = smtp::OutcomeClass::kTemporary;
   result.recipients[0].about = smtp::About::kSession;
   result.recipients[0].answer = Said(530, {"5.7.0 Authentication required"});
-  EXPECT_EQ(ApplyReplyRules({}, /*by_route=*/false, &result), absl::ZeroDuration());
+  EXPECT_EQ(ApplyReplyRules({}, &result), absl::ZeroDuration());
   EXPECT_EQ(result.recipients[0].about, smtp::About::kSession);
-  EXPECT_EQ(ApplyReplyRules({}, /*by_route=*/true, &result), absl::ZeroDuration());
+  EXPECT_EQ(ApplyReplyRules({.configured = true}, &result), absl::ZeroDuration());
   EXPECT_EQ(result.recipients[0].about, smtp::About::kPace);
   EXPECT_EQ(result.recipients[0].outcome, smtp::OutcomeClass::kTemporary);
 }

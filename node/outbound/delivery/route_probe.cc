@@ -74,6 +74,10 @@ std::string Advice(const RouteSettings& route, const smtp::SessionFailure& failu
            "user";
   }
   if (failure.phase == smtp::Phase::kAuth && failure.answer.from_remote) {
+    const smtp::ReplyMeaning& meaning = failure.answer.meaning;
+    if (meaning.cause == smtp::ReplyCause::kAccount && meaning.explanation != nullptr) {
+      return format("; {}", meaning.explanation->advice);
+    }
     return format("; update the password with `holdfast secret set {}`",
                   route.login->password_secret);
   }

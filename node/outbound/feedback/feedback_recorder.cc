@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "node/outbound/feedback/report_feedback.h"
 #include "node/replication/groups/waiter.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/feedback.h"
@@ -35,7 +36,7 @@ void LogFeedback(const command::Feedback& feedback) {
        {"to", feedback.address()},
        {"stream", feedback.stream()},
        {"suppresses", feedback.suppress()},
-       {"text", feedback.text()}});
+       {"text", feedback.text().substr(0, feedback.text().find(kExcerptStart))}});
 }
 
 }  // namespace

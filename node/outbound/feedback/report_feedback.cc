@@ -6,15 +6,18 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "node/outbound/bounce/bounce_class.h"
-#include "node/outbound/suppression/recipient_failure.h"
 #include "node/outbound/suppression/token_keys.h"
 #include "smtp/protocol/address.h"
 #include "smtp/reports/failure.h"
+#include "smtp/reports/text_bounce.h"
 
 namespace holdfast::node {
 namespace {
 
 using command::Feedback;
+
+constexpr size_t kExcerptSubjectBytesMax = 120;
+constexpr size_t kExcerptTextBytesMax = 400;
 
 // Takes the letters and digits at the front of `text`. Folding may have added spaces.
 void AddCandidate(std::string_view text, TokenPurpose purpose, std::vector<TokenCandidate>& to) {
@@ -51,24 +54,13 @@ bool IsAboutAliasTarget(const Token& token, const smtp::ReportedRecipient& recip
   return !smtp::EqualsIgnoreCase(original, target);
 }
 
-std::string_view ClassOfFailure(const smtp::ReportedFailure& failure) {
-  if (failure.unknown_recipient) return "unknown_user";
-  const std::string_view name =
-      BounceClass(static_cast<uint32_t>(failure.code), failure.enhanced.ToString(), failure.text);
-  // These two classes count against the recipient, so they must be certain.
-  if (name == "unknown_user") {
-    return failure.cause == smtp::ReplyCause::kPolicy ? "policy" : "other";
-  }
-  const RecipientFailure about = RecipientFailureOf({failure.code, failure.enhanced, failure.text});
-  return name == "full" && about != RecipientFailure::kMailboxFull ? "other" : name;
-}
-
-void ReadDsn(const Token& token, const smtp::Report& report, Feedback& feedback) {
+void ReadDsn(const Token& token, const smtp::Report& report, smtp::ReplyRules rules,
+             Feedback& feedback) {
   const smtp::ReportedRecipient& recipient = ReportedFor(token, report);
   for (const std::string& address : {recipient.final_recipient, recipient.original_recipient}) {
     if (token.IsFor(address)) feedback.set_address(address);
   }
-  const smtp::ReportedFailure failure = smtp::ClassifyFailure(report, recipient);
+  const smtp::ReportedFailure failure = smtp::ClassifyFailure(report, recipient, rules);
   if (failure.kind == smtp::ReportedFailure::Kind::kNone) {
     feedback.set_text(format("DSN with the action `{}`", recipient.action));
     return;
@@ -82,8 +74,8 @@ void ReadDsn(const Token& token, const smtp::Report& report, Feedback& feedback)
     return;
   }
   feedback.set_kind(Feedback::BOUNCE);
-  feedback.set_bounce_class(std::string(ClassOfFailure(failure)));
-  feedback.set_suppress(failure.unknown_recipient);
+  feedback.set_bounce_class(std::string(BounceClass(failure.meaning)));
+  feedback.set_suppress(failure.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient));
   const bool counts_against_recipient = feedback.suppress() || feedback.bounce_class() == "full";
   if (counts_against_recipient && IsAboutAliasTarget(token, recipient)) {
     feedback.set_bounce_class("other");
@@ -103,6 +95,14 @@ std::string DescriptionOf(const ReceivedReport& received) {
       break;
   }
   return format("mail from <{}> that is neither a DSN nor a feedback report", received.sender);
+}
+
+void AddExcerpt(const smtp::Report& report, Feedback& feedback) {
+  if (report.kind != smtp::ReportKind::kUnknown) return;
+  const std::string_view text = smtp::WithoutReturnedMessage(report.explanation);
+  feedback.mutable_text()->append(format("{}{}; text: {}", kExcerptStart,
+                                         smtp::ReportLine(report.subject, kExcerptSubjectBytesMax),
+                                         smtp::ReportLine(text, kExcerptTextBytesMax)));
 }
 
 }  // namespace
@@ -126,12 +126,13 @@ std::vector<TokenCandidate> TokensIn(const smtp::Report& report) {
   return tokens;
 }
 
-Feedback FeedbackOf(const ReceivedReport& received) {
+Feedback FeedbackOf(const ReceivedReport& received, smtp::ReplyRules rules) {
   Feedback feedback;
   feedback.set_text(DescriptionOf(received));
   if (!received.token) {
     feedback.set_queue_id(received.queue_id);
     feedback.mutable_text()->append(", without a valid token");
+    AddExcerpt(received.report, feedback);
     return feedback;
   }
   const Token& token = received.token->token;
@@ -145,7 +146,9 @@ Feedback FeedbackOf(const ReceivedReport& received) {
     feedback.set_kind(Feedback::COMPLAINT);
     feedback.set_suppress(true);
   } else if (received.at_return_path && !received.report.recipients.empty()) {
-    ReadDsn(token, received.report, feedback);
+    ReadDsn(token, received.report, rules, feedback);
+  } else {
+    AddExcerpt(received.report, feedback);
   }
   return feedback;
 }

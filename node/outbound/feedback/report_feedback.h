@@ -2,7 +2,7 @@
 // Decides what a report that arrived at a return domain means. Only a valid token identifies the
 // recipient, because receivers redact addresses and anyone can write one into a report.
 //
-//   a DSN at a return path               a bounce or a delay; suppresses an unknown recipient
+//   a bounce at a return path            a bounce or a delay; suppresses an unknown recipient
 //   an abuse or opt-out report           a complaint, which suppresses
 //   anything else, or no valid token     unclassified; changes nothing
 //
@@ -12,10 +12,12 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "node/outbound/suppression/suppressions.h"
 #include "proto/command.pb.h"
+#include "smtp/protocol/reply_meaning.h"
 #include "smtp/reports/report.h"
 
 namespace holdfast::node {
@@ -38,6 +40,9 @@ struct ReceivedReport {
   std::optional<ResolvedToken> token = std::nullopt;
 };
 
-command::Feedback FeedbackOf(const ReceivedReport& received);
+// In the text of an unread report, this precedes its subject and the start of its body.
+inline constexpr std::string_view kExcerptStart = "; subject: ";
+
+command::Feedback FeedbackOf(const ReceivedReport& received, smtp::ReplyRules rules = {});
 
 }  // namespace holdfast::node

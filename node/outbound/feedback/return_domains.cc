@@ -70,7 +70,9 @@ class ReportSubmission final : public smtp::Submission {
       }
     }
     auto start = [this](auto done) {
-      parts_.recorder.Record(FeedbackOf(received_), std::move(done));
+      const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+      parts_.recorder.Record(FeedbackOf(received_, policy->settings().reply_rules),
+                             std::move(done));
     };
     const absl::Status recorded = co_await AwaitCallback<absl::Status>(start);
     if (!recorded.ok()) co_return recorded;

@@ -9,7 +9,6 @@
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
 #include "queue/state/command_codec.h"
-#include "smtp/client/answer.h"
 #include "smtp/protocol/reply.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -29,7 +28,7 @@ RefusalWatch::Answer AnswerOf(const smtp::RecipientOutcome& one) {
   if (one.outcome == smtp::OutcomeClass::kDelivered) return Answer::kTaken;
   if (one.outcome != smtp::OutcomeClass::kPermanent) return Answer::kOther;
   if (!one.answer.from_remote) return Answer::kOther;
-  const smtp::ReplyCause cause = smtp::LookUpAnswer(one.phase, one.answer).cause;
+  const smtp::ReplyCause cause = one.answer.meaning.cause;
   if (cause == smtp::ReplyCause::kSpf || cause == smtp::ReplyCause::kSenderDomain) {
     return Answer::kRefusesSender;
   }
@@ -46,8 +45,7 @@ bool RefusesSender(const smtp::RecipientOutcome& one) {
 
 // The explanation for the operator.
 std::string_view MeaningOf(const smtp::Answer& answer) {
-  const smtp::ReplyExplanation* const known =
-      smtp::LookUpReply({answer.code, answer.enhanced, answer.ToString()}).explanation;
+  const smtp::ReplyExplanation* const known = answer.meaning.explanation;
   if (known != nullptr) return known->meaning;
   return "our IP address is on a blocklist, or has a poor reputation there";
 }

@@ -7,6 +7,7 @@
 #include "node/replication/control/pauses.h"
 #include "node/replication/groups/fake_groups.h"
 #include "proto/command.pb.h"
+#include "smtp/client/answer.h"
 
 namespace holdfast::node {
 namespace {
@@ -24,6 +25,7 @@ class DestinationAutoPauseTest : public ::testing::Test {
     one.answer.enhanced = {5, 7, detail};
     one.answer.lines = {"no"};
     one.answer.from_remote = true;
+    one.answer.meaning = smtp::ClassifyAnswer(one.phase, one.answer);
     return report;
   }
   // Whether the reply causes a bounce.
@@ -84,6 +86,8 @@ TEST_F(DestinationAutoPauseTest, EveryAuthenticationFailurePausesTheSendersDomai
     AttemptReport report = Report(smtp::OutcomeClass::kPermanent, smtp::About::kMessage, detail);
     report.outcomes[0].phase = smtp::Phase::kFinalDot;
     report.outcomes[0].answer.lines = {"Message not accepted for policy reasons."};
+    report.outcomes[0].answer.meaning =
+        smtp::ClassifyAnswer(smtp::Phase::kFinalDot, report.outcomes[0].answer);
     for (int i = 0; i < 19; ++i) {
       EXPECT_FALSE(destination_auto_pause_.Judge(destination, "news@shop.test", report));
     }

@@ -14,11 +14,9 @@
 namespace holdfast::node {
 namespace {
 
-constexpr int kAddressing = 1;  // The subject of an enhanced code (RFC 3463).
-
 bool IsUnknown(const smtp::RecipientOutcome& one) {
-  return one.outcome == smtp::OutcomeClass::kPermanent && one.about == smtp::About::kRecipient &&
-         one.answer.enhanced.subject <= kAddressing;
+  return one.outcome == smtp::OutcomeClass::kPermanent &&
+         one.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient;
 }
 
 }  // namespace

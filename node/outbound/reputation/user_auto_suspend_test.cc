@@ -37,8 +37,7 @@ class UserAutoSuspendTest : public ::testing::Test {
       one.outcome = smtp::OutcomeClass::kDelivered;
       if (i % 10 < unknown) {
         one.outcome = smtp::OutcomeClass::kPermanent;
-        one.about = smtp::About::kRecipient;
-        one.answer.enhanced = {5, 1, 1};
+        one.answer.meaning.cause = smtp::ReplyCause::kNoSuchRecipient;
       }
       user_auto_suspend_.Hear(user, report);
     }

@@ -5,7 +5,6 @@
 
 #include <vector>
 
-#include "node/outbound/suppression/recipient_failure.h"
 #include "node/outbound/suppression/recipient_tokens.h"
 #include "node/outbound/suppression/suppressions.h"
 #include "smtp/dkim/dkim_header.h"
@@ -68,23 +67,6 @@ TEST(RecipientTokensTest, OwnFieldsAndSignaturesAreRespected) {
   EXPECT_EQ(tokens.FieldsFor({{"subject", "Subject: list-unsubscribe\r\n"}}), "AB");
   EXPECT_EQ(tokens.FieldsFor({{"list-unsubscribe", "List-Unsubscribe: <x>\r\n"}}), "B");
   EXPECT_EQ(tokens.FieldsFor({{"dkim-signature", "DKIM-Signature: h=From:Feedback-ID\r\n"}}), "A");
-}
-
-TEST(RecipientFailureTest, OnlyClearRepliesCount) {
-  using enum RecipientFailure;
-  const std::pair<smtp::ReplyFacts, RecipientFailure> replies[] = {
-      {{550, {5, 1, 1}, "no such user"}, kUnknownRecipient},
-      {{0, {5, 1, 1}, ""}, kUnknownRecipient},
-      {{450, {4, 1, 1}, "user unknown"}, kNone},
-      {{550, {5, 1, 1}, "Sender address rejected: User unknown"}, kNone},
-      {{550, {5, 1, 8}, "Domain of sender address does not exist"}, kNone},
-      {{550, {5, 1, 1}, "blocked using zen.spamhaus.org"}, kNone},
-      {{452, {4, 2, 2}, "over quota"}, kMailboxFull},
-      {{552, {5, 0, 0}, "refused"}, kNone},
-  };
-  for (const auto& [reply, expected] : replies) {
-    EXPECT_EQ(RecipientFailureOf(reply), expected) << reply.text;
-  }
 }
 
 }  // namespace

@@ -1,22 +1,28 @@
 // node/runtime/dispatch/failure_stamp.h
-// Puts the class of each bounce into the outcome of a mailing's message. Apply counts by it, and
-// cannot classify replies itself, because the reply table differs between builds.
+// Puts the class of each bounce into its outcome. Apply cannot classify replies itself, because
+// the reply table differs between builds. Only for a group at state version 3 or later.
 // Threads: a pure function.
 #pragma once
 
 #include <string>
+#include <utility>
 
 #include "node/outbound/bounce/bounce_class.h"
+#include "node/outbound/delivery/attempt.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
 
-inline void StampBounceClasses(const command::Envelope& envelope,
-                               command::AttemptOutcome* outcome) {
-  if (envelope.mailing().empty()) return;
-  for (command::RecipientOutcome& one : *outcome->mutable_recipients()) {
+// The outcome begins with the report's recipients, in their order.
+inline void StampBounceClasses(const AttemptReport& report, command::AttemptOutcome* outcome) {
+  for (size_t i = 0; i < report.outcomes.size() && std::cmp_less(i, outcome->recipients_size());
+       ++i) {
+    command::RecipientOutcome& one = *outcome->mutable_recipients(static_cast<int>(i));
     if (one.result() != command::RESULT_BOUNCED) continue;
-    one.set_bounce_class(std::string(BounceClass(one.code(), one.enhanced(), one.text())));
+    const smtp::Answer& answer = report.outcomes[i].answer;
+    const smtp::ReplyMeaning meaning =
+        answer.from_remote ? answer.meaning : smtp::ClassifyReply({0, answer.enhanced, one.text()});
+    one.set_bounce_class(std::string(BounceClass(meaning)));
   }
 }
 

@@ -506,14 +506,20 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
 std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
                                                 const AttemptReport& report,
                                                 const queue::MessageView& view) {
-  if (task.source && task.source->spares_destination) return std::nullopt;
-  // First, or a reinstalled primary that denies relaying would have each of its domains paused.
   std::optional<AttemptReport> judged;
-  if (parts_.outages != nullptr) judged = parts_.outages->Judge(task, view, report);
-  auto paused =
-      parts_.self_pause.Judge(task.destination, task.mailer.sender, judged ? *judged : report);
-  if (paused) judged = std::move(paused);
-  if (auto kept = CheckOutbound(task, report, view)) judged = std::move(kept);
+  const auto current = [&]() -> const AttemptReport& { return judged ? *judged : report; };
+  const auto adopt = [&judged](std::optional<AttemptReport> changed) {
+    if (changed) judged = std::move(changed);
+  };
+  const auto defer = [&] { adopt(repairable_.Defer(task, view.row.envelope(), current())); };
+  const bool is_spared = task.source && task.source->spares_destination;
+  // For a primary this comes first, so that no pause outlasts the repair.
+  if (is_spared || task.policy->Hosted(task.destination) != nullptr) defer();
+  if (is_spared) return judged;
+  if (parts_.outages != nullptr) adopt(parts_.outages->Judge(task, view, current()));
+  adopt(parts_.self_pause.Judge(task.destination, task.mailer.sender, current()));
+  defer();
+  adopt(CheckOutbound(task, report, view));
   return judged;
 }
 
@@ -572,7 +578,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
-  StampBounceClasses(view.row.envelope(), &made.outcome);
+  if (state_version_ >= 3) StampBounceClasses(report, &made.outcome);
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());

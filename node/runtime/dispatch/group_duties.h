@@ -32,6 +32,7 @@
 #include "node/outbound/bounce/notice_writer.h"
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/delivery/early_intent.h"
+#include "node/outbound/delivery/repairable_refusals.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/reputation/destination_auto_pause.h"
 #include "node/outbound/reputation/user_auto_suspend.h"
@@ -273,6 +274,7 @@ class GroupDuties {
   // Clock::SinceBoot(), so that a wall clock that is set back stops nothing.
   absl::Duration next_sweep_;
   absl::Duration next_stale_sweep_;
+  RepairableRefusals repairable_;
 };
 
 }  // namespace holdfast::node

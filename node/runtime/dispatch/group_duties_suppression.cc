@@ -6,7 +6,6 @@
 
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/route_options.h"
-#include "node/outbound/suppression/recipient_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/group_duties.h"
 
@@ -15,21 +14,15 @@ namespace {
 
 using PendingCause = command::PendingSuppression::Cause;
 
-// `alone`: the recipient was the only one of its transaction.
 std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& recorded,
-                                           const smtp::RecipientOutcome& said, bool alone) {
+                                           const smtp::RecipientOutcome& said) {
   const bool bounced = recorded.result() == command::RESULT_BOUNCED;
   if (!bounced && recorded.result() != command::RESULT_EXPIRED) return std::nullopt;
-  // A reply to MAIL is about the sender, and one to the content does not say which recipient.
-  const bool at_rcpt = said.phase == smtp::Phase::kRcpt;
-  if (!said.answer.from_remote || !(at_rcpt || (alone && said.phase == smtp::Phase::kFinalDot))) {
-    return std::nullopt;
+  const smtp::ReplyMeaning& meaning = said.answer.meaning;
+  if (meaning.IsCertainly(smtp::ReplyCause::kMailboxFull)) {
+    return command::PendingSuppression::MAILBOX_FULL;
   }
-  const RecipientFailure failure = RecipientFailureOf(
-      {said.answer.code, said.answer.enhanced, recorded.text(),
-       at_rcpt ? smtp::ReplyStage::kBeforeContent : smtp::ReplyStage::kAfterContent});
-  if (failure == RecipientFailure::kMailboxFull) return command::PendingSuppression::MAILBOX_FULL;
-  if (failure == RecipientFailure::kNone || !bounced) return std::nullopt;
+  if (!bounced || !meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)) return std::nullopt;
   return command::PendingSuppression::UNKNOWN_RECIPIENT;
 }
 
@@ -40,9 +33,7 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report,
   for (size_t i = 0; i < task.recipients.size(); ++i) {
     const AttemptRecipient& recipient = task.recipients[i];
     command::RecipientOutcome& recorded = *outcome->mutable_recipients(static_cast<int>(i));
-    const bool alone = task.recipients.size() == 1 ||
-                       (recipient.tokens != nullptr && recipient.tokens->own_transaction);
-    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i], alone);
+    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i]);
     if (recorded.result() == command::RESULT_DELIVERED &&
         task.stream->counted.contains(recipient.index)) {
       cause = command::PendingSuppression::DELIVERED;

@@ -11,6 +11,7 @@
 #include "node/outbound/limits/route_selector.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "queue/state/queue_state.h"
+#include "smtp/client/answer.h"
 
 namespace holdfast::node {
 namespace {
@@ -271,6 +272,7 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
       case queue::Judgement::kBounced:
       case queue::Judgement::kExpired:
         facts.push_back(FactOf(result, queue::NoticeCause::kFailed, host, report.ended));
+        facts.back().stage = smtp::StageOf(report.outcomes[i].phase);
         if (judged.recipients[i] == queue::Judgement::kExpired) {
           facts.back().verdict = queue::Verdict::kExpired;
         }

@@ -7,7 +7,6 @@
 #include "node/config/stream_settings.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/pools.h"
-#include "smtp/client/answer.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -30,10 +29,12 @@ SourceVerdict SourceVerdictOf(const smtp::RecipientOutcome& one) {
     return is_early ? SourceVerdict::kUnreached : SourceVerdict::kNeutral;
   }
   if (one.about == About::kPace) return SourceVerdict::kThrottled;
-  const smtp::ReplyCause cause = smtp::LookUpAnswer(one.phase, one.answer).cause;
+  const smtp::ReplyCause cause = one.answer.meaning.cause;
   if (cause == smtp::ReplyCause::kGreylisting) return SourceVerdict::kNeutral;
   if (cause == smtp::ReplyCause::kSpf) return SourceVerdict::kNotForMail;
   if (one.about == About::kAddress) {
+    // The receiver's other domains still accept this address.
+    if (one.answer.meaning.scope == smtp::ReplyScope::kDomain) return SourceVerdict::kNotForMail;
     return one.answer.code >= 500 ? SourceVerdict::kBlocked : SourceVerdict::kDeferred;
   }
   const bool is_closed = one.about == About::kHost && one.outcome == smtp::OutcomeClass::kTemporary;

@@ -120,7 +120,8 @@ class Maker {
     event.set_actor(final.actor);
     event.set_dsn_withheld(final.dsn_withheld);
     if (final.end != queue::RecipientEnd::kBounced) return;
-    const std::string_view why = BounceClass(event.code(), event.enhanced(), event.text());
+    const std::string_view why = BounceClass(final);
+    event.set_suppresses(final.suppresses);
     event.set_bounce_class(why.data(), why.size());
   }
   void operator()(const queue::RecipientDeferred& deferred) {

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/security/outbound_auth/login_name.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 namespace {
@@ -22,6 +23,11 @@ std::string InWords(const RouteSettings& route, LoginEnd end, std::string_view a
         route.host, route.port, route.login->user, answer);
   }
   if (end == LoginEnd::kRefused) {
+    const smtp::ReplyMeaning meaning = smtp::ClassifyReply(smtp::RecordedReply(answer));
+    if (meaning.cause == smtp::ReplyCause::kAccount && meaning.explanation != nullptr) {
+      return format("{}:{} rejected SMTP AUTH for {} ({}); {}", route.host, route.port,
+                    route.login->user, answer, meaning.explanation->advice);
+    }
     return format(
         "{}:{} rejected SMTP AUTH for {} ({}); update the password with `holdfast secret set {}`",
         route.host, route.port, route.login->user, answer, route.login->password_secret);

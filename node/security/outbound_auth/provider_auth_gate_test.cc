@@ -101,6 +101,11 @@ TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {
   EXPECT_TRUE(watch_.RefusingServers(policy_).empty());
 }
 
+TEST_F(ProviderAuthGateTest, AdvisesOAuthIfTheProviderTakesNoPasswords) {
+  Leave(Enter(), LoginEnd::kRefused, "550 5.7.30 Basic authentication is not supported");
+  EXPECT_NE(Enter().Text().find("`oauth`"), std::string::npos);
+}
+
 TEST_F(ProviderAuthGateTest, ANewPasswordIsTriedAtOnce) {
   const Attempt& wrong = Enter();
   Leave(wrong, LoginEnd::kRefused, "535 no");

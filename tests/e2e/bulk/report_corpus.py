@@ -22,6 +22,10 @@ print encode_json({map { $_ => [map { [$_->reason, $_->softbounce + 0] } @{Sisim
 # Sisimai's reasons that are about the sender, its server or the content.
 BLAMES_SENDER = {"blocked", "rejected", "spamdetected", "virusdetected", "policyviolation", "securityerror",
                  "contenterror", "mesgtoobig", "toomanyconn", "norelaying", "syntaxerror"}
+NO_ADDRESS = {"userunknown", "hostunknown", "hasmoved"}
+# Model-labelled: what the samples say about a missing or unusable address where Sisimai gives another reason.
+SAYS_NO_ADDRESS = re.compile(r"user unknown|unknown user|no such user|does not exist|not found|doesn't have a|"
+                             r"invalid address|address syntax|does not accept mail", re.I)
 ARF_TYPES = {"abuse": "complained", "opt-out": "complained", "auth-failure": "unclassified"}
 
 
@@ -58,12 +62,20 @@ def bounces(world):
     with world.smtp(user=None) as client:
         for path, record in zip(paths, records):
             client.sendmail("", [record.sender], content_of(path))
-    ours = {path: event["suppresses"] for path, event in zip(paths, feedback_for(world, records))}
+    events = dict(zip(paths, feedback_for(world, records)))
+    ours = {path: event["suppresses"] for path, event in events.items()}
     run = subprocess.run(["perl", "-e", SISIMAI, *map(str, paths)], capture_output=True, timeout=300, check=True)
     answers = {pathlib.Path(name): found for name, found in json.loads(run.stdout).items()}
     blaming = [path for path in paths if answers[path] and all(one[0] in BLAMES_SENDER for one in answers[path])]
     expect(len(blaming) > 50, f"only {len(blaming)} samples blame the sender")
     expect_equal([path.name for path in blaming if ours[path]], [], "suppressing samples that blame the sender")
+    reasons = {path: {reason for reason, _ in answers[path]} for path in paths}
+    expect_equal([path.name for path in paths if ours[path] and not reasons[path] & NO_ADDRESS
+                  and not SAYS_NO_ADDRESS.search(events[path]["text"])], [], "suppressing without a missing address")
+    unknown = [ours[path] for path in paths if "userunknown" in reasons[path]]
+    expect(sum(unknown) >= 0.85 * len(unknown) > 0, f"{sum(unknown)} of {len(unknown)} unknown users are suppressed")
+    replies = [path for path in paths if path.name.startswith(("rfc3834", "is-not-bounce"))]
+    expect_equal({events[path]["type"] for path in replies}, {"unclassified"}, "mail that is no bounce")
 
     def agreement(some, least):
         differing = [path.name for path in some if ours[path] != any(soft == 0 for _, soft in answers[path])]
@@ -75,7 +87,8 @@ def bounces(world):
     # such as "5.1.1 Mailbox does not exist", so this reason does not say whether the address exists.
     decided = [path for path in standard if all(reason != "filtered" for reason, _ in answers[path])]
     return (f"{len(paths)} samples; {agreement(standard, 0.94)} with a status part agree, {agreement(decided, 0.97)} "
-            f"without `filtered`; none of {len(blaming)} that blame the sender suppresses")
+            f"without `filtered`; none of {len(blaming)} that blame the sender suppresses; "
+            f"{sum(unknown)} of {len(unknown)} with `userunknown` do")
 
 
 def complaints(world):

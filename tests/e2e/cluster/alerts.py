@@ -116,7 +116,6 @@ def forgotten_pause(here):
 
 
 def blocked_address(here):
-    """Some messages are returned before the node knows that it is not their fault."""
     here.sink.refuse(PAUSED, BLOCKED)
     plain_mail.send_many(here.nodes.nodes[0], PAUSED, 300)
     here.perhaps.add("HoldfastManyRefused")

@@ -147,12 +147,11 @@ def refuses_one_family(stage: Stage) -> None:
 def all_refuse_our_address(stage: Stage) -> str:
     first = stage.host(FIRST, MAIL="554 5.7.1 client host [192.0.2.1] blocked using list.test")
     second = stage.host(SECOND, MAIL="550 5.7.25 no reverse name for 192.0.2.1")
-    emails.send(stage.node.smtp_port, [stage.recipient], b"X-Holdfast-Id: blocked\r\n\r\nx\r\n",
-                sender="sender@back.test")
-    notice = emails.bounce_of(stage.back, "blocked")
-    expect_equal(notice.status, "5.7.25", "status in the notice")
+    stage.send()
+    status = stage.status()
+    expect_equal(status.split()[:2], ["550", "5.7.25"], "the last reply")
     expect_equal((len(first.said("MAIL")), len(second.said("MAIL"))), (1, 1), "MAIL at each")
-    return notice.status
+    return status
 
 
 def unknown_recipient(stage: Stage) -> None:
@@ -226,7 +225,7 @@ CASES: tuple[tuple[str, typing.Callable[[Stage], typing.Optional[str]]], ...] = 
     ("mailbox full for now: the next host", mailbox_is_full),
     ("our address refused after the content: the next host", refuses_our_address),
     ("one family refused: the same host by the other", refuses_one_family),
-    ("our address refused by all: returned with the reason", all_refuse_our_address),
+    ("all hosts of a route refuse our address: the mail waits", all_refuse_our_address),
     ("unknown recipient: returned, nobody else is asked", unknown_recipient),
     ("hang-up at the first EHLO: 8-bit mail arrives", hangs_up_at_the_first_ehlo),
     ("a dropped handshake: TLS again", drops_the_first_handshake),

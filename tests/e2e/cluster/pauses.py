@@ -180,7 +180,7 @@ def one_domain_is_refused() -> None:
 
 
 def refused_whatever_the_mail() -> None:
-    """A receiver turns against us in the middle of a mailing: a few messages are returned, the rest waits."""
+    """A receiver turns against us in the middle of a mailing: a route names it, so all the mail waits."""
     count = 600
     with sink_module.Sink() as sink, harness.Node(options_for(sink, retry_waits=("1h",))) as node:
         node.start()
@@ -190,7 +190,7 @@ def refused_whatever_the_mail() -> None:
         wait_until(lambda: "no reverse name" in node.cli("status").stdout, SECONDS, "a pause")
         wait_until(lambda: int(node.cli_json("status")["sessions"].get("outbound", 0)) == 0, SECONDS, "nothing runs")
         left = node.queue()["recipients"]
-        expect(count - 100 < left < count, f"{left} of {count} wait")
+        expect(left == count, f"{left} of {count} wait")
         sink.refuse(PAUSED, None)
         node.cli("destination", "resume", PAUSED)
         node.cli("queue", "retry", "--all")

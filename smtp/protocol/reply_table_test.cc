@@ -1,14 +1,14 @@
-#include "node/admin/explain/known_answers.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 
-namespace holdfast::node {
+#include "smtp/protocol/reply_meaning.h"
+
+namespace holdfast::smtp {
 namespace {
 
 std::string Meaning(std::string_view answer) {
-  const KnownAnswer* const known = MeaningOf(answer);
+  const ReplyExplanation* const known = ClassifyReply(RecordedReply(answer)).explanation;
   return known == nullptr ? "" : std::string(known->meaning);
 }
 
@@ -45,4 +45,4 @@ TEST(KnownAnswersTest, OthersAreNotGuessedAt) {
 }
 
 }  // namespace
-}  // namespace holdfast::node
+}  // namespace holdfast::smtp

@@ -1,0 +1,16 @@
+// node/admin/explain/reply_explainer.h
+// Answers `holdfast explain --reply`, with the functions that judge the replies of an attempt.
+// Threads: a pure function.
+// Errors:  kInvalidArgument for an unknown stage, or a text that is no 4yz or 5yz reply.
+#pragma once
+
+#include "base/status.h"
+#include "proto/explain.pb.h"
+#include "smtp/protocol/reply_meaning.h"
+
+namespace holdfast::node {
+
+absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::ReplyRules rules,
+                           admin::ExplainReplyResponse* response);
+
+}  // namespace holdfast::node
