@@ -32,6 +32,7 @@ nav:
       - Highly available smarthost: guides/smarthost-pair.md
       - Rate limits and throttling: guides/rate-limits.md
       - Bounces and DSNs: guides/bounces.md
+      - Reply classification: guides/replies.md
       - SMTP AUTH and users: guides/users.md
       - Nodemailer: guides/nodemailer.md
       - sendmail: guides/sendmail.md
