@@ -437,7 +437,10 @@ std::string HostSim::Unsettled() {
         continue;
       }
       const raft::GroupStatus status = *node->host().Status(GroupId(group));
-      const bool garbage = node->disk().now().groups.at(GroupId(group)).garbage_through.has_value();
+      // A snapshot that was pulled but not needed may leave rows and no bodies.
+      const bool garbage =
+          node->disk().now().groups.at(GroupId(group)).garbage_through.has_value() ||
+          node->store().GarbagePending(GroupId(group));
       if (status.applied == committed && status.last == committed &&
           status.undecided_proposals == 0 && !status.receiving_snapshot && !garbage) {
         continue;
