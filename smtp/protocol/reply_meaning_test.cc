@@ -137,6 +137,31 @@ TEST(ReplyMeaningTest, TheStageAndTheSmarthostCount) {
   EXPECT_EQ(ClassifyReply(reply).wait, absl::Minutes(30));
 }
 
+TEST(ReplyMeaningTest, FaultsOfOtherUsersAndAddressesDoNotCountAgainstTheRecipient) {
+  for (const std::string_view line :
+       {"550 5.1.1 undeliverable address: mail for b.example loops back to myself",
+        "550 5.1.1 unverified address: connect to x: Connection refused",
+        "550 mailbox unavailable or not local", "550 5.1.1 Invalid address in Reply-To header",
+        "550 5.7.1 Invalid username or password", "550 5.7.1 Authenticated user not found",
+        "550 5.7.1 MAIL FROM: user unknown", "550 5.1.2 No such domain"}) {
+    EXPECT_NE(Classified(line), "unknown_recipient mailbox") << line;
+  }
+}
+
+TEST(ReplyMeaningTest, RefusalsOfTheRelayAreToldFromThoseOfOneMessage) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"550 5.7.51 TenantInboundAttribution", "relaying domain"},
+      {"550 No such domain at this location", "relaying domain"},
+      {"550 not local host b.example, not a gateway", "relaying domain"},
+      {"550 5.7.1 Authentication required", "session host"},
+      {"550 Access denied - Invalid HELO name", "source_address source_address"},
+      {"550 5.7.1 Spam score 15.2: RCVD_IN_BL_SPAMCOP_NET,RDNS_NONE", "content message"},
+      {"554 Sender domain a.example blocked using dbl.spamhaus.org", "sender_domain sender"},
+      {"554 5.6.0 Message contains bare LF, cannot relay", "content message"},
+  };
+  for (const auto& [line, wanted] : cases) EXPECT_EQ(Classified(line), wanted) << line;
+}
+
 TEST(ReplyMeaningTest, EveryRowIsWellFormed) {
   for (const ReplyRow& row : ReplyTable()) {
     SCOPED_TRACE(std::string(row.status) + " " + std::string(row.words));

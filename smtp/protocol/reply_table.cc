@@ -260,12 +260,13 @@ constexpr std::string_view kRelayingDenied =
     "relay{ing,} ~not {allowed,permitted,authori,supported}|"
     "{not,unable,cannot,can't,don't,won't,refuse} ~to relay$|"
     "{not,cannot,can't,don't,won't,no} {allow ,permit ,}relay{ing,}$|not an open relay|as a relay|"
-    "allowed rcpthosts|domain ~not ~{hosted,handled,served} {here,by,on}";
+    "allowed rcpthosts|domain ~not ~{hosted,handled,served} {here,by,on}|"
+    "no such domain at this|not a gateway|relay{ing,} {is ,}disabled|i cannot deliver mail for";
 constexpr std::string_view kSenderRefused =
     "sender {address,verif,callout}|{your,sending} {e-mail ,email ,}{address,account} {is,does} "
     "not|"
     "{sender,originator,return path,reverse path,mail from$,from address}{'s,:,} {e-mail ,email ,}"
-    "{domain ,address ,mailbox ,account ,}{is ,was ,has been ,}"
+    "{domain ,address ,mailbox ,account ,user ,}{is ,was ,has been ,}"
     "{rejected,refused,denied,blocked,blacklisted,blocklisted,invalid,unknown,not$,does,must}|"
     "{invalid,unknown,bad,blocked,banned,unverified,unauthori,unroutable,unrouteable,no such,"
     "not a valid,verify}{zed,sed,} {envelope ,}{sender,originator,return path,from address}";
@@ -351,6 +352,7 @@ constexpr ReplyRow kRows[] = {
     {kClientAddress, "", "", "banned sending ip", &kM365Block},
     {kClientAddress, "5", "7.511|7.708", "", &kM365Ban},
     {kClientAddress, "5", "7.507"},
+    {kRelaying, "5", "7.51"},
     ForOneDomain({kClientAddress, "5", "7.513", "", &kOwnListNote}),
     ForOneDomain({kClientAddress, "", "", "customer block list", &kOwnListNote}),
     {kRecipientBusy, "", "2.121|2.122"},
@@ -379,10 +381,11 @@ constexpr ReplyRow kRows[] = {
     {kContent, "", "",
      "{url,uri,link}{s,} ~{listed,blacklist,blocklist}|{blacklisted,blocklisted,spam} "
      "{url,uri,link}|"
-     "uribl|surbl|{contains,containing,having} a ~{url,uri,link,domain}"},
+     "spam score|rcvd in|uribl|surbl|{contains,containing,having} a ~{url,uri,link,domain}"},
     {kClientAddress, "", "", "helo domain is listed in spamhaus", &kSpamhaus},
     {kSenderDomain, "", "",
-     "domain is listed in spamhaus|sender address blocked using|reputation of the sending domain",
+     "domain is listed in spamhaus|sender address blocked using|reputation of the sending domain|"
+     "sender*dbl.spamhaus",
      &kDomainListed},
     {kClientAddress, "", "", "spamhaus", &kSpamhaus},
     {kClientAddress, "", "", "barracudacentral", &kBarracuda},
@@ -391,7 +394,9 @@ constexpr ReplyRow kRows[] = {
 
     // Statements about relaying, the sender or a quota outrank a status about the address.
     {kClientAddress, "", "", "ip name lookup failed", &kNoPtr},
+    {kContent, "", "6.", kRelayingDenied},
     {kRelaying, "45|55|57", "", kRelayingDenied},
+    Uncertain({kNoSuchRecipient, "55", "", "no such domain"}),
     {kSender, "", "1.", kSenderRefused},
     {kSender, "", "1.", "recipient preferences"},
     {kMailboxFull, "", "1.", kQuotaExceeded},
@@ -416,7 +421,8 @@ constexpr ReplyRow kRows[] = {
     {kSession, "", "7.8", "", nullptr, ReplyStage::kData},
     {kSession, "", "",
      "starttls|tls required|requires tls|require tls|tls is required|use tls|encryption required|"
-     "encryption is required|requires encryption",
+     "encryption is required|requires encryption|user{name,} or password|"
+     "authenticated user not|smtp auth ~required|^ authentication {is ,}required",
      nullptr, ReplyStage::kData},
     {kUnencrypted, "", "7.29", "", &kNoEncryption},
 
@@ -438,7 +444,7 @@ constexpr ReplyRow kRows[] = {
     {kClientAddress, "", "",
      "blocked using|client host|your ip$|sending ip$|ip reputation|mta's poor reputation|"
      "ip ~{blocked,banned,listed,blacklisted,blocklisted,denied,not allowed}|ip based|helo command "
-     "rejected"},
+     "rejected|invalid {helo,ehlo}|is an open relay"},
     {kSender, "", "1.7|1.8"},
     {kSender, "", "", kSenderRefused},
     {kPolicy, "", "", "{recipient,user,mailbox,email address} ~{black,block}{ ,}list"},
@@ -477,7 +483,9 @@ constexpr ReplyRow kRows[] = {
     Uncertain({kRecipientBusy, "4", "2."}),
     Uncertain({kPolicy, "", "7."}),
     Uncertain({kServer, "", "3."}),
-    {kUnknown, "", "", "temporar|try ~later|quota|limit$|too many|disabled|suspended|loop$"},
+    {kUnknown, "", "",
+     "temporar|try ~later|quota|limit$|too many|disabled|suspended|loop{s,}$|"
+     "unverified address|or not local|header$"},
     {kNoSuchRecipient, "", "1.1|1.2|1.3|1.6|1.10"},
     {kNoSuchRecipient, "", "", "mailbox unavailable"},
     // Cisco. By itself, X.1.0 may be about either address.
