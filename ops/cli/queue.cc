@@ -296,7 +296,7 @@ struct Action {
   bool needs_reason;  // In the admin API.
   bool needs_target;
   Session::Method<Stub, admin::QueueActionRequest, admin::QueueActionResponse> method;
-  const char* question = nullptr;  // Only for actions that end mail.
+  const char* question = nullptr;  // Only for actions that end or redirect mail.
 };
 
 constexpr Action kActions[] = {
@@ -310,7 +310,7 @@ constexpr Action kActions[] = {
     {"bounce", "bounced", "Bounce messages to their senders", true, false, &Stub::QueueBounce,
      "Bounce"},
     {"reroute", "rerouted", "Deliver messages through another domain's route", true, true,
-     &Stub::QueueReroute},
+     &Stub::QueueReroute, "Reroute"},
 };
 
 void AddTo(admin::QueueActionResponse& sum, const admin::QueueActionResponse& part) {

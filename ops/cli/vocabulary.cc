@@ -66,6 +66,11 @@ std::string ConvertToSeconds(std::string& text) {
              : "expected a duration such as 10s, 5m or 1h30m";
 }
 
+// With an empty shell variable, `--reason $WHY --dry-run` would be a real run.
+std::string RefuseDryRunAsValue(const std::string& text) {
+  return text == "--dry-run" ? "its value is missing before --dry-run" : "";
+}
+
 }  // namespace
 
 std::optional<std::string_view> PlaceholderOf(std::string_view option) {
@@ -81,6 +86,7 @@ void ApplyVocabulary(CLI::App& command) {
     if (option->get_type_name() != "TEXT" && PlaceholderOf(option->get_name()) == "DURATION") {
       option->transform(CLI::Validator(ConvertToSeconds, ""));
     }
+    if (option->nonpositional()) option->check(CLI::Validator(RefuseDryRunAsValue, ""));
   }
   for (CLI::App* const below : command.get_subcommands({})) {
     for (const auto& [name, synonym] : kSubcommandSynonyms) {

@@ -274,6 +274,8 @@ TEST_F(CliTest, ReroutingNamesWhereTo) {
             "\"01AAAAAAAAAAAA10\"],\"refused\":[],\"next_cursor\":\"\",\"late_groups\":[]}\n");
   EXPECT_EQ(backend_.calls().back().verb, "reroute");
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--reason", "x"}).code, 2) << "without --to";
+  EXPECT_EQ(Run({"queue", "reroute", "--all", "--to", "c.example"}).code, 2) << "unconfirmed";
+  EXPECT_EQ(Run({"queue", "remove", "--all", "--reason", "--dry-run"}).code, 2);
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--to", "a b", "--reason", "x"}).err,
             "holdfast: invalid reroute destination `a b`: expected a domain\n");
 }
