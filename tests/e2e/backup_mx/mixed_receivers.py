@@ -9,13 +9,11 @@ import random
 import smtplib
 import sys
 
-from aiosmtpd.controller import Controller
-
 import account
 import cases
 import dns_responder
-import harness
 import postfix
+import scripted_smtp
 from cases import expect, expect_equal
 from hosted_world import SECONDS, SENDER, TRUSTED, World, message
 
@@ -29,56 +27,39 @@ LOOKUP_FAILS = "451 4.3.0 Temporary lookup failure"
 BAD_SENDER = "450 4.1.8 Sender address rejected: Domain not found"
 
 
-class Host:
+class Host(scripted_smtp.Host):
     """`replies` has the reply to RCPT by recipient, domain or sender. Ids with "spam" are refused after the dot."""
 
     def __init__(self):
-        self.port = harness.free_port()
-        self.address = f"[127.0.0.1]:{self.port}"
         self.replies = {}
-        self.delivered = set()
-        self._server = None
+        super().__init__(answers={"RCPT": self._rcpt, "DOT": self._dot})
 
-    def start(self):
-        self._server = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="host.test",
-                                  ready_timeout=SECONDS)
-        self._server.start()
+    def _rcpt(self, session):
+        sender, address = (scripted_smtp.path_of(session.last[verb]) for verb in ("MAIL", "RCPT"))
+        return next(filter(None, map(self.replies.get, (address.partition("@")[2], sender, address))), None)
 
-    def close(self):
-        if self._server:
-            self._server.stop()
-        self._server = None
+    def _dot(self, session):
+        return "554 5.7.1 Message refused" if "spam" in account.find_id(session.content) else None
 
-    async def handle_RCPT(self, _server, _session, envelope, address, _options):
-        for key in (address.partition("@")[2], envelope.mail_from, address):
-            if reply := self.replies.get(key):
-                return reply
-        envelope.rcpt_tos.append(address)
-        return "250 2.1.5 Ok"
-
-    async def handle_DATA(self, _server, _session, envelope):
-        identity = account.find_id(envelope.content)
-        if "spam" in identity:
-            return "554 5.7.1 Message refused"
-        self.delivered.add(identity)
-        return "250 2.0.0 Ok"
+    @property
+    def ids(self):
+        return {account.find_id(one.content) for one in self.taken}
 
     def wait_for(self, identities, seconds=SECONDS):
-        cases.wait_until(lambda: self.delivered.issuperset(identities), seconds,
-                         lambda: f"delivery of {sorted(set(identities) - self.delivered)}")
+        cases.wait_until(lambda: self.ids.issuperset(identities), seconds,
+                         lambda: f"delivery of {sorted(set(identities) - self.ids)}")
 
 
 @contextlib.contextmanager
 def serving(users, profile="", replies=None):
     """A node that hosts the users' domains at the host, and routes .routed.test to it."""
     zone = {"pass.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 +all"),))}
-    with contextlib.closing(Host()) as host, World(
-            profile=profile, domains=(), postfix_primary=False, dns=zone, routes={".routed.test": host.address},
+    with Host() as host, World(
+            profile=profile, domains=(), postfix_primary=False, dns=zone, routes={".routed.test": host.hop},
             retry_waits=("5m", "10m", "20m", "40m", "1h"), expiry="5d") as world:
         host.replies = replies or {}
-        host.start()
         for domain in {user.partition("@")[2] for user in users}:
-            world.host(domain, "--contact", CONTACT, primary=host.address)
+            world.host(domain, "--contact", CONTACT, primary=host.hop)
         world.load_recipients(users)
         yield world, host
 
@@ -135,7 +116,7 @@ def refused_after_a_restart(spam, good, full):
         for number, kind in enumerate(["full"] * full + ["spam"] * spam + ["good"] * good):
             send(world, users[number], f"{kind}{number}", AUTHENTIC)
         cases.wait_until(lambda: state(world) == "unreachable", SECONDS, "a failed attempt", 0.2)
-        host.start()
+        host.open()
         wait_logged(world, "bounced", spam + full)
         send(world, "eve@b.test", "other")
         host.wait_for(["other", *(f"good{full + spam + number}" for number in range(good))])
@@ -145,13 +126,12 @@ def refused_after_a_restart(spam, good, full):
 def one_deferral_is_no_outage(reply):
     """A second primary, which fails later and for everybody, shows that `down_after` has passed."""
     with serving(["ann@a.test", "eve@b.test"], 'down_after: "2s"') as (world, host), \
-            contextlib.closing(Host()) as broken:
+            Host() as broken:
         host.replies["ann@a.test"] = reply
         send(world, "ann@a.test", "waits")
         wait_logged(world, "deferred", 1)
         broken.replies["c.test"] = LOOKUP_FAILS
-        broken.start()
-        world.host("c.test", primary=broken.address)
+        world.host("c.test", primary=broken.hop)
         world.load_recipients(["joe@c.test", "kim@c.test"])
         send(world, "joe@c.test", "stalls")
         cases.wait_until(lambda: state(world, "c.test") == "down", SECONDS, "the broken primary is down", 0.2)
@@ -187,24 +167,23 @@ def like_postfix(seed):
             for number in range(1 if seed % 5 == 0 else 40)}
     working = [user for user in users if user not in faults and not user.endswith(misconfigured)]
     mail["good-last"] = (chance.choice(working), SENDER)
-    with serving(users[:15]) as (world, host), contextlib.closing(Host()) as twin:
+    with serving(users[:15]) as (world, host), Host() as twin:
         host.replies = twin.replies = {**faults, misconfigured: chance.choice([NO_RELAYING, LISTED])}
-        twin.start()
         with postfix.Postfix(twin.port, "minimal_backoff_time = 1h\nmaximal_backoff_time = 1h\n") as reference:
             with smtplib.SMTP("127.0.0.1", reference.port, "client.test", timeout=SECONDS) as client:
                 for identity, (address, sender) in mail.items():
                     client.sendmail(sender, [address], message(identity), rcpt_options=["NOTIFY=NEVER"])
             cases.wait_until(lambda: reference.log_text().count(" status=") >= len(mail), SECONDS, reference.log_text)
-        expect("good-last" in twin.delivered, "Postfix did not deliver to a working mailbox")
+        expect("good-last" in twin.ids, "Postfix did not deliver to a working mailbox")
         for identity, (address, sender) in mail.items():
             send(world, address, identity, sender)
-        host.wait_for(twin.delivered, 120)
+        host.wait_for(twin.ids, 120)
         wait_logged(world, "attempt", len(mail))
         host.replies = faults
         world.node.cli("queue", "retry", "--all")
         host.wait_for([identity for identity, ends in mail.items()
                        if "good" in identity and faults.keys().isdisjoint(ends)])
-        return f"{len(twin.delivered)} of {len(mail)} at once, {len(host.delivered)} after the repair"
+        return f"{len(twin.ids)} of {len(mail)} at once, {len(host.ids)} after the repair"
 
 
 def main():
