@@ -48,7 +48,8 @@ class Bazel:
         if config != "opt":  # The same output base as in ops/dev.
             checksum = subprocess.check_output(["cksum"], input=str(ROOT), text=True).split()[0]
             self._command.append(f"--output_base={CACHE}/holdfast-{config}-{checksum}")
-        self.pid = int(subprocess.check_output([*self._command, "info", "server_pid"], cwd=ROOT))
+        self.pid = int(subprocess.check_output([*self._command, "info", "--ui_event_filters=-info", "server_pid"],
+                                               cwd=ROOT))
 
     def __enter__(self) -> "Bazel":
         return self
