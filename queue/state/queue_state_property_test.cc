@@ -184,9 +184,16 @@ class BodyAccount {
   std::set<BodyRef> alive_;
 };
 
+// A sanitized build is over twenty times slower, so only the optimised one runs all seeds.
+#ifdef NDEBUG
+constexpr bool kAllHistorySeeds = true;
+#else
+constexpr bool kAllHistorySeeds = false;
+#endif
+
 TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
   std::map<command::Command::KindCase, int> applied;
-  for (uint64_t seed = 1; seed <= 80; ++seed) {
+  for (uint64_t seed = 1; seed <= (kAllHistorySeeds ? 80U : 8U); ++seed) {
     RandomCommands commands(seed);
     QueueState state;
     MemoryTables one;
@@ -210,6 +217,7 @@ TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
       ASSERT_EQ(one.rows(), two.rows()) << "seed " << seed << " index " << index;
     }
   }
+  if (!kAllHistorySeeds) return;
   // Of every kind some were not refused.
   EXPECT_EQ(applied.size(), 13u);
   for (const auto& [kind, count] : applied) {
