@@ -336,8 +336,13 @@ class Mail {
 };
 
 TEST(ContentConversionTest, WhoDecodesHasTheSameOctets) {
+#ifdef NDEBUG
+  constexpr int kSeeds = 1500;
+#else
+  constexpr int kSeeds = 150;  // All of them take minutes in a sanitized build.
+#endif
   int converted = 0;
-  for (uint64_t seed = 1; seed <= 1500; ++seed) {
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     const std::string content = Mail(seed).Make();
     for (const bool ascii_only : {kAscii, kEightBit}) {
       SCOPED_TRACE(seed);
@@ -352,7 +357,7 @@ TEST(ContentConversionTest, WhoDecodesHasTheSameOctets) {
       converted += PlanOf(content, ascii_only).converts ? 1 : 0;
     }
   }
-  EXPECT_GT(converted, 1000);
+  EXPECT_GT(converted, kSeeds * 2 / 3);
 }
 
 }  // namespace
