@@ -22,6 +22,7 @@ void ReadProfileVerification(const ConfigScope& scope, DomainProfile* profile) {
   scope.ReadDuration("verify_refresh", &profile->verify_refresh, kProfileIntervalBounds);
   scope.ReadDuration("verify_catch_all_interval", &profile->verify_catch_all_interval,
                      kProfileIntervalBounds);
+  scope.ReadFlag("verify_any_5xx", &profile->verify_any_5xx);
   scope.ReadText("verify_sender", &profile->verify_sender);
   const std::string& sender = profile->verify_sender;
   if (!sender.empty() && sender != "<>" && !smtp::ParseMailbox(sender, smtp::PathRules{}).path) {
@@ -32,8 +33,8 @@ void ReadProfileVerification(const ConfigScope& scope, DomainProfile* profile) {
   }
 }
 
-DomainProfile ReadProfile(const ConfigScope& scope, TlsPolicy outbound_tls) {
-  DomainProfile profile;
+DomainProfile ReadProfile(const ConfigScope& scope, const DomainProfile& defaults) {
+  DomainProfile profile = defaults;
   profile.name = scope.RequiredText("name");
   if (!profile.name.empty() && !IsPlainName(profile.name)) {
     scope.Problem("name", format("`{}` is not a valid profile name; expected 1 to 64 characters "
@@ -47,7 +48,12 @@ DomainProfile ReadProfile(const ConfigScope& scope, TlsPolicy outbound_tls) {
                    std::numeric_limits<int64_t>::max());
   scope.ReadDuration("keep_delivered", &profile.keep_delivered,
                      {absl::ZeroDuration(), absl::Hours(24 * 365)});
-  profile.tls = outbound_tls;
+  if (scope.Has("message_bytes_max")) {
+    scope.ReadNumber("message_bytes_max", &profile.message_bytes_max.emplace(), 0,
+                     std::numeric_limits<int64_t>::max());
+  }
+  if (scope.Has("smtputf8")) scope.ReadFlag("smtputf8", &profile.smtputf8.emplace());
+  ReadDelimiterField(scope, &profile.recipient_delimiter);
   scope.ReadDuration("down_after", &profile.down_after, kProfileIntervalBounds);
   scope.ReadDuration("probe_interval", &profile.probe_interval, kProfileIntervalBounds);
   scope.ReadDuration("ramp_interval", &profile.ramp_interval, kProfileIntervalBounds);
@@ -60,6 +66,18 @@ DomainProfile ReadProfile(const ConfigScope& scope, TlsPolicy outbound_tls) {
 
 }  // namespace
 
+void ReadDelimiterField(const ConfigScope& scope, std::string* delimiter) {
+  // The punctuation of an unquoted local part (RFC 5322 3.2.3).
+  constexpr std::string_view kAllowed = "+-=_.!#$%&'*/?^`{|}~";
+  if (!scope.Has("recipient_delimiter")) return;
+  scope.ReadText("recipient_delimiter", delimiter);
+  if (delimiter->find_first_not_of(kAllowed) == std::string::npos) return;
+  scope.Problem(
+      "recipient_delimiter",
+      format("`{}` is not a valid recipient delimiter; expected one or more of {}, such as \"+\"",
+             *delimiter, kAllowed));
+}
+
 void ReadTlsPolicy(const ConfigScope& scope, TlsPolicy* tls) {
   const std::optional<int> given = scope.Enumerator("tls");
   if (!given) return;
@@ -71,19 +89,21 @@ void ReadTlsPolicy(const ConfigScope& scope, TlsPolicy* tls) {
 
 std::shared_ptr<const DomainProfiles> ReadDomainProfiles(const ConfigScope& root,
                                                          TlsPolicy outbound_tls) {
+  DomainProfile defaults;
+  defaults.tls = outbound_tls;
+  root.ReadText("recipient_delimiter", &defaults.recipient_delimiter);
   auto profiles = std::make_shared<DomainProfiles>();
   for (int i = 0; i < root.CountOf("domain_profiles"); ++i) {
     const ConfigScope scope = root.Nested("domain_profiles", i);
-    const DomainProfile profile = ReadProfile(scope, outbound_tls);
+    const DomainProfile profile = ReadProfile(scope, defaults);
     if (!profile.name.empty() && !profiles->by_name.emplace(profile.name, profile).second) {
       scope.Problem("name", format("two profiles are named `{}`; keep one", profile.name));
     }
   }
   for (const std::string_view name : {kDefaultProfile, kBackupProfile}) {
-    DomainProfile profile;
+    DomainProfile profile = defaults;
     profile.name = name;
     profile.built_in = true;
-    profile.tls = outbound_tls;
     if (name == kBackupProfile) profile.verify = RecipientVerification::kAskPrimary;
     profiles->by_name.emplace(name, std::move(profile));
   }

@@ -23,6 +23,21 @@ TEST(DomainProfileReaderTest, AProfileHasItsOwnValuesAndTheTlsOfOutbound) {
   EXPECT_EQ(profiles.at("default").tls, TlsPolicy::kEncrypt);
 }
 
+TEST(DomainProfileReaderTest, AProfileCanDescribeItsPrimaryFromLevelFour) {
+  const char* const text = R"(recipient_delimiter: "+"
+      domain_profiles { name: "p" recipient_delimiter: "" message_bytes_max: 0 smtputf8: false })";
+  const auto policy = ReadPolicy(text);
+  ASSERT_TRUE(policy.ok()) << policy.ProblemText("policy");
+  const auto& profiles = policy.settings.domain_profiles->by_name;
+  EXPECT_EQ(profiles.at("p").recipient_delimiter, "");
+  EXPECT_EQ(profiles.at("p").message_bytes_max, 0u);
+  EXPECT_EQ(profiles.at("p").smtputf8, false);
+  EXPECT_EQ(profiles.at("backup").recipient_delimiter, "+");
+  EXPECT_FALSE(profiles.at("backup").message_bytes_max);
+  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 3}).ok());
+  EXPECT_FALSE(ReadPolicy(R"(domain_profiles { name: "p" recipient_delimiter: "a" })").ok());
+}
+
 TEST(DomainProfileReaderTest, InvalidProfilesAreRefused) {
   for (const char* text : {R"(domain_profiles {})", R"(domain_profiles { name: "a b" })",
                            R"(domain_profiles { name: "p" } domain_profiles { name: "p" })",

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -43,6 +44,11 @@ struct DomainProfile {
   absl::Duration ramp_interval = absl::Seconds(10);
   absl::Duration return_guard = absl::Hours(1);
   absl::Duration expiry_warning = absl::Hours(48);
+  // Absent: as the primary offers.
+  std::optional<uint64_t> message_bytes_max;  // 0: no limit.
+  std::optional<bool> smtputf8;
+  std::string recipient_delimiter;  // The policy's, unless the profile has its own.
+  bool verify_any_5xx = false;
 };
 
 struct DomainProfiles {

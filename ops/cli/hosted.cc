@@ -27,6 +27,10 @@ void AddHostedSettings(CLI::App* verb, admin::HostedDomain* settings, std::strin
                    format("address in another domain that is notified of outages{}", scope));
 }
 
+void PrintHostedNotes(Session& session, const admin::HostedChangeResponse& response) {
+  for (const std::string& note : response.notes()) session.err() << "note: " << Shown(note) << '\n';
+}
+
 void AddHostedAdd(CLI::App* hosted, Session& session) {
   CLI::App* const verb =
       hosted->add_subcommand("add", "Accept mail for a domain and deliver it to its primary");
@@ -48,6 +52,7 @@ void AddHostedAdd(CLI::App* hosted, Session& session) {
     admin::HostedChangeResponse response;
     if (!session.Call(&HostedStub::HostedAdd, *request, &response)) return;
     if (!ReportListChange(session, response)) return;
+    PrintHostedNotes(session, response);
     session.out() << format("{} {}\n", Shown(request->domain().domain()),
                             response.added() > 0     ? "was added"
                             : response.changed() > 0 ? "was changed"
@@ -130,6 +135,7 @@ void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions 
     AddListProblems(options.path, file.problems, &response);
   }
   if (!ReportListChange(session, response)) return;
+  PrintHostedNotes(session, response);
   session.out() << format("{}: {} added, {} changed, {} unchanged{}\n",
                           CountOf(file.rows.size(), "domain"), CountText(response.added()),
                           CountText(response.changed()), CountText(response.unchanged()),

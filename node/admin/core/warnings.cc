@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
+#include "proto/admin.pb.h"
 #include "proto/record.pb.h"
 
 namespace holdfast::node {
@@ -48,15 +49,33 @@ std::vector<std::string> UserWarnings(const RecordSnapshot& records) {
 std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time now) {
   std::vector<std::string> warnings;
   if (policy.pauses() == nullptr) return warnings;
-  for (const Pause& pause : policy.pauses()->all()) {
+  for (const Pause& pause : policy.pauses()->records()) {
     if (!pause.Holds(now)) continue;
+    if (!pause.mail.stops_mail()) {
+      warnings.push_back(format("{} {}: {}; see `holdfast action list`", pause.TargetText(),
+                                pause.mail.is_fault ? "refuses this relay" : "is paused",
+                                pause.reason));
+      continue;
+    }
     const std::string until =
-        absl::FormatTime("%Y-%m-%d %H:%M UTC", pause.until, absl::UTCTimeZone());
+        pause.is_tested()
+            ? "a trial succeeds"
+            : absl::FormatTime("%Y-%m-%d %H:%M UTC", pause.until, absl::UTCTimeZone());
     warnings.push_back(pause.mail.is_everybodys()
                            ? format("delivery to {} is paused until {}: {}", pause.TargetText(),
                                     until, pause.Because())
                            : format("delivery of mail from {} is paused until {}: {}",
                                     pause.TargetText(), until, pause.Because()));
+  }
+  return warnings;
+}
+
+std::vector<std::string> SilentNodeWarnings(const admin::ClusterStatusResponse& cluster) {
+  std::vector<std::string> warnings;
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    if (node.state() != admin::SILENT || node.awaited()) continue;
+    warnings.push_back(
+        format("node {} does not answer; see `holdfast cluster status`", node.node_id()));
   }
   return warnings;
 }

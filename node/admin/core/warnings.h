@@ -1,5 +1,5 @@
 // node/admin/core/warnings.h
-// Warnings about secrets, users and pauses, one sentence each, for `status` and `overview`.
+// Warnings about secrets, users, pauses and nodes, one sentence each, for `status` and `overview`.
 // Threads: pure.
 #pragma once
 
@@ -11,6 +11,10 @@
 #include "node/replication/control/policy.h"
 #include "node/replication/records/record_store.h"
 
+namespace holdfast::admin {
+class ClusterStatusResponse;
+}
+
 namespace holdfast::node {
 
 // When a secret expires according to its issuer; infinite if no date was given.
@@ -21,5 +25,7 @@ std::vector<std::string> SecretWarnings(const RecordSnapshot& records, absl::Tim
 std::vector<std::string> UserWarnings(const RecordSnapshot& records);
 // Pauses that are in effect at `now`.
 std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time now);
+// Members that send no status heartbeat.
+std::vector<std::string> SilentNodeWarnings(const admin::ClusterStatusResponse& cluster);
 
 }  // namespace holdfast::node

@@ -22,7 +22,8 @@ admin::Mood MoodOfPrimary(const PrimarySummary& one, absl::Time now) {
   if (IsPausedByGuard(one) || (one.down_since && (expires_soon || one.domains_over_quota > 0))) {
     return admin::TROUBLE;
   }
-  const bool is_well = one.state == "up" && one.domains_paused + one.domains_over_quota == 0;
+  const bool is_well =
+      one.state == "up" && one.domains_paused + one.domains_refused + one.domains_over_quota == 0;
   return is_well ? admin::WELL : admin::ATTENTION;
 }
 

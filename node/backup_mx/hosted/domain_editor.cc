@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -18,6 +19,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kProfilesNamedMax = 20;
+constexpr int kHostedNotesMax = 10;
 
 absl::StatusOr<std::string> ReadContact(std::string_view written, const std::string& domain) {
   if (written.empty()) return std::string();
@@ -73,6 +75,26 @@ absl::Status CheckDomainCount(const PolicySnapshot& policy, size_t added) {
                     kHostedDomainsMax);
 }
 
+// Notes the contacts that `changes` put behind the primary that they are to be warned of.
+void NoteDependentContacts(const PolicySnapshot& policy,
+                           const std::vector<HostedDomains::Change>& changes,
+                           admin::HostedChangeResponse* response) {
+  std::map<std::string_view, const HostedSettings*> changed;
+  for (const auto& [name, settings] : changes) changed[name] = &*settings;
+  for (const auto& [name, settings] : changed) {
+    const std::string& contact = settings->contact;
+    const std::string domain = smtp::ToLowerAscii(contact.substr(contact.rfind('@') + 1));
+    const HostedSettings* const home =
+        changed.contains(domain) ? changed.at(domain) : policy.Hosted(domain);
+    if (home == nullptr || home->primary != settings->primary) continue;
+    if (response->notes_size() == kHostedNotesMax) return;
+    response->add_notes(
+        format("the contact {} of {} is on the same primary, so an outage warning will not reach "
+               "it; use an address elsewhere",
+               contact, name));
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> HostedDomainName(std::string_view written) {
@@ -97,6 +119,7 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
   HOLDFAST_ASSIGN_OR_RETURN(const HostedDomains::Change change,
                             ReadHostedDomain(request.domain(), *policy));
   const HostedSettings& settings = *change.second;
+  NoteDependentContacts(*policy, {change}, response);
   const HostedDomain* const before = policy->Hosted(change.first);
   if (before == nullptr) {
     HOLDFAST_RETURN_IF_ERROR(CheckDomainCount(*policy, 1));
@@ -142,6 +165,7 @@ absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadR
   response->set_added(added);
   response->set_changed(static_cast<uint32_t>(changes.size()) - added);
   response->set_unchanged(static_cast<uint32_t>(names.size() - changes.size()));
+  NoteDependentContacts(*policy, changes, response);
   if (request.dry_run()) return absl::OkStatus();
   return Write(
       call, *policy, changes,

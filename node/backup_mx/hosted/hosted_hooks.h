@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "node/backup_mx/hosted/primary_limits.h"
 #include "node/replication/control/hosted_domains.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/reply.h"
@@ -55,6 +56,8 @@ class DomainQuota {
   virtual ~DomainQuota() = default;
   // The reply to RCPT while the domain is over its quota. Does no I/O.
   virtual std::optional<smtp::Reply> CheckQuota(const HostedDomain& domain) const = 0;
+  // What the domain's primary has lately offered in its reply to EHLO. Does no I/O.
+  virtual PrimaryLimits LearnedLimits(const HostedDomain& /*domain*/) const { return {}; }
 };
 
 class HostedStateSource {

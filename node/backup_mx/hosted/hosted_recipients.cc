@@ -1,5 +1,6 @@
 #include "node/backup_mx/hosted/hosted_recipients.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/text.h"
@@ -9,6 +10,55 @@
 
 namespace holdfast::node {
 namespace {
+
+PrimaryLimits SessionLimitsOf(const HostedHooks& hooks, const HostedDomain* domain) {
+  if (domain == nullptr) return {};
+  const DomainQuota* const quota = hooks.quota();
+  return EffectiveLimits(*domain->profile,
+                         quota == nullptr ? PrimaryLimits() : quota->LearnedLimits(*domain));
+}
+
+std::optional<smtp::Reply> LimitRefusal(const HostedHooks& hooks, const PolicySnapshot& policy,
+                                        const RecipientQuery& query,
+                                        const std::vector<smtp::Path>& targets) {
+  std::optional<smtp::Reply> refusal;
+  for (const smtp::Path& target : targets) {
+    const PrimaryLimits limits = SessionLimitsOf(hooks, policy.Hosted(target.domain_key));
+    refusal = limits.Refusal(query.declared_bytes,
+                             query.utf8_sender || !smtp::IsAscii(target.local_part));
+    if (!refusal) break;
+  }
+  return refusal;
+}
+
+class SizeLimitedSubmission final : public smtp::Submission {
+ public:
+  SizeLimitedSubmission(uint64_t bytes_max, std::unique_ptr<smtp::Submission> next)
+      : limits_{bytes_max}, next_(std::move(next)) {}
+
+  const std::string& queue_id() const override { return next_->queue_id(); }
+  void SetTraceHeaderBytes(size_t bytes) override { next_->SetTraceHeaderBytes(bytes); }
+  boost::asio::awaitable<absl::Status> Write(std::shared_ptr<const std::string> chunk) override {
+    bytes_ += chunk->size();
+    refusal_ = limits_.Refusal(bytes_, /*utf8_address=*/false);
+    if (refusal_) co_return absl::AbortedError("the message is too large for the primary");
+    absl::Status written = co_await next_->Write(std::move(chunk));
+    co_return written;
+  }
+  boost::asio::awaitable<absl::StatusOr<std::string>> Commit(smtp::FinalFacts facts) override {
+    return next_->Commit(std::move(facts));
+  }
+  std::optional<smtp::Reply> refusal() const override {
+    return refusal_ ? refusal_ : next_->refusal();
+  }
+  std::string verdict() const override { return next_->verdict(); }
+
+ private:
+  const PrimaryLimits limits_;
+  const std::unique_ptr<smtp::Submission> next_;
+  uint64_t bytes_ = 0;
+  std::optional<smtp::Reply> refusal_;
+};
 
 class HostedRecipientCheck final : public smtp::SessionCheck {
  public:
@@ -20,7 +70,10 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
     auto start = [this, &question](auto done) {
-      recipients_.Decide({question.rcpt.recipient, question.trusted}, std::move(done));
+      recipients_.Decide({question.rcpt.recipient, question.trusted, false,
+                          question.mail.parameters.size_bytes.value_or(0),
+                          !smtp::IsAscii(question.mail.reverse_path.local_part)},
+                         std::move(done));
     };
     RecipientDecision decision = co_await AwaitCallback<RecipientDecision>(start);
     if (!decision.hosted) co_return;
@@ -28,6 +81,19 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
     question.reply = std::move(decision.refusal);
     question.targets = std::move(decision.targets);
     question.decided_by = std::move(decision.decided_by);
+  }
+
+  std::unique_ptr<smtp::Submission> Intercept(std::shared_ptr<const smtp::Envelope> envelope,
+                                              std::unique_ptr<smtp::Submission> next) override {
+    const HostedRecipients::Parts& parts = recipients_.parts();
+    const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+    uint64_t largest = 0;
+    for (const smtp::EnvelopeRecipient& one : envelope->recipients) {
+      const PrimaryLimits limits = SessionLimitsOf(parts.hooks, policy->Hosted(one.destination));
+      if (limits.message_bytes_max == 0) return next;
+      largest = std::max(largest, limits.message_bytes_max);
+    }
+    return std::make_unique<SizeLimitedSubmission>(largest, std::move(next));
   }
 
  private:
@@ -128,10 +194,12 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
   const HostedDomain* const domain = policy->Hosted(first.domain_key);
   const bool unknown = found->unlisted && !query.trusted;
   const bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
-  if (unknown && !asks && found->has_list) {
+  const bool unlisted = unknown && !asks && found->has_list;
+  decision.refusal = unlisted ? smtp::Reply(550, {5, 1, 1}, "No such user here")
+                              : LimitRefusal(parts_.hooks, *policy, query, found->targets);
+  if (decision.refusal) {
     if (!current) return Read(std::move(query), std::move(done), /*current=*/true);
-    decision.refusal = smtp::Reply(550, {5, 1, 1}, "No such user here");
-    decision.decided_by = "recipient list";
+    decision.decided_by = unlisted ? "recipient list" : "limits of the primary";
     return done(std::move(decision));
   }
   decision.refusal = QuotaRefusal(parts_.hooks.quota(), *policy, found->targets);

@@ -7,6 +7,9 @@
 //   unlisted, domain without a list      accepted                         accepted
 //   unlisted otherwise                   550 5.1.1                        accepted
 //
+// All clients are refused what the primary is known to refuse (primary_limits.h). One reply that
+// answers for several mailboxes, of an alias or of the content, does so only if it holds for all.
+//
 // A domain over its quota defers all clients. An acceptance may rest on this node's copy of the
 // tables as it is. A permanent refusal never does: it is decided again once the node has applied
 // all committed changes, and becomes 451 if that cannot be confirmed.
@@ -31,6 +34,8 @@ struct RecipientQuery {
   smtp::Path address;
   bool trusted = false;
   bool explain = false;  // See UnknownRecipient::explain.
+  uint64_t declared_bytes = 0;
+  bool utf8_sender = false;  // Its local part is not ASCII.
 };
 
 struct RecipientDecision : RecipientVerdict {

@@ -95,6 +95,29 @@ absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_vi
   return found.row.has_value();
 }
 
+bool IsRoleAddress(std::string_view address) {
+  const std::string local = smtp::ToLowerAscii(address.substr(0, address.rfind('@')));
+  return local == "postmaster" || local == "abuse" || local == "root" || local == "mailer-daemon";
+}
+
+std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_view domain,
+                                         size_t count) {
+  constexpr size_t kRoleAddresses = 4;
+  std::vector<std::string> found;
+  // The second table is that of node/backup_mx/verify.
+  for (const std::string_view table : {kRecipientsTable, std::string_view("verified")}) {
+    const absl::StatusOr<TablePage> page =
+        reader.Scan(table, domain, {.rows_max = count + kRoleAddresses});
+    if (!page.ok()) continue;
+    for (const TableRow& row : page->rows) {
+      if (IsRoleAddress(row.key) || !smtp::IsAscii(row.key)) continue;
+      found.push_back(LocalPartOfKey(row.key));
+      if (found.size() == count) return found;
+    }
+  }
+  return found;
+}
+
 TableWatch CacheHostedDomains(TableStore& tables, PolicyHolder& policy) {
   return tables.Watch(kHostedDomainsTable, [&policy](const TableUpdate& update) {
     PublishHostedDomains(update, policy);

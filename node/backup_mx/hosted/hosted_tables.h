@@ -46,9 +46,16 @@ using ListLookup = std::function<absl::StatusOr<ListEntry>(
 ListLookup StoredLists(const TableReader& reader);
 
 // Whether the local part is in the domain's recipient list, with or without its extension.
-// `delimiter` is the policy's recipient_delimiter.
+// `delimiter` is the profile's recipient_delimiter.
 absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_view domain,
                                        std::string_view local_part, std::string_view delimiter);
+
+// Whether a freshly installed server accepts the address, or local part, without any mailbox.
+bool IsRoleAddress(std::string_view address);
+// Up to `count` ASCII local parts that the primary has confirmed or that are listed, for probes.
+// Role addresses and rows that cannot be read are left out.
+std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_view domain,
+                                         size_t count);
 
 // Publishes a policy snapshot with the current hosted domains now, and after each change until the
 // result is destroyed. Call it on the apply context, or before that starts.

@@ -88,7 +88,7 @@ class AliasExpansion {
                                  std::string_view* key) const {
     HOLDFAST_ASSIGN_OR_RETURN(ListEntry entry, lookup_(table, domain, *key));
     const std::string_view base =
-        smtp::WithoutExtension(*key, policy_.settings().recipient_delimiter);
+        smtp::WithoutExtension(*key, policy_.Hosted(domain)->profile->recipient_delimiter);
     if (entry.value || !entry.has_list || base.size() == key->size()) return entry;
     *key = base;
     return lookup_(table, domain, base);
@@ -176,7 +176,7 @@ absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnap
   }
   HOLDFAST_ASSIGN_OR_RETURN(const bool listed,
                             IsListedRecipient(reader, domain->name, address.local_part,
-                                              policy.settings().recipient_delimiter));
+                                              domain->profile->recipient_delimiter));
   if (listed) return false;
   HOLDFAST_ASSIGN_OR_RETURN(const auto list, reader.FindList(kRecipientsTable, domain->name));
   return list.has_value();

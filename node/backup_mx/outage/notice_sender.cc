@@ -33,6 +33,13 @@ void SetNoticeEnvelope(const OutageMessage& message, const std::string& address,
   envelope->set_utf8_headers(true);
 }
 
+// The reason of the domain's pause or fault; empty if it has neither.
+std::string ObstacleOf(const PrimaryState& state, const HostedDomain& domain) {
+  if (const GuardPause* const pause = state.PauseFor(domain.name)) return pause->reason;
+  const PrimaryFault* const fault = state.FaultFor(domain.name);
+  return fault == nullptr ? "" : fault->reason;
+}
+
 }  // namespace
 
 void NoticeSender::Begin(Job job) {
@@ -44,7 +51,11 @@ void NoticeSender::Begin(Job job) {
   if (primary == nullptr) return;
   const OutageNotice& notice = job_->notice;
   const bool by_contact = notice.kind == OutageNotice::Kind::kExpiry;
+  const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(job_->primary);
   for (const HostedDomain* domain : primary->domains) {
+    // Such a domain gets its own notice when it recovers.
+    if (notice.kind == OutageNotice::Kind::kRecovered && !ObstacleOf(*state, *domain).empty())
+      continue;
     const bool concerned =
         notice.only.empty() ||
         notice.only.contains(NameHash(by_contact ? domain->contact : domain->name));
@@ -83,7 +94,11 @@ bool NoticeSender::Propose(const std::string& address, const Contact& contact) {
     domains.push_back({domain->name, parts_.status.WaitingOf(domain->name).messages,
                        parts_.status.FirstExpiry(*domain)});
   }
-  OutageMessage message = WriteOutageNotice(job_->notice, addressing, domains);
+  OutageNotice notice = job_->notice;
+  if (notice.detail.empty()) {
+    notice.detail = ObstacleOf(*parts_.status.StateOf(job_->primary), *contact.domains.front());
+  }
+  OutageMessage message = WriteOutageNotice(notice, addressing, domains);
   const queue::QueueId id = OutageNoticeId(job_->notice, addressing);
   const absl::Time now = parts_.clock.Now();
   command::Command command;

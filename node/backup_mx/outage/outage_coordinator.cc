@@ -6,45 +6,33 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/text.h"
-#include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/outage/outage_notice.h"
+#include "node/outbound/limits/pause_lookup.h"
 #include "node/replication/control/pauses.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
-#include "queue/dsn/text_lines.h"
 #include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr int kPauseRecordsPerCommand = 50;
-constexpr size_t kMailboxProbeAddressesMax = 10;
-constexpr size_t kMailboxProbeDomainsMax = 1000;
+// Exchange delays each refusal by five seconds.
+constexpr absl::Duration kMailboxProbeTimeout = absl::Minutes(1);
+constexpr size_t kOffersProbesPerStep = 5;
 
 // Stored times have microseconds, and a state must equal its stored form.
 absl::Time StorableNow(const Clock& clock) {
   return absl::FromUnixMicros(absl::ToUnixMicros(clock.Now()));
 }
 
-// Some addresses from the recipient lists, and from those that node/backup_mx/verify has confirmed.
-std::vector<std::string> KnownAddressesAt(const TableReader& reader,
-                                          const PrimaryDomains& primary) {
-  std::vector<std::string> addresses;
-  for (size_t i = 0; i < std::min(primary.domains.size(), kMailboxProbeDomainsMax); ++i) {
-    const std::string& domain = primary.domains[i]->name;
-    for (const std::string_view table : {kRecipientsTable, std::string_view("verified")}) {
-      const absl::StatusOr<TablePage> page =
-          reader.Scan(table, domain, {.rows_max = kMailboxProbeAddressesMax / 2});
-      if (!page.ok()) continue;  // Fewer addresses can only keep the guard in force.
-      for (const TableRow& row : page->rows) {
-        if (IsRoleAddress(row.key) || !queue::IsAscii(row.key)) continue;
-        addresses.push_back(format("{}@{}", LocalPartOfKey(row.key), domain));
-        if (addresses.size() == kMailboxProbeAddressesMax) return addresses;
-      }
-    }
-  }
-  return addresses;
+// The reason quotes the primary's reply after its first colon.
+smtp::ReplyCause CauseOfGuardPause(const GuardPause& pause, const PolicySnapshot& policy) {
+  const size_t colon = pause.reason.find(": ");
+  if (colon == std::string::npos) return smtp::ReplyCause::kNoSuchRecipient;
+  smtp::ReplyFacts reply = smtp::RecordedReply(std::string_view(pause.reason).substr(colon + 2));
+  reply.stage = smtp::ReplyStage::kRcpt;
+  return ClassifyDeferral(reply, policy.settings().reply_rules).cause;
 }
 
 void LogPrimaryChanges(const std::string& primary, const PrimaryState& before,
@@ -70,6 +58,14 @@ void LogPrimaryChanges(const std::string& primary, const PrimaryState& before,
          {"advice",
           "the mail stays queued; repair the primary, then run: holdfast destination "
           "resume"}});
+  }
+  for (const auto& [domain, fault] : after.faults) {
+    if (before.faults.contains(domain)) continue;
+    Log(LogLevel::kError, "primary_refuses_mail",
+        {{"primary", primary},
+         {"domain", domain.empty() ? "*" : domain},
+         {"reason", fault.reason},
+         {"advice", "the mail stays queued; correct the primary's configuration"}});
   }
 }
 
@@ -100,7 +96,8 @@ OutageCoordinator::Watched& OutageCoordinator::WatchedOf(const std::string& name
     return found->second;
   }
   const PrimaryState stored = version == 0 ? PrimaryState() : *row->second.state;
-  const PrimaryMonitor monitor(stored, primary.times, StorableNow(parts_.clock));
+  PrimaryMonitor monitor(stored, primary.times, StorableNow(parts_.clock));
+  monitor.SetRecordsFaults(parts_.level.Speaks(kPrimaryFaultsLevel));
   return watched_.insert_or_assign(name, Watched{monitor, stored, version}).first->second;
 }
 
@@ -112,7 +109,7 @@ void OutageCoordinator::OnOutcome(const HostedDomain& domain, const PrimaryOutco
     return;
   }
   const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
-  // The first outcomes after a resumption belong to the new sample.
+  // The first outcomes after a resumption are new evidence.
   if (pauses_ != parts_.policy.Current()->pauses()) FollowPauses(*index);
   if (const PrimaryDomains* const primary = index->Find(domain.primary)) {
     WatchedOf(domain.primary, *primary).monitor.OnOutcome(outcome, StorableNow(parts_.clock));
@@ -125,6 +122,11 @@ void OutageCoordinator::OnEtrn(const HostedDomain& domain) {
   if (const PrimaryDomains* const primary = index->Find(domain.primary)) {
     WatchedOf(domain.primary, *primary).monitor.RequestProbe();
   }
+}
+
+void OutageCoordinator::OnOffersMissed(const HostedDomain& domain) {
+  const auto found = watched_.find(domain.primary);
+  if (found != watched_.end()) found->second.monitor.RequestOffersProbe();
 }
 
 void OutageCoordinator::Step() {
@@ -157,26 +159,32 @@ void OutageCoordinator::Step() {
     const PrimaryDomains& primary = *index->Find(name);
     Advance(primary, suspects, watched.monitor);
     if (probes_ >= kProbesMax) continue;
-    const bool for_mailboxes = watched.monitor.TakeMailboxProbe(parts_.clock.Now());
-    if (for_mailboxes || watched.monitor.TakeProbe(parts_.clock.Now())) {
-      Probe(name, primary, for_mailboxes);
+    if (const auto question = watched.monitor.TakeMailboxProbe(parts_.clock.Now())) {
+      ProbeMailboxes(primary, watched.monitor.state(), *question);
+    } else if (watched.monitor.TakeProbe(parts_.clock.Now())) {
+      Probe(primary, {},
+            [](PrimaryMonitor& monitor, const PrimaryProbeReport& report, absl::Time now) {
+              monitor.OnProbe(report.ready, now);
+            });
     }
   }
+  if (parts_.level.Speaks(kPrimaryFaultsLevel)) ProbeOffers(*index);
   if (!writing_) Write(*index);
 }
 
 void OutageCoordinator::Advance(const PrimaryDomains& primary, bool suspects_network,
                                 PrimaryMonitor& monitor) {
   monitor.SetTimes(primary.times);
+  monitor.SetRecordsFaults(parts_.level.Speaks(kPrimaryFaultsLevel));
+  if (monitor.idle()) return;
   const PrimaryState& state = monitor.state();
-  if (state.paused() || (state.phase == PrimaryPhase::kUp && state.stalled_since == kNotYet))
-    return;
   const absl::Time now = StorableNow(parts_.clock);
   const OutageStatus& status = parts_.status;
   PrimaryContext context;
   context.suspects_network = suspects_network;
-  context.waiting_at = [&status](const std::string& name) {
-    return status.WaitingOf(name).recipients;
+  context.waiting_at = [&status, &primary](const std::string& name) -> uint64_t {
+    const bool is_here = std::ranges::binary_search(primary.domains, name, {}, &HostedDomain::name);
+    return is_here ? status.WaitingOf(name).recipients : 0;
   };
   for (const HostedDomain* domain : primary.domains) {
     if (state.pauses.contains(domain->name)) continue;
@@ -192,26 +200,65 @@ void OutageCoordinator::Advance(const PrimaryDomains& primary, bool suspects_net
   monitor.Advance(context, now);
 }
 
-void OutageCoordinator::Probe(const std::string& name, const PrimaryDomains& primary,
-                              bool for_mailboxes) {
+void OutageCoordinator::Probe(const PrimaryDomains& primary, PrimaryProbeTask task,
+                              ProbeDone done) {
   ++probes_;
-  PrimaryProbeTask task;
-  task.domain = primary.domains.front()->name;
+  if (task.domain.empty()) task.domain = primary.domains.front()->name;
   task.policy = parts_.policy.Current();
-  if (for_mailboxes) task.recipients = KnownAddressesAt(parts_.tables.reader(), primary);
-  parts_.probe(std::move(task), [this, name, for_mailboxes](PrimaryProbeReport report) {
-    parts_.apply.Post([this, name, for_mailboxes, report = std::move(report)] {
+  parts_.probe(std::move(task), [this, name = primary.domains.front()->primary,
+                                 done = std::move(done)](PrimaryProbeReport report) {
+    parts_.apply.Post([this, name, done, report = std::move(report)] {
       --probes_;
       const auto found = watched_.find(name);
-      if (found == watched_.end()) return;
-      PrimaryMonitor& monitor = found->second.monitor;
-      if (!for_mailboxes) return monitor.OnProbe(report.ready, StorableNow(parts_.clock));
-      const bool accepted = std::ranges::any_of(report.recipients, [](const auto& one) {
-        return one.phase == smtp::Phase::kRcpt && one.answer.code / 100 == 2;
-      });
-      monitor.OnMailboxProbe(accepted, StorableNow(parts_.clock));
+      if (found != watched_.end()) done(found->second.monitor, report, StorableNow(parts_.clock));
     });
   });
+}
+
+void OutageCoordinator::ProbeMailboxes(const PrimaryDomains& primary, const PrimaryState& state,
+                                       const MailboxQuestion& question) {
+  const MailboxProbe plan = PlanMailboxProbe(parts_.tables.reader(), primary, state, question);
+  PrimaryProbeTask task;
+  // The domain may have been removed or moved since its mail failed.
+  const auto found = std::ranges::find(primary.domains, question.domain, &HostedDomain::name);
+  const HostedDomain& domain = found == primary.domains.end() ? *primary.domains.front() : **found;
+  task.domain = domain.name;
+  if (domain.profile->verify_sender != "<>") task.sender = domain.profile->verify_sender;
+  task.timeout = kMailboxProbeTimeout;
+  for (const ProbedMailbox& one : plan.mailboxes) task.recipients.push_back(one.address);
+  task.is_enough = [plan](size_t index, const smtp::RecipientOutcome& outcome) {
+    return JudgeMailbox(plan.mailboxes[index], outcome) == ProbedMailbox::Verdict::kAccepted;
+  };
+  Probe(primary, std::move(task),
+        [plan](PrimaryMonitor& monitor, const PrimaryProbeReport& report, absl::Time now) {
+          MailboxProbe probe = plan;
+          probe.reached = !report.recipients.empty();
+          for (size_t i = 0; i < report.recipients.size(); ++i) {
+            probe.mailboxes[i].verdict = JudgeMailbox(probe.mailboxes[i], report.recipients[i]);
+          }
+          monitor.OnMailboxProbe(probe, now);
+        });
+}
+
+// A backup MX may see no mail before an outage, so it cannot learn the limits from deliveries.
+void OutageCoordinator::ProbeOffers(const PrimaryIndex& index) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const absl::Time now = parts_.clock.Now();
+  for (size_t i = 0; i < std::min(index.primaries.size(), kOffersProbesPerStep); ++i) {
+    if (probes_ >= kProbesMax / 2) return;
+    const auto next = index.primaries.upper_bound(offers_after_);
+    const auto& [name, primary] = next == index.primaries.end() ? *index.primaries.begin() : *next;
+    offers_after_ = name;
+    if (!WatchedOf(name, primary).monitor.TakeOffersProbe(now)) continue;
+    if (PauseOf(*policy, NextHops(), primary.domains.front()->name, nullptr, now) != nullptr)
+      continue;
+    Probe(primary, {},
+          [](PrimaryMonitor& monitor, const PrimaryProbeReport& report, absl::Time at) {
+            if (!report.offers) return;
+            monitor.OnOffers({report.offers->size_bytes_max.value_or(0), report.offers->smtputf8},
+                             at);
+          });
+  }
 }
 
 bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::string& domain,
@@ -221,17 +268,22 @@ bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::strin
                                          : PausedMail{PausedKind::kDestination, domain};
   const Pause* const former = pauses_ == nullptr ? nullptr : pauses_->Find(mail);
   // It is ours, or an operator's that was in force already.
-  if (former != nullptr && (former->from >= pause.since || former->until > pause.since)) {
+  if (former != nullptr && (former->from >= pause.since || former->Holds(pause.since))) {
     return !former->Holds(now);
   }
-  const size_t records = pauses_ == nullptr ? 0 : pauses_->all().size();
+  const size_t records = pauses_ == nullptr ? 0 : pauses_->records().size();
   // Without a record the attempts go on, but their refusals stay temporary.
   if (former == nullptr && records + static_cast<size_t>(set->changes_size()) >= kPausesMax) {
     return now >= pause.since + kGuardPauseOnFewRefusals;
   }
   if (set->changes_size() >= kPauseRecordsPerCommand) return false;
   record::Value value;
-  value.set_open(NewPause(former, pause.since, pause.until - pause.since, pause.reason));
+  const absl::Duration duration = pause.until - pause.since;
+  const PauseTest test{.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
+                       .interval = primary.times.probe_interval};
+  value.set_open(parts_.level.Speaks(kTestedPausesLevel)
+                     ? NewTestedPause(former, pause.since, duration, pause.reason, test)
+                     : NewPause(former, pause.since, duration, pause.reason));
   command::RecordChange& change = *set->add_changes();
   change.set_kind(std::string(kPauseKind));
   change.set_name(mail.RecordName());

@@ -25,6 +25,7 @@
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/backup_mx/outage/primary_monitor.h"
 #include "node/outbound/delivery/primary_probe.h"
+#include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/tables/table_store.h"
@@ -46,6 +47,7 @@ struct OutageParts {
   std::function<void(PrimaryProbeTask, std::function<void(PrimaryProbeReport)>)> probe;
   std::string hostname;
   uint32_t queue_groups = 0;
+  const FeatureLevel& level;
 };
 
 // This node's copy of kOutageTable.
@@ -71,6 +73,8 @@ class OutageCoordinator {
 
   void OnOutcome(const HostedDomain& domain, const PrimaryOutcome& outcome);
   void OnEtrn(const HostedDomain& domain);
+  // Mail has failed because the primary lacks an extension or has a lower size limit.
+  void OnOffersMissed(const HostedDomain& domain);
   // Call at every tick.
   void SendNotices();
   // Call about twice a second, once the totals of waiting mail are complete.
@@ -91,7 +95,12 @@ class OutageCoordinator {
   bool IsLifted(const PrimaryDomains& primary, const std::string& domain, const GuardPause& pause,
                 command::SetRecords* set) const;
   void Advance(const PrimaryDomains& primary, bool suspects_network, PrimaryMonitor& monitor);
-  void Probe(const std::string& name, const PrimaryDomains& primary, bool for_mailboxes);
+  // Calls `done` in the apply context, if the primary is still watched.
+  using ProbeDone = std::function<void(PrimaryMonitor&, const PrimaryProbeReport&, absl::Time now)>;
+  void Probe(const PrimaryDomains& primary, PrimaryProbeTask task, ProbeDone done);
+  void ProbeMailboxes(const PrimaryDomains& primary, const PrimaryState& state,
+                      const MailboxQuestion& question);
+  void ProbeOffers(const PrimaryIndex& index);
   void DeleteOldRows(const PrimaryIndex& index, TableBatch* batch) const;
   void Write(const PrimaryIndex& index);
 
@@ -100,6 +109,7 @@ class OutageCoordinator {
   NoticeSender notices_;
   std::map<std::string, Watched> watched_;  // The primaries that have or will have a row.
   std::shared_ptr<const Pauses> pauses_;    // At the last FollowPauses().
+  std::string offers_after_;                // The last primary that ProbeOffers() has looked at.
   uint64_t leadership_ = 0;
   size_t probes_ = 0;
   bool leading_ = false;

@@ -81,7 +81,8 @@ struct CoordinatedCluster {
                           [](const PrimaryProbeTask&,
                              const std::function<void(PrimaryProbeReport)>& done) { done({}); },
                           "relay.test",
-                          12};
+                          12,
+                          tables.level};
   OutageRows rows;
   TableWatch watch;
 };
@@ -143,6 +144,24 @@ TEST(OutageCoordinatorTest, WhenMostPrimariesFailOnlyTheOperatorIsTold) {
   const std::string metrics = cluster.registry.Render();
   EXPECT_NE(metrics.find("holdfast_primaries{state=\"down\"} 2\n"), std::string::npos) << metrics;
   EXPECT_NE(metrics.find("holdfast_primaries_network_suspected 1\n"), std::string::npos);
+  EXPECT_EQ(cluster.status.Warnings().size(), 2U);
+  cluster.status.NoteDelivery(cluster.tables.clock.Now());
+  for (int step = 0; step < 10; ++step) cluster.Run(coordinator, absl::Minutes(1));
+  EXPECT_EQ(cluster.queues.received.size(), 2U) << "a delivery refutes the suspicion";
+}
+
+TEST(OutageCoordinatorTest, ALearnedLimitHoldsForOnePrimaryAndOneDay) {
+  CoordinatedCluster cluster;
+  cluster.status.SetClock(cluster.tables.clock);
+  auto state = std::make_shared<PrimaryState>();
+  state->offers = {1000, false};
+  state->offers_at = cluster.tables.clock.Now();
+  cluster.status.SetState("[192.0.2.1]", state);
+  const auto policy = cluster.policy.Current();
+  EXPECT_EQ(cluster.status.LearnedLimits(*policy->Hosted("d0.test")), state->offers);
+  EXPECT_EQ(cluster.status.LearnedLimits(*policy->Hosted("d120.test")), PrimaryLimits());
+  cluster.tables.clock.Advance(absl::Hours(24));
+  EXPECT_EQ(cluster.status.LearnedLimits(*policy->Hosted("d0.test")), PrimaryLimits());
 }
 
 }  // namespace

@@ -64,10 +64,13 @@ void OutageStatus::AddGauges(MetricRegistry& registry) const {
   add("holdfast_primary_waiting_bytes", "Bytes queued for a primary in the whole cluster.",
       [](const PrimarySummary& one) { return static_cast<double>(one.waiting.bytes); });
   add("holdfast_primary_paused_domains",
-      "Domains that are paused because their primary refused known recipients after its return.",
+      "Domains that are paused because their primary refused known recipients.",
       [](const PrimarySummary& one) {
         return static_cast<double>(one.paused_reason.empty() ? one.domains_paused : one.domains);
       });
+  add("holdfast_primary_refused_domains",
+      "Domains whose mail waits because their primary refuses this relay or defers all recipients.",
+      [](const PrimarySummary& one) { return static_cast<double>(one.domains_refused); });
   add("holdfast_primary_domains_over_quota",
       "Domains of a primary whose queued mail exceeds queue_bytes_max.",
       [](const PrimarySummary& one) { return static_cast<double>(one.domains_over_quota); });

@@ -20,6 +20,8 @@ std::string NoticeSubject(NoticeKind kind, const std::vector<NoticeDomain>& doma
       return format("Mail server still down: queued mail for {} expires soon", what);
     case NoticeKind::kPaused:
       return format("Delivery paused: the mail server refuses recipients of {}", what);
+    case NoticeKind::kRefusing:
+      return format("Mail refused: the mail server does not accept queued mail for {}", what);
     case NoticeKind::kRecovered:
       break;
   }
@@ -43,12 +45,25 @@ std::string NoticeParagraph(const OutageNotice& notice, const NoticeAddressing& 
           addressing.primary, since, addressing.mail_name);
     case NoticeKind::kPaused:
       return format(
-          "The mail server {} answers again, but refuses recipients that should exist. It may have "
+          "The mail server {} answers, but refuses recipients that should exist. It may have "
           "lost its mailboxes or its list of users. Delivery is paused, and the mail stays queued. "
-          "Repair the server, and then ask the operator of {} to resume delivery.",
+          "Repair the server. If delivery does not resume within 15 minutes, ask the operator of "
+          "{} to resume it.",
+          addressing.primary, addressing.mail_name);
+    case NoticeKind::kRefusing:
+      return format(
+          "The mail server {0} answers, but does not accept mail that {1} relays for the domains "
+          "below. Check that it is configured for these domains, and exempt {1} from its SPF and "
+          "blocklist checks. The mail stays queued, and will be delivered automatically after the "
+          "repair.",
           addressing.primary, addressing.mail_name);
     case NoticeKind::kRecovered:
       break;
+  }
+  if (notice.since == notice.at) {
+    return format(
+        "The mail server {} accepts mail for the domains below again. No action is needed.",
+        addressing.primary);
   }
   return format(
       "The outage of the mail server {}, which began at {}, is over. {} is delivering any mail "

@@ -55,6 +55,7 @@ OutageService::OutageService(OutageParts parts, queue::AttemptPermits& permits, 
   for (uint32_t group = 1; group <= parts_.queue_groups; ++group) {
     groups_.push_back({parts_.groups.Rows(GroupId{group})});
   }
+  parts_.status.SetClock(parts_.clock);
   watch_ = parts_.tables.Watch(kOutageTable, [this](const TableUpdate& update) { OnRows(update); });
 }
 
@@ -121,12 +122,19 @@ void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
       const HostedDomain* const domain = policy->Hosted(deferred->destination);
       if (domain != nullptr) OnDeferred(groups_[number], *domain, *deferred, started);
     } else if (const auto* ended = std::get_if<queue::RecipientFinal>(&event)) {
+      const bool delivered = ended->end == queue::RecipientEnd::kDelivered;
+      const queue::MessageFacts& message = ended->message;
+      // A warning to the postmaster may have stayed in the local network.
+      if (delivered && !message.is_notice) parts_.status.NoteDelivery(started);
       const HostedDomain* const domain = policy->Hosted(ended->destination);
       if (domain == nullptr) continue;
       totals_.OnEnded(number, *ended);
-      if (ended->end != queue::RecipientEnd::kDelivered) continue;
-      coordinator_.OnOutcome(
-          *domain, {std::nullopt, domain->name, ended->address, started, ended->message.accepted});
+      if (delivered) {
+        coordinator_.OnOutcome(*domain, {std::nullopt, domain->name, ended->address, started,
+                                         message.accepted, "", true, message.sender});
+      } else if (ended->end == queue::RecipientEnd::kBounced && ended->reply.code == 0) {
+        coordinator_.OnOffersMissed(*domain);
+      }
     }
   }
 }
@@ -150,17 +158,19 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
   }
   if (!coordinator_.leading()) return;
   const std::string text = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
-  const auto is_known = [&] {
-    // Other refusals say nothing about mailboxes.
-    if (found.cause != smtp::ReplyCause::kNoSuchRecipient) return false;
-    const std::string_view address = deferred.address;
-    const absl::StatusOr<bool> listed = IsListedRecipient(
-        parts_.tables.reader(), domain.name, address.substr(0, address.rfind('@')),
-        parts_.policy.Current()->settings().recipient_delimiter);
-    return listed.value_or(true) || parts_.status.WasVerified(domain, address);
-  };
+  const bool known =
+      deferral == DeferralKind::kDoubted ||
+      (deferral == DeferralKind::kRefused && reply.code != 0 &&
+       found.cause != smtp::ReplyCause::kMailboxDisabled && IsKnown(domain, deferred.address));
   coordinator_.OnOutcome(domain, {deferral, domain.name, deferred.address, started,
-                                  deferred.message.accepted, text, is_known});
+                                  deferred.message.accepted, text, known, deferred.message.sender});
+}
+
+bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address) const {
+  const absl::StatusOr<bool> listed =
+      IsListedRecipient(parts_.tables.reader(), domain.name, address.substr(0, address.rfind('@')),
+                        domain.profile->recipient_delimiter);
+  return listed.value_or(true) || parts_.status.WasVerified(domain, address);
 }
 
 std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
@@ -182,9 +192,12 @@ std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
   const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
   const PrimaryDomains* const primary = index->Find(domain->primary);
   const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain->primary);
-  const GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
-                       parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
-                       policy->settings().reply_rules};
+  GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
+                 parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
+                 policy->settings().reply_rules};
+  if (parts_.level.Speaks(kPrimaryFaultsLevel)) {
+    view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
+  }
   std::optional<AttemptReport> guarded =
       GuardRefusals(view, message.units[task.unit].row, task.recipients, report);
   if (guarded) parts_.status.deferred_refusals().Increment();

@@ -44,6 +44,8 @@ class OutageService {
   // Takes the result of an attempt. Returns a replacement if refusals were made temporary.
   std::optional<AttemptReport> Judge(const AttemptTask& task, const queue::MessageView& message,
                                      const AttemptReport& report);
+  // Whether the address is listed or verified. Reads tables.
+  bool IsKnown(const HostedDomain& domain, std::string_view address) const;
 
  private:
   struct QueueGroup {

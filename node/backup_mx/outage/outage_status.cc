@@ -16,6 +16,7 @@ namespace {
 
 // With fewer, a failure says nothing about the network.
 constexpr size_t kFailingPrimariesMin = 2;
+constexpr size_t kPrimaryWarningsMax = 5;
 
 std::string ResumeCommandFor(const PrimaryState& state, const HostedDomain& domain) {
   if (!state.paused()) return format("holdfast destination resume {}", domain.name);
@@ -68,9 +69,10 @@ const PrimaryDomains* PrimaryIndex::Find(std::string_view primary) const {
 
 OutageStatus::OutageStatus(const PolicyHolder& policy, MetricRegistry& registry)
     : policy_(policy),
-      deferred_refusals_(registry.AddCounter(
-          "holdfast_primary_refusals_deferred_total",
-          "Attempts whose permanent refusals were made temporary after a primary's return.")),
+      deferred_refusals_(
+          registry.AddCounter("holdfast_primary_refusals_deferred_total",
+                              "Attempts whose permanent refusals were made temporary, after a "
+                              "primary's return or for a known recipient.")),
       notices_queued_(registry.AddCounter(
           "holdfast_outage_notices_total",
           "Messages that this node queued to tell a domain's contact about an outage.")),
@@ -136,6 +138,9 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     summary.state = state->Word();
     if (state->down()) summary.down_since = state->down_since;
     if (state->stalled_since != kNotYet) summary.last_error = state->last_error;
+    if (summary.last_error.empty() && !state->faults.empty()) {
+      summary.last_error = state->faults.begin()->second.reason;
+    }
     if (state->paused()) {
       summary.paused_reason = state->PauseFor("")->reason;
       summary.resume_command = ResumeCommandFor(*state, *primary.domains.front());
@@ -143,6 +148,7 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     for (const HostedDomain* domain : primary.domains) {
       ++summary.domains;
       if (state->pauses.contains(domain->name)) ++summary.domains_paused;
+      if (state->FaultFor(domain->name) != nullptr) ++summary.domains_refused;
       const QueuedMail waiting = WaitingOf(domain->name);
       if (waiting.messages == 0) continue;
       summary.waiting += waiting;
@@ -153,19 +159,75 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
   }
   const auto urgency = [](const PrimarySummary& one) {
     return std::tuple(!one.paused_reason.empty() || one.domains_paused > 0,
-                      one.down_since.has_value(), one.waiting.messages);
+                      one.down_since || one.domains_refused > 0, one.waiting.messages);
   };
   std::ranges::stable_sort(summaries, std::greater<>(), urgency);
   return summaries;
+}
+
+std::vector<PrimaryProblem> OutageStatus::Problems() const {
+  const std::shared_ptr<const PrimaryIndex> index = Index();
+  std::vector<PrimaryProblem> problems;
+  for (const auto& [name, primary] : index->primaries) {
+    const std::shared_ptr<const PrimaryState> state = StateOf(name);
+    // A primary that was paused while it answered has had no outage.
+    if (state->down() && state->stalled_since != kNotYet) {
+      problems.push_back({name, "", true, state->down_since, state->last_error});
+    }
+    for (const auto& [domain, fault] : state->faults) {
+      problems.push_back({name, domain, false, fault.since, fault.reason});
+    }
+  }
+  return problems;
+}
+
+std::vector<std::string> OutageStatus::Warnings() const {
+  std::vector<std::string> warnings;
+  for (const PrimaryProblem& one : Problems()) {
+    if (StateOf(one.primary)->paused()) continue;  // The pause has its own warning.
+    warnings.push_back(format("the primary {} {}{} since {}: {}; see `holdfast hosted list --down`",
+                              one.primary, one.is_outage ? "is down" : "refuses mail",
+                              one.domain.empty() ? "" : format(" for {}", one.domain),
+                              OutageTimeText(one.since), one.reason));
+  }
+  const std::shared_ptr<const PrimaryIndex> index = Index();
+  for (const auto& [name, primary] : index->primaries) {
+    const std::shared_ptr<const PrimaryState> state = StateOf(name);
+    if (state->Word() != "unreachable") continue;
+    warnings.push_back(format("the primary {} is unreachable: {}", name, state->last_error));
+  }
+  if (const size_t total = warnings.size(); total > kPrimaryWarningsMax + 1) {
+    warnings.resize(kPrimaryWarningsMax);
+    warnings.push_back(
+        format("{} more primaries or hosted domains accept no mail", total - kPrimaryWarningsMax));
+  }
+  return warnings;
+}
+
+PrimaryLimits OutageStatus::LearnedLimits(const HostedDomain& domain) const {
+  const Clock* const clock = clock_;
+  const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
+  if (clock == nullptr || clock->Now() >= state->offers_at + kOffersLifetime) return {};
+  return state->offers;
+}
+
+void OutageStatus::NoteDelivery(absl::Time started) {
+  MutexLock lock(mutex_);
+  delivered_at_ = std::max(delivered_at_, started);
 }
 
 bool OutageStatus::SuspectsNetwork() const {
   const std::shared_ptr<const PrimaryIndex> index = Index();
   MutexLock lock(mutex_);
   // One whose contacts were told failed earlier, on its own.
-  const auto failing = static_cast<size_t>(std::ranges::count_if(states_, [](const auto& one) {
-    return one.second->phase == PrimaryPhase::kFailing && !one.second->told_down;
-  }));
+  size_t failing = 0;
+  absl::Time latest = kNotYet;
+  for (const auto& [name, state] : states_) {
+    if (state->phase != PrimaryPhase::kFailing || state->told_down) continue;
+    ++failing;
+    latest = std::max(latest, state->stalled_since);
+  }
+  if (delivered_at_ > latest) return false;
   return failing >= kFailingPrimariesMin && 2 * failing > index->primaries.size();
 }
 
@@ -182,6 +244,9 @@ void OutageStatus::Summarize(const HostedDomain& domain, admin::HostedDomainStat
   if (pause != nullptr) out->set_paused_reason(pause->reason);
   if (state->down() || pause != nullptr) {
     SetOutageTimestamp(state->down() ? state->down_since : pause->since, out->mutable_down_since());
+  } else if (const PrimaryFault* const fault = state->FaultFor(domain.name)) {
+    if (state->phase != PrimaryPhase::kFailing) out->set_primary_state("refusing");
+    SetOutageTimestamp(fault->since, out->mutable_down_since());
   }
   const QueuedMail waiting = WaitingOf(domain.name);
   out->set_waiting_messages(waiting.messages);
@@ -196,16 +261,23 @@ void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
                             admin::HostedDomainState* /*out*/, std::vector<std::string>* notes) {
   const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
   if (const GuardPause* const pause = state->PauseFor(domain.name)) {
-    notes->push_back(format("Delivery is paused until {}. Repair the primary, then run: {}",
-                            OutageTimeText(pause->until), ResumeCommandFor(*state, domain)));
+    notes->push_back(
+        format("Delivery is paused since {}. Repair the primary. To resume at once, run: {}",
+               OutageTimeText(pause->since), ResumeCommandFor(*state, domain)));
   } else if (state->phase == PrimaryPhase::kFailing) {
     notes->push_back(format("The primary does not accept mail: {}", state->last_error));
+  } else if (const PrimaryFault* const fault = state->FaultFor(domain.name)) {
+    notes->push_back(format("Mail waits because {}", fault->reason));
   } else if (IsDistrusted(domain)) {
     notes->push_back(
         "The primary has returned. Its refusals count as temporary until it accepts recipients of "
         "this domain.");
   }
-  if (state->down() && !state->told_down) {
+  if (const PrimaryLimits limits = EffectiveLimits(*domain.profile, LearnedLimits(domain));
+      limits != PrimaryLimits()) {
+    notes->push_back(limits.Text());
+  }
+  if (state->down() && !state->told_down && SuspectsNetwork()) {
     notes->push_back(
         "The contacts were not notified, because most primaries fail at once. Check the network of "
         "this cluster.");

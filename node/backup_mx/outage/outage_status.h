@@ -10,6 +10,7 @@
 
 #include <absl/time/time.h>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -21,6 +22,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/backup_mx/hosted/hosted_hooks.h"
@@ -52,13 +54,23 @@ struct PrimarySummary {
   std::optional<absl::Time> down_since;
   std::string last_error;  // A remote's words; empty while it is up.
   uint32_t domains = 0;
-  uint32_t domains_paused = 0;  // By the guard, one by one.
+  uint32_t domains_paused = 0;   // By the guard, one by one.
+  uint32_t domains_refused = 0;  // With a PrimaryFault.
   uint32_t domains_over_quota = 0;
   QueuedMail waiting;
   std::optional<absl::Time> first_expiry;
   // Set if the guard has paused the whole primary.
   std::string paused_reason;
   std::string resume_command;
+};
+
+// An outage or a PrimaryFault. Pauses are not among them, because they have records.
+struct PrimaryProblem {
+  std::string primary;
+  std::string domain;  // Empty: the whole primary.
+  bool is_outage = false;
+  absl::Time since;
+  std::string reason;
 };
 
 // A primary and its domains, in alphabetical order.
@@ -90,7 +102,12 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   // All primaries: those that are paused or down first, then by waiting messages. Takes time in
   // proportion to the number of domains.
   std::vector<PrimarySummary> Primaries() const;
-  // Whether most primaries fail at once, so that the cause is probably this cluster's network.
+  // In the order of primaries and domains.
+  std::vector<PrimaryProblem> Problems() const;
+  // For `holdfast status`: the first problems and unreachable primaries, one sentence each.
+  std::vector<std::string> Warnings() const;
+  // Whether most primaries fail at once and no mail has been delivered since, so that the cause is
+  // probably this cluster's network.
   bool SuspectsNetwork() const;
 
   // Never nullptr.
@@ -101,6 +118,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   std::shared_ptr<const PrimaryIndex> Index() const;
 
   std::optional<smtp::Reply> CheckQuota(const HostedDomain& domain) const override;
+  PrimaryLimits LearnedLimits(const HostedDomain& domain) const override;
   void Summarize(const HostedDomain& domain, admin::HostedDomainState* state) override;
   void Describe(const HostedDomain& domain, absl::Time deadline, admin::HostedDomainState* state,
                 std::vector<std::string>* notes) override;
@@ -115,6 +133,8 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   void RequestProbe(const HostedDomain& domain);
 
   // For OutageService.
+  void SetClock(const Clock& clock) { clock_ = &clock; }
+  void NoteDelivery(absl::Time started);
   std::set<std::string> TakeProbeRequests();
   void SetState(const std::string& primary, std::shared_ptr<const PrimaryState> state);
   void SetWaiting(const std::string& domain, const QueuedMail& waiting);
@@ -131,7 +151,9 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   Counter& deferred_refusals_;
   Counter& notices_queued_;
   Counter& quota_deferrals_;
+  std::atomic<const Clock*> clock_{nullptr};
   mutable Mutex mutex_;
+  absl::Time delivered_at_ ABSL_GUARDED_BY(mutex_) = kNotYet;
   std::unordered_map<std::string, std::shared_ptr<const PrimaryState>> states_
       ABSL_GUARDED_BY(mutex_);
   std::unordered_map<std::string, absl::Time> failed_at_ ABSL_GUARDED_BY(mutex_);

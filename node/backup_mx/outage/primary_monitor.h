@@ -3,22 +3,19 @@
 // tells it the outcomes of all nodes' attempts and replicates its state().
 //
 //   kUp ── failed attempt, or down ──► kFailing ── answer ──► kReturning ── guard over ──► kUp
-//                                                               │    ▲
-//                                       most recipients refused ▼    │ resumed
-//                                                               paused
 //
-// After a return it takes a *sample* of distinct addresses, for the primary and for each domain. A
-// sample passes unless most of its first kGuardSample known recipients are refused; if fewer wait,
-// it is decided when all have been tried. An accepted address is known. Where only unknown
-// recipients wait and all are refused, a *mailbox probe* asks for known ones. If that finds none
-// either, kGuardSample refusals fail the primary. With fewer it stays undecided, and no refusal is
-// final.
+// A primary that answers is judged by domain. Refusals and deferrals open an *episode*, which a
+// mailbox probe (mailbox_probe.h) tests. An accepted recipient of the domain refutes it. Otherwise:
 //
-// A primary that answers and defers may have a problem with only that mail. It fails, or is down,
-// only if a mailbox probe finds no known recipient either. A probe sends no content, so it does not
-// refute system errors for kBrokenMailboxesMin mailboxes; only a delivery does.
+//   evidence                             the domain                 the primary
+//   several known mailboxes are refused  is paused                  is paused
+//   this relay is refused                has a fault                has a fault
+//   several mailboxes are deferred       has one after down_after   is down after down_after
 //
-// Samples are not replicated: a new leader makes the waiting mail due, and takes them again.
+// The last column needs the same evidence from another domain, and no success at the primary. A
+// probe sends no content, so it does not refute system errors for kBrokenMailboxesMin mailboxes.
+//
+// Episodes are not replicated: the next attempts give a new leader the same evidence.
 //
 // Threads: thread-compatible. Pure.
 // Limits:  the constants below.
@@ -35,24 +32,23 @@
 #include <string>
 #include <string_view>
 
+#include "node/backup_mx/outage/mailbox_probe.h"
 #include "node/backup_mx/outage/primary_state.h"
 
 namespace holdfast::node {
 
-inline constexpr size_t kGuardSample = 20;
+inline constexpr size_t kFailedMailboxesMin = 2;
+// After a return, this many refusals of unknown addresses pause too, if none is accepted.
+inline constexpr size_t kUnknownMailboxesMin = 20;
 inline constexpr size_t kBrokenMailboxesMin = 3;
-// A sample is decided after this many deferrals, even if they were for fewer addresses.
-inline constexpr uint64_t kGuardDeferralsMax = 1000;
 inline constexpr absl::Duration kGuardPause = absl::Hours(30 * 24);
-// A few refusals may be for deleted mailboxes, so the primary is tested again after this time.
+// A few refusals may be for deleted mailboxes, so their mail must go on ageing.
 inline constexpr absl::Duration kGuardPauseOnFewRefusals = absl::Hours(4);
-// These keep the state within a table row. Further domains stay undecided.
-inline constexpr size_t kGuardDomainPausesMax = 100;
+// These keep the state within a table row.
+inline constexpr size_t kPrimaryFaultsMax = 100;
+inline constexpr size_t kRefutationsMax = 500;
 inline constexpr size_t kGuardHashesMax = 10'000;
 inline constexpr size_t kOutageNoticesMax = 20;
-
-// Whether a freshly installed server accepts the address, or local part, without any mailbox.
-bool IsRoleAddress(std::string_view lower_case);
 
 // The outcome of an attempt for one recipient.
 struct PrimaryOutcome {
@@ -62,8 +58,8 @@ struct PrimaryOutcome {
   absl::Time started;           // Of the attempt.
   absl::Time accepted;          // Of the message.
   std::string_view reply = {};  // Of a deferral.
-  // Whether the reply denies an address that is listed or verified. Called only for a sample.
-  std::function<bool()> is_known = nullptr;
+  bool known = false;           // Of a refusal: the address is listed or verified.
+  std::string_view sender = {};
 };
 
 // What Advance() needs to know about the rest of the cluster.
@@ -81,9 +77,13 @@ class PrimaryMonitor {
 
   const PrimaryState& state() const { return state_; }
   void SetTimes(const OutageTimes& times) { times_ = times; }
+  // Whether the cluster is at kPrimaryFaultsLevel.
+  void SetRecordsFaults(bool records) { records_faults_ = records; }
+  // Whether Advance() has nothing to do.
+  bool idle() const;
 
   void OnOutcome(const PrimaryOutcome& outcome, absl::Time now);
-  // Makes the decisions that depend on time or on complete samples. Call about once a second.
+  // Makes the decisions that depend on time. Call about once a second.
   void Advance(const PrimaryContext& context, absl::Time now);
 
   // For ETRN. Has no effect while the primary is paused.
@@ -91,9 +91,13 @@ class PrimaryMonitor {
   // Whether a probe is to start now. OnProbe() must follow before there is another.
   bool TakeProbe(absl::Time now);
   void OnProbe(bool ready, absl::Time now);
-  // The same for a mailbox probe. `accepted`: the primary accepted a known address.
-  bool TakeMailboxProbe(absl::Time now);
-  void OnMailboxProbe(bool accepted, absl::Time now);
+  // The same for a mailbox probe.
+  std::optional<MailboxQuestion> TakeMailboxProbe(absl::Time now);
+  void OnMailboxProbe(const MailboxProbe& probe, absl::Time now);
+  // Whether to read the primary's reply to EHLO now.
+  bool TakeOffersProbe(absl::Time now);
+  void RequestOffersProbe() { offers_due_ = kNotYet; }
+  void OnOffers(const PrimaryLimits& offers, absl::Time now);
 
   // The pause of `domain` ("" for the primary) was lifted or has run out. It is tested again.
   void OnResumed(const std::string& domain, absl::Time now);
@@ -101,45 +105,72 @@ class PrimaryMonitor {
   void OnNoticeQueued(const OutageNotice& notice);
 
  private:
-  enum class MailboxProbe { kNotNeeded, kNeeded, kRunning, kDone };
-  struct Sample {
-    enum class Verdict { kUndecided, kPassed, kFailed };
-    // By NameHash() of the address.
-    std::set<uint64_t> accepted;
+  // What a domain's mail has met with since its last success.
+  struct Evidence {
+    absl::Time first = kNotYet;  // The start of an attempt.
+    // By NameHash() of the address, and at most kUnknownMailboxesMin each.
     std::set<uint64_t> refused;
     std::set<uint64_t> refused_unknown;
-    uint64_t deferrals = 0;
-    std::string reply;  // The first refusal.
-
-    bool IsFull() const;
-    Verdict Decide(bool complete) const;
+    std::set<uint64_t> deferred;
+    std::string refusal;
+    std::string deferral;
+    absl::Time broken_at = kNotYet;  // The last attempt with DeferralKind::kBroken.
+  };
+  struct Episode {
+    Evidence evidence;
+    std::optional<PrimaryFault> relay;  // A refusal of this relay that no probe has tested.
+    std::string address;                // For MailboxQuestion::failed.
+    absl::Time last = kNotYet;          // The start of the last attempt that failed.
+    absl::Time doubted = kNotYet;       // The same, of a known recipient that awaits a refutation.
+    absl::Time probed_at = kNotYet;
+    absl::Time probed_last = kNotYet;  // `last` at that time.
+    bool untested = false;
+    bool blocked = true;  // The last probe saw the domain's fault too.
   };
 
+  // --- primary_monitor.cc: the whole primary, and the contacts ---
+  static std::string StoredReply(std::string_view reply);
+  void OnDelivery(const PrimaryOutcome& outcome, absl::Time now);
   void OnFailure(const PrimaryOutcome& outcome, absl::Time now);
-  void OnDeferral(const PrimaryOutcome& outcome);
-  void Stall(const PrimaryOutcome& outcome);
+  void Stall(absl::Time since, std::string_view reply);
   void Fail(absl::Time since, absl::Time now);
   void Return(absl::Time now);
-  void BeginSamples(absl::Time now);
-  void Count(const PrimaryOutcome& outcome);
-  void DecidePrimary(const PrimaryContext& context, absl::Time now);
-  // Returns false if a domain has failed and could not be paused.
-  bool DecideDomains(const PrimaryContext& context, absl::Time now);
-  void Pause(const std::string& domain, const Sample& sample, absl::Time now);
+  void BeginGuard(absl::Time now);
+  // The primary has accepted a recipient of `domain`, or of some domain if that is empty.
+  void Pass(std::string_view domain, absl::Time now);
   void FollowOutage(const PrimaryContext& context, absl::Time now);
   void EndOutage(absl::Time now);
+  void TellContacts(absl::Time now);
   void Notify(OutageNotice::Kind kind, std::set<uint64_t> only, std::string detail, absl::Time now);
+
+  // --- primary_episodes.cc ---
+  void AddEvidence(const PrimaryOutcome& outcome);
+  void RefuteByDelivery(const PrimaryOutcome& outcome, absl::Time now);
+  // A success has followed the attempts that began up to `until`.
+  void Refute(const std::string& domain, Episode& episode, absl::Time until, absl::Time now);
+  // Whether the primary defers all mail.
+  bool JudgeStall(const MailboxProbe& probe, const Episode& episode, absl::Time now);
+  void JudgeFault(const MailboxProbe& probe, Episode& episode, absl::Time now);
+  void JudgeRefusals(const MailboxProbe& probe, const Evidence& evidence, absl::Time now);
+  void AddFault(const std::string& domain, PrimaryFault fault, absl::Time now);
+  void Pause(const std::string& domain, size_t refused, const std::string& reply, absl::Time now);
+  void ExpireEpisodes(const PrimaryContext& context, absl::Time now);
 
   PrimaryState state_;
   OutageTimes times_;
-  Sample sample_;
-  MailboxProbe mailbox_probe_ = MailboxProbe::kNotNeeded;
-  MailboxProbe deferral_probe_ = MailboxProbe::kNotNeeded;  // Tests the cause of a stall.
-  absl::Time deferral_probed_at_ = kNotYet;
-  bool stall_confirmed_ = false;
-  std::set<uint64_t> broken_;       // Addresses with DeferralKind::kBroken since the last delivery.
-  absl::Time broken_at_ = kNotYet;  // The last such attempt that no probe has tested.
-  std::map<std::string, Sample, std::less<>> domain_samples_;  // Of undecided domains.
+  bool records_faults_ = false;
+  uint64_t waiting_ = 0;                                  // At the last Advance().
+  std::map<std::string, Episode, std::less<>> episodes_;  // By domain, and by key of a fault.
+  std::optional<std::string> probed_domain_;        // Of the mailbox probe whose result is awaited.
+  std::map<uint64_t, std::string> last_delivered_;  // An address, by NameHash() of its domain.
+  std::set<uint64_t> broken_;  // Addresses with DeferralKind::kBroken since the last delivery.
+  // By NameHash() of the key of a pause or fault.
+  std::map<uint64_t, absl::Time> told_at_;
+  std::set<uint64_t> recovered_;
+  absl::Time notified_at_ = kNotYet;      // Of a pause, a fault or their end.
+  absl::Time resumed_at_ = kNotYet;       // Attempts that began earlier are no evidence.
+  absl::Time trial_passed_at_ = kNotYet;  // A delivery while the whole primary was paused.
+  absl::Time offers_due_ = kNotYet;
   absl::Time failing_since_ = kNotYet;
   absl::Time failed_at_ = kNotYet;  // Attempts that began earlier say nothing about the return.
   absl::Time delivered_at_ = kNotYet;

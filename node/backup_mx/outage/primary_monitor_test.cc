@@ -1,5 +1,6 @@
 #include "node/backup_mx/outage/primary_monitor.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <map>
@@ -12,16 +13,20 @@ namespace holdfast::node {
 namespace {
 
 using Told = OutageNotice::Kind;
+using Said = ProbedMailbox::Verdict;
+using enum ProbedMailbox::Verdict;
+using testing::ElementsAre;
 
 class PrimaryMonitorTest : public testing::Test {
  protected:
+  PrimaryMonitorTest() { monitor_.SetRecordsFaults(true); }
   void Outcome(std::optional<DeferralKind> deferral, const std::string& address,
                bool known = true) {
     now_ += absl::Milliseconds(1);
     const std::string domain = address.substr(address.find('@') + 1);
-    monitor_.OnOutcome({deferral, domain, address, now_, accepted_.value_or(now_), "550 unknown",
-                        [known] { return known; }},
-                       now_);
+    monitor_.OnOutcome(
+        {deferral, domain, address, now_, accepted_.value_or(now_), "550 unknown", known, sender_},
+        now_);
   }
   void Unreachable() { Outcome(DeferralKind::kUnreachable, "u@a.test"); }
   void Deliver(int count, const std::string& domain = "a.test") {
@@ -48,12 +53,24 @@ class PrimaryMonitorTest : public testing::Test {
     ASSERT_TRUE(monitor_.TakeProbe(now_));
     monitor_.OnProbe(true, now_);
   }
-  void ProbeMailboxes(bool accepted) {
-    ASSERT_TRUE(monitor_.TakeMailboxProbe(now_));
-    monitor_.OnMailboxProbe(accepted, now_);
+  // The primary's verdicts on the failed address, on another of its domain, and on another domain.
+  void ProbeMailboxes(Said failed, Said neighbour, std::optional<Said> other = std::nullopt) {
+    now_ += kRefusalRecheck;
+    const std::optional<MailboxQuestion> question = monitor_.TakeMailboxProbe(now_);
+    ASSERT_TRUE(question);
+    MailboxProbe probe{
+        *question, {{question->failed, true, false, failed}, {"neighbour", true, true, neighbour}}};
+    if (other) probe.mailboxes.push_back({"other", false, true, *other});
+    monitor_.OnMailboxProbe(probe, now_);
+  }
+  std::vector<std::string> Paused() const {
+    std::vector<std::string> keys;
+    for (const auto& [key, pause] : state().pauses) keys.push_back(key);
+    return keys;
   }
   void ChangeLeader() {
     monitor_ = PrimaryMonitor(*DecodePrimaryState(EncodePrimaryState(state())), {}, now_);
+    monitor_.SetRecordsFaults(true);
   }
   const PrimaryState& state() const { return monitor_.state(); }
   // For a recipient that the guard has deferred before.
@@ -69,6 +86,7 @@ class PrimaryMonitorTest : public testing::Test {
   absl::Time now_ = absl::FromUnixSeconds(1'800'000'000);
   std::optional<absl::Time> accepted_;
   std::map<std::string, uint64_t> waiting_ = {{"a.test", 500}};
+  std::string sender_ = "s@one.test";
   PrimaryContext context_;
   PrimaryMonitor monitor_{{}, {}, now_};
 };
@@ -109,7 +127,7 @@ TEST_F(PrimaryMonitorTest, IsNotDownWithoutWaitingMail) {
 
 TEST_F(PrimaryMonitorTest, APrimaryThatOnlyDefersIsDownUntilItDelivers) {
   Outcome(DeferralKind::kOther, "u@a.test");
-  ProbeMailboxes(false);
+  ProbeMailboxes(kDeferred, kDeferred);
   Pass(absl::Minutes(15));
   EXPECT_TRUE(state().down());
   Answer();
@@ -120,23 +138,9 @@ TEST_F(PrimaryMonitorTest, APrimaryThatOnlyDefersIsDownUntilItDelivers) {
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
 }
 
-TEST_F(PrimaryMonitorTest, ADeferralIsNoOutageIfAProbeFindsAnotherRecipient) {
-  for (const DeferralKind kind : {DeferralKind::kOther, DeferralKind::kBroken}) {
-    for (int i = 0; i < 5; ++i) Outcome(kind, "u@a.test");
-    Pass(absl::Hours(1));
-    ChangeLeader();
-    Pass();
-    ProbeMailboxes(true);
-    Pass();
-    EXPECT_EQ(state(), PrimaryState());
-  }
-  Outcome(DeferralKind::kBroken, "u@a.test");
-  EXPECT_FALSE(monitor_.TakeMailboxProbe(now_)) << "once in an interval";
-}
-
 TEST_F(PrimaryMonitorTest, AProbeDoesNotRefuteSystemErrorsForSeveralMailboxes) {
   for (int i = 0; i < 3; ++i) Outcome(DeferralKind::kBroken, format("u{}@a.test", i));
-  ProbeMailboxes(true);
+  ProbeMailboxes(kAccepted, kNone);
   Pass(absl::Minutes(15));
   EXPECT_TRUE(state().down());
 }
@@ -146,19 +150,9 @@ TEST_F(PrimaryMonitorTest, AnOutageEndsIfOnlyMailForAFullMailboxWaits) {
   GoDown();
   Answer();
   Outcome(DeferralKind::kMailbox, "full@a.test");
-  ProbeMailboxes(true);
+  ProbeMailboxes(kNone, kNone);
   Pass();
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
-}
-
-TEST_F(PrimaryMonitorTest, OneStuckMessageIsNoOutage) {
-  const absl::Time old = now_;
-  Deliver(1);
-  accepted_ = old;
-  Outcome(DeferralKind::kOther, "u@a.test");
-  Outcome(DeferralKind::kBroken, "u@a.test");
-  Pass(absl::Hours(1));
-  EXPECT_EQ(state(), PrimaryState());
 }
 
 TEST_F(PrimaryMonitorTest, WarnsEachContactOnceOfExpiry) {
@@ -215,7 +209,7 @@ TEST_F(PrimaryMonitorTest, ProbesLessOftenIfItAnswersAndThenDefersEverything) {
   GoDown();
   Answer();
   Outcome(DeferralKind::kBroken, "u@a.test");
-  ProbeMailboxes(false);
+  ProbeMailboxes(kDeferred, kDeferred);
   EXPECT_FALSE(monitor_.TakeProbe(now_ + absl::Seconds(119)));
   EXPECT_TRUE(monitor_.TakeProbe(now_ + absl::Seconds(120)));
 }
@@ -246,85 +240,6 @@ TEST_F(PrimaryMonitorTest, DeliveriesFromBeforeTheFailureProveNothing) {
   EXPECT_FALSE(Bounces());
 }
 
-TEST_F(PrimaryMonitorTest, PausesAnEmptyPrimaryUntilItIsRepairedAndResumed) {
-  GoDown();
-  Answer();
-  Refuse(10);
-  Pass();
-  EXPECT_FALSE(state().paused());
-  EXPECT_FALSE(Bounces());
-  Refuse(11);
-  Pass();
-  ASSERT_TRUE(state().paused());
-  EXPECT_EQ(state().PauseFor("b.test")->until, now_ + kGuardPause);
-  monitor_.RequestProbe();
-  Pass(absl::Hours(48));
-  EXPECT_FALSE(monitor_.TakeProbe(now_));
-  EXPECT_FALSE(Bounces());
-
-  monitor_.OnResumed("", now_);
-  EXPECT_EQ(state().retry_at, now_);
-  EXPECT_FALSE(Bounces());
-  Refuse(11);
-  Pass();
-  EXPECT_TRUE(state().paused());
-
-  monitor_.OnResumed("", now_);
-  Deliver(10);
-  Pass();
-  EXPECT_TRUE(Bounces());
-  EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kPaused, Told::kRecovered}));
-}
-
-TEST_F(PrimaryMonitorTest, GuardsAShortOutageWhoseFirstAttemptPrecedesTheProbe) {
-  Unreachable();
-  EXPECT_FALSE(Bounces());
-  Refuse(11);
-  Pass();
-  EXPECT_TRUE(state().paused());
-  EXPECT_EQ(Notices(), std::vector{Told::kPaused});
-}
-
-TEST_F(PrimaryMonitorTest, AGuardedRefusalStartsTheGuardForAnUnrecordedOutage) {
-  Refuse(11);
-  Pass();
-  EXPECT_TRUE(state().paused());
-}
-
-TEST_F(PrimaryMonitorTest, HalfIsNotMost) {
-  GoDown();
-  Answer();
-  Refuse(10);
-  Deliver(10);
-  Refuse(20);
-  Pass();
-  EXPECT_TRUE(state().pauses.empty());
-  EXPECT_TRUE(Bounces());
-}
-
-TEST_F(PrimaryMonitorTest, DecidesWhenAllOfFewerHaveBeenTried) {
-  waiting_["a.test"] = 3;
-  GoDown();
-  Answer();
-  Refuse(2);
-  Pass();
-  EXPECT_FALSE(state().paused());
-  Refuse(1);
-  Pass();
-  ASSERT_TRUE(state().paused());
-  EXPECT_EQ(state().PauseFor("")->until, now_ + kGuardPauseOnFewRefusals);
-}
-
-TEST_F(PrimaryMonitorTest, ManyMessagesForOneDeletedMailboxCountOnce) {
-  GoDown();
-  Answer();
-  for (int i = 0; i < 100; ++i) Refuse(1);
-  Pass();
-  Deliver(10);
-  Pass();
-  EXPECT_TRUE(state().pauses.empty());
-}
-
 TEST_F(PrimaryMonitorTest, SpamToUnknownAddressesDoesNotCount) {
   GoDown();
   Answer();
@@ -350,76 +265,14 @@ TEST_F(PrimaryMonitorTest, WithoutKnownRecipientsNothingBouncesUntilOneIsAccepte
   EXPECT_TRUE(Bounces());
 }
 
-TEST_F(PrimaryMonitorTest, WithoutKnownRecipientsRefusingEverybodyPauses) {
-  GoDown();
-  Answer();
-  Refuse(500, "a.test", /*known=*/false);
-  Pass();
-  EXPECT_FALSE(state().paused());
-  ProbeMailboxes(false);
-  Pass();
-  EXPECT_TRUE(state().paused());
-}
-
 TEST_F(PrimaryMonitorTest, IfOnlySpamWaitsAMailboxProbeEndsTheOutage) {
   GoDown();
   Answer();
   Refuse(500, "a.test", /*known=*/false);
   Pass();
-  ProbeMailboxes(true);
+  ProbeMailboxes(kAccepted, kNone);
   Pass();
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
-}
-
-TEST_F(PrimaryMonitorTest, PausesOnlyTheDomainsThatLostTheirMailboxes) {
-  waiting_["b.test"] = waiting_["c.test"] = 50;
-  GoDown();
-  Answer();
-  Deliver(10);
-  Refuse(5, "b.test");
-  Pass();
-  EXPECT_TRUE(Bounces("a.test"));
-  EXPECT_FALSE(Bounces("b.test"));
-  Refuse(11, "b.test");
-  Refuse(11, "c.test");
-  Pass();
-  EXPECT_FALSE(state().paused());
-  ASSERT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered, Told::kPaused}));
-  EXPECT_EQ(state().notices.back().only, (std::set{NameHash("b.test"), NameHash("c.test")}));
-  Pass(absl::Hours(2));
-  EXPECT_EQ(state().Word(), "up");
-  EXPECT_FALSE(Bounces("b.test"));
-
-  monitor_.OnResumed("b.test", now_);
-  EXPECT_FALSE(Bounces("b.test"));
-  Deliver(10, "b.test");
-  Pass();
-  EXPECT_TRUE(Bounces("b.test"));
-  EXPECT_FALSE(Bounces("c.test"));
-}
-
-TEST_F(PrimaryMonitorTest, DomainsBeyondThePauseLimitStayGuarded) {
-  GoDown();
-  Answer();
-  Deliver(10);
-  for (size_t i = 0; i <= kGuardDomainPausesMax; ++i) Refuse(11, format("d{}.test", i));
-  Pass();
-  Pass(absl::Hours(2));
-  EXPECT_EQ(state().pauses.size(), kGuardDomainPausesMax);
-  for (size_t i = 0; i <= kGuardDomainPausesMax; ++i) EXPECT_FALSE(Bounces(format("d{}.test", i)));
-}
-
-TEST_F(PrimaryMonitorTest, ANewLeaderTakesTheSampleAgain) {
-  GoDown();
-  Answer();
-  Refuse(10);
-  ChangeLeader();
-  EXPECT_EQ(state().retry_at, now_);
-  Pass(absl::Hours(2));
-  EXPECT_FALSE(Bounces());
-  Refuse(11);
-  Pass();
-  EXPECT_TRUE(state().paused());
 }
 
 TEST_F(PrimaryMonitorTest, TheGuardEndsAfterAnHourAndTheNextOutageStartsAnew) {
@@ -436,6 +289,168 @@ TEST_F(PrimaryMonitorTest, TheGuardEndsAfterAnHourAndTheNextOutageStartsAnew) {
   Unreachable();
   Refuse(1);
   EXPECT_FALSE(Bounces());
+}
+
+TEST_F(PrimaryMonitorTest, OneDeferredMailboxIsNoOutageWhetherOrNotAnotherIsKnown) {
+  for (const Said neighbour : {kAccepted, kNone}) {
+    for (int i = 0; i < 5; ++i) Outcome(DeferralKind::kBroken, "u@a.test");
+    ProbeMailboxes(kDeferred, neighbour);
+    Outcome(DeferralKind::kBroken, "u@a.test");
+    EXPECT_FALSE(monitor_.TakeMailboxProbe(now_)) << "once in an interval";
+    Pass(absl::Hours(1));
+    EXPECT_EQ(state(), PrimaryState());
+  }
+}
+
+TEST_F(PrimaryMonitorTest, ADeferredDomainHasAFaultAndItsPrimaryStaysUp) {
+  Outcome(DeferralKind::kBroken, "u@a.test");
+  ProbeMailboxes(kDeferred, kDeferred, kNone);
+  Pass(absl::Minutes(15));
+  EXPECT_EQ(state(), PrimaryState());
+  ProbeMailboxes(kDeferred, kDeferred, kNone);
+  Pass();
+  EXPECT_TRUE(state().faults.contains("a.test"));
+  EXPECT_EQ(state().Word(), "up");
+}
+
+TEST_F(PrimaryMonitorTest, TheExpiryWarningIsSentWhileTheNetworkIsSuspected) {
+  context_.suspects_network = true;
+  context_.expiring = {1};
+  GoDown();
+  EXPECT_EQ(Notices(), std::vector{Told::kExpiry});
+}
+
+TEST_F(PrimaryMonitorTest, OneRefusedMailboxPausesNothingAndIsRefutedOnlyInItsDomain) {
+  for (int i = 0; i < 100; ++i) Outcome(DeferralKind::kDoubted, "gone@a.test");
+  const absl::Time refused = now_;
+  ProbeMailboxes(kNone, kNone, kAccepted);
+  Deliver(1, "b.test");
+  Outcome(std::nullopt, "postmaster@a.test");
+  EXPECT_EQ(state(), PrimaryState());
+  Deliver(1);
+  EXPECT_GE(state().refuted.at(NameHash("a.test")), refused);
+}
+
+TEST_F(PrimaryMonitorTest, AProbeRefutesManyDeletedMailboxes) {
+  for (int i = 0; i < 30; ++i) Outcome(DeferralKind::kDoubted, format("gone{}@a.test", i));
+  const absl::Time refused = now_;
+  ProbeMailboxes(kNone, kAccepted);
+  EXPECT_THAT(Paused(), ElementsAre());
+  EXPECT_EQ(state().refuted.at(NameHash("a.test")), refused);
+}
+
+TEST_F(PrimaryMonitorTest, APauseOfADomainDoesNotRestartOnOldEvidence) {
+  Outcome(DeferralKind::kDoubted, "ann@a.test");
+  const absl::Time old = now_;
+  ProbeMailboxes(kNone, kUnknown, kNone);
+  Pass();
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+  EXPECT_FALSE(Bounces());
+  monitor_.OnResumed("a.test", now_);
+  monitor_.OnOutcome({DeferralKind::kRefused, "a.test", "bob@a.test", old, old, "550", true}, now_);
+  Pass(absl::Minutes(1));
+  EXPECT_FALSE(monitor_.TakeMailboxProbe(now_));
+  EXPECT_FALSE(Bounces());
+  Deliver(1);
+  Pass();
+  EXPECT_TRUE(Bounces());
+  Refuse(2);
+  ProbeMailboxes(kNone, kNone);
+  Pass(absl::Minutes(5));
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+  EXPECT_THAT(Notices(), ElementsAre(Told::kPaused, Told::kRecovered)) << "once in an hour";
+  Pass(absl::Hours(1));
+  EXPECT_EQ(Notices().back(), Told::kPaused);
+}
+
+TEST_F(PrimaryMonitorTest, ThePrimaryIsPausedForSeveralDomainsUnlessATrialHasPassed) {
+  GoDown();
+  Answer();
+  ChangeLeader();
+  EXPECT_EQ(state().retry_at, now_);
+  Refuse(11);
+  ProbeMailboxes(kNone, kUnknown, kUnknown);
+  ASSERT_THAT(Paused(), ElementsAre(""));
+  EXPECT_EQ(state().PauseFor("b.test")->until, now_ + kGuardPause);
+  Pass();
+  Deliver(1, "c.test");
+  monitor_.OnResumed("", now_);
+  Refuse(2);
+  ProbeMailboxes(kNone, kUnknown, kUnknown);
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+}
+
+TEST_F(PrimaryMonitorTest, WithoutKnownRecipientsRefusingTwentyPausesAfterAnUnrecordedOutage) {
+  Refuse(19, "a.test", /*known=*/false);
+  ProbeMailboxes(kNone, kNone);
+  EXPECT_THAT(Paused(), ElementsAre());
+  Pass(absl::Minutes(1));
+  Refuse(20, "a.test", /*known=*/false);
+  ProbeMailboxes(kNone, kNone);
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+}
+
+TEST_F(PrimaryMonitorTest, DomainsBeyondThePauseLimitStayGuarded) {
+  for (size_t i = 0; i <= kGuardDomainPausesMax; ++i) {
+    Refuse(2, format("d{}.test", i));
+    ProbeMailboxes(kNone, kNone, kAccepted);
+  }
+  Pass(absl::Hours(2));
+  EXPECT_EQ(state().pauses.size(), kGuardDomainPausesMax);
+  EXPECT_THAT(Notices(), ElementsAre(Told::kPaused));
+  for (size_t i = 0; i <= kGuardDomainPausesMax; ++i) EXPECT_FALSE(Bounces(format("d{}.test", i)));
+}
+
+TEST_F(PrimaryMonitorTest, ANewLeaderRetriesRefusedMailWhenItsProbeSucceeds) {
+  Outcome(DeferralKind::kRelay, "u@a.test");
+  ProbeMailboxes(kRelayRefused, kRelayRefused, kRelayRefused);
+  Pass(absl::Hours(1));
+  EXPECT_NE(state().FaultFor("b.test"), nullptr);
+  EXPECT_EQ(state().retry_at, kNotYet);
+  ChangeLeader();
+  ProbeMailboxes(kNone, kAccepted);
+  EXPECT_EQ(state().retry_at, now_);
+  Deliver(1);
+  Pass();
+  EXPECT_THAT(Notices(), ElementsAre(Told::kRefusing, Told::kRecovered));
+}
+
+TEST_F(PrimaryMonitorTest, OnlyTheSameSenderEndsAFaultThatProbesDoNotSee) {
+  Outcome(DeferralKind::kRelay, "u@a.test");
+  sender_ = "s@other.test";
+  Deliver(1);
+  ProbeMailboxes(kAccepted, kNone);
+  Deliver(1);
+  EXPECT_TRUE(state().faults.contains("a.test"));
+  sender_ = "t@One.test";
+  Deliver(1);
+  EXPECT_TRUE(state().faults.empty());
+}
+
+TEST_F(PrimaryMonitorTest, ARefusalOfRelayingForOneAddressIsNoFault) {
+  Outcome(DeferralKind::kRelay, "forwarded@a.test");
+  ProbeMailboxes(kRelayRefused, kAccepted);
+  EXPECT_EQ(state(), PrimaryState());
+}
+
+TEST_F(PrimaryMonitorTest, LearnsNoOffersFromAReturningPrimary) {
+  ASSERT_TRUE(monitor_.TakeOffersProbe(now_));
+  monitor_.OnOffers({5000, true}, now_);
+  GoDown();
+  Answer();
+  EXPECT_FALSE(monitor_.TakeOffersProbe(now_));
+  monitor_.OnOffers({1000, false}, now_);
+  EXPECT_EQ(state().offers, (PrimaryLimits{5000, true}));
+}
+
+TEST_F(PrimaryMonitorTest, StoresNothingNewBelowItsFeatureLevel) {
+  monitor_.SetRecordsFaults(false);
+  monitor_.OnOffers({5000, true}, now_);
+  Outcome(DeferralKind::kRelay, "u@a.test");
+  ProbeMailboxes(kRelayRefused, kRelayRefused, kAccepted);
+  Refuse(1);
+  Deliver(1);
+  EXPECT_TRUE(state().faults.empty() && state().refuted.empty() && state().offers_at == kNotYet);
 }
 
 }  // namespace

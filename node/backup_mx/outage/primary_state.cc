@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+#include "node/outbound/delivery/repairable_refusals.h"
 #include "proto/outage_rows.pb.h"
 #include "smtp/protocol/reply.h"
 
@@ -14,12 +16,29 @@ constexpr int64_t kRampSteps = 9;
 int64_t StoredTime(absl::Time time) { return time == kNotYet ? 0 : absl::ToUnixMicros(time); }
 absl::Time LoadedTime(int64_t us) { return us == 0 ? kNotYet : absl::FromUnixMicros(us); }
 
+constexpr std::string_view kDoubtWords = "the recipient is known, so this is temporary until ";
+constexpr char kDoubtTimeFormat[] = "%Y-%m-%dT%H:%M:%SZ";
+
+absl::Time DoubtedUntil(std::string_view text) {
+  const size_t at = text.rfind(kDoubtWords);
+  if (at == std::string_view::npos) return kNotYet;
+  const std::string written(text.substr(at + kDoubtWords.size()));
+  absl::Time until;
+  return absl::ParseTime(kDoubtTimeFormat, written, &until, nullptr) ? until : kNotYet;
+}
+
 }  // namespace
 
 const GuardPause* PrimaryState::PauseFor(std::string_view domain) const {
   auto found = pauses.find("");
   if (found == pauses.end()) found = pauses.find(domain);
   return found == pauses.end() ? nullptr : &found->second;
+}
+
+const PrimaryFault* PrimaryState::FaultFor(std::string_view domain) const {
+  auto found = faults.find("");
+  if (found == faults.end()) found = faults.find(domain);
+  return found == faults.end() ? nullptr : &found->second;
 }
 
 std::string_view PrimaryState::Word() const {
@@ -65,6 +84,23 @@ std::string EncodePrimaryState(const PrimaryState& state) {
     for (const uint64_t hash : notice.only) stored.add_only(hash);
     stored.set_detail(notice.detail);
   }
+  for (const auto& [domain, fault] : state.faults) {
+    outage_rows::Fault& stored = *row.add_faults();
+    stored.set_domain(domain);
+    stored.set_since_us(StoredTime(fault.since));
+    stored.set_reason(fault.reason);
+    stored.set_sender(fault.sender);
+  }
+  for (const auto& [domain, until] : state.refuted) {
+    outage_rows::Refutation& stored = *row.add_refuted();
+    stored.set_domain(domain);
+    stored.set_until_us(StoredTime(until));
+  }
+  if (state.offers_at != kNotYet) {
+    row.mutable_offers()->set_at_us(StoredTime(state.offers_at));
+    row.mutable_offers()->set_message_bytes_max(state.offers.message_bytes_max);
+    row.mutable_offers()->set_smtputf8(state.offers.smtputf8);
+  }
   return row.SerializeAsString();
 }
 
@@ -100,13 +136,31 @@ std::optional<PrimaryState> DecodePrimaryState(const std::string& bytes) {
     notice.only.insert(stored.only().begin(), stored.only().end());
     notice.detail = stored.detail();
   }
+  for (const outage_rows::Fault& fault : row.faults()) {
+    state.faults[fault.domain()] = {LoadedTime(fault.since_us()), fault.reason(), fault.sender()};
+  }
+  for (const outage_rows::Refutation& one : row.refuted()) {
+    state.refuted[one.domain()] = LoadedTime(one.until_us());
+  }
+  if (row.has_offers()) state.offers = {row.offers().message_bytes_max(), row.offers().smtputf8()};
+  state.offers_at = LoadedTime(row.offers().at_us());
   return state;
+}
+
+std::string DoubtRemark(absl::Time until) {
+  return format("{}{}", kDoubtWords,
+                absl::FormatTime(kDoubtTimeFormat, until, absl::UTCTimeZone()));
+}
+
+std::string_view WithoutRemark(std::string_view text) {
+  const bool has_remark = text.ends_with(kGuardRemark) || DoubtedUntil(text) != kNotYet;
+  return has_remark ? text.substr(0, text.rfind(" / ")) : text;
 }
 
 bool IsOrdinaryRefusal(smtp::ReplyCause cause) {
   using enum smtp::ReplyCause;
   return cause == kMailboxFull || cause == kRecipientBusy || cause == kContent || cause == kSize ||
-         cause == kSender || cause == kSenderDomain || cause == kSpf;
+         cause == kSender || cause == kSenderDomain || cause == kSpf || cause == kGreylisting;
 }
 
 PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules) {
@@ -114,13 +168,17 @@ PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules)
   const bool guarded = (reply.code == 0 || reply.code >= 500) && reply.text.ends_with(kGuardRemark);
   if (reply.code == 0) return {guarded ? DeferralKind::kRefused : DeferralKind::kUnreachable};
   if (reply.code == smtp::kServiceClosing) return {DeferralKind::kUnreachable};
-  if (guarded) reply.text.remove_suffix(kGuardRemark.size());
+  const absl::Time until = reply.code >= 500 ? DoubtedUntil(reply.text) : kNotYet;
+  reply.text = WithoutRemark(reply.text);
   reply.configured = true;
-  const smtp::ReplyCause cause = smtp::ClassifyReply(reply, rules).cause;
+  const smtp::ReplyMeaning meaning = smtp::ClassifyReply(reply, rules);
+  const smtp::ReplyCause cause = meaning.cause;
   if (guarded) return {DeferralKind::kRefused, cause};
+  if (until != kNotYet) return {DeferralKind::kDoubted, cause, until};
+  // A 5yz about SPF is deferred only if the sender passed here.
+  if (IsConfigurationFault(meaning, reply.code >= 500)) return {DeferralKind::kRelay, cause};
   if (cause == smtp::ReplyCause::kServer) return {DeferralKind::kBroken, cause};
-  const bool is_narrow = IsOrdinaryRefusal(cause) || cause == smtp::ReplyCause::kMailboxDisabled ||
-                         cause == smtp::ReplyCause::kGreylisting;
+  const bool is_narrow = IsOrdinaryRefusal(cause) || cause == smtp::ReplyCause::kMailboxDisabled;
   return {is_narrow ? DeferralKind::kMailbox : DeferralKind::kOther, cause};
 }
 

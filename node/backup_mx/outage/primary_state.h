@@ -3,7 +3,7 @@
 // (primary_monitor.h), and every node applies the rules below to its copy.
 //
 // A failure to reach the primary, however brief, arms the *guard*: after the next answer, permanent
-// refusals count as temporary until a sample of recipients shows that the primary has its
+// refusals count as temporary until an accepted recipient shows that the primary has the domain's
 // mailboxes. The primary is *down* only after mail has waited for OutageTimes::down_after.
 //
 // Threads: values and pure functions.
@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/backup_mx/hosted/primary_limits.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -31,6 +32,13 @@ inline constexpr absl::Duration kGuardSlack = absl::Seconds(10);
 // Ends the reply text of each refusal that the guard has made temporary.
 inline constexpr std::string_view kGuardRemark =
     "treated as temporary because the primary has just returned";
+// Brings faults, refutations and offers.
+inline constexpr uint32_t kPrimaryFaultsLevel = 4;
+// With the limits in primary_monitor.h, this keeps the state within a table row.
+inline constexpr size_t kGuardDomainPausesMax = 100;
+// The refusal of a known recipient is tested, and the recipient retried, after at most this time.
+inline constexpr absl::Duration kRefusalRecheck = absl::Seconds(5);
+inline constexpr absl::Duration kOffersLifetime = absl::Hours(24);
 
 // The intervals of one primary, from the profiles of its domains.
 struct OutageTimes {
@@ -56,13 +64,24 @@ struct GuardPause {
   bool operator==(const GuardPause&) const = default;
 };
 
+// The primary answers, but refuses this relay or defers all recipients of a domain. That mail waits
+// in any case, so a fault is reported and pauses nothing.
+struct PrimaryFault {
+  absl::Time since;
+  std::string reason;
+  // NameHash() of the sender domain of a delivery that ends it. 0: any.
+  uint64_t sender = 0;
+
+  bool operator==(const PrimaryFault&) const = default;
+};
+
 // A notification that the contacts of the primary's domains have yet to get.
 struct OutageNotice {
-  enum class Kind { kDown, kExpiry, kPaused, kRecovered };
+  enum class Kind { kDown, kExpiry, kPaused, kRecovered, kRefusing };
   Kind kind = Kind::kDown;
   absl::Time at;
   absl::Time since;  // The start of the outage.
-  // NameHash() of the contacts (kExpiry) or domains (kPaused) concerned. Empty: all.
+  // NameHash() of the contacts (kExpiry) or else of the domains concerned. Empty: all.
   std::set<uint64_t> only;
   std::string detail;
 
@@ -77,21 +96,27 @@ struct PrimaryState {
   absl::Time guard_until = kNotYet;    // In kUp: when the last guard ended.
   absl::Time ramp_from = kNotYet;
   absl::Time retry_at = kNotYet;  // Mail that was last attempted before this is due.
-  // The samples of this return that showed mailboxes: of the primary, and by domain (NameHash()).
+  // Whether a recipient was accepted since this return: at all, and by domain (NameHash()).
   bool passed = false;
   std::set<uint64_t> passed_domains;
   std::map<std::string, GuardPause, std::less<>> pauses;  // By domain; "" is the whole primary.
   std::string last_error;
-  // What the contacts were told in this outage: NameHash() of keys of `pauses`, and of contacts.
+  // What the contacts were told: NameHash() of keys of `pauses` and `faults`, and of contacts.
   bool told_down = false;
   std::set<uint64_t> told_paused;
   std::set<uint64_t> told_expiry;
-  std::vector<OutageNotice> notices;  // Oldest first.
+  std::vector<OutageNotice> notices;                             // Oldest first.
+  std::map<std::string, PrimaryFault, std::less<>> faults = {};  // Keyed like `pauses`.
+  // By NameHash() of the domain: a success has followed the refusals up to this attempt's start.
+  std::map<uint64_t, absl::Time> refuted = {};
+  PrimaryLimits offers = {};  // From its reply to EHLO at `offers_at`.
+  absl::Time offers_at = kNotYet;
 
   bool down() const { return down_since != kNotYet; }
   bool paused() const { return pauses.contains(""); }
   // The pause of the primary, or else of the domain; nullptr if there is none.
   const GuardPause* PauseFor(std::string_view domain) const;
+  const PrimaryFault* FaultFor(std::string_view domain) const;  // Likewise.
   // "up", "unreachable", "down", "returning" or "paused".
   std::string_view Word() const;
 
@@ -109,17 +134,24 @@ enum class DeferralKind {
   kUnreachable,  // No reply, or 421.
   kBroken,       // It answers, but its mail system does not work, at least for this recipient.
   kRefused,      // A permanent refusal that the guard made temporary.
+  kDoubted,      // The same without an outage, for a known recipient; see DoubtRemark().
+  kRelay,        // It refuses relaying, our address, or a sender that passed SPF here.
   kMailbox,      // About one mailbox, message or sender.
   kOther,
 };
 struct PrimaryDeferral {
   DeferralKind kind = DeferralKind::kOther;
   smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;
+  absl::Time doubted_until = kNotYet;  // With kDoubted.
 };
+// Ends the reply text of a known recipient's refusal, which becomes final at `until`.
+std::string DoubtRemark(absl::Time until);
+// The reply text without kGuardRemark or DoubtRemark().
+std::string_view WithoutRemark(std::string_view text);
 // The reply's code is 0 if there was none.
 PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules);
 
-// Whether a primary that has all its mailboxes refuses mail for this cause too.
+// Whether a primary that has all its mailboxes refuses or defers mail for this cause too.
 bool IsOrdinaryRefusal(smtp::ReplyCause cause);
 
 // What the node that made an attempt knows beyond the replicated state, which may lag.

@@ -23,7 +23,11 @@ TEST(PrimaryStateTest, EveryFieldSurvivesItsRow) {
                            true,
                            {10},
                            {11},
-                           {{OutageNotice::Kind::kPaused, at(12), at(13), {14}, "detail"}}};
+                           {{OutageNotice::Kind::kPaused, at(12), at(13), {14}, "detail"}},
+                           {{"b.test", {at(15), "fault", 16}}},
+                           {{17, at(18)}},
+                           {19, false},
+                           at(20)};
   EXPECT_EQ(DecodePrimaryState(EncodePrimaryState(state)), state);
   EXPECT_EQ(DecodePrimaryState(EncodePrimaryState({})), PrimaryState());
   EXPECT_FALSE(DecodePrimaryState("\xFF\xFF"));
@@ -35,6 +39,7 @@ TEST(PrimaryStateTest, ClassifiesDeferrals) {
     return ClassifyDeferral(smtp::RecordedReply(code, enhanced, text), {}).kind;
   };
   EXPECT_EQ(kind_of(450, "4.1.8", "Sender address rejected"), DeferralKind::kMailbox);
+  EXPECT_EQ(kind_of(454, "4.7.1", "Relay access denied"), DeferralKind::kRelay);
   const std::string remarked = format("no such user / {}", kGuardRemark);
   EXPECT_EQ(kind_of(0, "4.4.1", "refused"), DeferralKind::kUnreachable);
   EXPECT_EQ(kind_of(421, "4.7.0", "closing"), DeferralKind::kUnreachable);

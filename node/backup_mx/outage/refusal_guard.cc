@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "node/backup_mx/hosted/hosted_tables.h"
 #include "smtp/protocol/reply.h"
 
 namespace holdfast::node {
@@ -11,10 +12,22 @@ namespace {
 
 // Leaves room for the remark in the stored text.
 constexpr size_t kGuardedReplyBytesMax = 800;
+constexpr absl::Duration kDoubtedRetryMax = absl::Minutes(15);
 
 // The row is replicated with the message, so it outlasts restarts and leader changes.
+PrimaryDeferral LastDeferralOf(const GuardView& view, const queue::rows::UnitRow& unit,
+                               uint32_t recipient) {
+  for (const queue::rows::RecipientRow& row : unit.recipients()) {
+    if (row.recipient() != recipient || unit.attempts() == 0) continue;
+    return ClassifyDeferral(
+        smtp::RecordedReply(row.code(), row.enhanced(), row.text(), unit.last_remote()),
+        view.rules);
+  }
+  return {};
+}
+
 RefusalEvidence EvidenceOf(const GuardView& view, const queue::rows::UnitRow& unit,
-                           uint32_t recipient, absl::Time started) {
+                           DeferralKind deferral, absl::Time started) {
   RefusalEvidence evidence{started, view.failed_at, kNotYet};
   if (unit.attempts() == 0) {
     // Something kept it back, such as a backoff on a node that has been restarted since.
@@ -24,16 +37,13 @@ RefusalEvidence EvidenceOf(const GuardView& view, const queue::rows::UnitRow& un
     }
     return evidence;
   }
-  for (const queue::rows::RecipientRow& row : unit.recipients()) {
-    if (row.recipient() != recipient) continue;
-    const absl::Time last = absl::FromUnixMicros(unit.last_started_us());
-    const smtp::ReplyFacts reply =
-        smtp::RecordedReply(row.code(), row.enhanced(), row.text(), unit.last_remote());
-    const DeferralKind deferral = ClassifyDeferral(reply, view.rules).kind;
-    if (deferral == DeferralKind::kRefused) evidence.refused_at = last;
-    if (deferral == DeferralKind::kUnreachable || deferral == DeferralKind::kBroken) {
-      evidence.failed_at = std::max(evidence.failed_at, last);
-    }
+  const absl::Time last = absl::FromUnixMicros(unit.last_started_us());
+  if (deferral == DeferralKind::kRefused ||
+      (deferral == DeferralKind::kDoubted && view.state.phase != PrimaryPhase::kUp)) {
+    evidence.refused_at = last;
+  }
+  if (deferral == DeferralKind::kUnreachable || deferral == DeferralKind::kBroken) {
+    evidence.failed_at = std::max(evidence.failed_at, last);
   }
   return evidence;
 }
@@ -47,13 +57,45 @@ bool NeedsGuard(const smtp::RecipientOutcome& refused) {
   return cause == smtp::ReplyCause::kNoSuchRecipient || cause == smtp::ReplyCause::kServer;
 }
 
-void AddGuardRemark(smtp::Answer* answer) {
+bool ShowsAMailbox(const std::vector<AttemptRecipient>& recipients, const AttemptReport& report) {
+  for (size_t i = 0; i < report.outcomes.size() && i < recipients.size(); ++i) {
+    if (report.outcomes[i].outcome != smtp::OutcomeClass::kDelivered) continue;
+    if (!IsRoleAddress(recipients[i].recipient.mailbox)) return true;
+  }
+  return false;
+}
+
+bool MayBeDoubted(const GuardView& view, const AttemptRecipient& recipient,
+                  const smtp::Answer& answer) {
+  return view.is_known != nullptr && answer.from_remote &&
+         answer.meaning.cause != smtp::ReplyCause::kMailboxDisabled &&
+         view.is_known(recipient.recipient.mailbox);
+}
+
+// When the refusal of a known recipient becomes final; kNotYet if it is now.
+absl::Time DoubtEnd(const GuardView& view, const queue::rows::UnitRow& unit,
+                    const PrimaryDeferral& last, absl::Time now) {
+  const absl::Time latest = now + view.times.guard;
+  if (last.kind != DeferralKind::kRefused && last.kind != DeferralKind::kDoubted) return latest;
+  const auto refuted = view.state.refuted.find(NameHash(unit.destination()));
+  if (refuted != view.state.refuted.end() &&
+      refuted->second >= absl::FromUnixMicros(unit.last_started_us())) {
+    return kNotYet;
+  }
+  if (last.kind == DeferralKind::kRefused) return latest;
+  // The absence of a pause shows nothing if there is no room for one.
+  const bool is_over =
+      now >= last.doubted_until && view.state.pauses.size() < kGuardDomainPausesMax;
+  return is_over ? kNotYet : std::min(last.doubted_until, latest);
+}
+
+void AddGuardRemark(std::string_view remark, smtp::Answer* answer) {
   std::string text;
   for (const std::string& line : answer->lines) {
     if (!text.empty()) text += " / ";
     text += line;
   }
-  answer->lines = {smtp::Printable(text, kGuardedReplyBytesMax), std::string(kGuardRemark)};
+  answer->lines = {smtp::Printable(text, kGuardedReplyBytesMax), std::string(remark)};
 }
 
 }  // namespace
@@ -65,20 +107,36 @@ std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::r
   for (size_t i = 0; i < report.outcomes.size() && i < recipients.size(); ++i) {
     if (report.outcomes[i].outcome != smtp::OutcomeClass::kPermanent) continue;
     if (!NeedsGuard(report.outcomes[i])) continue;
-    const RefusalEvidence evidence = EvidenceOf(view, unit, recipients[i].index, report.started);
+    const PrimaryDeferral last = LastDeferralOf(view, unit, recipients[i].index);
+    const RefusalEvidence evidence = EvidenceOf(view, unit, last.kind, report.started);
     const bool is_final = IsRefusalFinal(view.state, unit.destination(), evidence);
     // A name that is missing from DNS, or a refused connection, is an outage and not a verdict.
     const bool is_outage = report.outcomes[i].phase <= smtp::Phase::kGreeting;
-    if (is_final && view.current && !is_outage) continue;
+    const bool doubts = is_final && !ShowsAMailbox(recipients, report) &&
+                        MayBeDoubted(view, recipients[i], report.outcomes[i].answer);
+    const absl::Time until = doubts ? DoubtEnd(view, unit, last, report.ended) : kNotYet;
+    if (is_final && view.current && !is_outage && until == kNotYet) continue;
     if (!guarded) guarded = report;
     smtp::RecipientOutcome& outcome = guarded->outcomes[i];
     outcome.outcome = smtp::OutcomeClass::kTemporary;
     outcome.answer.MakeTemporary();
     if (is_outage) continue;
+    if (until != kNotYet) {
+      AddGuardRemark(DoubtRemark(until), &outcome.answer);
+      // Each wait is as long as all before it.
+      guarded->wait =
+          std::clamp(report.ended - (until - view.times.guard),
+                     std::min(kRefusalRecheck, view.times.probe_interval), kDoubtedRetryMax);
+      continue;
+    }
     // The remark would make the leader start a guard for which there is no reason.
-    if (!is_final) AddGuardRemark(&outcome.answer);
+    if (!is_final) AddGuardRemark(kGuardRemark, &outcome.answer);
     const bool first = evidence.refused_at == kNotYet;
-    if (first) guarded->wait = view.times.probe_interval;
+    // Only mail that is due can test a pause.
+    const bool may_test = view.state.PauseFor(unit.destination()) != nullptr ||
+                          (report.ended < view.state.guard_until &&
+                           MayBeDoubted(view, recipients[i], outcome.answer));
+    if (first || may_test) guarded->wait = view.times.probe_interval;
     // A primary that stays undecided must not keep mail for ever.
     if (first || report.ended < view.state.guard_until) guarded->postpones_expiry = true;
   }

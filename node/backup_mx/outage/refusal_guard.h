@@ -1,11 +1,17 @@
 // node/backup_mx/outage/refusal_guard.h
 // Applies the guard (primary_state.h) to the result of an attempt, on the node that made it.
+//
+// Without an outage, it doubts a 5yz that a wider fault could explain, if the recipient is known.
+// That refusal is final once a success in its domain has followed it, or after OutageTimes::guard.
+//
 // Threads: a pure function.
 #pragma once
 
 #include <absl/time/time.h>
 
+#include <functional>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "node/backup_mx/outage/primary_state.h"
@@ -20,6 +26,8 @@ struct GuardView {
   absl::Time failed_at = kNotYet;  // OutageStatus::FailedAt().
   bool current = true;             // False: this node may be behind the control log.
   smtp::ReplyRules rules = {};
+  // Whether an address is listed or verified. Null below kPrimaryFaultsLevel.
+  std::function<bool(std::string_view address)> is_known = nullptr;
 };
 
 // Returns the report to record instead if the guard makes any refusal temporary. `unit` is the row

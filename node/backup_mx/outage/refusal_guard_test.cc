@@ -82,7 +82,7 @@ TEST_F(RefusalGuardTest, TheMessageItselfRemembersTheOutage) {
   EXPECT_TRUE(Guard());
 }
 
-TEST_F(RefusalGuardTest, AfterTheSampleARefusalIsTemporaryOnce) {
+TEST_F(RefusalGuardTest, AfterASuccessARefusalIsTemporaryOnce) {
   Returned(/*passed=*/true);
   EXPECT_TRUE(Guard());
   LastAttempt(550, kGuardRemark);
@@ -104,6 +104,22 @@ TEST_F(RefusalGuardTest, ANodeBehindTheControlLogDefersWithoutStartingAGuard) {
   const std::optional<AttemptReport> guarded = Guard();
   ASSERT_TRUE(guarded);
   EXPECT_FALSE(guarded->outcomes[0].answer.ToString().ends_with(kGuardRemark));
+}
+
+TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour) {
+  view_.is_known = [](std::string_view) { return true; };
+  const std::optional<AttemptReport> first = Guard();
+  ASSERT_TRUE(first);
+  EXPECT_EQ(first->wait, kRefusalRecheck);
+  LastAttempt(550, first->outcomes[0].answer.ToString());
+  state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(6);
+  report_.ended = now_ + absl::Minutes(59);
+  EXPECT_TRUE(Guard());
+  report_.ended = now_ + absl::Hours(1);
+  EXPECT_FALSE(Guard());
+  report_.ended = now_;
+  state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(5);
+  EXPECT_FALSE(Guard());
 }
 
 }  // namespace

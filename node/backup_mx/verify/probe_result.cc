@@ -1,5 +1,7 @@
 #include "node/backup_mx/verify/probe_result.h"
 
+#include "node/outbound/delivery/primary_probe.h"
+#include "node/outbound/delivery/repairable_refusals.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -32,7 +34,9 @@ RcptProbeResult JudgeProbe(const std::vector<smtp::RecipientOutcome>& outcomes,
   if (ShowsOutage(outcomes.front())) return {kAway, outcomes.front().answer.ToString(), {}};
   RcptProbeResult result{kAnswered, "", {}};
   for (const smtp::RecipientOutcome& outcome : outcomes) {
-    result.addresses.push_back({JudgeRcptReply(outcome), outcome.answer.ToString()});
+    const bool refuses_probe = RefusesProbeSender(outcome) ||
+                               IsConfigurationFault(outcome.answer.meaning, /*passed_spf=*/false);
+    result.addresses.push_back({JudgeRcptReply(outcome), outcome.answer.ToString(), refuses_probe});
   }
   return result;
 }

@@ -19,6 +19,7 @@ struct AddressResult {
   };
   Kind kind = Kind::kUndecided;
   std::string reply;
+  bool refuses_probe = false;  // The reply is about the sender or this relay.
 };
 
 struct RcptProbeResult {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/address_extension.h"
 
@@ -13,6 +14,7 @@ namespace {
 using AddressKind = AddressResult::Kind;
 
 constexpr absl::Duration kPrimaryStateLifetime = absl::Minutes(10);
+constexpr size_t kWitnessesMax = 3;
 
 // By spelling: a primary that refuses "USER" may still accept "user".
 std::string RefusalKey(const VerificationFacts& domain, const LocalPart& address) {
@@ -29,6 +31,19 @@ std::optional<bool> AcceptsRandomAddress(const std::vector<AddressResult>& resul
   if (random == AddressKind::kNoSuchAddress) return false;
   if (random == AddressKind::kRejected && accepts_another) return false;
   return std::nullopt;
+}
+
+bool DeniesAddress(const VerificationFacts& domain, const AddressResult& answer) {
+  return answer.kind == AddressKind::kNoSuchAddress ||
+         (domain.any_5xx && answer.kind == AddressKind::kRejected && !answer.refuses_probe);
+}
+
+bool FindsAMailbox(const ProbePlan& plan, const RcptProbeResult& result) {
+  for (size_t i = 0; i < plan.addresses.size(); ++i) {
+    if (result.addresses[i].kind == AddressKind::kAccepted && !IsRoleAddress(plan.addresses[i].key))
+      return true;
+  }
+  return false;
 }
 
 void AddConfirmation(const VerificationFacts& domain, const LocalPart& address, absl::Time now,
@@ -90,13 +105,24 @@ bool VerificationCore::BeginProbe(const VerificationFacts& domain, absl::Duratio
 RcptDecision VerificationCore::Decide(const VerificationFacts& domain, const AddressQuery& query,
                                       VerificationTime now) {
   if (query.confirmed) return {RcptBasis::kConfirmedEarlier, "", query.confirmed->at};
-  if (query.base_counts && query.base_confirmed) {
-    return {RcptBasis::kConfirmedEarlier, "", query.base_confirmed->at};
-  }
   if (!domain.distrusted && !query.ask_again) {
     const std::string* const reply =
         refusals_.Find(RefusalKey(domain, query.address), now.since_boot);
     if (reply != nullptr) return {RcptBasis::kRefusedEarlier, *reply};
+  }
+  if (query.base_counts && query.base_confirmed) {
+    // The delimiter is our setting, and the primary may not have it.
+    const bool is_known = !query.ask_again && extensions_.Find(RefusalKey(domain, *query.base),
+                                                               now.since_boot) != nullptr;
+    const absl::Time since = query.base_confirmed->at;
+    if (is_known || !MayRefresh(domain) || !BeginProbe(domain, now.since_boot)) {
+      return {RcptBasis::kConfirmedEarlier, "", since};
+    }
+    return {.plan = {.addresses = {query.address, *query.base},
+                     .extended = true,
+                     .witnesses = 1,
+                     .base = query.base,
+                     .covered_since = since}};
   }
   if (domain.down) return {RcptBasis::kPrimaryAway, "it did not answer the last delivery attempt"};
   const Primary& primary = PrimaryOf(domain);
@@ -110,12 +136,18 @@ RcptDecision VerificationCore::Decide(const VerificationFacts& domain, const Add
   }
   RcptDecision decision;
   decision.plan = {{query.address}, query.base.has_value(), !checked};
+  decision.plan.base = query.base;
   if (query.base && !query.base_confirmed) decision.plan.addresses.push_back(*query.base);
   return decision;
 }
 
-RcptDecision VerificationCore::Conclude(const VerificationFacts& domain,
+RcptDecision VerificationCore::Conclude(const VerificationFacts& domain, const ProbePlan& plan,
                                         const RcptProbeResult& result) {
+  if (plan.covered_since &&
+      (result.kind != RcptProbeResult::Kind::kAnswered || domain.distrusted ||
+       !DeniesAddress(domain, result.addresses.front()) || !FindsAMailbox(plan, result))) {
+    return {RcptBasis::kConfirmedEarlier, "", *plan.covered_since};
+  }
   if (result.kind == RcptProbeResult::Kind::kAway) return {RcptBasis::kPrimaryAway, result.reason};
   if (result.kind == RcptProbeResult::Kind::kNotAsked) {
     return {AcceptsAll(domain) ? RcptBasis::kCatchAll : RcptBasis::kNotAsked, result.reason};
@@ -124,12 +156,13 @@ RcptDecision VerificationCore::Conclude(const VerificationFacts& domain,
   if (first.kind == AddressKind::kAccepted) {
     return {AcceptsAll(domain) ? RcptBasis::kCatchAll : RcptBasis::kConfirmedNow, first.reply};
   }
-  if (first.kind != AddressKind::kNoSuchAddress) return {RcptBasis::kUnclear, first.reply};
+  if (!DeniesAddress(domain, first)) return {RcptBasis::kUnclear, first.reply};
   return {domain.distrusted ? RcptBasis::kDistrusted : RcptBasis::kRefusedNow, first.reply};
 }
 
 std::optional<ProbePlan> VerificationCore::PlanUpkeep(const VerificationFacts& domain,
                                                       std::vector<LocalPart> due,
+                                                      const std::vector<std::string>& known,
                                                       VerificationTime now) {
   ProbePlan plan;
   plan.refresh = true;
@@ -137,6 +170,13 @@ std::optional<ProbePlan> VerificationCore::PlanUpkeep(const VerificationFacts& d
   if (MayRefresh(domain)) plan.addresses = std::move(due);
   if (domain.down || (plan.addresses.empty() && !plan.random)) return std::nullopt;
   if (!BeginProbe(domain, now.since_boot)) return std::nullopt;
+  for (const std::string& spelling : known) {
+    if (plan.addresses.empty() || plan.witnesses == kWitnessesMax) break;
+    const LocalPart witness = LocalPart::Of(spelling);
+    if (std::ranges::count(plan.addresses, witness.key, &LocalPart::key) > 0) continue;
+    plan.addresses.push_back(witness);
+    ++plan.witnesses;
+  }
   return plan;
 }
 
@@ -158,19 +198,26 @@ VerifiedRowChanges VerificationCore::Learn(const VerificationFacts& domain, cons
         CatchAllCheck{now.wall, *all, domain.primary}.Encode();
     selective = !*all;
   }
-  for (size_t i = 0; i < plan.addresses.size(); ++i) {
+  // A primary that has lost its user database denies confirmed addresses too.
+  const bool was_confirmed = plan.refresh || plan.covered_since;
+  const bool believed =
+      !domain.distrusted && (!was_confirmed || (!domain.returning && FindsAMailbox(plan, result)));
+  for (size_t i = 0; i < plan.addresses.size() - plan.witnesses; ++i) {
     const LocalPart& address = plan.addresses[i];
     const AddressResult& answer = result.addresses[i];
+    if (plan.refresh) extensions_.Remove(RefusalKey(domain, address));
     if (answer.kind == AddressKind::kAccepted) {
+      if (plan.base && i == 0) extensions_.Add(RefusalKey(domain, *plan.base), "", now.since_boot);
       refusals_.Remove(RefusalKey(domain, address));
       // An address with an extension gets a row only if it is a mailbox of its own.
       const bool by_base =
           plan.extended && i == 0 &&
           (plan.addresses.size() == 1 || result.addresses[1].kind != AddressKind::kNoSuchAddress);
       if (selective && !by_base) AddConfirmation(domain, address, now.wall, &rows);
-    } else if (answer.kind == AddressKind::kNoSuchAddress && !domain.distrusted) {
+    } else if (believed && DeniesAddress(domain, answer)) {
       refusals_.Add(RefusalKey(domain, address), answer.reply, now.since_boot);
-      if (plan.refresh) rows[{kVerifiedTable, domain.name, address.key}] = std::nullopt;
+      if (plan.refresh && answer.kind == AddressKind::kNoSuchAddress)
+        rows[{kVerifiedTable, domain.name, address.key}] = std::nullopt;
     }
   }
   return rows;

@@ -6,12 +6,12 @@
 //   if (decision.basis == RcptBasis::kProbe) {
 //     ... send decision.plan to the primary ...
 //     rows = core.Learn(domain, decision.plan, result, now);
-//     decision = core.Conclude(domain, result);
+//     decision = core.Conclude(domain, decision.plan, result);
 //   }
 //
-// It promises: only a refusal of the address itself, by a trusted primary, yields 550 or deletes a
-// confirmation. A confirmation never expires by age. Nothing is learned from a primary that is not
-// known to refuse a random address.
+// It promises: only a refusal of the address itself, by a trusted primary, yields 550. It deletes a
+// confirmation only if the same probe finds another known address. A confirmation never expires by
+// age. Nothing is learned from a primary that is not known to refuse a random address.
 // Threads: thread-compatible; pure.
 // Limits:  see VerificationOptions; one small entry for each primary that was probed lately.
 #pragma once
@@ -57,6 +57,8 @@ struct VerificationFacts {
   bool distrusted = false;  // It may have returned without its mailboxes.
   std::optional<CatchAllCheck> check;
   std::string profile = {};
+  bool returning = false;
+  bool any_5xx = false;  // DomainProfile::verify_any_5xx.
 };
 
 struct LocalPart {
@@ -73,10 +75,10 @@ struct AddressQuery {
   std::optional<ConfirmedAddress> confirmed;
   std::optional<LocalPart> base;
   std::optional<ConfirmedAddress> base_confirmed;
-  bool base_counts = false;  // The policy's recipient_delimiter admits the extension.
+  bool base_counts = false;  // The profile's recipient_delimiter admits the extension.
   bool ask_again = false;    // Ignore a cached refusal.
 
-  // Without the confirmations. `delimiters` is the policy's recipient_delimiter.
+  // Without the confirmations. `delimiters` is the profile's recipient_delimiter.
   static AddressQuery Of(std::string_view spelling, std::string_view delimiters);
 };
 
@@ -86,6 +88,10 @@ struct ProbePlan {
   bool extended = false;
   bool random = false;   // A random address follows the others.
   bool refresh = false;  // The addresses have rows.
+  size_t witnesses = 0;  // The last addresses only show that the domain has mailboxes.
+  std::optional<LocalPart> base = std::nullopt;  // Of the first address.
+  // When the base of the first address was confirmed. Only a refusal outranks that.
+  std::optional<absl::Time> covered_since = std::nullopt;
 };
 
 enum class RcptBasis {
@@ -116,18 +122,22 @@ struct RcptDecision {
 class VerificationCore {
  public:
   explicit VerificationCore(const VerificationOptions& options)
-      : options_(options), refusals_(options.refusal_bytes_max, options.refusal_lifetime) {}
+      : options_(options),
+        refusals_(options.refusal_bytes_max, options.refusal_lifetime),
+        extensions_(options.refusal_bytes_max / 4, options.refusal_lifetime) {}
 
   // A result of kProbe is counted against the probe rate, and must be followed by Learn().
   RcptDecision Decide(const VerificationFacts& domain, const AddressQuery& query,
                       VerificationTime now);
   // The answer for the first address of the plan; never kProbe.
-  static RcptDecision Conclude(const VerificationFacts& domain, const RcptProbeResult& result);
+  static RcptDecision Conclude(const VerificationFacts& domain, const ProbePlan& plan,
+                               const RcptProbeResult& result);
 
   // A probe that no client waits for: of confirmations that are due, if any, and of a random
   // address if that is due. nullopt: nothing is due, or the primary must not be asked now.
+  // `known`: listed or confirmed addresses of the domain, from which it chooses witnesses.
   std::optional<ProbePlan> PlanUpkeep(const VerificationFacts& domain, std::vector<LocalPart> due,
-                                      VerificationTime now);
+                                      const std::vector<std::string>& known, VerificationTime now);
   // Takes the result of any probe. `domain` has the facts as of now.
   VerifiedRowChanges Learn(const VerificationFacts& domain, const ProbePlan& plan,
                            const RcptProbeResult& result, VerificationTime now);
@@ -141,7 +151,7 @@ class VerificationCore {
   // By the latest check of its present primary, however old.
   static bool AcceptsAll(const VerificationFacts& domain);
   static bool MayRefresh(const VerificationFacts& domain) {
-    return !domain.down && !domain.distrusted && !AcceptsAll(domain);
+    return !domain.down && !domain.distrusted && !domain.returning && !AcceptsAll(domain);
   }
   static bool IsDue(const VerificationFacts& domain, const ConfirmedAddress& confirmed,
                     absl::Time now) {
@@ -168,6 +178,7 @@ class VerificationCore {
 
   const VerificationOptions options_;
   RefusalCache refusals_;
+  RefusalCache extensions_;  // The mailboxes for which the primary has accepted an extension.
   std::map<std::pair<std::string, std::string>, Primary> primaries_;
   std::map<std::string, ProbeRate> rates_;  // By primary.
 };

@@ -62,7 +62,7 @@ class VerificationCoreTest : public ::testing::Test {
     const RcptDecision decision = core_.Decide(domain_, QueryOf(spelling), now_);
     if (decision.basis != RcptBasis::kProbe) return decision.basis;
     const RcptProbeResult result = Probe(decision.plan);
-    return VerificationCore::Conclude(domain_, result).basis;
+    return VerificationCore::Conclude(domain_, decision.plan, result).basis;
   }
 
   void RefreshAll() {
@@ -70,7 +70,7 @@ class VerificationCoreTest : public ::testing::Test {
     for (const auto& [key, row] : table_) {
       if (VerificationCore::IsDue(domain_, row, now_.wall)) due.push_back({row.spelling, key});
     }
-    if (const auto plan = core_.PlanUpkeep(domain_, due, now_)) Probe(*plan);
+    if (const auto plan = core_.PlanUpkeep(domain_, due, Known(), now_)) Probe(*plan);
   }
 
   std::vector<std::string> Known() const {
@@ -194,7 +194,7 @@ TEST_F(VerificationCoreTest, ADistrustedPrimaryCausesNeitherRefusalsNorForgettin
   users_.clear();
   Pass(absl::Hours(8 * 24));
   // The distrust may also begin while a refresh is under way.
-  const auto plan = core_.PlanUpkeep(domain_, {LocalPart::Of("ann")}, now_);
+  const auto plan = core_.PlanUpkeep(domain_, {LocalPart::Of("ann")}, {}, now_);
   domain_.distrusted = true;
   Probe(*plan);
   RefreshAll();
@@ -249,6 +249,42 @@ TEST_F(VerificationCoreTest, AddressExtensionsAddNoRows) {
   delimiters_ = "+";
   EXPECT_EQ(Rcpt("ann+5"), RcptBasis::kConfirmedEarlier);
   EXPECT_EQ(LocalPart::Of(R"("A\" b+x")").Base("+")->spelling, R"("A\" b")");
+}
+
+TEST_F(VerificationCoreTest, AMailboxIsDeletedOnlyIfAnotherIsAcceptedByASettledPrimary) {
+  Rcpt("ann");
+  Rcpt("bob");
+  const auto recheck = [this] {
+    Probe(*core_.PlanUpkeep(domain_, {LocalPart::Of("ann")}, Known(), now_));
+  };
+  users_.clear();
+  recheck();
+  EXPECT_EQ(Rcpt("ann"), RcptBasis::kConfirmedEarlier);
+  users_ = {"bob"};
+  domain_.returning = true;
+  EXPECT_FALSE(core_.PlanUpkeep(domain_, {LocalPart::Of("ann")}, Known(), now_));
+  domain_.returning = false;
+  recheck();
+  EXPECT_EQ(Rcpt("ann"), RcptBasis::kRefusedEarlier);
+}
+
+TEST_F(VerificationCoreTest, TheRefusalOfAnExtensionOutranksTheConfirmationOfItsBase) {
+  delimiters_ = "+";
+  Rcpt("ann");
+  EXPECT_EQ(Rcpt("ann+x"), RcptBasis::kRefusedNow);
+  EXPECT_EQ(Rcpt("ann+x"), RcptBasis::kRefusedEarlier);
+  users_.clear();
+  EXPECT_EQ(Rcpt("ann+y"), RcptBasis::kConfirmedEarlier);
+  away_ = true;
+  EXPECT_EQ(Rcpt("ann+z"), RcptBasis::kConfirmedEarlier);
+}
+
+TEST_F(VerificationCoreTest, AProfileCanTakeAnyRefusalOfTheRecipientAsFinal) {
+  domain_.any_5xx = true;
+  refusal_ = AddressResult::Kind::kRejected;
+  EXPECT_EQ(Rcpt("eve"), RcptBasis::kRefusedNow);
+  const RcptProbeResult no_relaying{RcptProbeResult::Kind::kAnswered, "", {{refusal_, "", true}}};
+  EXPECT_EQ(VerificationCore::Conclude(domain_, {}, no_relaying).basis, RcptBasis::kUnclear);
 }
 
 TEST(RefusalCacheTest, DropsTheOldestWhenItIsFull) {

@@ -12,6 +12,9 @@ constexpr size_t kUnwrittenRowsMax = 20'000;
 constexpr size_t kVerifiedRowsPerBatchMax = 1000;
 // Long enough for the election of another counting node.
 constexpr absl::Duration kUnverifiedCountTimeout = absl::Seconds(3);
+constexpr size_t kProbeRefusalBytesMax = 300;
+constexpr char kProbeRefusalAdvice[] =
+    "unconfirmed recipients get 451; permit this relay at the primary, or change verify_sender";
 
 ProbeQueue::Parts ProbeQueuePartsOf(const Verifier::Parts& parts) {
   auto run = [&runner = parts.runner](const std::string& place, uint32_t slot,
@@ -62,8 +65,7 @@ Verifier::Verifier(Parts parts, const VerificationOptions& options)
   parts_.runner.SetObserver(
       [this](const AttemptTask& task, const AttemptReport& report) { OnAttempt(task, report); });
   parts_.outages.SetVerifiedLookup([this](const HostedDomain& domain, std::string_view address) {
-    const AddressQuery query =
-        ReadAddress(*parts_.policy.Current(), domain.name, address.substr(0, address.rfind('@')));
+    const AddressQuery query = ReadAddress(domain, address.substr(0, address.rfind('@')));
     return query.confirmed || (query.base_counts && query.base_confirmed);
   });
   parts_.hooks.SetVerifier(this);
@@ -91,16 +93,17 @@ VerificationFacts Verifier::ReadFacts(const HostedDomain& domain) const {
           .down = parts_.outages.IsUnreachable(domain),
           .distrusted = parts_.outages.IsDistrusted(domain),
           .check = row ? CatchAllCheck::Decode(*row) : std::nullopt,
-          .profile = domain.profile->name};
+          .profile = domain.profile->name,
+          .returning = parts_.outages.StateOf(domain.primary)->phase == PrimaryPhase::kReturning,
+          .any_5xx = domain.profile->verify_any_5xx};
 }
 
-AddressQuery Verifier::ReadAddress(const PolicySnapshot& policy, const std::string& domain,
-                                   std::string_view spelling) const {
+AddressQuery Verifier::ReadAddress(const HostedDomain& domain, std::string_view spelling) const {
   const auto read = [&](const LocalPart& address) -> std::optional<ConfirmedAddress> {
-    const std::optional<std::string> row = ReadRow({kVerifiedTable, domain, address.key});
+    const std::optional<std::string> row = ReadRow({kVerifiedTable, domain.name, address.key});
     return row ? ConfirmedAddress::Decode(address.key, *row) : std::nullopt;
   };
-  AddressQuery query = AddressQuery::Of(spelling, policy.settings().recipient_delimiter);
+  AddressQuery query = AddressQuery::Of(spelling, domain.profile->recipient_delimiter);
   query.confirmed = read(query.address);
   if (query.base) query.base_confirmed = read(*query.base);
   return query;
@@ -110,7 +113,7 @@ void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVe
   const Policy policy = recipient.policy;
   const HostedDomain& domain = *recipient.domain;
   const VerificationFacts facts = ReadFacts(domain);
-  AddressQuery query = ReadAddress(*policy, domain.name, recipient.address.local_part);
+  AddressQuery query = ReadAddress(domain, recipient.address.local_part);
   query.ask_again = recipient.explain;
   const std::string address = format("{}@{}", query.address.spelling, domain.name);
   Client client{std::move(recipient), std::move(done)};
@@ -121,18 +124,22 @@ void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVe
       shared->second.push_back(std::move(client));
       return;
     }
+    if (query.ask_again && query.confirmed && denied_.size() < kDeniedMax) {
+      denied_.emplace(domain.name, query.address.spelling);
+    }
     if (!stopped_) decision = core_.Decide(facts, query, Now());
     if (decision.basis == RcptBasis::kProbe) waiting_[address].push_back(client);
   }
   if (decision.basis != RcptBasis::kProbe) return Answer(std::move(client), facts, decision);
-  Probe(policy, domain, facts, std::move(decision.plan),
-        [this, address](const VerificationFacts& now_known, const RcptProbeResult& result) {
+  Probe(policy, domain, facts, decision.plan,
+        [this, address, plan = decision.plan](const VerificationFacts& now_known,
+                                              const RcptProbeResult& result) {
           std::vector<Client> clients;
           {
             MutexLock lock(mutex_);
             if (auto entry = waiting_.extract(address)) clients = std::move(entry.mapped());
           }
-          const RcptDecision concluded = VerificationCore::Conclude(now_known, result);
+          const RcptDecision concluded = VerificationCore::Conclude(now_known, plan, result);
           for (Client& one : clients) Answer(std::move(one), now_known, concluded);
         });
 }
@@ -141,6 +148,15 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
                      ProbePlan plan, ProbeDone done) {
   PrimaryProbeTask task{domain.name, policy, ProbeSenderOf(*policy, *domain.profile)};
   task.timeout = options_.probe_timeout;
+  task.may_use_null_sender = domain.profile->verify_sender.empty();
+  // Some primaries delay each refusal by seconds, and a client must not wait for more than one.
+  if (plan.refresh) {
+    task.timeout *= static_cast<int64_t>(1 + plan.addresses.size() / 2);
+  } else if (!plan.covered_since) {
+    task.is_enough = [](size_t index, const smtp::RecipientOutcome& outcome) {
+      return index == 0 && outcome.outcome == smtp::OutcomeClass::kPermanent;
+    };
+  }
   for (const LocalPart& address : plan.addresses) {
     task.recipients.push_back(format("{}@{}", address.spelling, domain.name));
   }
@@ -152,8 +168,12 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
   probes_.Increment();
   // `policy` keeps `domain` alive.
   auto finish = [this, policy, &domain, facts = std::move(facts), plan = std::move(plan),
-                 was_current = parts_.tables.CheckCurrent().ok(),
-                 done = std::move(done)](const RcptProbeResult& result) {
+                 was_current = parts_.tables.CheckCurrent().ok(), asked = task.recipients.size(),
+                 done = std::move(done)](RcptProbeResult result) {
+    if (result.kind == RcptProbeResult::Kind::kAnswered) {
+      result.addresses.resize(asked);
+      NoteProbeRefusal(facts, result.addresses.front());
+    }
     VerificationFacts now_known = facts;
     now_known.distrusted |= parts_.outages.IsDistrusted(domain);
     // A node that is behind may not know of an outage. It must not remember a refusal, which it
@@ -185,6 +205,23 @@ void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
       {{"domain", facts->name},
        {"primary", facts->primary},
        {"advice", "load a recipient list with `holdfast recipients load`"}});
+}
+
+void Verifier::NoteProbeRefusal(const VerificationFacts& facts, const AddressResult& first) {
+  const std::string reply = smtp::Printable(first.reply, kProbeRefusalBytesMax);
+  {
+    MutexLock lock(mutex_);
+    if (!first.refuses_probe) {
+      probe_refusals_.erase(facts.name);
+      return;
+    }
+    if (!probe_refusals_.insert_or_assign(facts.name, reply).second) return;
+  }
+  Log(LogLevel::kWarn, "primary_refuses_probes",
+      {{"domain", facts.name},
+       {"primary", facts.primary},
+       {"reason", reply},
+       {"advice", kProbeRefusalAdvice}});
 }
 
 void Verifier::Answer(Client client, const VerificationFacts& facts, const RcptDecision& decision) {
@@ -223,6 +260,11 @@ void Verifier::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
   state->set_primary_accepts_all(VerificationCore::AcceptsAll(facts));
   for (std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {
     notes->push_back(std::move(note));
+  }
+  MutexLock lock(mutex_);
+  if (const auto refused = probe_refusals_.find(domain.name); refused != probe_refusals_.end()) {
+    notes->push_back(format("The primary refuses this node's probes ({}), so {}.", refused->second,
+                            kProbeRefusalAdvice));
   }
 }
 

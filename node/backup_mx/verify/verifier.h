@@ -71,6 +71,8 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   void Stop();
 
  private:
+  static constexpr size_t kDeniedMax = 1000;
+
   using Policy = std::shared_ptr<const PolicySnapshot>;
   struct Client {
     UnknownRecipient recipient;
@@ -97,12 +99,12 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   // The next three read the disk.
   std::optional<std::string> ReadRow(const VerifiedRowKey& key) const;
   VerificationFacts ReadFacts(const HostedDomain& domain) const;
-  AddressQuery ReadAddress(const PolicySnapshot& policy, const std::string& domain,
-                           std::string_view spelling) const;
+  AddressQuery ReadAddress(const HostedDomain& domain, std::string_view spelling) const;
   // Sends the plan to the primary and learns from the result. `done` runs in the apply context.
   void Probe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
              ProbePlan plan, ProbeDone done);
   void Learn(const ProbePlan& plan, const RcptProbeResult& result, VerificationFacts* facts);
+  void NoteProbeRefusal(const VerificationFacts& facts, const AddressResult& first);
   void Answer(Client client, const VerificationFacts& facts, const RcptDecision& decision);
   void Reply(const Client& client, const VerificationFacts& facts, const RcptDecision& decision,
              const UnverifiedUse& unverified);
@@ -114,6 +116,7 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   void Upkeep();
   // False: no probe was started.
   bool CheckForDeliveries();
+  bool RecheckDenied();
   bool StartUpkeepProbe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
                         std::vector<LocalPart> due);
   void BeginPass(Policy policy);
@@ -151,6 +154,10 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   std::map<std::string, std::vector<Client>> waiting_ ABSL_GUARDED_BY(mutex_);
   // Domain and local part.
   std::deque<std::pair<std::string, std::string>> delivered_ ABSL_GUARDED_BY(mutex_);
+  // Likewise: addresses whose confirmation, if they have one, is to be tested.
+  std::set<std::pair<std::string, std::string>> denied_ ABSL_GUARDED_BY(mutex_);
+  // By domain: the reply with which the primary refused this node's last probe as such.
+  std::map<std::string, std::string> probe_refusals_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> found_away_ ABSL_GUARDED_BY(mutex_);  // Skipped for the rest of the pass.
 };
 

@@ -14,7 +14,7 @@ constexpr size_t kDeliveredAddressesMax = 20'000;
 constexpr size_t kDeliveredPerJobMax = 200;
 constexpr size_t kRefreshRowsPerJobMax = 2000;
 constexpr size_t kRefreshDomainsPerJobMax = 100;
-// With a random address, ten RCPT commands. Postfix slows a client down after ten errors.
+// Postfix slows a client down after ten errors.
 constexpr size_t kRefreshedPerProbeMax = 9;
 constexpr size_t kRefreshPageRows = 200;
 constexpr absl::Duration kUncheckedRetry = absl::Minutes(5);
@@ -43,11 +43,38 @@ void Verifier::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
   if (VerifiedDomain(*task.policy, task.destination) == nullptr) return;
   MutexLock lock(mutex_);
   for (size_t i = 0; i < task.recipients.size() && i < report.outcomes.size(); ++i) {
-    if (report.outcomes[i].outcome != smtp::OutcomeClass::kDelivered) continue;
-    if (delivered_.size() >= kDeliveredAddressesMax) return;
+    const smtp::RecipientOutcome& one = report.outcomes[i];
     const std::string& mailbox = task.recipients[i].recipient.mailbox;
-    delivered_.emplace_back(task.destination, mailbox.substr(0, mailbox.rfind('@')));
+    const std::string local = mailbox.substr(0, mailbox.rfind('@'));
+    if (one.outcome == smtp::OutcomeClass::kDelivered) {
+      if (delivered_.size() < kDeliveredAddressesMax)
+        delivered_.emplace_back(task.destination, local);
+    } else if (one.answer.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)) {
+      if (denied_.size() < kDeniedMax) denied_.emplace(task.destination, local);
+    }
   }
+}
+
+bool Verifier::RecheckDenied() {
+  const Policy policy = parts_.policy.Current();
+  for (size_t i = 0; i < kRefreshDomainsPerJobMax; ++i) {
+    std::pair<std::string, std::string> denied;
+    {
+      MutexLock lock(mutex_);
+      if (denied_.empty()) break;
+      denied = std::move(denied_.extract(denied_.begin()).value());
+    }
+    const HostedDomain* const domain = VerifiedDomain(*policy, denied.first);
+    if (domain == nullptr) continue;
+    const AddressQuery query = ReadAddress(*domain, denied.second);
+    const auto& confirmed = query.confirmed ? query.confirmed : query.base_confirmed;
+    // If the primary cannot be asked now, the next refused delivery brings the address back.
+    if (confirmed && StartUpkeepProbe(policy, *domain, ReadFacts(*domain),
+                                      {LocalPart::Of(confirmed->spelling)})) {
+      return true;
+    }
+  }
+  return false;
 }
 
 void Verifier::LearnDeliveries() {
@@ -64,7 +91,7 @@ void Verifier::LearnDeliveries() {
   for (const auto& [name, spelling] : delivered) {
     const HostedDomain* const domain = VerifiedDomain(*policy, name);
     if (domain == nullptr || smtp::IsPostmaster(spelling)) continue;
-    const AddressQuery query = ReadAddress(*policy, name, spelling);
+    const AddressQuery query = ReadAddress(*domain, spelling);
     // A listed address needs no second row. It must also be unknown again once it is unlisted.
     const auto listed = parts_.tables.reader().Find(kRecipientsTable, name, query.address.key);
     if (!listed.ok() || listed->row) continue;
@@ -118,10 +145,13 @@ bool Verifier::CheckForDeliveries() {
 
 bool Verifier::StartUpkeepProbe(const Policy& policy, const HostedDomain& domain,
                                 VerificationFacts facts, std::vector<LocalPart> due) {
+  std::vector<std::string> known;
+  if (!due.empty())
+    known = KnownLocalParts(parts_.tables.reader(), domain.name, 2 * kRefreshedPerProbeMax);
   std::optional<ProbePlan> plan;
   {
     MutexLock lock(mutex_);
-    plan = core_.PlanUpkeep(facts, std::move(due), Now());
+    plan = core_.PlanUpkeep(facts, std::move(due), known, Now());
   }
   if (!plan) return false;
   upkeep_probing_ = true;
@@ -135,7 +165,7 @@ bool Verifier::StartUpkeepProbe(const Policy& policy, const HostedDomain& domain
 }
 
 void Verifier::Upkeep() {
-  if (upkeep_probing_ || CheckForDeliveries()) return;
+  if (upkeep_probing_ || RecheckDenied() || CheckForDeliveries()) return;
   if (!parts_.tables.leads()) {
     pass_ = {};
     return;

@@ -150,7 +150,7 @@ class Scenario:
         self.store.set_users([])
         self.store.start()
         self.say("the primary returns without its mailboxes")
-        found = cases.wait_until(
+        cases.wait_until(
             lambda: re.search(r"holdfast (destination resume[^`\n]*)",
                               self.world.node.cli("hosted", "show", "customer0.test").stdout),
             self.seconds, "the primary is paused", poll=0.5)
@@ -159,7 +159,6 @@ class Scenario:
         self.store.set_users(self.users)
         self.store.start()
         self.say("the primary is repaired")
-        self.holdfast(*shlex.split(found[1]))
         self.expect_all_stored()
 
     def restore(self, since):
@@ -180,7 +179,7 @@ class Scenario:
         self.outage()
         self.empty_return()
         self.restore(since)
-        sent = self.world.outside.records()
+        sent = [one for one in self.world.outside.records() if one.recipients != ("operator@outside.test",)]
         expect_equal({record.recipients for record in sent}, {(CONTACT,)}, "the recipients of all other mail")
         subjects = [re.search(rb"^Subject: (.*)\r", record.content, re.M)[1].decode() for record in sent]
         self.say(f"no bounce has left; the contact got: {'; '.join(subjects)}")

@@ -83,7 +83,7 @@ def state(world, domain="a.test"):
 
 def waits_for_the_repair(domain, reply, sender, advice):
     """More messages than an automatic pause needs."""
-    with serving(["ann@a.test", "eve@b.test"]) as (world, host):
+    with serving(["ann@a.test", "eve@b.test"], 'probe_interval: "1s"') as (world, host):
         host.replies[domain] = reply
         queued = {f"m{number}": send(world, f"ann@{domain}", f"m{number}", sender) for number in range(25)}
         wait_logged(world, "deferred", len(queued))
@@ -94,10 +94,14 @@ def waits_for_the_repair(domain, reply, sender, advice):
             for command in (["queue", "why", queued["m0"]], ["overview"]):
                 cases.wait_until(lambda command=command: advice in world.node.cli(*command, check=False).stdout,
                                  SECONDS, f"advice from {command}", 0.5)
+        if advice and domain == "a.test":
+            cases.wait_until(lambda: any(one.recipients == (CONTACT,) and b"exempt" in one.content
+                                         for one in world.outside.records()), SECONDS, "a warning for the contact")
+            expect_equal((state(world), state(world, "b.test")), ("refusing", "up"), "states")
         host.replies.clear()
         world.node.cli("queue", "retry", "--all")
         host.wait_for(queued)
-        expect_equal(world.outside.records(), [], "DSNs and warnings")
+        expect_equal([one for one in world.outside.records() if sender in one.recipients], [], "DSNs")
 
 
 def other_refusals_are_final():
@@ -125,8 +129,7 @@ def refused_after_a_restart(spam, good, full):
 
 def one_deferral_is_no_outage(reply):
     """A second primary, which fails later and for everybody, shows that `down_after` has passed."""
-    with serving(["ann@a.test", "eve@b.test"], 'down_after: "2s"') as (world, host), \
-            Host() as broken:
+    with serving(["ann@a.test"], 'down_after: "2s"') as (world, host), Host() as broken:
         host.replies["ann@a.test"] = reply
         send(world, "ann@a.test", "waits")
         wait_logged(world, "deferred", 1)

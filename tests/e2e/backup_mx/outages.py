@@ -73,6 +73,11 @@ def wait_told(world, subjects, contact=CONTACT):
     expect_equal(sorted(told(world, contact)), sorted(subjects), f"messages to {contact}")
 
 
+def wait_warned(world, words):
+    cases.wait_until(lambda: words in world.node.cli("status", check=False).stdout, SECONDS,
+                     f"`status` says: {words}", 0.3)
+
+
 def bounces(world):
     return [record for record in world.outside.records() if record.recipients == (SENDER,)]
 
@@ -105,7 +110,7 @@ def etrn(world, argument, node=None):
 
 
 def empty_primary(count):
-    """The whole outage on three nodes, of which the coordinating one is killed."""
+    """The whole outage on three nodes, of which the coordinating one is killed. The pause ends by itself."""
     with World(nodes=3, profile=QUICK, domains=(DOMAIN, SECOND), users=USERS, contact=CONTACT,
                retry_waits=HOURLY) as world:
         world.load_recipients(USERS)
@@ -125,6 +130,7 @@ def empty_primary(count):
             expect(down()[0]["down_since"] < down()[0]["first_expiry"], down())
             expect_equal(node.metric('holdfast_primaries{state="down"}'), 1, "primaries that are down")
 
+        wait_warned(world, f"the primary {world.primary_address} is down")
         control_leader(world).kill()
         world.primary.empty()
         world.primary.start()
@@ -132,13 +138,9 @@ def empty_primary(count):
         wait_told(world, ["Mail server down", "Delivery paused"])
         world.send(["someone@flowing.test"], "flows")
         world.wait_delivered("flows")
+        wait_told(world, ["Mail server down", "Delivery paused"], "other@outside.test")
+        wait_warned(world, "does not answer")
         world.primary.repair()
-        expect_equal(etrn(world, DOMAIN)[0], 250, "ETRN")
-        world.send(["someone@flowing.test"], "still-flows")
-        world.wait_delivered("still-flows")
-        expect_equal(arrived(world) & identities, set(), "delivered during the pause")
-
-        resume_as_advised(world)
         wait_arrived(world, identities)
         for contact in (CONTACT, "other@outside.test"):
             wait_told(world, ["Mail server down", "Delivery paused", "Mail server recovered"], contact)
@@ -166,6 +168,7 @@ def short_outage():
                          lambda: f"a second pause:\n{world.node.log_tail()}")
         wait_state(world, "paused")
         world.primary.repair()
+        expect_equal(etrn(world, DOMAIN)[0], 250, "ETRN")
         cases.wait_until(lambda: world.node.cli("destination", "resume", "127.0.0.1", check=False).returncode == 0,
                          SECONDS, "the host's name alone resumes the primary", 0.2)
         wait_arrived(world, identities)
@@ -196,9 +199,44 @@ def one_domain_lost():
         cases.wait_until(bounced, SECONDS, lambda: f"a bounce: {shown(world.node)}", 0.5)
         expect(world.primary.log_text().count(f"to=<{deleted}>") >= 2, "it bounced at the first refusal")
         world.primary.repair()
-        resume_as_advised(world, SECOND)
         wait_arrived(world, lost)
         expect_equal([deleted.encode() in one.content for one in bounces(world)], [True], "bounces")
+
+
+def lost_without_an_outage():
+    """Postfix loses the users of one domain between two messages. Later, one mailbox is really deleted."""
+    with World(profile=QUICK.replace('"2s"', '"1h"'), users=USERS, domains=(DOMAIN, SECOND), contact=CONTACT,
+               retry_waits=HOURLY) as world:
+        world.load_recipients([*USERS, f"deleted@{DOMAIN}"])
+        world.primary.set_users(USERS[::2])
+        lost = queue_mail(world, 12, USERS[1::2], "lost")
+        wait_state(world, "paused", SECOND)
+        wait_told(world, ["Delivery paused"])
+        world.send([f"deleted@{DOMAIN}"], "deleted")
+        cases.wait_until(lambda: bounces(world), SECONDS, lambda: f"a bounce: {world.node.log_tail(10)}")
+        wait_arrived(world, queue_mail(world, 1, USERS[:1], "good"))
+        world.primary.repair()
+        wait_arrived(world, lost)
+        wait_told(world, ["Delivery paused", "Mail server recovered"])
+        expect_equal([b"deleted@" in one.content for one in bounces(world)], [True], "bounces")
+
+
+def forgotten_domain():
+    """Postfix denies relaying for one of two domains."""
+    with World(profile=QUICK.replace('"2s"', '"1h"'), users=USERS, retry_waits=HOURLY) as world:
+        said = world.node.cli("hosted", "add", SECOND, "--primary", world.primary_address, "--contact", USERS[0]).stderr
+        expect("is on the same primary" in said, f"no note about the contact: {said}")
+        world.host(SECOND, "--contact", CONTACT)
+        waiting = queue_mail(world, 12, USERS[1::2])
+        wait_state(world, "refusing", SECOND)
+        wait_arrived(world, queue_mail(world, 1, USERS[:1], "good"))
+        down = world.node.cli_json("hosted", "list", "--down")["domains"]
+        expect_equal([one["settings"]["domain"] for one in down], [SECOND], "down")
+        wait_warned(world, f"refuses mail for {SECOND}")
+        wait_told(world, ["Mail refused"])
+        world.primary.set_domains([DOMAIN, SECOND])
+        wait_arrived(world, waiting)
+        wait_told(world, ["Mail refused", "Mail server recovered"])
 
 
 def only_spam_waits():
@@ -321,6 +359,8 @@ def main():
     counter.run("an empty primary causes no bounce, across a leader change", empty_primary, options.messages)
     counter.run("a short outage is guarded too", short_outage)
     counter.run("one domain has lost its mailboxes", one_domain_lost)
+    counter.run("a domain loses its mailboxes without an outage", lost_without_an_outage)
+    counter.run("the primary forgets a domain", forgotten_domain)
     counter.run("spam alone pauses nothing", only_spam_waits)
     counter.run("the return is gentle", gentle_return)
     counter.run("fetchmail sends ETRN", etrn_by_fetchmail)

@@ -13,9 +13,11 @@ import time
 import cases
 import certs
 import cluster
+import dovecot_lmtp
 import emails
 import exim
 import harness
+import hosted_world
 import postfix
 import scripted_smtp
 from cases import expect, expect_equal
@@ -96,6 +98,8 @@ def unclear_refusals():
                              lambda: explanation(node, f"ann@{domain}"), 0.3)
             reply = rcpt(node, f"ann@{domain}")
             expect(reply.startswith("451") and words not in reply, reply)
+        expect("refuses this node's probes" in node.cli("hosted", "show", "one.test").stdout, "no note")
+        expect("event=primary_refuses_probes" in node.log_text(), "no warning")
         # The TLS requirement of one profile says nothing about the primary's other domains.
         host([node], "all.test", hop)
         expect_reply(node, "anything@all.test", "250")
@@ -121,10 +125,11 @@ class Primary(scripted_smtp.Host):
 def dictionary_run():
     """At most five probes a second, within the connection limit, and nothing of it in the table."""
     limit = 'next_hops { host: "127.0.0.1" connections_max: 2 }'
-    with Primary(["ann"]) as primary, harness.Node(options(policy=limit)) as node:
+    with Primary(["ann"]) as primary, harness.Node(options(policy=limit, probe_interval="1h")) as node:
         node.start()
         host([node], "one.test", primary.hop)
         expect_reply(node, "ann@one.test", "250")
+        cases.wait_until(lambda: "SMTPUTF8" in node.cli("hosted", "show", "one.test").stdout, SECONDS, "EHLO", 0.2)
         before, began = primary.connections, time.monotonic()
         replies = {}
         numbers = itertools.count()
@@ -156,7 +161,8 @@ def dictionary_run():
 
 def silent_primary():
     """A primary that never greets delays one client by ten seconds, and the next one not at all."""
-    with Primary([], GREETING=scripted_smtp.SILENCE) as primary, harness.Node(options(drain_deadline="1s")) as node:
+    with Primary([], GREETING=scripted_smtp.SILENCE) as primary, \
+            harness.Node(options(drain_deadline="1s", probe_interval="1h")) as node:
         node.start()
         host([node], "one.test", primary.hop)
         began = time.monotonic()
@@ -164,7 +170,7 @@ def silent_primary():
         expect(time.monotonic() - began < 20, "the probe has no deadline")
         expect_reply(node, "bob@one.test", "250")
         expect("holdfast_recipient_verifications_total{result=\"unverified\"} 2" in node.http("/metrics")[1], "metrics")
-        expect(primary.connections <= 3, f"{primary.connections} connections")
+        expect(primary.connections <= 4, f"{primary.connections} connections")
 
         # The node stops cleanly while a probe is under way.
         with Primary([], GREETING=scripted_smtp.SILENCE) as other, transaction(node) as client:
@@ -178,7 +184,7 @@ def learning_and_refresh():
     """Addresses are learned from deliveries, and forgotten when their mailbox is gone, but not after an outage."""
     port = harness.free_port()
     users = ["ann", "bob", "carl"]
-    with harness.Node(options('verify_refresh: "2s"')) as node:
+    with harness.Node(options('verify_refresh: "2s" return_guard: "2s"')) as node:
         node.start()
         host([node], "one.test", f"[127.0.0.1]:{port}")
         emails.send(node.smtp_port, [f"{user}@one.test" for user in users], b"Subject: x\r\n\r\nx\r\n")
@@ -198,9 +204,78 @@ def learning_and_refresh():
                 expect_equal(int(state(node).get("verified_recipients", 0)), 2, "verified addresses")
 
 
+def changing_primary():
+    """It refuses the postmaster as a sender, has no address extensions, loses a mailbox, and then stalls."""
+    def mail(session):
+        return "553 5.7.1 Sender address rejected: not logged in" if "admin@" in session.last["MAIL"] else None
+    policy = 'recipient_delimiter: "+"'
+    with Primary(["ann", "bob"], MAIL=mail) as primary, harness.Node(options("verify_any_5xx: true", policy)) as node:
+        node.start()
+        host([node], "one.test", primary.hop)
+        for user in primary.users:
+            expect_reply(node, f"{user}@one.test", "250")
+        wait_verified([node], 2)
+        wait_reply(node, "ann+x@one.test", "550")
+        expect_reply(node, "ann+x@one.test", "550")
+
+        primary.users.remove("bob")
+        emails.send(node.smtp_port, ["bob@one.test"], b"Subject: x\r\n\r\nx\r\n", sender="")
+        wait_verified([node], 1)
+        expect_reply(node, "bob@one.test", "550")
+
+        primary.answers["RCPT"] = lambda session: "550 Wer?" if "+" in session.last["RCPT"] else scripted_smtp.SILENCE
+        expect_reply(node, "nobody+x@one.test", "550")
+
+
+def offer(world, recipients, content, *parameters, sender=hosted_world.SENDER):
+    """The codes of the replies to each RCPT and, if any is accepted, to the content."""
+    with world.connect() as client:
+        cases.wait_until(lambda: client.mail(sender, parameters)[0] == 250, SECONDS, "MAIL", 0.3)
+        codes = [client.rcpt(recipient)[0] for recipient in recipients]
+        return [*codes, client.data(content)[0]] if 250 in codes else codes
+
+
+def wait_learned(world, domain, words):
+    cases.wait_until(lambda: words in world.node.cli("hosted", "show", domain).stdout, SECONDS, words, 0.2)
+
+
+def size_limits():
+    """Postfix has its default limit. Two other domains have a profile's limit, and none."""
+    profiles = ('domain_profiles { name: "small" message_bytes_max: 2000 recipient_delimiter: "-" smtputf8: false }\n'
+                'domain_profiles { name: "free" message_bytes_max: 0 }')
+    with hosted_world.World(profile='probe_interval: "1s"', policy=profiles, domains=(), postfix_primary=False) \
+            as world, hosted_world.Primary(world.mailboxes.port, extra="message_size_limit = 10240000\n") as primary:
+        world.host(hosted_world.DOMAIN, primary=primary.address)
+        alice, content = hosted_world.USERS[0], hosted_world.message("large", "text\r\n" * 500)
+        for name in ("small", "free"):
+            world.host(f"{name}.test", primary=f"[127.0.0.1]:{world.mailboxes.port}", profile=name)
+        world.load_recipients(["ann@small.test"])
+        wait_learned(world, hosted_world.DOMAIN, "messages over 10240000 bytes")
+        primary.stop()
+        expect_equal(offer(world, [alice, "eve@free.test"], content, "SIZE=11700000"), [552, 250, 250], "with SIZE")
+        expect_equal(offer(world, ["ann-x@small.test", "ann+x@small.test"], content), [250, 550, 552], "without SIZE")
+        expect_equal(offer(world, ["ann@small.test", alice], content), [250, 250, 250], "two primaries")
+        expect_equal(offer(world, ["ann@small.test"], content, "SMTPUTF8", sender="jörg@outside.test"), [553], "UTF-8")
+
+
+def without_smtputf8():
+    with dovecot_lmtp.DovecotLmtp(["ann@one.test"]) as store, \
+            hosted_world.World(profile='probe_interval: "1s"', domains=(), postfix_primary=False) as world:
+        world.host("one.test", primary=store.primary)
+        wait_learned(world, "one.test", "SMTPUTF8")
+        subject = "Subject: Grüße".encode()
+        expect_equal(offer(world, ["jörg@one.test", "ann@one.test"], subject + b"\r\n\r\nx\r\n", "SMTPUTF8"),
+                     [553, 250, 250], "replies")
+        cases.wait_until(lambda: any(subject in one for one in store.messages("ann@one.test").values()), SECONDS,
+                         world.node.log_tail)
+
+
 CASES = [("Postfix: known addresses outlive the primary and a node", with_postfix),
          ("Exim: known addresses outlive the primary and a node", with_exim),
          ("Postfix: unclear refusals and a catch-all", unclear_refusals),
+         ("a refused sender, an extension, a deleted mailbox and a stalled probe", changing_primary),
+         ("Postfix: size limits apply in the session", size_limits),
+         ("Dovecot: a UTF-8 address is refused, and a UTF-8 header delivered", without_smtputf8),
          ("a dictionary run", dictionary_run),
          ("a silent primary", silent_primary),
          ("learning from deliveries, and refreshing", learning_and_refresh)]
