@@ -57,14 +57,14 @@ void BulkServices::Start(const NodeParts& node) {
   };
   suppression_ = std::make_unique<SuppressionFrontend>(SuppressionFrontend::Parts{
       node_->relay.tables(), node_->records, state_.records, node_->secret_keys, state_.policy,
-      clock_, [this] { return state_.health.MayStamp(); }, may_grow});
+      state_.level, clock_, [this] { return state_.health.MayStamp(); }, may_grow});
   node_->relay.queues().send_check()->SetKeys(&suppression_->keys());
   mailings_ = std::make_unique<Mailings>(MailingParts{
       node_->relay.groups(),
       FreshRows({node_->relay.groups(), node_->peers, clock_, settings_.node_id}), node_->store,
       state_.policy, state_.records, state_.level, state_.health, node_->rates,
-      node_->domains.checks(), clock_, settings_.node_id, state_.leaders.queue_groups(),
-      [this] { return node_->relay.submit().NextQueueId(); }});
+      node_->domains.checks(), node_->relay.tables().reader(), clock_, settings_.node_id,
+      state_.leaders.queue_groups(), [this] { return node_->relay.submit().NextQueueId(); }});
   feedback_ = std::make_unique<FeedbackServices>(FeedbackServices::Parts{
       state_, node_->relay.groups(), node_->records, suppression_->suppressions(), node_->history,
       clock_, kQueueGroupsDefault});

@@ -9,7 +9,7 @@
 namespace holdfast::node {
 
 // For Envelope.mailing: "Z" and 75 bits of SHA-256, in the form of a queue id. `owner` is the
-// envelope's `auth_user`, so two users never share a campaign.
+// UserIdScope() of the envelope's `auth_user`, so two users never share a campaign.
 std::string CampaignId(std::string_view owner, std::string_view name);
 
 }  // namespace holdfast::node

@@ -19,6 +19,9 @@
 namespace holdfast::node {
 
 inline constexpr std::string_view kBulkStream = "bulk";
+// From feature level 4 on, the transactional stream of HTTP messages that are in no other. It has
+// no settings, and a policy cannot use its name.
+inline constexpr std::string_view kApiStream = "*api";
 
 struct StreamSettings {
   std::string name;

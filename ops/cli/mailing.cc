@@ -8,9 +8,13 @@
 #include <memory>
 #include <utility>
 
+#include <absl/strings/str_replace.h>
+#include <unordered_set>
 #include "base/text.h"
+#include "node/config/sender_key.h"
 #include "ops/cli/confirmation.h"
 #include "ops/cli/formats/mailing_list.h"
+#include "ops/cli/list_input.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
 
@@ -131,8 +135,7 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
     admin::ListMailingFailuresResponse page;
     session.AllowSeconds(session.options().timeout_seconds);
     if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
-    if (csv && request.after().empty())
-      session.out() << "email,outcome,reason,reply,time,queue_id\n";
+    if (csv && request.after().empty()) session.out() << kFailureColumns << '\n';
     request.set_after(page.next());
     all.mutable_late_groups()->MergeFrom(page.late_groups());
     for (admin::MailingFailure& one : *page.mutable_failures()) {
@@ -154,6 +157,48 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
   NoteLateMailingGroups(session, all.late_groups());
 }
 
+// Unlike SpreadsheetCell(), it keeps every value as it is.
+std::string QuotedCsvRow(const std::vector<std::string>& cells) {
+  std::string row;
+  for (const std::string& cell : cells) {
+    row += format("{}\"{}\"", row.empty() ? "" : ",", absl::StrReplaceAll(cell, {{"\"", "\"\""}}));
+  }
+  return row + '\n';
+}
+
+// Writes the rows of the list at `path` whose recipients have failed.
+void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request,
+                     const std::string& path, const MailingListOptions& options) {
+  const std::optional<std::string> bytes = ReadListFile(session, path);
+  if (!bytes) return;
+  std::unordered_set<std::string> failed;
+  do {
+    admin::ListMailingFailuresResponse page;
+    session.AllowSeconds(session.options().timeout_seconds);
+    if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
+    NoteLateMailingGroups(session, page.late_groups());
+    for (const admin::MailingFailure& one : page.failures()) {
+      failed.insert(node::SenderKey(one.address()).value_or(one.address()));
+    }
+    request.set_after(page.next());
+  } while (!request.after().empty());
+  std::string rows;
+  const auto take = [&](size_t, std::string_view address, const std::vector<std::string>& cells) {
+    if (failed.erase(node::SenderKey(address).value_or("")) > 0) rows += QuotedCsvRow(cells);
+  };
+  ListProblems problems;
+  const MailingList list = ReadMailingList(*bytes, options, take, &problems);
+  for (const ListProblem& problem : problems.first()) {
+    session.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
+  }
+  if (!problems.empty()) return;
+  session.out() << QuotedCsvRow(list.columns) << rows;
+  if (!session.out().flush()) session.Fail("the list could not be written completely");
+  if (failed.empty()) return;
+  session.Fail(format("{} lacks {}; give the list that the mailing was sent to",
+                      ListLocation(path, 0), CountOf(failed.size(), "failed recipient")));
+}
+
 void AddMailingFailures(CLI::App& mailing, Session& session) {
   CLI::App* const verb = mailing.add_subcommand(
       "failures", "List the recipients that a mailing has not reached, with the reasons");
@@ -162,8 +207,24 @@ void AddMailingFailures(CLI::App& mailing, Session& session) {
   verb->add_option("ID", *request->mutable_id(), "the mailing")->required();
   verb->add_flag("--csv", *csv,
                  "write CSV; an apostrophe precedes text that a spreadsheet would evaluate");
-  verb->footer("Examples:\n  holdfast mailing failures 0M3KQ7T2V8X1B4CD --csv > failures.csv");
-  session.OnRun(verb, [&session, request, csv] { PrintMailingFailures(session, *request, *csv); });
+  const auto list = std::make_shared<std::string>();
+  const auto options = std::make_shared<MailingListOptions>();
+  verb->add_option("--list", *list, "the mailing's list; write its failed rows, for `mailing send`")
+      ->excludes("--csv");
+  verb->add_option("--column", options->address_column,
+                   "the list's address column, if it is not recognized")
+      ->needs("--list");
+  verb->add_flag_callback(
+      "--removed", [request] { request->set_removed(true); },
+      "also the recipients that `queue remove` has removed");
+  verb->footer(
+      "Examples:\n"
+      "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --csv > failures.csv\n"
+      "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --list people.csv > again.csv");
+  session.OnRun(verb, [&session, request, csv, list, options] {
+    if (list->empty()) return PrintMailingFailures(session, *request, *csv);
+    PrintFailedRows(session, *request, *list, *options);
+  });
 }
 
 bool ConfirmCancellation(Session& session, const std::string& id) {
@@ -244,6 +305,20 @@ bool WatchMailing(Session& session, admin::MailingResponse* response) {
              "run: holdfast mailing status {} --watch",
              status.error_message(), request.id()));
   return false;
+}
+
+void NoteMailingsOf(const std::string& user, Session& session) {
+  admin::ListMailingsRequest request;
+  request.set_user(user);
+  request.set_limit(1000);
+  admin::ListMailingsResponse response;
+  if (user.empty() || !session.Ask(&MailingStub::ListMailings, request, &response).ok()) return;
+  for (const admin::Mailing& one : response.mailings()) {
+    if (one.counts().waiting() == 0) continue;
+    session.err() << format("note: mailing {} ({}) has {}, which may not all be in the queue yet\n",
+                            one.id(), one.state(),
+                            CountOf(one.counts().waiting(), "waiting recipient"));
+  }
 }
 
 void AddMailing(CLI::App& app, Session& session) {

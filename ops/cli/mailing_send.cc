@@ -144,7 +144,9 @@ class MailingSender {
     if (arguments_.dry_run) return CheckOtherBatches();
     if (!FindDraft()) return;
     if (result_.mailing().state() == "draft") {
-      if (!Upload() || !Start()) return;
+      if (!Upload()) return;
+      WarnOfSuppressions();
+      if (!Start()) return;
       Say(format("mailing {}: {}", result_.mailing().id(), RowsText()));
     } else {
       const bool is_scheduled = result_.mailing().state() == "scheduled";
@@ -169,6 +171,15 @@ class MailingSender {
   void Warn(const std::string& text) {
     if (!session_.json()) session_.err() << "warning: " << Shown(text) << '\n';
     result_.add_warnings(text);
+  }
+
+  void WarnOfSuppressions() {
+    const admin::MailingSuppressions& found = result_.suppressions();
+    if (found.for_users() == 0) return;
+    Warn(
+        format("the mailing has no user, so it also goes to {0} suppressed for a user such as {1}; "
+               "to skip them, use --user {1}",
+               CountOf(found.for_users(), "recipient"), found.user()));
   }
 
   void ReadOptions() {
@@ -264,13 +275,18 @@ class MailingSender {
     const std::optional<std::string> bytes = ReadListFile(session_, arguments_.list);
     if (!bytes) return false;
     std::optional<MailingColumns> columns;
+    bool is_failure_list = false;
     std::unordered_set<std::string> seen;
     std::unordered_map<std::string, uint32_t> by_domain;
     ListProblems unreadable;
     ListProblems invalid;
     const auto take = [&](size_t line, std::string_view address,
                           const std::vector<std::string>& cells) {
-      if (!columns) columns.emplace(list_, request_.content());
+      if (!columns) {
+        columns.emplace(list_, request_.content());
+        is_failure_list = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns;
+      }
+      if (is_failure_list) address = WithoutFormulaGuard(address);
       std::optional<std::string> key = node::SenderKey(address);
       if (!key || key->starts_with('@')) {
         invalid.Add(line, address.empty()
@@ -337,6 +353,11 @@ class MailingSender {
       session_.Fail(format("nothing was sent; the columns are: {}", fmt::join(names, ", ")));
       return false;
     }
+    if (const uint32_t count = response.suppressions().for_users(); count > 0) {
+      admin::MailingSuppressions& sum = *result_.mutable_suppressions();
+      sum.set_for_users(sum.for_users() + count);
+      sum.set_user(response.suppressions().user());
+    }
     result_.set_valid(result_.valid() + response.valid());
     result_.set_duplicates(result_.duplicates() + response.duplicates());
     return AcceptInvalid(problems, response.invalid());
@@ -347,6 +368,7 @@ class MailingSender {
     request.set_dry_run(true);
     request.set_no_warnings(batch > 0);
     request.set_expected_recipients(largest_domain_);
+    if (arguments_.dry_run) request.set_total_recipients(static_cast<uint32_t>(recipients_.size()));
     AddBatch(batch, &request);
     admin::MailingResponse response;
     if (!Call(&MailingStub::CreateMailing, request, &response)) return false;
@@ -360,6 +382,7 @@ class MailingSender {
     for (size_t batch = 1; batch < batches(); ++batch) {
       if (!CheckBatch(batch)) return;
     }
+    WarnOfSuppressions();
     if (session_.json()) session_.PrintJson(result_);
     Say(format("dry run: {}; nothing was sent", RowsText()));
   }
@@ -377,6 +400,9 @@ class MailingSender {
     for (const std::string& warning : response.warnings()) Warn(warning);
     if (response.refused()) {
       return session_.Fail(format("the sample was not sent: {}", response.problems(0).text()));
+    }
+    if (const std::string& why = response.suppressions().reason(); !why.empty()) {
+      return session_.Fail(format("the sample was not sent: {}", why));
     }
     result_.set_valid(1);
     *result_.mutable_mailing() = response.mailing();
@@ -429,6 +455,7 @@ class MailingSender {
       admin::AddMailingBatchRequest request;
       request.set_id(result_.mailing().id());
       request.set_batch(stored_batches_);
+      request.set_remaining_recipients(static_cast<uint32_t>(recipients_.size() - bounds_[batch]));
       request.set_skip_invalid(arguments_.skip_invalid);
       AddBatch(batch, &request);
       const bool shows = session_.to_terminal() && !session_.json();

@@ -16,6 +16,7 @@
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/time_span.h"
 #include "proto/suppression.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -24,8 +25,11 @@ namespace {
 using SuppressionStub = admin::SuppressionTable::Stub;
 using SuppressionChoice = std::shared_ptr<admin::SuppressionSelection>;
 
-constexpr std::string_view kSuppressionColumns[] = {
-    "address", "hash", "owner", "stream", "reason", "since", "until", "note", "forgotten"};
+constexpr std::string_view kSuppressionColumns[] = {"address",   "hash",       "owner", "stream",
+                                                    "reason",    "since",      "until", "note",
+                                                    "forgotten", "only_stream"};
+// An export of release 0.3.0 has only these.
+constexpr size_t kSuppressionColumnsMin = 9;
 
 // --user, --trusted-clients, --everybody, --stream and --cause.
 SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
@@ -45,7 +49,8 @@ SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
       ->excludes(trusted);
   verb->add_option_function<std::string>(
       "--stream", [scope](const std::string& name) { scope->set_stream(name); },
-      adds ? "stop only mail in this stream; default: all streams" : "only rows for this stream");
+      adds ? "stop only this stream; default: all, or all bulk streams for an opt-out"
+           : "only rows for this stream");
   verb->add_option(
           "--cause,--reason", *scope->mutable_reason(),
           adds ? "why the address is suppressed; default: manual" : "only rows with this cause")
@@ -54,11 +59,51 @@ SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
   return scope;
 }
 
+// --domain, --mailing, --since and --until.
+std::vector<CLI::Option*> AddSuppressionSelectors(CLI::App* verb, const SuppressionChoice& scope) {
+  std::vector<CLI::Option*> options = {
+      verb->add_option("--domain", *scope->mutable_domain(), "only addresses at this domain"),
+      verb->add_option("--mailing", *scope->mutable_mailing(),
+                       "only rows that this mailing caused"),
+      verb->add_option_function<std::string>(
+          "--since",
+          [scope](const std::string& text) {
+            scope->mutable_since()->set_seconds(MomentOf("--since", text));
+          },
+          "only rows added since this time, or in this period, such as 2h"),
+      verb->add_option_function<std::string>(
+          "--until",
+          [scope](const std::string& text) {
+            scope->mutable_until()->set_seconds(MomentOf("--until", text));
+          },
+          "only rows added before this time")};
+  // An empty shell variable must not widen a removal.
+  for (CLI::Option* const option : options) {
+    option->check([](const std::string& text) { return text.empty() ? "the value is empty" : ""; });
+  }
+  return options;
+}
+
+bool IsOptOutReason(const std::string& reason) {
+  return reason == "complaint" || reason == "unsubscribe";
+}
+
+void NoteOptOutScope(Session& session, const admin::SuppressionSelection& scope,
+                     const admin::SuppressionAddResponse& response) {
+  if (!IsOptOutReason(scope.reason()) || !scope.stream().empty()) return;
+  if (response.opt_outs_stop_bulk_only() || response.added() == 0) return;
+  session.err() << "warning: below feature level 4, an opt-out without --stream also stops "
+                   "transactional mail in streams\n";
+}
+
 // Options that were given replace what the entry has.
 void ApplySuppressionScope(const admin::SuppressionSelection& scope,
                            admin::SuppressionEntry* entry) {
   if (scope.has_owner()) entry->set_owner(scope.owner());
-  if (scope.has_stream()) entry->set_stream(scope.stream());
+  if (scope.has_stream()) {
+    entry->set_stream(scope.stream());
+    entry->set_only_stream(true);
+  }
   if (!scope.reason().empty()) entry->set_reason(scope.reason());
 }
 
@@ -98,12 +143,15 @@ void RunSuppressionAdd(Session& session, const admin::SuppressionSelection& scop
     admin::SuppressionRemoveResponse erased;
     if (!session.Call(&SuppressionStub::SuppressionRemove, erase, &erased)) return;
   }
+  NoteOptOutScope(session, scope, response);
+  const bool bulk_only = IsOptOutReason(entry.reason()) && response.opt_outs_stop_bulk_only();
+  const char* const all = bulk_only ? "all bulk streams" : "all streams";
   if (session.json()) return session.PrintJson(response);
-  session.out() << format(
-      "{} {} suppressed for {}, in {}{}\n", Shown(entry.address()),
-      response.added() > 0 ? "is now" : "was already", SuppressionOwnerText(entry.owner()),
-      entry.stream().empty() ? "all streams" : format("stream {}", entry.stream()),
-      entry.forgotten() ? "; only its hash is stored" : "");
+  session.out() << format("{} {} suppressed for {}, in {}{}\n", Shown(entry.address()),
+                          response.added() > 0 ? "is now" : "was already",
+                          SuppressionOwnerText(entry.owner()),
+                          entry.stream().empty() ? all : format("stream {}", entry.stream()),
+                          entry.forgotten() ? "; only its hash is stored" : "");
 }
 
 void AddSuppressionAdd(CLI::App* group, Session& session) {
@@ -123,20 +171,69 @@ void AddSuppressionAdd(CLI::App* group, Session& session) {
   session.OnChange(verb, [&session, scope, entry] { RunSuppressionAdd(session, *scope, *entry); });
 }
 
+void RemoveSelectedSuppressions(Session& session, admin::SuppressionRemoveRequest request,
+                                bool dry_run) {
+  admin::SuppressionSelection& selection = *request.mutable_selection();
+  selection.set_only_bounces(selection.address().empty() && selection.reason().empty());
+  admin::SuppressionRemoveResponse total;
+  if (dry_run) {
+    admin::SuppressionListRequest list;
+    *list.mutable_selection() = selection;
+    const auto count = [&total](const admin::SuppressionListResponse& page) {
+      total.set_rows(total.rows() + static_cast<uint64_t>(page.entries_size()));
+    };
+    if (!ForEachSuppressionPage(session, list, count)) return;
+  }
+  for (bool more = !dry_run; more; more = !request.page_token().empty()) {
+    session.AllowSeconds(session.options().timeout_seconds);
+    admin::SuppressionRemoveResponse page;
+    if (!session.Call(&SuppressionStub::SuppressionRemove, request, &page)) {
+      if (total.rows() > 0) session.Fail("the removal is incomplete; repeat the command");
+      return;
+    }
+    total.set_rows(total.rows() + page.rows());
+    request.set_page_token(page.next_page_token());
+  }
+  if (session.json()) return session.PrintJson(total);
+  session.out() << format(
+      "{} {}{}\n", dry_run ? "would remove" : "removed", CountOf(total.rows(), "suppression"),
+      selection.only_bounces() ? "; opt-outs and manual rows need --cause" : "");
+}
+
 void AddSuppressionRemove(CLI::App* group, Session& session) {
-  CLI::App* const verb = group->add_subcommand("remove", "Allow mail to an address again");
+  CLI::App* const verb = group->add_subcommand("remove", "Allow mail to addresses again");
   const auto request = std::make_shared<admin::SuppressionRemoveRequest>();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
-  verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, or its hash")->required();
+  CLI::Option* const address =
+      verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, its hash, or @DOMAIN");
+  for (CLI::Option* const option : AddSuppressionSelectors(verb, scope)) option->excludes(address);
+  verb->add_flag("--dry-run", "count the suppressions, and change nothing");
+  verb->add_flag("--all", "all addresses; needed if --cause is the only selection")
+      ->excludes(address)
+      ->needs("--cause");
   verb->add_option("--note", *request->mutable_reason(), "recorded in the audit log");
   verb->add_flag_callback(
       "--forget", [request] { request->set_forget(true); }, "also erase the address from its rows");
   verb->footer(
       "Without options, the suppressions of all users and streams are removed.\n"
+      "Without an address, only bounces are removed, unless --cause names another cause.\n"
       "Examples:\n"
+      "  holdfast suppression remove --domain example.com --since 2h --dry-run\n"
       "  holdfast suppression remove anna@example.com --user shop --note \"subscribed again\"");
-  session.OnChange(verb, [&session, scope, request] {
+  session.OnChange(verb, [&session, scope, request, verb] {
+    if (scope->address().starts_with('@')) {
+      scope->set_domain(scope->address().substr(1));
+      scope->clear_address();
+    }
+    if (scope->address().empty() && scope->domain().empty() && scope->mailing().empty() &&
+        !scope->has_since() && !scope->has_until() && verb->count("--all") == 0) {
+      throw CLI::ValidationError("ADDRESS",
+                                 "give an address, --domain, --mailing, --since, --until or --all");
+    }
     *request->mutable_selection() = *scope;
+    if (const bool dry_run = verb->count("--dry-run") > 0; dry_run || scope->address().empty()) {
+      return RemoveSelectedSuppressions(session, *request, dry_run);
+    }
     admin::SuppressionRemoveResponse response;
     if (!session.Call(&SuppressionStub::SuppressionRemove, *request, &response)) return;
     if (response.rows() == 0) {
@@ -167,7 +264,7 @@ void PrintSuppressions(const admin::SuppressionListResponse& rows, bool with_add
     }
     std::vector<std::string> cells = {
         SuppressionOwnerText(row.owner()),
-        row.stream().empty() ? "all" : Shown(row.stream()),
+        row.stream().empty() ? "all" : Shown(row.stream()) + (row.only_stream() ? " only" : ""),
         row.reason(),
         TimeText(row.since()),
         state,
@@ -205,6 +302,7 @@ void AddSuppressionShow(CLI::App* group, Session& session) {
 void AddSuppressionList(CLI::App* group, Session& session) {
   CLI::App* const verb = group->add_subcommand("list", "List the suppressions in force");
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  AddSuppressionSelectors(verb, scope);
   const auto limit = std::make_shared<uint32_t>(100);
   verb->add_option("--limit", *limit, "number of rows to show; 0 for all")->capture_default_str();
   verb->footer(
@@ -245,6 +343,7 @@ void AddSuppressionExport(CLI::App* group, Session& session) {
   CLI::App* const verb =
       group->add_subcommand("export", "Write the suppressions in force as CSV, ordered by hash");
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
+  AddSuppressionSelectors(verb, scope);
   verb->footer(
       "With --output json, it writes one JSON object in each line.\n"
       "Examples:\n"
@@ -260,10 +359,11 @@ void AddSuppressionExport(CLI::App* group, Session& session) {
           session.PrintJson(row);
           continue;
         }
-        text += format("{},{},{},{},{},{},{},{},{}\n", SpreadsheetCell(row.address()), row.hash(),
-                       SpreadsheetCell(row.owner()), SpreadsheetCell(row.stream()), row.reason(),
-                       ExportedTime(row.since()), ExportedTime(row.until()),
-                       SpreadsheetCell(row.note()), row.forgotten() ? "yes" : "");
+        text += format("{},{},{},{},{},{},{},{},{},{}\n", SpreadsheetCell(row.address()),
+                       row.hash(), SpreadsheetCell(row.owner()), SpreadsheetCell(row.stream()),
+                       row.reason(), ExportedTime(row.since()), ExportedTime(row.until()),
+                       SpreadsheetCell(row.note()), row.forgotten() ? "yes" : "",
+                       row.only_stream() ? "yes" : "");
       }
       if (!session.json()) session.out() << std::exchange(text, "");
     });
@@ -297,11 +397,8 @@ class SuppressionImport {
   static constexpr size_t kRowsPerCall = 10'000;
   static constexpr size_t kBytesPerCall = 2 << 20;
 
-  // Removes the apostrophe that SpreadsheetCell() puts before a formula.
   static std::string Unguarded(const std::string& cell) {
-    const bool is_guarded = cell.size() > 1 && cell.front() == '\'' &&
-                            std::string_view("=+-@").find(cell[1]) != std::string_view::npos;
-    return cell.substr(is_guarded ? 1 : 0);
+    return std::string(WithoutFormulaGuard(cell));
   }
 
   static bool ReadTime(const std::string& cell, google::protobuf::Timestamp* out) {
@@ -322,14 +419,17 @@ class SuppressionImport {
     entry->set_reason(cells[4]);
     entry->set_note(Unguarded(cells[7]));
     entry->set_forgotten(cells[8] == "yes");
+    entry->set_only_stream(cells.size() > 9 && cells[9] == "yes");
     return ReadTime(cells[5], entry->mutable_since()) &&
            (cells[6].empty() || ReadTime(cells[6], entry->mutable_until()));
   }
 
   void Take(size_t line, std::string_view address, const std::vector<std::string>& cells) {
     admin::SuppressionEntry entry;
-    if (!std::equal(header_.columns.begin(), header_.columns.end(), std::begin(kSuppressionColumns),
-                    std::end(kSuppressionColumns))) {
+    const std::vector<std::string>& columns = header_.columns;
+    if (columns.size() < kSuppressionColumnsMin ||
+        columns.size() > std::size(kSuppressionColumns) ||
+        !std::equal(columns.begin(), columns.end(), std::begin(kSuppressionColumns))) {
       entry.set_address(MendUtf8(address));
       entry.set_owner("*");
     } else if (!ReadExported(cells, &entry)) {
@@ -349,6 +449,7 @@ class SuppressionImport {
     admin::SuppressionAddResponse part;
     failed_ = !session_.Call(&SuppressionStub::SuppressionAdd, request_, &part);
     total_.set_added(total_.added() + part.added());
+    if (part.opt_outs_stop_bulk_only()) total_.set_opt_outs_stop_bulk_only(true);
     total_.set_existed(total_.existed() + part.existed());
     total_.set_removed_later(total_.removed_later() + part.removed_later());
     unlisted_ += part.invalid() - static_cast<uint64_t>(part.problems_size());
@@ -362,6 +463,7 @@ class SuppressionImport {
   }
 
   void Report() {
+    NoteOptOutScope(session_, scope_, total_);
     total_.set_invalid(problems_.count() + unlisted_);
     if (session_.json()) {
       session_.PrintJson(total_);

@@ -158,6 +158,16 @@ void AddChange(CLI::App* user, Session& session) {
   });
 }
 
+void NoteApiKeys(const std::string& user, Session& session) {
+  admin::ApiKeyListRequest request;
+  request.set_user(user);
+  admin::ApiKeyListResponse response;
+  if (!session.Ask(&admin::ApiKeys::Stub::ApiKeyList, request, &response).ok()) return;
+  if (response.keys().empty()) return;
+  session.err() << format(
+      "note: the API keys of {0} stay valid; see `holdfast user key list {0}`\n", user);
+}
+
 void AddPassword(CLI::App* user, Session& session) {
   CLI::App* const verb = user->add_subcommand("passwd", "Change a user's password");
   const auto request = std::make_shared<admin::UserPasswordRequest>();
@@ -180,6 +190,7 @@ void AddPassword(CLI::App* user, Session& session) {
     admin::UserPasswordResponse response;
     if (!session.Call(&UserStub::UserPassword, *request, &response)) return;
     password->Show(request->name(), request->password(), session);
+    NoteApiKeys(request->name(), session);
   });
 }
 
@@ -277,7 +288,7 @@ void AddStop(CLI::App* user, Session& session) {
   const auto request = std::make_shared<admin::UserStopRequest>();
   const auto hold_queued = std::make_shared<bool>(false);
   verb->add_option("NAME", *request->mutable_name(), "see `holdfast user list`")->required();
-  verb->add_flag("--hold-queued", *hold_queued, "also hold the user's queued mail");
+  verb->add_flag("--hold-queued", *hold_queued, "also hold the user's queued mail and mailings");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   request->set_reason(kNoReason);
   verb->footer("Examples:\n  holdfast user pause billing --hold-queued --reason \"phished\"");

@@ -38,6 +38,7 @@ class MailingChecker {
             [this](std::string_view key, std::string_view value) { TakeMessage(key, value); });
     ForEach(FamilyPrefix(KeyFamily::kOpenUnit),
             [this](std::string_view key, std::string_view value) { TakeUnit(key, value); });
+    for (const auto& [id, found] : mailings_) AddToCampaign(id, found);
     for (const auto& [id, found] : mailings_) CheckMailing(id, found);
     size_t stored = reader_.Get(MailingChangesKey()) ? 0 : 1;
     for (const KeyFamily family :
@@ -55,6 +56,7 @@ class MailingChecker {
     rows::MailingRow row;
     std::vector<QueueId> messages;
     uint64_t open_recipients = 0;
+    uint64_t unexpanded_in_parts = 0;
   };
 
   void Expect(bool holds, std::string_view mailing, std::string_view otherwise) {
@@ -102,13 +104,21 @@ class MailingChecker {
     if (!id.empty()) mailings_[id].open_recipients += unit.recipients_open();
   }
 
+  void AddToCampaign(const std::string& id, const Found& part) {
+    const auto campaign = mailings_.find(part.row.definition().envelope().mailing());
+    const auto stats = ReadMailingStats(reader_, QueueId::Parse(id).value_or(QueueId()));
+    if (campaign == mailings_.end() || campaign->first == id || !stats.ok()) return;
+    campaign->second.open_recipients += part.open_recipients;
+    campaign->second.unexpanded_in_parts += stats->unexpanded();
+  }
+
   void CheckMailing(const std::string& text, const Found& found) {
     const QueueId id = QueueId::Parse(text).value_or(QueueId());
     const auto state = ReadMailingState(reader_, id);
     const auto stats = ReadMailingStats(reader_, id);
     const auto batches = ListBatches(reader_, id, 0, kEveryMailingRow);
     if (!state.ok() || !stats.ok() || !batches.ok()) return Expect(false, text, "a row is missing");
-    uint64_t unexpanded = 0;
+    uint64_t unexpanded = found.unexpanded_in_parts;
     for (const NumberedBatch& batch : *batches) {
       for (const rows::BatchRow::Part& part : batch.row.parts()) unexpanded += part.recipients();
       Expect(batch.row.parts().empty() == (batch.number < stats->next_batch()), text,
@@ -126,7 +136,8 @@ class MailingChecker {
                found.row.template_bodies().empty(),
            text, "the template has outlived its use");
     const size_t failures = Count(FailuresPrefix(id));
-    Expect(failures <= FailedOf(counts), text, "there are more failure rows than failures");
+    Expect(failures <= FailedOf(counts) + counts.cancelled(), text,
+           "there are more failure rows than failures");
     rows_ += 4 + batches->size() + found.messages.size() + failures;
     CheckStatistics(text, *stats);
   }

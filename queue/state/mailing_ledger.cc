@@ -73,12 +73,11 @@ rows::FailureRow FailureOf(const RecipientFinal& event, std::string_view reason)
   return row;
 }
 
-command::MailingDefinition CampaignOf(const rows::MessageRow& message) {
-  const command::Envelope& first = message.envelope();
+command::MailingDefinition CampaignOf(const command::Envelope& first, int64_t now_us) {
   command::MailingDefinition definition;
   definition.set_id(first.mailing());
   definition.set_name(first.campaign());
-  definition.set_created_us(message.accepted_us());
+  definition.set_created_us(now_us);
   definition.set_subject(first.subject());
   command::Envelope& envelope = *definition.mutable_envelope();
   envelope.set_sender(first.sender());
@@ -90,9 +89,9 @@ command::MailingDefinition CampaignOf(const rows::MessageRow& message) {
   return definition;
 }
 
-void CountAccepted(rows::MailingCounts* counts) {
-  counts->set_accepted(counts->accepted() + 1);
-  counts->set_waiting(counts->waiting() + 1);
+void CountAccepted(rows::MailingCounts* counts, uint64_t recipients = 1) {
+  counts->set_accepted(counts->accepted() + recipients);
+  counts->set_waiting(counts->waiting() + recipients);
 }
 
 void NoteActivity(int64_t now_us, rows::MailingStatsRow& stats) {
@@ -206,11 +205,27 @@ MailingEntry& MailingLedger::Create(const command::MailingDefinition& definition
   entry->is_new = true;
   entry->stats.set_active_us(now_us);
   if (IsCampaign(id)) entry->state.set_phase(command::MailingState::RUNNING);
+  const std::optional<QueueId> campaign = QueueId::Parse(definition.envelope().mailing());
+  if (!IsCampaign(id) && campaign && IsCampaign(*campaign)) {
+    entry->state.set_campaign(campaign->ToString());
+    command::MailingDefinition whole = CampaignOf(definition.envelope(), now_us);
+    whole.set_subject(definition.subject());
+    MailingEntry* const known = Find(whole.id());
+    NoteActivity(now_us, (known == nullptr ? Create(whole, now_us) : *known).stats);
+  }
   rows::MailingRow row;
   *row.mutable_definition() = definition;
   tables_.Put(MailingKey(KeyFamily::kMailing, id), EncodeRow(row));
   tables_.Put(DueMailingKey(0, id), "");
   return *(entries_[id] = std::move(entry));
+}
+
+std::vector<MailingEntry*> MailingLedger::Counting(std::string_view mailing) {
+  MailingEntry* const own = Find(mailing);
+  if (own == nullptr) return {};
+  MailingEntry* const campaign = Find(own->state.campaign());
+  if (campaign == nullptr) return {own};
+  return {own, campaign};
 }
 
 void MailingLedger::Erase(const QueueId& mailing) {
@@ -227,25 +242,34 @@ void MailingLedger::OnAccepted(const QueueId& id, const rows::MessageRow& messag
   const command::Envelope& envelope = message.envelope();
   if (envelope.mailing().empty()) return;
   MailingEntry* entry = Find(envelope.mailing());
-  if (entry == nullptr) entry = &Create(CampaignOf(message), message.accepted_us());
+  if (entry == nullptr)
+    entry = &Create(CampaignOf(envelope, message.accepted_us()), message.accepted_us());
   tables_.PutNew(MailingMessageKey(entry->id, id), "");
-  for (const command::Recipient& recipient : envelope.recipients()) {
-    // The recipients of a mailing were counted with their batch.
-    if (!HasTemplate(message)) CountAccepted(entry->stats.mutable_counts());
-    CountAccepted(ReceiverOf(recipient.destination(), entry->stats).mutable_counts());
+  for (MailingEntry* const one : Counting(envelope.mailing())) {
+    for (const command::Recipient& recipient : envelope.recipients()) {
+      // The recipients of a mailing were counted with their batch.
+      if (!HasTemplate(message)) CountAccepted(one->stats.mutable_counts());
+      CountAccepted(ReceiverOf(recipient.destination(), one->stats).mutable_counts());
+    }
+    NoteActivity(message.accepted_us(), one->stats);
   }
-  NoteActivity(message.accepted_us(), entry->stats);
 }
 
 void MailingLedger::OnRecipient(const rows::MessageRow& message, uint32_t recipient,
                                 const RecipientFinal& event, const command::RecipientOutcome* said,
                                 bool in_doubt) {
-  MailingEntry* const entry = Find(message.envelope().mailing());
-  if (entry == nullptr) return;
-  rows::MailingStatsRow& stats = entry->stats;
+  for (MailingEntry* const entry : Counting(message.envelope().mailing())) {
+    if (in_doubt) entry->stats.set_in_doubt(entry->stats.in_doubt() + 1);
+    CountRecipient(*entry, message, recipient, event, said);
+  }
+}
+
+void MailingLedger::CountRecipient(MailingEntry& entry, const rows::MessageRow& message,
+                                   uint32_t recipient, const RecipientFinal& event,
+                                   const command::RecipientOutcome* said) {
+  rows::MailingStatsRow& stats = entry.stats;
   const int64_t now_us = absl::ToUnixMicros(event.at);
   NoteActivity(now_us, stats);
-  if (in_doubt) stats.set_in_doubt(stats.in_doubt() + 1);
   // By the envelope, because a reroute changes the unit's destination.
   rows::ReceiverCounts& receiver =
       ReceiverOf(message.envelope().recipients(static_cast<int>(recipient)).destination(), stats);
@@ -259,12 +283,33 @@ void MailingLedger::OnRecipient(const rows::MessageRow& message, uint32_t recipi
   CountEnded(event.end, 1, receiver.mutable_counts());
   const bool delivered = event.end == RecipientEnd::kDelivered;
   AddProgress(absl::ToUnixSeconds(event.at), delivered ? 1 : 0, delivered ? 0 : 1, &stats);
-  if (delivered || event.end == RecipientEnd::kRemoved) return;
+  if (delivered) return;
   const std::string_view reason = FailureReasonOf(event.end, said);
   if (reason == kUnknownUserReason) stats.set_unknown_users(stats.unknown_users() + 1);
-  CountReason(reason, event.reply, stats);
-  tables_.Put(FailureKey(entry->id, now_us, event.message.queue_id, recipient),
+  if (event.end != RecipientEnd::kRemoved) {
+    CountReason(reason, event.reply, stats);
+  } else if (entry.state.phase() == command::MailingState::CANCELLED ||
+             ReadStateVersion(tables_).value_or(0) < kCampaignPartsStateVersion) {
+    return;
+  }
+  tables_.Put(FailureKey(entry.id, now_us, event.message.queue_id, recipient),
               EncodeRow(FailureOf(event, reason)));
+}
+
+void MailingLedger::OnBatchesChanged(const MailingEntry& part, int64_t added, bool cancelled,
+                                     int64_t now_us) {
+  MailingEntry* const campaign = Find(part.state.campaign());
+  if (campaign == nullptr) return;
+  rows::MailingStatsRow& stats = campaign->stats;
+  const auto count = static_cast<uint64_t>(added > 0 ? added : -added);
+  NoteActivity(now_us, stats);
+  stats.set_unexpanded(added > 0 ? stats.unexpanded() + count : stats.unexpanded() - count);
+  if (added > 0) {
+    CountAccepted(stats.mutable_counts(), count);
+  } else if (cancelled) {
+    CountEnded(RecipientEnd::kRemoved, count, stats.mutable_counts());
+    AddProgress(now_us / 1'000'000, 0, count, &stats);
+  }
 }
 
 void MailingLedger::OnMessageEnded(const QueueId& id, const rows::MessageRow& message) {
@@ -274,17 +319,17 @@ void MailingLedger::OnMessageEnded(const QueueId& id, const rows::MessageRow& me
 }
 
 void MailingLedger::OnFeedback(const command::Feedback& feedback) {
-  MailingEntry* const entry = Find(feedback.mailing());
-  if (entry == nullptr) return;
-  rows::MailingStatsRow& stats = entry->stats;
-  if (feedback.kind() == command::Feedback::COMPLAINT) {
-    stats.set_complaints(stats.complaints() + 1);
-  } else if (feedback.kind() == command::Feedback::UNSUBSCRIBE) {
-    stats.set_unsubscribes(stats.unsubscribes() + 1);
-  } else if (feedback.kind() == command::Feedback::BOUNCE) {
-    stats.set_late_bounces(stats.late_bounces() + 1);
-    if (feedback.bounce_class() == kUnknownUserReason) {
-      stats.set_late_unknown_users(stats.late_unknown_users() + 1);
+  for (MailingEntry* const entry : Counting(feedback.mailing())) {
+    rows::MailingStatsRow& stats = entry->stats;
+    if (feedback.kind() == command::Feedback::COMPLAINT) {
+      stats.set_complaints(stats.complaints() + 1);
+    } else if (feedback.kind() == command::Feedback::UNSUBSCRIBE) {
+      stats.set_unsubscribes(stats.unsubscribes() + 1);
+    } else if (feedback.kind() == command::Feedback::BOUNCE) {
+      stats.set_late_bounces(stats.late_bounces() + 1);
+      if (feedback.bounce_class() == kUnknownUserReason) {
+        stats.set_late_unknown_users(stats.late_unknown_users() + 1);
+      }
     }
   }
 }

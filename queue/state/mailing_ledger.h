@@ -42,6 +42,9 @@ class MailingLedger {
   // for an operator.
   void OnRecipient(const rows::MessageRow& message, uint32_t recipient, const RecipientFinal& event,
                    const command::RecipientOutcome* said = nullptr, bool in_doubt = false);
+  // The batches of a mailing have gained recipients, or lost them by expansion or cancellation.
+  // Counts that in its campaign, if any.
+  void OnBatchesChanged(const MailingEntry& part, int64_t added, bool cancelled, int64_t now_us);
   void OnMessageEnded(const QueueId& id, const rows::MessageRow& message);
   // Of feedback that was not recorded before. Does nothing if the group lacks its mailing.
   void OnFeedback(const command::Feedback& feedback);
@@ -49,6 +52,8 @@ class MailingLedger {
   // Null: the group has no such mailing.
   MailingEntry* Find(std::string_view mailing);
   MailingEntry& Create(const command::MailingDefinition& definition, int64_t now_us);
+  // The entries that count the mailing's recipients: its own, and that of its campaign, if any.
+  std::vector<MailingEntry*> Counting(std::string_view mailing);
   // Removes the mailing's own rows. It has no messages, batches or failure rows left.
   void Erase(const QueueId& mailing);
 
@@ -56,6 +61,8 @@ class MailingLedger {
   void Flush();
 
  private:
+  void CountRecipient(MailingEntry& entry, const rows::MessageRow& message, uint32_t recipient,
+                      const RecipientFinal& event, const command::RecipientOutcome* said);
   void FlushEntry(MailingEntry& entry);
 
   Tables& tables_;

@@ -73,7 +73,8 @@ void EndMailingPause(int64_t now_us, MailingState& state) {
   pause.set_until_us(std::max(now_us, pause.from_us()));
 }
 
-absl::StatusOr<bool> ResumeMailing(int64_t now_us, MailingState& state) {
+absl::StatusOr<bool> ResumeMailing(const ChangeMailing& change, int64_t now_us,
+                                   MailingState& state) {
   if (state.phase() == MailingState::RUNNING) return false;
   if (state.phase() == MailingState::DRAFT) {
     return absl::FailedPreconditionError("a draft cannot be resumed; start it");
@@ -81,6 +82,7 @@ absl::StatusOr<bool> ResumeMailing(int64_t now_us, MailingState& state) {
   if (state.phase() == MailingState::CANCELLED) {
     return absl::FailedPreconditionError("a cancelled mailing cannot be resumed");
   }
+  if (change.has_judged()) *state.mutable_judged() = change.judged();
   EndMailingPause(now_us, state);
   return true;
 }
@@ -114,7 +116,7 @@ absl::StatusOr<MailingState> ChangedState(MailingState state, bool is_campaign,
   const ChangeMailing::Verb verb = change.verb();
   if (verb == ChangeMailing::START) changed = StartMailing(change, now_us, state);
   if (verb == ChangeMailing::PAUSE) changed = PauseMailing(change, now_us, state);
-  if (verb == ChangeMailing::RESUME) changed = ResumeMailing(now_us, state);
+  if (verb == ChangeMailing::RESUME) changed = ResumeMailing(change, now_us, state);
   if (verb == ChangeMailing::CANCEL) changed = CancelMailing(now_us, state);
   if (verb == ChangeMailing::FINISH) changed = FinishMailing(is_campaign, now_us, state);
   if (!changed.ok()) return changed.status();
@@ -125,6 +127,14 @@ absl::StatusOr<MailingState> ChangedState(MailingState state, bool is_campaign,
   state.set_actor(BoundedText(change.actor(), 256));
   state.set_reason(BoundedText(change.reason(), 512));
   return state;
+}
+
+command::MailingRates RatesOf(const rows::MailingStatsRow& stats) {
+  command::MailingRates rates;
+  rates.set_outcomes(stats.counts().delivered() + stats.counts().bounced());
+  rates.set_complaints(stats.complaints());
+  rates.set_unknown_users(stats.unknown_users() + stats.late_unknown_users());
+  return rates;
 }
 
 bool MayExpand(const MailingState& state, absl::Time now) {
@@ -140,7 +150,10 @@ MailingGate ReadMailingGate(const TablesReader& reader, std::string_view mailing
   if (!id) return gate;
   const absl::StatusOr<MailingState> state = ReadMailingState(reader, *id);
   if (!state.ok()) return gate;
-  if (state->not_after_us() != 0) gate.closed_from = absl::FromUnixMicros(state->not_after_us());
+  if (!IsCampaign(*id)) gate = ReadMailingGate(reader, state->campaign());
+  if (state->not_after_us() != 0) {
+    gate.closed_from = std::min(gate.closed_from, absl::FromUnixMicros(state->not_after_us()));
+  }
   if (state->phase() != MailingState::RUNNING) gate.closed_from = absl::InfinitePast();
   for (const MailingState::Pause& pause : state->pauses()) {
     gate.pauses.push_back(

@@ -15,6 +15,8 @@
 //
 // A campaign is mail that was submitted message by message with the same Envelope.mailing. It has
 // counters and a state, but no template, batches or end. Its first message in a group creates it.
+// A mailing whose definition has Envelope.mailing is a part of that campaign: its recipients count
+// in both, and either state stops its messages.
 //
 // Threads: any; pure.
 // Errors:  readers return kNotFound if there is no such row, and otherwise fail as in rows.h.
@@ -40,6 +42,8 @@ namespace holdfast::queue {
 
 // Part of the replicated state machine: changing one of these is a new state version.
 inline constexpr uint32_t kMailingStateVersion = 3;
+// Also adds failure rows for removed recipients, and ChangeMailing.judged for a resumption.
+inline constexpr uint32_t kCampaignPartsStateVersion = 4;
 inline constexpr size_t kMailingDefinitionBytesMax = 128 * 1024;
 inline constexpr uint32_t kTemplateChunksMax = 32;
 inline constexpr uint32_t kBatchesMax = 100'000;
@@ -123,6 +127,8 @@ std::vector<QueueId> ListMailingMessages(const TablesReader& reader, const Queue
 std::vector<QueueId> ListDueMailings(const TablesReader& reader, absl::Time now, size_t count_max,
                                      std::string* cursor);
 
+// The figures by which a mailing pauses itself.
+command::MailingRates RatesOf(const rows::MailingStatsRow& stats);
 // Whether batches may be expanded now. Past its deadline a paused mailing is expanded too, so that
 // each recipient expires with a failure row.
 bool MayExpand(const command::MailingState& state, absl::Time now);

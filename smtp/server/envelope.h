@@ -89,6 +89,8 @@ struct Envelope {
   std::vector<std::string> tags;
   std::string metadata;
   std::optional<absl::Time> release_at;  // No attempt is made before this time.
+  bool by_http = false;
+  bool ignores_opt_outs = false;
 };
 
 // What filters decided about a message whose content they may have changed.

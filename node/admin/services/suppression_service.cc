@@ -68,6 +68,8 @@ absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& 
     HOLDFAST_ASSIGN_OR_RETURN(row.until, ReadSuppressionTime(entry.until()));
   }
   row.stream = entry.stream();
+  row.only_stream =
+      row.is_opt_out() && !row.stream.empty() && (entry.only_stream() || !entry.has_since());
   row.note = entry.note();
   row.forgotten = entry.forgotten();
   HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
@@ -85,6 +87,8 @@ void ShowSuppression(const Suppression& row, admin::SuppressionEntry* entry) {
   entry->set_note(row.note);
   if (row.removed) SetTimestamp(*row.removed, entry->mutable_removed());
   entry->set_forgotten(row.forgotten);
+  entry->set_only_stream(row.only_stream);
+  entry->set_mailing(row.mailing);
 }
 
 absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::SuppressionSelection& asked) {
@@ -103,6 +107,24 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
   if (!asked.reason().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(filter.reason, ReadSuppressionReason(asked.reason()));
   }
+  if (!asked.domain().empty()) {
+    filter.domain = smtp::DomainKey(asked.domain()).value_or("");
+    if (filter.domain.empty()) {
+      return absl::InvalidArgumentError("invalid domain: expected a name such as example.com");
+    }
+  }
+  if (!asked.mailing().empty()) {
+    const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(asked.mailing());
+    if (!id) return absl::InvalidArgumentError("invalid mailing: an id has 16 letters and digits");
+    filter.mailing = id->ToString();
+  }
+  if (asked.has_since()) {
+    HOLDFAST_ASSIGN_OR_RETURN(filter.since, ReadSuppressionTime(asked.since()));
+  }
+  if (asked.has_until()) {
+    HOLDFAST_ASSIGN_OR_RETURN(filter.until, ReadSuppressionTime(asked.until()));
+  }
+  filter.only_bounces = asked.only_bounces();
   return filter;
 }
 
@@ -139,7 +161,8 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   absl::Status CheckScope(const Suppression& row, const PolicySettings& policy,
                           const RecordSnapshot& records) const {
     if (row.since != absl::UnixEpoch()) return absl::OkStatus();
-    if (!row.stream.empty() && FindStream(policy, row.stream) == nullptr) {
+    if (!row.stream.empty() && row.stream != kAllBulkStreams &&
+        FindStream(policy, row.stream) == nullptr) {
       return MakeStatus(absl::StatusCode::kNotFound, "the policy has no stream `{}`", row.stream);
     }
     if (row.owner.empty() || row.owner == kEverybody ||
@@ -183,6 +206,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     HOLDFAST_ASSIGN_OR_RETURN(const Suppressions::Counts counts,
                               table_.Add(rows, audit, call.deadline));
     response->set_added(counts.added);
+    response->set_opt_outs_stop_bulk_only(level_.Speaks(kOptOutLevel));
     response->set_existed(counts.existed);
     response->set_removed_later(counts.removed_later);
     return absl::OkStatus();
@@ -197,6 +221,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     if (request.keep_suppressed() && !request.forget()) {
       return absl::InvalidArgumentError("keep_suppressed needs forget");
     }
+    if (filter.address_hash.empty()) return RemoveSelected(call, request, filter, response);
     const TableAudit audit{call.Audited(),
                            request.keep_suppressed() ? "suppression forget" : "suppression remove",
                            request.reason(), format("hash {}", HashText(filter.address_hash))};
@@ -205,6 +230,27 @@ class SuppressionService final : public admin::SuppressionTable::Service {
                                   ? table_.Forget(filter, audit, call.deadline)
                                   : table_.Remove(filter, request.forget(), audit, call.deadline));
     response->set_rows(rows);
+    return absl::OkStatus();
+  }
+
+  absl::Status RemoveSelected(const AdminCall& call, const admin::SuppressionRemoveRequest& request,
+                              SuppressionFilter filter,
+                              admin::SuppressionRemoveResponse* response) {
+    const admin::SuppressionSelection& asked = request.selection();
+    if (request.forget()) return absl::InvalidArgumentError("forget needs an address");
+    if (filter.domain.empty() && filter.mailing.empty() && !filter.reason && !asked.has_since() &&
+        !asked.has_until()) {
+      return absl::InvalidArgumentError("an address, domain, mailing, cause or time is required");
+    }
+    // A manual row may record an opt-out too.
+    filter.only_bounces |= !filter.reason;
+    const TableAudit audit{call.Audited(), "suppression remove", request.reason(),
+                           asked.ShortDebugString().substr(0, 500)};
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const SuppressionPage page,
+        table_.RemovePage(filter, request.page_token(), audit, call.deadline));
+    response->set_rows(page.rows.size());
+    response->set_next_page_token(page.next.value_or(""));
     return absl::OkStatus();
   }
 

@@ -13,9 +13,12 @@
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/services/api_key_service.h"
+#include "node/bulk/expansion/user_mailings.h"
 #include "node/config/config_values.h"
 #include "node/config/network_hint.h"
 #include "node/config/written_names.h"
+#include "node/http/webhooks/webhook_records.h"
+#include "node/replication/control/feature_level.h"
 #include "node/security/auth/logins.h"
 #include "node/security/auth/password.h"
 #include "node/security/auth/user_keys.h"
@@ -32,6 +35,7 @@ constexpr int kNetworksMax = 100;
 constexpr size_t kContactBytesMax = 256;
 constexpr uint64_t kKeepOldSecondsMax = uint64_t{90} * 24 * 3600;
 constexpr size_t kSaltsBytes = 32;
+constexpr uint32_t kOwnIdsLevel = 4;
 constexpr std::string_view kNoLimit = "none";
 constexpr uint64_t kSendBytesMax = uint64_t{2} << 30;  // As in the policy.
 
@@ -159,6 +163,29 @@ absl::Status CheckLength(const std::string& password) {
                     "the password is too short: use {} characters or more", kCharactersMin);
 }
 
+// A former user's webhook would get the new user's events, and the new user would see the messages
+// that a former user's mailing has yet to create.
+absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& name) {
+  const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
+  for (const RecordRow& row : records->All(kWebhookKind)) {
+    if (WebhookOf(row).settings().user() != name) continue;
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "a former user `{0}` still has a webhook; choose another name, or run "
+                      "`holdfast webhook remove {1}`",
+                      name, row.name);
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const auto mailings,
+                            OpenMailingsOf(parts.groups, parts.queue_groups, name));
+  for (const queue::MailingStatus& one : mailings) {
+    if (!HasUnexpandedMail(one)) continue;
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "a former user `{0}` still has a mailing that is not sent; choose another "
+                      "name, or run `holdfast mailing cancel {1}`",
+                      name, one.definition.id());
+  }
+  return absl::OkStatus();
+}
+
 class UserService final : public admin::Users::Service {
  public:
   explicit UserService(const UserServiceParts& parts) : parts_(parts) {}
@@ -248,11 +275,13 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
                       "permissions, or `holdfast user passwd {0}` for its password",
                       name);
   }
+  HOLDFAST_RETURN_IF_ERROR(CheckFormerUser(parts_, name));
   HOLDFAST_RETURN_IF_ERROR(TakeRights(request.rights(), &open.user));
   HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
   HOLDFAST_RETURN_IF_ERROR(
       SetPassword(request.password(), parts_.clock.Now(), absl::ZeroDuration(), &open.keys));
   open.user.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
+  open.user.set_own_ids(parts_.level.Speaks(kOwnIdsLevel));
   std::vector<RecordEdit> others;
   RecordEdit salts = parts_.records.EditOf(kSaltsKind, kSaltsName);
   if (salts.expected_version == 0) {

@@ -17,11 +17,17 @@ class Service;
 
 namespace holdfast::node {
 
+class FeatureLevel;
+class Groups;
+
 struct UserServiceParts {
   RecordStore& records;
   const PolicyHolder& policy;
   const SenderRateLimiter& rates;
   const Clock& clock;
+  const Groups& groups;
+  const FeatureLevel& level;
+  uint32_t queue_groups = 0;
 };
 
 std::unique_ptr<grpc::Service> MakeUserService(const UserServiceParts& parts);

@@ -131,6 +131,7 @@ class ExpansionTest : public ::testing::Test {
     input.mailing = id_;
     input.now = now_;
     input.mail_name = "relay.test";
+    input.is_suspended = [this](const std::string&) { return suspended_; };
     input.next_queue_id = [this] { return NextId(); };
     input.read_body = [this, group](const queue::BodyRef& body) {
       return std::make_shared<const std::string>(groups_[group.value() - 1].bodies.at(body));
@@ -221,6 +222,7 @@ class ExpansionTest : public ::testing::Test {
   QueueId id_ = QueueId::FromParts(1, 2, 3);
   queue::QueueIdGenerator ids_{NodeId(1), 0};
   command::MailingDefinition definition_;
+  bool suspended_ = false;
   std::array<Group, kTestGroups> groups_;
   std::vector<const queue::TablesReader*> readers_;
   std::map<GroupId, std::optional<QueueId>> swept_to_;
@@ -478,6 +480,65 @@ TEST_F(ExpansionTest, ACampaignIsCountedAndStoppedInEveryGroup) {
   now_ += 30 * kDay;
   Lead();
   EXPECT_TRUE(absl::IsNotFound(queue::ReadMailingStatus(readers_, id_).status()));
+}
+
+TEST_F(ExpansionTest, ACampaignCountsPausesAndCancelsItsParts) {
+  const QueueId campaign = *QueueId::Parse("Z000000000000001");
+  definition_.mutable_envelope()->set_mailing(campaign.ToString());
+  definition_.mutable_envelope()->set_campaign("May");
+  definition_.clear_summary_to();
+  std::vector<QueueId> parts;
+  for (const absl::Duration delay : {absl::ZeroDuration(), absl::ZeroDuration(), kDay}) {
+    id_ = parts.emplace_back(*QueueId::Parse(NextId()));
+    definition_.set_id(id_.ToString());
+    AddBatch(0, 600);
+    Start(1, delay);
+    Lead();
+  }
+  const std::vector<Queued> messages = Messages();
+  for (size_t i = 0; i < 1000; ++i) {
+    End(messages[i], i % 5 == 0 ? command::RESULT_BOUNCED : command::RESULT_DELIVERED);
+  }
+  id_ = campaign;
+  Lead();
+  EXPECT_EQ(Counts(), "1800 800 800 200 0 0 0");
+  EXPECT_EQ(Status().state.phase(), MailingState::PAUSED);
+  EXPECT_EQ(Intend(messages.back()), Code::kFailedPrecondition);
+  Change(ChangeMailing::CANCEL);
+  Lead();
+  for (const QueueId& part : parts) {
+    id_ = part;
+    swept_to_.clear();
+    Lead();
+  }
+  id_ = campaign;
+  EXPECT_EQ(Counts(), "1800 0 800 200 0 0 800");
+}
+
+TEST_F(ExpansionTest, TheMailingOfASuspendedUserWaits) {
+  suspended_ = true;
+  AddBatch(0, 3);
+  Start(1);
+  Lead();
+  EXPECT_TRUE(Messages().empty());
+  suspended_ = false;
+  Lead();
+  EXPECT_EQ(Messages().size(), 3u);
+}
+
+TEST_F(ExpansionTest, ComplaintsDuringAPauseDoNotBeginTheNext) {
+  AddBatch(0, 1001);
+  Start(1);
+  Lead();
+  Change(ChangeMailing::PAUSE);
+  Complain(4);
+  ChangeMailing resume;
+  *resume.mutable_judged() = queue::RatesOf(Status().stats);
+  Change(ChangeMailing::RESUME, resume);
+  const std::vector<Queued> messages = Messages();
+  for (size_t i = 0; i < 1000; ++i) End(messages[i], command::RESULT_DELIVERED);
+  Lead();
+  EXPECT_EQ(Status().state.phase(), MailingState::RUNNING);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "node/bulk/expansion/mailing_planner.h"
 #include "node/replication/groups/group_tables.h"
+#include "node/security/auth/users.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
 
@@ -26,7 +27,8 @@ void LogMailingChange(const std::string& mailing, const command::ChangeMailing& 
   if (change.verb() == command::ChangeMailing::PAUSE) {
     Log(LogLevel::kWarn, "mailing_auto_paused",
         {{"mailing", mailing}, {"reason", change.reason()}});
-  } else if (change.verb() == command::ChangeMailing::CANCEL) {
+  } else if (change.verb() == command::ChangeMailing::CANCEL &&
+             change.actor() == queue::kQueueActor) {
     Log(LogLevel::kInfo, "mailing_draft_expired", {{"mailing", mailing}});
   } else if (change.verb() == command::ChangeMailing::FINISH) {
     Log(LogLevel::kInfo, "mailing_finished", {{"mailing", mailing}});
@@ -123,7 +125,12 @@ void MailingDuties::Pass() {
   input.mail_name = policy->settings().mail_name;
   if (input.mail_name.empty()) input.mail_name = parts_.hostname;
   input.expiry = policy->DestinationFor("").retry.expiry;
+  input.keep_removed_seconds = policy->settings().dead_letters.removed_seconds();
   input.next_queue_id = parts_.next_queue_id;
+  input.is_suspended = [records = parts_.records](const std::string& name) {
+    const auto user = records == nullptr ? std::nullopt : FindUser(*records->Current(), name);
+    return user && user->stopped();
+  };
   int large_writes_left = MayWriteMuch() ? kLargeWritesMax : 0;
   int plans_left = kPlansPerPassMax;
   auto next = work_.upper_bound(served_);

@@ -40,6 +40,7 @@
 
 namespace holdfast::node {
 
+class RecordHolder;
 struct MailingPlan;
 
 class MailingDuties {
@@ -59,6 +60,7 @@ class MailingDuties {
     std::function<std::string()> next_queue_id;
     std::string hostname;
     uint32_t queue_groups = 0;
+    const RecordHolder* records = nullptr;  // Null: there are no users.
   };
 
   explicit MailingDuties(Parts parts) : parts_(std::move(parts)) {}

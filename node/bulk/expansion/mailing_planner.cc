@@ -56,6 +56,11 @@ class MailingPlanner {
     command.mutable_mailing()->set_stamped_us(absl::ToUnixMicros(in_.now));
     return command;
   }
+  bool IsOwnerSuspended() const {
+    const auto row = queue::ReadMailing(rows_, id_);
+    return row.ok() && in_.is_suspended &&
+           in_.is_suspended(row->definition().envelope().auth_user());
+  }
   // False: it has to wait.
   bool BeginLargeWrite() {
     Again(in_.now);
@@ -74,6 +79,7 @@ class MailingPlanner {
   bool RetireCampaign();
   bool FollowHome();
   bool Decide();
+  bool CancelWithCampaign();
   bool PauseIfHarmful(const queue::MailingStatus& status);
 
   void Finish(const queue::MailingStatus& status);
@@ -141,7 +147,7 @@ bool MailingPlanner::Decide() {
     }
     return true;
   }
-  if (PauseIfHarmful(*status)) return true;
+  if (state_.campaign().empty() ? PauseIfHarmful(*status) : CancelWithCampaign()) return true;
   for (const GroupId group : status->late_groups) {
     // The leader of a group without a row does not know that the campaign exists.
     const auto state = queue::ReadMailingState(*in_.groups[group.value() - 1], id_);
@@ -158,14 +164,23 @@ bool MailingPlanner::Decide() {
   return true;
 }
 
+// The campaign's gate already stops this part's messages.
+bool MailingPlanner::CancelWithCampaign() {
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(state_.campaign());
+  if (!id || state_.phase() == State::CANCELLED) return false;
+  const auto campaign = queue::ReadMailingState(rows_, *id);
+  if (!campaign.ok() || campaign->phase() != State::CANCELLED) return false;
+  Change cancel = OwnChange(Change::CANCEL, campaign->reason());
+  cancel.set_actor(campaign->actor());
+  Propose(home_, queue::ChangeCommand(id_, std::move(cancel), in_.now));
+  return true;
+}
+
 bool MailingPlanner::PauseIfHarmful(const queue::MailingStatus& status) {
   const queue::rows::MailingStatsRow& stats = status.stats;
   const bool is_over = !queue::IsCampaign(id_) && stats.counts().waiting() == 0;
   if (state_.phase() != State::RUNNING || is_over) return false;
-  command::MailingRates total;
-  total.set_outcomes(stats.counts().delivered() + stats.counts().bounced());
-  total.set_complaints(stats.complaints());
-  total.set_unknown_users(stats.unknown_users() + stats.late_unknown_users());
+  const command::MailingRates total = queue::RatesOf(stats);
   // A replica here may be behind the one by which the last pause was decided.
   const auto since = [](uint64_t now, uint64_t before) { return now - std::min(now, before); };
   const uint64_t outcomes = since(total.outcomes(), state_.judged().outcomes());
@@ -204,7 +219,8 @@ void MailingPlanner::Advance() {
                                   ? absl::InfiniteFuture()
                                   : absl::FromUnixMicros(state_.not_after_us());
   const bool sweeps = cancelled || in_.now >= deadline;
-  const bool expands = stats_.unexpanded() > 0 && queue::MayExpand(state_, in_.now);
+  const bool expands =
+      !queue::IsCampaign(id_) && stats_.unexpanded() > 0 && queue::MayExpand(state_, in_.now);
   Again(sweeps ? in_.now + kMailingRecheck : deadline);
   if (const absl::Time start = absl::FromUnixMicros(state_.start_us()); start > in_.now)
     Again(start);
@@ -226,10 +242,14 @@ void MailingPlanner::Advance() {
   if (!messages.empty() || (has_batch && (cancelled || next->front().number >= state_.batches()))) {
     command::Command command = NewCommand();
     command::SweepMailing& sweep = *command.mutable_mailing()->mutable_sweep();
+    if (queue::ReadStateVersion(rows_).value_or(0) >= 4) {
+      sweep.set_keep_seconds(in_.keep_removed_seconds);
+    }
     for (const queue::QueueId& message : messages) sweep.add_queue_ids(message.ToString());
     return Propose(in_.group, std::move(command));
   }
-  if (has_batch && expands && in_.may_expand) Expand(next->front());
+  if (has_batch && expands && in_.may_expand && (sweeps || !IsOwnerSuspended()))
+    Expand(next->front());
   if (!plan_.steps.empty()) return;
   plan_.writes_much = false;
   if (may_have_more) return;

@@ -40,7 +40,11 @@ struct MailingPlanInput {
   bool may_expand = true;
   std::string mail_name;
   absl::Duration expiry;  // For Enqueue.expires_us.
+  // For how long the messages of a cancelled campaign stay as dead letters.
+  uint32_t keep_removed_seconds = 0;
   std::function<std::string()> next_queue_id;
+  // The mailings of a suspended user are not expanded. Null: nobody is suspended.
+  std::function<bool(const std::string& user)> is_suspended;
   // Of `group`. Null: it cannot be read now.
   std::function<std::shared_ptr<const std::string>(const queue::BodyRef&)> read_body;
 };

@@ -20,6 +20,7 @@
 namespace holdfast::node {
 
 class DomainWatch;
+class TableReader;
 
 struct MailingParts {
   Groups& groups;
@@ -31,6 +32,7 @@ struct MailingParts {
   const NodeHealth& health;
   SenderRateLimiter& rates;
   DomainWatch& domains;
+  const TableReader& tables;
   const Clock& clock;
   NodeId node;
   uint32_t queue_groups = 0;

@@ -48,7 +48,7 @@ std::string MailingListKey(int64_t time_us, const std::string& id) {
   return format("{:016x}{}", time_us, id);
 }
 
-// Visits each mailing once, in its home group.
+// Visits each mailing once, in its home group. A campaign stands for its parts.
 absl::Status VisitMailings(
     const MailingRows& rows,
     const std::function<void(const queue::TablesReader&, const queue::QueueId&,
@@ -65,6 +65,7 @@ absl::Status VisitMailings(
       for (const queue::rows::MailingRow& row : page) {
         last = queue::QueueId::Parse(row.definition().id());
         if (!last) return absl::DataLossError("a mailing's row has an invalid id");
+        if (!row.definition().envelope().mailing().empty()) continue;
         if (queue::HomeGroup(*last, groups) == group)
           visit(rows.Of(group), *last, row.definition());
       }
@@ -97,7 +98,13 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
       return "";
     };
   }
-  return MailingDetails(status, restraints, now);
+  admin::Mailing details = MailingDetails(status, restraints, now);
+  const std::optional<record::User> user = FindUser(*parts.records.Current(), envelope.auth_user());
+  if (user && user->stopped() && status.stats.unexpanded() > 0 && details.state() == "sending") {
+    details.clear_waiting_reasons();
+    details.add_waiting_reasons(format("the user {} is suspended", envelope.auth_user()));
+  }
+  return details;
 }
 
 // Finds a mailing for reading, and notes the groups whose rows may be out of date.
@@ -121,7 +128,7 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
   HOLDFAST_ASSIGN_OR_RETURN(
       const queue::MailingStatus status,
       FindCurrentMailing(*store_, caller, id, response->mutable_late_groups()));
-  *response->mutable_mailing() = DetailsOfMailing(*parts_, status);
+  *response->mutable_mailing() = DetailsOfMailing(*parts_, store_->WithCampaignPause(status));
   return absl::OkStatus();
 }
 
@@ -141,6 +148,7 @@ absl::Status Mailings::List(const MailingCaller& caller, const admin::ListMailin
       VisitMailings(rows, [&](const queue::TablesReader&, const queue::QueueId&,
                               const command::MailingDefinition& one) {
         if (owner && *owner != one.envelope().auth_user()) return;
+        if (!store_->IsVisible(caller, one)) return;
         std::string key = MailingListKey(one.created_us(), one.id());
         if (request.after().empty() || key < request.after()) newest.Add(std::move(key));
       }));
@@ -172,6 +180,7 @@ absl::Status Mailings::Failures(const MailingCaller& caller,
   HOLDFAST_ASSIGN_OR_RETURN(const queue::FailurePage page,
                             queue::ListFailures(MailingRows(*parts_).all(), id, limit, token));
   for (const queue::rows::FailureRow& row : page.failures) {
+    if (row.end() == queue::rows::RecipientRow::REMOVED && !request.removed()) continue;
     *response->add_failures() = MailingFailureOf(row);
   }
   response->set_next(absl::WebSafeBase64Escape(page.next_page_token));

@@ -7,6 +7,7 @@
 
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/waiter.h"
+#include "node/security/auth/users.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
 
@@ -20,14 +21,6 @@ constexpr absl::Duration kMailingStepMax = absl::Seconds(20);
 constexpr absl::Duration kMailingCopyMax = absl::Seconds(5);
 
 }  // namespace
-
-MailingRows::MailingRows(const MailingParts& parts) {
-  for (uint32_t group = 1; group <= parts.queue_groups; ++group) {
-    rows_.push_back(parts.groups.Rows(GroupId(group)));
-    readers_.push_back(std::make_unique<GroupReader>(*rows_.back()));
-    all_.push_back(readers_.back().get());
-  }
-}
 
 absl::StatusOr<queue::QueueId> ParseMailingId(const std::string& text) {
   const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(text);
@@ -44,12 +37,35 @@ void AddLateGroups(const std::vector<LateGroup>& late,
   }
 }
 
+bool MailingStore::IsVisible(const MailingCaller& caller,
+                             const command::MailingDefinition& mailing) const {
+  if (!caller.user) return true;
+  return *caller.user == mailing.envelope().auth_user() &&
+         absl::FromUnixMicros(mailing.created_us()) >=
+             UserAddedAt(*parts_.records.Current(), *caller.user);
+}
+
+queue::MailingStatus MailingStore::WithCampaignPause(queue::MailingStatus status) const {
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(status.state.campaign());
+  if (!id || status.state.phase() != command::MailingState::RUNNING ||
+      status.stats.counts().waiting() == 0) {
+    return status;
+  }
+  const auto campaign =
+      queue::ReadMailingState(GroupReader(*parts_.groups.Rows(GroupOf(*id))), *id);
+  if (campaign.ok() && campaign->phase() == command::MailingState::PAUSED) {
+    status.state.set_phase(campaign->phase());
+    status.state.set_reason(campaign->reason());
+  }
+  return status;
+}
+
 absl::StatusOr<queue::MailingStatus> MailingStore::Find(const MailingCaller& caller,
                                                         const queue::QueueId& id) const {
   absl::StatusOr<queue::MailingStatus> status =
       queue::ReadMailingStatus(MailingRows(parts_).all(), id);
   if (absl::IsNotFound(status.status()) ||
-      (status.ok() && caller.user && *caller.user != status->definition.envelope().auth_user())) {
+      (status.ok() && !IsVisible(caller, status->definition))) {
     return MakeStatus(absl::StatusCode::kNotFound,
                       "there is no mailing {}; mailings are kept for 30 days after their end",
                       id.text());

@@ -15,22 +15,16 @@
 #include "node/bulk/mailing/mailing_parts.h"
 #include "node/bulk/mailing/mailings.h"
 #include "node/replication/groups/group_tables.h"
+#include "node/replication/groups/queue_readers.h"
 #include "queue/state/mailing_status.h"
 
 namespace holdfast::node {
 
 // This node's rows of all queue groups. Threads: one.
-class MailingRows {
+class MailingRows : public QueueReaders {
  public:
-  explicit MailingRows(const MailingParts& parts);
-
-  const queue::TablesReader& Of(GroupId group) const { return *all_[group.value() - 1]; }
-  queue::GroupReaders all() const { return all_; }
-
- private:
-  std::vector<std::unique_ptr<raft::StateReader>> rows_;
-  std::vector<std::unique_ptr<GroupReader>> readers_;
-  std::vector<const queue::TablesReader*> all_;
+  explicit MailingRows(const MailingParts& parts)
+      : QueueReaders(parts.groups, parts.queue_groups) {}
 };
 
 // kNotFound if `text` cannot be the id of a mailing.
@@ -50,6 +44,10 @@ class MailingStore {
   // The same for all groups, but only briefly. Returns those that may be out of date.
   std::vector<LateGroup> TryCatchUp(absl::Time deadline) const;
 
+  // False for the mailing of another user, and of a former user with the same name.
+  bool IsVisible(const MailingCaller& caller, const command::MailingDefinition& mailing) const;
+  // A running part of a campaign is shown as paused while the campaign is.
+  queue::MailingStatus WithCampaignPause(queue::MailingStatus status) const;
   // The mailing according to this node's rows. kNotFound also if it is another user's.
   absl::StatusOr<queue::MailingStatus> Find(const MailingCaller& caller,
                                             const queue::QueueId& id) const;

@@ -10,6 +10,7 @@
 #include "node/config/config_values.h"
 #include "node/config/pool_settings.h"
 #include "node/outbound/pools/source_usage.h"
+#include "node/outbound/suppression/suppression_table.h"
 #include "node/security/domains/domain_watch.h"
 
 namespace holdfast::node {
@@ -92,6 +93,42 @@ std::string MailingWarnings::OfWarmUp(const StreamSettings& stream,
       "largest domain, but the mail expires after {}; send a part of the list, or extend "
       "the expiry",
       stream.pool, *days, most, DurationText(lifetime));
+}
+
+absl::Status MailingWarnings::FindSuppressed(const std::string& user, const StreamSettings& stream,
+                                             const StoredRecipients& recipients,
+                                             admin::MailingResponse* response) const {
+  const bool is_single = recipients.size() == 1;
+  if (!is_single && !user.empty()) return absl::OkStatus();
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const SuppressionRules rules{.wide_opt_outs = parts_.level.Speaks(kOptOutLevel),
+                               .policy = &policy->settings()};
+  const auto stops = [&](const Suppression& row) {
+    return Stops(row, {user, stream.name, "", stream.bulk}, rules);
+  };
+  const auto is_users = [&stream](const Suppression& row) {
+    return !row.owner.empty() && row.owner != kEverybody && (stream.bulk || !row.is_opt_out());
+  };
+  admin::MailingSuppressions found;
+  for (const command::MailingRecipient& one : recipients) {
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const auto rows,
+        SuppressionsOf(parts_.tables, AddressHash(one.address()), parts_.clock.Now()));
+    const auto own = std::find_if(rows.begin(), rows.end(), stops);
+    const auto other = std::find_if(rows.begin(), rows.end(), is_users);
+    if (own == rows.end() && other != rows.end() && user.empty()) {
+      found.set_for_users(found.for_users() + 1);
+      found.set_user(other->owner);
+    }
+    if (is_single && own != rows.end()) {
+      found.set_reason(format("{0} is suppressed ({1}); see `holdfast suppression show {0}`",
+                              one.address(), ToString(own->reason)));
+    } else if (is_single && policy->Suppressed(one.address()) != nullptr) {
+      found.set_reason(format("{} is in the policy's suppressions", one.address()));
+    }
+  }
+  if (found.ByteSizeLong() > 0) *response->mutable_suppressions() = std::move(found);
+  return absl::OkStatus();
 }
 
 }  // namespace holdfast::node

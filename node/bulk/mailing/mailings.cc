@@ -12,6 +12,7 @@
 #include "node/bulk/mailing/mailing_store.h"
 #include "node/bulk/mailing/mailing_views.h"
 #include "node/bulk/mailing/mailing_warnings.h"
+#include "node/common/campaign_id.h"
 #include "node/inbound/streams/streams.h"
 #include "node/replication/groups/waiter.h"
 #include "node/security/auth/users.h"
@@ -81,7 +82,8 @@ class MailingWrite {
       : parts_(parts), store_(store), caller_(caller), response_(*response) {}
 
   absl::Status Create(const admin::CreateMailingRequest& request, MailingWarnings& warnings);
-  absl::Status AddBatch(const admin::AddMailingBatchRequest& request);
+  absl::Status AddBatch(const admin::AddMailingBatchRequest& request,
+                        const MailingWarnings& warnings);
   absl::Status Start(const admin::StartMailingRequest& request);
   absl::Status Change(const admin::ChangeMailingRequest& request);
 
@@ -99,6 +101,13 @@ class MailingWrite {
     return {owner_.stream.unsubscribe_url, skip_invalid, keep_duplicates, owner_.message_bytes_max,
             [this] { return parts_.clock.Now() > caller_.deadline; }};
   }
+  // Adds the warnings, and for an operator the suppressions, to the response.
+  absl::Status Warn(const admin::CreateMailingRequest& request,
+                    const smtp::MessageTemplate& compiled, const StoredRecipients& recipients,
+                    const MailingTimes& times, MailingWarnings& warnings);
+  // Whether the owner's limit allows so many recipients: ever, and now. These count nothing.
+  absl::Status CheckLimit(size_t recipients) const;
+  absl::Status CheckLimitNow(size_t recipients) const;
   // Counts the recipients against the owner's limit.
   absl::Status Admit(size_t recipients, size_t bytes) const;
   absl::Status AdmitDraft() const;
@@ -193,6 +202,31 @@ absl::Status MailingWrite::CheckOwner(const command::Envelope& envelope) {
                     envelope.content_bytes());
 }
 
+absl::Status MailingWrite::CheckLimit(size_t recipients) const {
+  if (!owner_.identity || !owner_.identity->limits.recipients) return absl::OkStatus();
+  const uint32_t limit = owner_.identity->limits.recipients->count;
+  if (recipients <= limit) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "recipients: the rate limit of {} allows {} at once, and the request has {}; "
+                    "send fewer, or raise the limit",
+                    owner_.user, limit, recipients);
+}
+
+absl::Status MailingWrite::CheckLimitNow(size_t recipients) const {
+  if (recipients == 0) return absl::OkStatus();
+  HOLDFAST_RETURN_IF_ERROR(CheckLimit(recipients));
+  const absl::Status room = CheckStreamRoom(parts_.groups, owner_.stream, recipients);
+  if (absl::IsResourceExhausted(room)) return absl::OutOfRangeError(room.message());
+  if (!room.ok() || !owner_.identity || !owner_.identity->limits.recipients) return room;
+  const uint32_t limit = owner_.identity->limits.recipients->count;
+  const uint64_t used = parts_.rates.UseOf(*owner_.identity).recipients;
+  if (used + recipients <= limit) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kOutOfRange,
+                    "the user {} has used {} of its rate limit of {}, and the list needs {} more; "
+                    "try again later, or raise the limit",
+                    owner_.user, used, limit, recipients);
+}
+
 absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   const absl::Status health = parts_.health.MayAccept(std::max<uint64_t>(bytes, 1));
   if (!health.ok()) return absl::UnavailableError(health.message());
@@ -201,12 +235,7 @@ absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   if (absl::IsResourceExhausted(room)) return absl::OutOfRangeError(room.message());
   HOLDFAST_RETURN_IF_ERROR(room);
   if (!owner_.identity || !owner_.identity->limits.recipients) return absl::OkStatus();
-  if (const uint32_t limit = owner_.identity->limits.recipients->count; recipients > limit) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "recipients: the rate limit of {} allows {} at once, and the request has {}; "
-                      "send fewer, or raise the limit",
-                      owner_.user, limit, recipients);
-  }
+  HOLDFAST_RETURN_IF_ERROR(CheckLimit(recipients));
   const absl::Duration wait = std::min(kSendLimitWaitMax, caller_.deadline - parts_.clock.Now());
   const auto waiter = std::make_shared<Waiter>(1);
   parts_.rates.Take(*owner_.identity, recipients, parts_.clock.SinceBoot() + wait,
@@ -269,7 +298,37 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_bulk(owner_.stream.bulk);
   *envelope.mutable_tags() = request.tags();
   envelope.set_metadata(request.metadata());
+  if (request.joins_campaign() && !request.name().empty() &&
+      parts_.level.Speaks(queue::kCampaignPartsStateVersion)) {
+    envelope.set_campaign(request.name());
+    envelope.set_mailing(
+        CampaignId(UserIdScope(*parts_.records.Current(), owner_.user), request.name()));
+  }
   if (!request.no_summary()) definition_.set_summary_to(envelope.sender());
+}
+
+absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
+                                const smtp::MessageTemplate& compiled,
+                                const StoredRecipients& recipients, const MailingTimes& times,
+                                MailingWarnings& warnings) {
+  if (!caller_.user) {
+    HOLDFAST_RETURN_IF_ERROR(
+        warnings.FindSuppressed(owner_.user, owner_.stream, recipients, &response_));
+  }
+  if (request.no_warnings()) return absl::OkStatus();
+  std::vector<std::string> found = warnings.OfDomain(owner_.sender.domain_key, caller_.deadline);
+  found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
+  found.push_back(
+      warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
+  if (owner_.user.empty() && !owner_.stream.users.empty()) {
+    found.push_back(
+        format("the mailing has no user, so it also goes to those who unsubscribed from the mail "
+               "of {0}; use --user {0}",
+               *owner_.stream.users.begin()));
+  }
+  std::erase(found, "");
+  response_.mutable_warnings()->Assign(found.begin(), found.end());
+  return absl::OkStatus();
 }
 
 absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
@@ -281,9 +340,10 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
   }
   const bool has_key = !request.idempotency_key().empty() && !request.dry_run();
   const std::string digest = MailingDigest(request);
-  HOLDFAST_ASSIGN_OR_RETURN(id_,
-                            ParseMailingId(has_key ? Mailings::IdOf(user, request.idempotency_key())
-                                                   : parts_.next_queue_id()));
+  const std::string scope = UserIdScope(*parts_.records.Current(), user);
+  HOLDFAST_ASSIGN_OR_RETURN(
+      id_, ParseMailingId(has_key ? HashedMailingId(scope, request.idempotency_key())
+                                  : parts_.next_queue_id()));
   if (has_key) {
     // A repeat gets its answer even if the limits or the time would refuse the request by now.
     HOLDFAST_ASSIGN_OR_RETURN(const bool is_repeat, AdoptEarlier(digest));
@@ -306,21 +366,11 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
   } else if (!request.recipients().empty()) {
     return absl::InvalidArgumentError("recipients: a draft gets its recipients in batches");
   }
-  if (!request.no_warnings()) {
-    std::vector<std::string> found = warnings.OfDomain(owner_.sender.domain_key, caller_.deadline);
-    found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
-    found.push_back(
-        warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
-    if (user.empty() && !owner_.stream.users.empty()) {
-      found.push_back(
-          format("the mailing has no user, so it also goes to those who unsubscribed from the mail "
-                 "of {0}; use --user {0}",
-                 *owner_.stream.users.begin()));
-    }
-    std::erase(found, "");
-    response_.mutable_warnings()->Assign(found.begin(), found.end());
+  HOLDFAST_RETURN_IF_ERROR(Warn(request, compiled, recipients, times, warnings));
+  if (request.dry_run()) {
+    HOLDFAST_RETURN_IF_ERROR(CheckLimitNow(request.total_recipients()));
+    return CheckLimit(recipients.size());
   }
-  if (request.dry_run()) return absl::OkStatus();
   if (request.draft()) HOLDFAST_RETURN_IF_ERROR(AdmitDraft());
   template_ = compiled.Serialize();
   if (!response_.repeated()) Define(request, compiled, start);
@@ -387,7 +437,8 @@ absl::Status MailingWrite::StoreBatch(uint32_t number, const std::string& digest
   return stored->digest() == digest ? absl::OkStatus() : OtherBatchContent(number);
 }
 
-absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request) {
+absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request,
+                                    const MailingWarnings& warnings) {
   if (request.batch() >= queue::kBatchesMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument, "batches are numbered from 0 to {}",
                       queue::kBatchesMax - 1);
@@ -416,7 +467,12 @@ absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request
   HOLDFAST_ASSIGN_OR_RETURN(
       const StoredRecipients recipients,
       CheckMailingRecipients(compiled, request.recipients(), rules, &response_));
+  if (!caller_.user) {
+    HOLDFAST_RETURN_IF_ERROR(
+        warnings.FindSuppressed(owner_.user, owner_.stream, recipients, &response_));
+  }
   if (stored.ok()) return Describe();
+  HOLDFAST_RETURN_IF_ERROR(CheckLimitNow(request.remaining_recipients()));
   const size_t bytes = BytesOf(recipients);
   if (bytes > kMailingBatchBytesMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
@@ -513,7 +569,12 @@ absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
   if (change.verb() == ChangeMailing::UNSET) {
     return absl::InvalidArgumentError("action: expected PAUSE, RESUME or CANCEL");
   }
-  HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus before, Open(request.id()));
+  HOLDFAST_ASSIGN_OR_RETURN(queue::MailingStatus before, Open(request.id()));
+  // A part has a pause of its own only if it is held with its user's mail.
+  if (const std::string campaign = before.state.campaign();
+      !campaign.empty() && before.state.phase() == command::MailingState::RUNNING) {
+    HOLDFAST_ASSIGN_OR_RETURN(before, Open(campaign));
+  }
   const std::string& actor = before.state.actor();
   if (caller_.user && change.verb() == ChangeMailing::RESUME &&
       before.state.phase() == command::MailingState::PAUSED &&
@@ -522,6 +583,13 @@ absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
         "an operator has paused the mailing, and only an operator can resume it");
   }
   change.set_reason(request.reason());
+  // What was reported during the pause must not begin the next one. Owners cannot reset the rates
+  // with a pause of their own.
+  if (change.verb() == ChangeMailing::RESUME && before.state.has_judged() &&
+      !actor.starts_with(kUserActorPrefix) &&
+      parts_.level.Speaks(queue::kCampaignPartsStateVersion)) {
+    *change.mutable_judged() = queue::RatesOf(before.stats);
+  }
   if (queue::IsCampaign(id_)) *change.mutable_campaign() = definition_;
   HOLDFAST_RETURN_IF_ERROR(ProposeChange(std::move(change)));
   HOLDFAST_ASSIGN_OR_RETURN(const queue::MailingStatus after, store_.Find(caller_, id_));
@@ -543,8 +611,8 @@ void Mailings::Stop() {
   warnings_->Stop();
 }
 
-std::string Mailings::IdOf(std::string_view owner, std::string_view idempotency_key) {
-  return HashedMailingId(owner, idempotency_key);
+std::string Mailings::IdOf(std::string_view owner, std::string_view idempotency_key) const {
+  return HashedMailingId(UserIdScope(*parts_->records.Current(), owner), idempotency_key);
 }
 
 absl::Status Mailings::Create(const MailingCaller& caller,
@@ -556,7 +624,7 @@ absl::Status Mailings::Create(const MailingCaller& caller,
 absl::Status Mailings::AddBatch(const MailingCaller& caller,
                                 const admin::AddMailingBatchRequest& request,
                                 admin::MailingResponse* response) {
-  return MailingWrite(*parts_, *store_, caller, response).AddBatch(request);
+  return MailingWrite(*parts_, *store_, caller, response).AddBatch(request, *warnings_);
 }
 
 absl::Status Mailings::Start(const MailingCaller& caller, const admin::StartMailingRequest& request,

@@ -59,7 +59,7 @@ class Mailings {
   absl::Status Start(const MailingCaller& caller, const admin::StartMailingRequest& request,
                      admin::MailingResponse* response);
   // When it returns, the change holds in all groups but the response's late ones, whose leaders
-  // apply it as soon as they can.
+  // apply it as soon as they can. The id of a campaign's part stands for the campaign.
   absl::Status Change(const MailingCaller& caller, const admin::ChangeMailingRequest& request,
                       admin::MailingResponse* response);
 
@@ -74,7 +74,7 @@ class Mailings {
   void Recent(google::protobuf::RepeatedPtrField<admin::Mailing>* mailings) const;
 
   // The id of the mailing that Create() makes for this owner and idempotency key.
-  static std::string IdOf(std::string_view owner, std::string_view idempotency_key);
+  std::string IdOf(std::string_view owner, std::string_view idempotency_key) const;
 
   // Makes waiting calls return. Call it after DomainWatch::Stop().
   void Stop();

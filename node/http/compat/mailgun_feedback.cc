@@ -235,6 +235,7 @@ ApiResponse GetMailgunEvents(const ProviderParts& parts, const ApiRequest& reque
   if (!parameters.ok()) return ProblemOf(parameters.status());
   if (auto problem = ReadEventQuery(*parameters, &query)) return *std::move(problem);
   query.filter.user = request.user();
+  query.filter.user_added = request.user_added;
   const absl::StatusOr<EventPage> events = ReadEvents(parts.history, parts.clock, query);
   if (!events.ok()) return ProblemOf(events.status());
   JsonWriter json;
@@ -267,7 +268,7 @@ ApiResponse ListMailgunSuppressions(const ProviderParts& parts, std::string_view
       return InvalidField("address", "use the URL in paging.next of the previous page");
     }
   }
-  SuppressionFilter filter{.owner = request.user()};
+  SuppressionFilter filter{.owner = request.user(), .owner_added = request.user_added};
   if (ReasonsOf(list).size() == 1) filter.reason = ReasonsOf(list).front();
   JsonWriter json;
   json.BeginObject().Key("items").BeginArray();
@@ -328,8 +329,11 @@ ApiResponse AddMailgunSuppressions(const ProviderParts& parts, std::string_view 
 ApiResponse GetMailgunSuppression(const ProviderParts& parts, std::string_view list,
                                   const ApiRequest& request) {
   const std::string_view address = request.Parameter("address");
-  absl::StatusOr<SuppressionPage> page = parts.suppressions.List(
-      {.address_hash = AddressHash(address), .owner = request.user()}, "", kMailgunRowsMax);
+  absl::StatusOr<SuppressionPage> page =
+      parts.suppressions.List({.address_hash = AddressHash(address),
+                               .owner = request.user(),
+                               .owner_added = request.user_added},
+                              "", kMailgunRowsMax);
   if (!page.ok()) return ProblemOf(page.status());
   for (Suppression& row : page->rows) {
     if (!IsInList(row, list)) continue;
@@ -354,9 +358,12 @@ ApiResponse RemoveMailgunSuppression(const ProviderParts& parts, std::string_vie
                          format("hash {}", HashText(AddressHash(address)))};
   size_t removed = 0;
   for (const SuppressionReason reason : ReasonsOf(list)) {
-    const absl::StatusOr<size_t> count = parts.suppressions.Remove(
-        {.address_hash = AddressHash(address), .owner = request.user(), .reason = reason},
-        /*forget=*/false, audit, request.deadline);
+    const absl::StatusOr<size_t> count =
+        parts.suppressions.Remove({.address_hash = AddressHash(address),
+                                   .owner = request.user(),
+                                   .reason = reason,
+                                   .owner_added = request.user_added},
+                                  /*forget=*/false, audit, request.deadline);
     if (!count.ok()) return ProblemOf(count.status());
     removed += *count;
   }

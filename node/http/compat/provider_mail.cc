@@ -271,6 +271,15 @@ size_t ProviderMail::RecipientCount() const {
   return count;
 }
 
+bool ProviderMail::IsPersonalMailing() const {
+  if (!is_mailing || RecipientCount() != 1 || !stream.empty() || !campaign.empty()) return false;
+  for (const smtp::DraftField& field : draft.headers) {
+    if (smtp::ToLowerAscii(field.name).starts_with("list-unsubscribe")) return false;
+  }
+  return std::none_of(unsubscribe_placeholders.begin(), unsubscribe_placeholders.end(),
+                      [this](const std::string& one) { return UsesPlaceholder(draft, one); });
+}
+
 absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail) {
   HOLDFAST_RETURN_IF_ERROR(CheckMessageTags(mail.tags));
   const Personalization& version = mail.personalizations.front();
@@ -291,12 +300,14 @@ absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail) {
   message.tags = std::move(mail.tags);
   message.send_at = mail.send_at;
   message.dry_run = mail.test_mode;
+  message.ignores_opt_outs = mail.ignores_opt_outs;
   return message;
 }
 
 absl::StatusOr<admin::CreateMailingRequest> MailingOf(ProviderMail mail) {
   admin::CreateMailingRequest request;
   request.set_name(mail.campaign);
+  request.set_joins_campaign(!mail.campaign.empty());
   request.set_stream(mail.stream);
   for (const std::string& tag : mail.tags) request.add_tags(tag);
   request.set_metadata(JsonObjectOf(mail.metadata));

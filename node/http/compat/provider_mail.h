@@ -39,6 +39,9 @@ struct ProviderMail {
   // X-Holdfast-Stream and X-Holdfast-Campaign become options, not header fields.
   void AddHeader(std::string_view name, std::string_view value);
   size_t RecipientCount() const;
+  // It is a mailing only because it has variables: it has one recipient, and no campaign, stream,
+  // List-Unsubscribe field or unsubscribe link.
+  bool IsPersonalMailing() const;
 
   smtp::Draft draft;                // Without To and Cc.
   std::optional<std::string> mime;  // The finished message. Of the draft, only `headers` is used.
@@ -52,6 +55,7 @@ struct ProviderMail {
   bool metadata_has_placeholders = false;
   std::optional<absl::Time> send_at;
   bool test_mode = false;
+  bool ignores_opt_outs = false;  // Never with `is_mailing` or a campaign.
 };
 
 absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail);

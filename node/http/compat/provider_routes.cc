@@ -15,6 +15,8 @@
 #include "node/inbound/api/form.h"
 #include "node/inbound/api/json_writer.h"
 #include "node/inbound/api/router.h"
+#include "node/inbound/streams/streams.h"
+#include "node/replication/control/policy.h"
 
 namespace holdfast::node {
 namespace {
@@ -66,7 +68,7 @@ absl::StatusOr<std::string> RepeatKey(const ProviderParts& parts, const MailingC
   const int64_t period = (now - absl::UnixEpoch()) / kRepeatWindow;
   const std::string previous = format("{}-{}", digest, period - 1);
   admin::GetMailingRequest question;
-  question.set_id(Mailings::IdOf(*caller.user, previous));
+  question.set_id(parts.mailings.IdOf(*caller.user, previous));
   admin::MailingResponse answer;
   const absl::Status found = parts.mailings.Get(caller, question, &answer);
   if (!found.ok() && !absl::IsNotFound(found)) return found;
@@ -76,6 +78,12 @@ absl::StatusOr<std::string> RepeatKey(const ProviderParts& parts, const MailingC
 
 ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& request,
                              ProviderMail mail, std::string_view digest) {
+  if (mail.IsPersonalMailing()) {
+    const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+    const StreamSettings* const stream =
+        ChooseStream(policy->settings(), {.user = request.user()}).value_or(nullptr);
+    if (stream != nullptr && !stream->bulk) mail.stream = stream->name;
+  }
   const std::string from = mail.draft.from.address;
   absl::StatusOr<admin::CreateMailingRequest> create = MailingOf(std::move(mail));
   if (!create.ok()) return {ProblemOf(create.status())};
@@ -103,13 +111,14 @@ ProviderResult SendProviderMail(const ProviderParts& parts, const ApiRequest& re
                                 ProviderMail mail, const std::function<std::string()>& fields) {
   std::string digest;
   if (mail.RecipientCount() >= kRepeatRecipientsMin && !mail.test_mode) {
-    digest = absl::BytesToHexString(parts.idempotency.Claim(request.user(), "", fields()).digest);
+    digest =
+        absl::BytesToHexString(parts.idempotency.Claim(request.user_id_scope, "", fields()).digest);
   }
   if (mail.is_mailing) return SendAsMailing(parts, request, std::move(mail), digest);
   absl::StatusOr<ApiMessage> message = MessageOf(std::move(mail));
   if (!message.ok()) return {ProblemOf(message.status())};
   if (!digest.empty()) {
-    message->idempotency = parts.idempotency.Claim(request.user(), digest, digest);
+    message->idempotency = parts.idempotency.Claim(request.user_id_scope, digest, digest);
     message->idempotency->keep_for = kRepeatWindow;
   }
   const bool dry_run = message->dry_run;

@@ -149,6 +149,8 @@ void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
     const bool enabled = setting["enable"].Flag();
     if (setting.value()->name == "sandbox_mode") {
       mail->test_mode = enabled;
+    } else if (setting.value()->name == "bypass_list_management") {
+      mail->ignores_opt_outs = enabled;
     } else if (enabled) {
       setting.Fail("is not supported; disable it");
     }
@@ -180,6 +182,10 @@ std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMa
   ReadSendGridContent(root, &draft);
   ReadSendGridSettings(root, mail);
   ReadPersonalizations(root, mail);
+  if (mail->ignores_opt_outs && (mail->is_mailing || !mail->campaign.empty())) {
+    root["mail_settings"]["bypass_list_management"].Fail(
+        "is only for single messages; send one personalization, without a campaign");
+  }
   if (errors.empty()) return std::nullopt;
   return InvalidRequest(std::move(errors));
 }

@@ -56,6 +56,7 @@ std::string ReadEventsParameter(const ApiField& field, EventQuery& query) {
 ApiResponse ListEvents(const ApiRequest& request, History* history, const Clock& clock) {
   EventQuery query;
   query.filter.user = request.user();
+  query.filter.user_added = request.user_added;
   query.timeout = kEventsReadTimeout;
   for (const ApiField& field : request.query) {
     std::string problem = ReadEventsParameter(field, query);

@@ -152,6 +152,8 @@ std::optional<ApiProblem> AuthenticateApiKey(std::string_view authorization, Api
   }
   request->client.auth_user = stored.user();
   request->key_id = id;
+  request->user_added = UserAddedAt(records, stored.user());
+  request->user_id_scope = UserIdScope(records, stored.user());
   return std::nullopt;
 }
 

@@ -137,7 +137,7 @@ std::optional<ApiProblem> IdempotencyKeys::ReadClaim(const ApiRequest& request,
     content.emplace_back(field.name);
     content.emplace_back(field.value);
   }
-  *claim = Claim(request.user(), key, IdempotencyHash(content));
+  *claim = Claim(request.user_id_scope, key, IdempotencyHash(content));
   return std::nullopt;
 }
 

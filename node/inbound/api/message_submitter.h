@@ -32,6 +32,7 @@ struct ApiMessage {
   std::optional<IdempotencyClaim> idempotency;
   // Only checks sender, recipients, From field and size. Nothing is queued or counted.
   bool dry_run = false;
+  bool ignores_opt_outs = false;  // As in command::Envelope.
 };
 
 struct SubmitResult {

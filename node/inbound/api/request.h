@@ -42,6 +42,9 @@ struct ApiRequest {
   absl::Time received;
   // A handler answers by then.
   absl::Time deadline = absl::InfiniteFuture();
+  // See UserAddedAt() and UserIdScope().
+  absl::Time user_added = absl::InfinitePast();
+  std::string user_id_scope;
 
   const std::string& user() const { return client.auth_user; }
   // Empty if absent.

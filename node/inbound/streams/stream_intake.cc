@@ -6,10 +6,13 @@
 #include "node/common/campaign_id.h"
 #include "node/inbound/streams/stream_fields.h"
 #include "node/inbound/streams/streams.h"
+#include "node/security/auth/users.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
+
+constexpr uint32_t kApiStreamLevel = 4;
 
 std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
   const std::string_view text = Message(status);
@@ -28,17 +31,16 @@ std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
 
 }  // namespace
 
-absl::Status StreamIntake::Inspect(const smtp::Envelope& envelope, const PolicySettings& policy,
-                                   const Groups& groups,
+absl::Status StreamIntake::Inspect(const smtp::Envelope& envelope, const Parts& parts,
                                    std::shared_ptr<const std::string>* piece) {
   if (!envelope.trusted) return absl::OkStatus();
-  absl::Status status = Choose(envelope, policy, groups, piece);
+  absl::Status status = Choose(envelope, parts, piece);
   refusal_ = StreamRefusalOf(status);
   return status;
 }
 
-absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const PolicySettings& policy,
-                                  const Groups& groups, std::shared_ptr<const std::string>* piece) {
+absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& parts,
+                                  std::shared_ptr<const std::string>* piece) {
   release_at_ = envelope.release_at;
   HOLDFAST_ASSIGN_OR_RETURN(StreamFields fields, TakeStreamFields(**piece));
   if (fields.content) {
@@ -49,11 +51,22 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const PolicySe
   const StreamRequest request{.stream = envelope.stream.empty() ? fields.stream : envelope.stream,
                               .user = envelope.client.auth_user,
                               .is_mailing = !campaign_.empty()};
-  HOLDFAST_ASSIGN_OR_RETURN(const StreamSettings* const stream, ChooseStream(policy, request));
+  HOLDFAST_ASSIGN_OR_RETURN(const StreamSettings* const stream,
+                            ChooseStream(parts.policy, request));
+  if (!campaign_.empty()) {
+    const std::string& user = envelope.client.auth_user;
+    campaign_id_ = CampaignId(
+        parts.records == nullptr ? user : UserIdScope(*parts.records->Current(), user), campaign_);
+  }
+  ignores_opt_outs_ = envelope.ignores_opt_outs && stream != nullptr && campaign_.empty();
+  if (ignores_opt_outs_ && parts.level < kApiStreamLevel) {
+    return absl::InvalidArgumentError("bypass_list_management needs feature level 4");
+  }
+  if (envelope.by_http && parts.level >= kApiStreamLevel) stream_ = kApiStream;
   if (stream == nullptr) return absl::OkStatus();
   stream_ = stream->name;
   bulk_ = stream->bulk;
-  return CheckStreamRoom(groups, *stream, envelope.recipients.size());
+  return CheckStreamRoom(parts.groups, *stream, envelope.recipients.size());
 }
 
 void StreamIntake::Complete(command::Enqueue* enqueue) const {
@@ -68,9 +81,10 @@ void StreamIntake::Complete(command::Enqueue* enqueue) const {
   if (stream_.empty()) return;
   envelope.set_stream(stream_);
   envelope.set_bulk(bulk_);
+  envelope.set_ignores_opt_outs(ignores_opt_outs_);
   if (campaign_.empty()) return;
   envelope.set_campaign(campaign_);
-  envelope.set_mailing(CampaignId(envelope.auth_user(), campaign_));
+  envelope.set_mailing(campaign_id_);
 }
 
 }  // namespace holdfast::node

@@ -21,25 +21,35 @@ class Enqueue;
 namespace holdfast::node {
 
 class Groups;
+class RecordHolder;
 
 class StreamIntake {
  public:
+  struct Parts {
+    const PolicySettings& policy;
+    const Groups& groups;
+    uint32_t level = 0;                     // The cluster's feature level.
+    const RecordHolder* records = nullptr;  // Null: there are no users.
+  };
+
   // `piece` is the first of the content. It is replaced if header fields are removed. Fails as
   // TakeStreamFields(), ChooseStream() and CheckStreamRoom() do, and then sets refusal().
-  absl::Status Inspect(const smtp::Envelope& envelope, const PolicySettings& policy,
-                       const Groups& groups, std::shared_ptr<const std::string>* piece);
+  absl::Status Inspect(const smtp::Envelope& envelope, const Parts& parts,
+                       std::shared_ptr<const std::string>* piece);
   // Adds the stream, campaign and release time to an otherwise complete command.
   void Complete(command::Enqueue* enqueue) const;
 
   const std::optional<smtp::Reply>& refusal() const { return refusal_; }
 
  private:
-  absl::Status Choose(const smtp::Envelope& envelope, const PolicySettings& policy,
-                      const Groups& groups, std::shared_ptr<const std::string>* piece);
+  absl::Status Choose(const smtp::Envelope& envelope, const Parts& parts,
+                      std::shared_ptr<const std::string>* piece);
 
   std::string stream_;
   bool bulk_ = false;
+  bool ignores_opt_outs_ = false;
   std::string campaign_;
+  std::string campaign_id_;
   std::optional<absl::Time> release_at_;
   uint64_t removed_bytes_ = 0;
   std::optional<smtp::Reply> refusal_;

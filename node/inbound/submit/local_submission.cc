@@ -134,6 +134,8 @@ void LocalSubmission::Begin() {
   envelope->stream = message_.stream;
   envelope->tags = message_.tags;
   envelope->metadata = message_.metadata;
+  envelope->by_http = true;
+  envelope->ignores_opt_outs = message_.ignores_opt_outs;
   if (message_.send_at > envelope->received) envelope->release_at = message_.send_at;
   absl::StatusOr<std::unique_ptr<smtp::Submission>> begun =
       parts_.path.BeginRequest(envelope, message_.idempotency ? &*message_.idempotency : nullptr);

@@ -211,7 +211,9 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Write(
   const SubmitPath::Parts& parts = path_.parts_;
   if (held_ == nullptr && parts.level != nullptr && parts.level->Speaks(3)) {
     const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
-    absl::Status chosen = stream_.Inspect(*envelope_, policy->settings(), parts.groups, &chunk);
+    absl::Status chosen = stream_.Inspect(
+        *envelope_, {policy->settings(), parts.groups, parts.level->agreed(), parts.records},
+        &chunk);
     if (!chosen.ok()) co_return chosen;
   }
   const uint64_t held_bytes = held_ == nullptr ? 0 : held_->size();

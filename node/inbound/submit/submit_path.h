@@ -50,6 +50,8 @@
 
 namespace holdfast::node {
 
+class RecordHolder;
+
 class GroupSubmission;
 struct IdempotencyClaim;
 
@@ -71,6 +73,8 @@ class SubmitPath final : public smtp::MessageSink {
     const FeatureLevel* level = nullptr;
     // In groups at state version 3 or later.
     bool compress_bodies = false;
+    // Null: there are no users.
+    const RecordHolder* records = nullptr;
   };
 
   // `seed`: of what tells the queue ids of two lives apart.

@@ -10,6 +10,7 @@
 #include "node/replication/tables/table_store.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
+#include "queue/state/mailings.h"
 #include "queue/state/pending_suppressions.h"
 
 namespace holdfast::node {
@@ -42,10 +43,18 @@ class PendingForwarder::Group : public std::enable_shared_from_this<Group> {
   }
 
  private:
+  std::string CampaignOf(const std::string& mailing) const {
+    const std::optional<queue::QueueId> id = queue::QueueId::Parse(mailing);
+    if (!id) return "";
+    const auto state = queue::ReadMailingState(GroupReader(*rows_), *id);
+    return state.ok() ? state->campaign() : "";
+  }
+
   void Write() {
-    SuppressionPlan plan(parts_.tables.reader(), parts_.clock.Now());
+    SuppressionPlan plan(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
     for (const command::PendingSuppression& one : pending_) {
-      if (const absl::Status added = plan.AddPending(one); !added.ok()) return End(added);
+      const absl::Status added = plan.AddPending(one, CampaignOf(one.mailing()));
+      if (!added.ok()) return End(added);
     }
     TableBatch batch = plan.MakeBatch();
     if (batch.empty()) return Acknowledge();

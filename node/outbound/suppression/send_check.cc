@@ -17,8 +17,10 @@ constexpr absl::Duration kAttemptWaitMax = absl::Seconds(2);
 constexpr absl::Duration kRequestInterval = absl::Seconds(1);
 // The replica is confirmed only while bulk mail is being sent.
 constexpr absl::Duration kBulkRemembered = absl::Minutes(1);
-// The first key is created within moments. Without one after this time, mail is deferred at once.
-constexpr absl::Duration kFirstKeyWait = absl::Seconds(6);
+// The first key is created within moments, unless an election intervenes. Without one after this
+// time, mail is deferred at once. The shorter time applies if this node has no secrets key.
+constexpr absl::Duration kFirstKeyWait = absl::Minutes(5);
+constexpr absl::Duration kSecretsKeyWait = absl::Seconds(6);
 
 }  // namespace
 
@@ -41,8 +43,10 @@ void SendCheck::Confirm() {
 
 bool SendCheck::WaitsForKey() {
   if (keys_ == nullptr || keys_->any()) return false;
-  key_awaited_until_ = std::min(key_awaited_until_, clock_.SinceBoot() + kFirstKeyWait);
-  return clock_.SinceBoot() < key_awaited_until_;
+  const absl::Duration now = clock_.SinceBoot();
+  key_awaited_since_ = std::min(key_awaited_since_, now);
+  const absl::Duration waited = now - key_awaited_since_;
+  return waited < kSecretsKeyWait || (waited < kFirstKeyWait && keys_->may_create());
 }
 
 bool SendCheck::HasOrigin(const MailOrigin& origin) {
@@ -56,20 +60,23 @@ bool SendCheck::HasOrigin(const MailOrigin& origin) {
   return false;
 }
 
-bool SendCheck::IsReady(const MailOrigin& origin, bool needs_tokens) {
+bool SendCheck::IsReady(const MailOrigin& origin, const RecentOutcomes::Flow& flow,
+                        bool needs_tokens) {
   if (origin.bulk) {
     bulk_seen_ = clock_.SinceBoot();
     Confirm();
+    if (outcomes_->AwaitsVerdict(flow, bulk_seen_)) return false;
   }
   if (needs_tokens && (!HasOrigin(origin) || WaitsForKey())) return false;
   return !origin.bulk || IsCurrent();
 }
 
 void SendCheck::Await(const MailOrigin& origin, const StreamSettings* stream,
-                      std::function<void(bool)> done) {
+                      const RecentOutcomes::Flow& flow, std::function<void(bool)> done) {
   const bool needs_tokens = stream != nullptr && NeedsTokens(*stream);
-  if (IsReady(origin, needs_tokens)) return done(true);
-  waiting_.push_back({origin, needs_tokens, clock_.SinceBoot() + kAttemptWaitMax, std::move(done)});
+  if (IsReady(origin, flow, needs_tokens)) return done(true);
+  waiting_.push_back(
+      {origin, flow, needs_tokens, clock_.SinceBoot() + kAttemptWaitMax, std::move(done)});
 }
 
 void SendCheck::Tick() {
@@ -78,7 +85,7 @@ void SendCheck::Tick() {
   std::erase_if(origins_proposed_,
                 [now](const auto& one) { return now - one.second >= kRequestInterval; });
   for (Waiting& one : std::exchange(waiting_, {})) {
-    const bool ready = IsReady(one.origin, one.needs_tokens);
+    const bool ready = IsReady(one.origin, one.flow, one.needs_tokens);
     if (!ready && now < one.until) {
       waiting_.push_back(std::move(one));
       continue;
@@ -94,12 +101,13 @@ void SendCheck::Tick() {
 absl::StatusOr<SendCheck::Verdict> SendCheck::Check(const MailOrigin& origin,
                                                     const StreamSettings* stream,
                                                     const queue::QueueId& queue_id,
-                                                    std::string_view address) const {
+                                                    std::string_view address,
+                                                    const SuppressionRules& rules) const {
   const absl::Time now = clock_.Now();
   const std::string hash = AddressHash(address);
   Verdict verdict;
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Suppression> row,
-                            FindSuppression(tables_.reader(), hash, origin, now));
+                            FindSuppression(tables_.reader(), hash, origin, now, rules));
   if (row) {
     verdict.suppressed = format("In the suppression table since {}: {}",
                                 absl::FormatTime("%Y-%m-%d", row->since, absl::UTCTimeZone()),

@@ -5,6 +5,7 @@
 // An attempt first waits, in Await(), until
 //  - for bulk mail, the replica is known to lack nothing older than kSuppressionStalenessMax;
 //  - for mail with tokens, the row that they refer to is replicated. The first attempt writes it.
+//  - for bulk mail, a possible mass failure at its destination has been decided (mass_failure.h).
 //
 // Threads:  owned by the apply context.
 // Lifetime: the store and the clock outlive it.
@@ -25,7 +26,9 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "node/outbound/suppression/recent_outcomes.h"
 #include "node/outbound/suppression/recipient_tokens.h"
+#include "node/outbound/suppression/suppression_table.h"
 #include "node/outbound/suppression/token.h"
 
 namespace holdfast::node {
@@ -37,6 +40,7 @@ inline constexpr absl::Duration kSuppressionStalenessMax = absl::Seconds(5);
 // What the check has found for one attempt. Recipients are named by their index in the message.
 struct StreamAttempt {
   MailOrigin origin;
+  bool ignores_opt_outs = false;
   std::map<uint32_t, std::string> suppressed = {};  // With the text for their outcome.
   std::set<uint32_t> counted = {};                  // See CountsFullMailbox().
 };
@@ -54,14 +58,16 @@ class SendCheck {
   // Call before the node starts. `keys` outlives the last attempt.
   void SetKeys(TokenKeys* keys) { keys_ = keys; }
   TokenKeys* keys() const { return keys_; }
+  const std::shared_ptr<RecentOutcomes>& outcomes() const { return outcomes_; }
 
   // Calls `done` once, inside the call or from Tick(). False: the wait has timed out, so the
   // attempt must not begin. `stream` is null if the policy no longer has it.
   void Await(const MailOrigin& origin, const StreamSettings* stream,
-             std::function<void(bool)> done);
+             const RecentOutcomes::Flow& flow, std::function<void(bool)> done);
   // An error means that the mail must be deferred, and says why.
   absl::StatusOr<Verdict> Check(const MailOrigin& origin, const StreamSettings* stream,
-                                const queue::QueueId& queue_id, std::string_view address) const;
+                                const queue::QueueId& queue_id, std::string_view address,
+                                const SuppressionRules& rules = {}) const;
   // Bulk mail is due, and the replica may be stale. Schedulers should not grant it meanwhile.
   bool bulk_must_wait() const;
 
@@ -71,6 +77,7 @@ class SendCheck {
  private:
   struct Waiting {
     MailOrigin origin;
+    RecentOutcomes::Flow flow;
     bool needs_tokens = false;
     absl::Duration until;
     std::function<void(bool)> done;
@@ -78,7 +85,7 @@ class SendCheck {
 
   bool IsCurrent() const;
   // Each also starts what is missing.
-  bool IsReady(const MailOrigin& origin, bool needs_tokens);
+  bool IsReady(const MailOrigin& origin, const RecentOutcomes::Flow& flow, bool needs_tokens);
   bool HasOrigin(const MailOrigin& origin);
   bool WaitsForKey();
   void Confirm();
@@ -86,13 +93,14 @@ class SendCheck {
   TableStore& tables_;
   const Clock& clock_;
   TokenKeys* keys_ = nullptr;
+  const std::shared_ptr<RecentOutcomes> outcomes_ = std::make_shared<RecentOutcomes>();
   std::vector<Waiting> waiting_;
   // Times are by Clock::SinceBoot(). The first is when the last confirmed request was made.
   const std::shared_ptr<std::atomic<int64_t>> confirmed_us_ =
       std::make_shared<std::atomic<int64_t>>(INT64_MIN / 2);
   absl::Duration asked_ = -absl::InfiniteDuration();
   absl::Duration bulk_seen_ = -absl::InfiniteDuration();
-  absl::Duration key_awaited_until_ = absl::InfiniteDuration();
+  absl::Duration key_awaited_since_ = absl::InfiniteDuration();
   absl::Duration next_warning_ = -absl::InfiniteDuration();
   std::map<std::string, absl::Duration> origins_proposed_;  // By id, during the last second.
 };

@@ -4,8 +4,12 @@
 
 #include <optional>
 
+#include <fstream>
 #include "node/config/stream_settings.h"
 #include "node/outbound/suppression/suppression_table.h"
+#include "node/outbound/suppression/token_keys.h"
+#include "node/replication/control/records.h"
+#include "node/replication/records/secret_keys.h"
 #include "node/replication/tables/fake_tables.h"
 
 namespace holdfast::node {
@@ -15,7 +19,8 @@ class SendCheckTest : public testing::Test {
  protected:
   void Await(const MailOrigin& origin) {
     answer_.reset();
-    check_.Await(origin, &stream_, [this](bool ready) { answer_ = ready; });
+    check_.Await(origin, &stream_, {"people.example", origin.owner},
+                 [this](bool ready) { answer_ = ready; });
   }
   void Pass(absl::Duration time) {
     tables_.clock.Advance(time);
@@ -48,6 +53,35 @@ TEST_F(SendCheckTest, OnlyBulkMailWaitsForAStaleReplica) {
   tables_.refusal = absl::OkStatus();
   Pass(absl::Seconds(1));
   EXPECT_FALSE(check_.bulk_must_wait());
+}
+
+TEST_F(SendCheckTest, BulkMailWaitsBrieflyForTheVerdictOnAMassFailure) {
+  check_.outcomes()->Add({"people.example", "shop"}, {.delivered = 1, .unknown = 19},
+                         tables_.clock.SinceBoot());
+  Await(reset_);
+  EXPECT_EQ(answer_, true);
+  Await(bulk_);
+  EXPECT_EQ(answer_, std::nullopt);
+  Pass(absl::Seconds(15));
+  EXPECT_EQ(answer_, true);
+}
+
+TEST_F(SendCheckTest, MailWaitsForAFirstKeyThatIsLate) {
+  const std::string path = testing::TempDir() + "send-check.key";
+  std::ofstream(path) << std::string(64, 'a') << '\n';
+  const RecordHolder records;
+  SecretKeys secrets(path, tables_.clock);
+  TokenKeys keys(records, secrets);
+  check_.SetKeys(&keys);
+  stream_.return_domain = "bounce.example";
+  for (int i = 0; i < 3; ++i) {
+    Await(reset_);
+    Pass(absl::Seconds(20));
+    EXPECT_EQ(answer_, false) << "an attempt would defer the mail until its next retry";
+  }
+  Pass(absl::Minutes(5));
+  Await(reset_);
+  EXPECT_EQ(answer_, true);
 }
 
 TEST_F(SendCheckTest, MailWithTokensWaitsUntilItsOriginIsReplicated) {

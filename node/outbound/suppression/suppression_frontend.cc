@@ -20,7 +20,8 @@ constexpr absl::Duration kKeyCreationInterval = absl::Seconds(5);
 SuppressionFrontend::SuppressionFrontend(const Parts& parts)
     : parts_(parts),
       keys_(parts.records, parts.secrets),
-      suppressions_({parts.tables, keys_, parts.clock, parts.may_stamp, parts.may_grow}) {}
+      suppressions_(
+          {parts.tables, keys_, parts.level, parts.clock, parts.may_stamp, parts.may_grow}) {}
 
 absl::Status SuppressionFrontend::AddKey(const ChangeNote& note, absl::Time deadline) {
   return parts_.record_store.Change({TokenKeys::NewKey(parts_.clock.Now())}, note, deadline);

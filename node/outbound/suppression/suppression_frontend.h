@@ -30,6 +30,7 @@ class SuppressionFrontend {
     const RecordHolder& records;
     SecretKeys& secrets;
     const PolicyHolder& policy;
+    const FeatureLevel& level;
     const Clock& clock;
     // See Suppressions::Parts.
     std::function<absl::Status()> may_stamp;

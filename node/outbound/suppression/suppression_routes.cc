@@ -48,6 +48,7 @@ SuppressionFilter ReadFilter(const ApiRequest& request, std::string_view address
                              std::vector<FieldError>* errors) {
   SuppressionFilter filter;
   filter.owner = request.user();
+  filter.owner_added = request.user_added;
   if (const std::optional<std::string> hash = ParseHashText(address)) {
     filter.address_hash = *hash;
   } else if (!address.empty()) {
@@ -107,7 +108,9 @@ Suppression ReadSuppression(const JsonField& item, const ApiRequest& request,
   item.AllowOnly({"address", "stream", "reason", "note", "until", "forget"});
   const std::string address = item["address"].Required().Line(kNameFieldBytesMax);
   const std::string stream = item["stream"].Line(kNameFieldBytesMax);
-  if (!stream.empty() && !ChooseStream(policy, {stream, request.user()}).ok()) {
+
+  const bool is_all_bulk = stream == kAllBulkStreams;
+  if (!stream.empty() && !is_all_bulk && !ChooseStream(policy, {stream, request.user()}).ok()) {
     item["stream"].Fail("must be a stream that this user may send in");
   }
   std::optional<SuppressionReason> reason = SuppressionReason::kManual;
@@ -123,6 +126,7 @@ Suppression ReadSuppression(const JsonField& item, const ApiRequest& request,
   row.until = item["until"].Time().value_or(absl::InfiniteFuture());
   if (row.until <= request.received) item["until"].Fail("must be in the future");
   row.forgotten = item["forget"].Flag();
+  row.only_stream = row.is_opt_out() && !stream.empty();
   return row;
 }
 

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/utf8.h"
+#include "node/config/stream_settings.h"
+#include "node/outbound/suppression/mass_failure.h"
 #include "node/replication/tables/table_batch.h"
 #include "node/replication/tables/table_reader.h"
 #include "node/replication/tables/table_rows.h"
@@ -53,10 +55,16 @@ absl::StatusOr<Suppression> DecodeSuppression(std::string_view key, const std::s
   row.note = stored.note();
   if (stored.removed_us() != 0) row.removed = absl::FromUnixMicros(stored.removed_us());
   row.forgotten = stored.forgotten();
+  row.only_stream = stored.only_stream();
+  row.bounced = stored.bounced();
+  row.automatic = stored.automatic();
+  row.mailing = stored.mailing();
+  row.campaign = stored.campaign();
+  if (stored.owned_us() != 0) row.owned = absl::FromUnixMicros(stored.owned_us());
   return row;
 }
 
-std::string EncodeSuppression(const Suppression& row) {
+std::string EncodeSuppression(const Suppression& row, uint32_t level) {
   suppression_rows::SuppressionRow stored;
   if (!row.forgotten) {
     stored.set_address(row.address);
@@ -67,10 +75,37 @@ std::string EncodeSuppression(const Suppression& row) {
   if (row.until != absl::InfiniteFuture()) stored.set_until_us(absl::ToUnixMicros(row.until));
   if (row.removed) stored.set_removed_us(absl::ToUnixMicros(*row.removed));
   stored.set_forgotten(row.forgotten);
+  if (level >= kOptOutLevel) {
+    stored.set_only_stream(row.only_stream);
+    stored.set_bounced(row.bounced);
+    stored.set_automatic(row.automatic);
+    stored.set_mailing(row.mailing);
+    stored.set_campaign(row.campaign);
+    if (row.owned) stored.set_owned_us(absl::ToUnixMicros(*row.owned));
+  }
   return stored.SerializeAsString();
 }
 
+bool IsHardBounce(const Suppression& row) {
+  return row.bounced || row.reason == SuppressionReason::kUnknownRecipient;
+}
+
+// Both have the same key, so only one can stay.
+bool WouldHideOptOut(const Suppression& old, const Suppression& row) {
+  return row.is_opt_out() && row.until >= old.until &&
+         (!old.is_opt_out() || (old.only_stream && !row.only_stream));
+}
+
 bool Matches(const Suppression& row, const SuppressionFilter& filter, absl::Time now) {
+  if (filter.only_bounces && (row.is_opt_out() || row.reason == SuppressionReason::kManual)) {
+    return false;
+  }
+  if (row.since < filter.since || row.since >= filter.until) return false;
+  if (row.owned.value_or(row.since) < filter.owner_added) return false;
+  if (!filter.mailing.empty() && row.mailing != filter.mailing && row.campaign != filter.mailing) {
+    return false;
+  }
+  if (!filter.domain.empty() && CanonicalDomainOf(row.address) != filter.domain) return false;
   return (filter.inactive || row.IsActive(now)) && (!filter.owner || row.owner == *filter.owner) &&
          (!filter.stream || row.stream == *filter.stream) &&
          (!filter.reason || row.reason == *filter.reason);
@@ -88,6 +123,7 @@ void AddMailingResult(const command::PendingSuppression& pending,
   if (result.mailing().empty()) result.set_at_us(pending.stamped_us());
   result.set_mailing(pending.mailing());
   if (pending.cause() == command::PendingSuppression::MAILBOX_FULL) result.set_full(true);
+  if (pending.cause() == command::PendingSuppression::NO_SUCH_DOMAIN) result.set_no_domain(true);
   std::sort(results.begin(), results.end(), [](const MailingResult& a, const MailingResult& b) {
     return std::pair(a.at_us(), a.mailing()) < std::pair(b.at_us(), b.mailing());
   });
@@ -107,20 +143,43 @@ std::optional<SuppressionReason> ParseSuppressionReason(std::string_view name) {
   return static_cast<SuppressionReason>(found - kReasonNames.begin());
 }
 
+bool Stops(const Suppression& row, const MailOrigin& origin, const SuppressionRules& rules) {
+  if (row.owner != origin.owner && row.owner != kEverybody) return false;
+  if (row.is_opt_out() && !row.bounced) {
+    // An opt-out for all streams is older than the stream of API mail, which it did not stop.
+    if (rules.ignores_opt_outs || origin.stream == kApiStream) return false;
+  }
+  if (row.stream.empty() || row.stream == origin.stream) return true;
+  if (!origin.bulk) return false;
+  if (row.stream == kAllBulkStreams) return true;
+  if (!row.is_opt_out() || !rules.wide_opt_outs) return false;
+  return !row.only_stream ||
+         (rules.policy != nullptr && FindStream(*rules.policy, row.stream) == nullptr);
+}
+
+absl::StatusOr<std::vector<Suppression>> SuppressionsOf(const TableReader& tables,
+                                                        std::string_view address_hash,
+                                                        absl::Time now) {
+  std::vector<Suppression> rows;
+  for (std::optional<std::string> from = ""; from;) {
+    HOLDFAST_ASSIGN_OR_RETURN(
+        TablePage page, tables.Scan(kSuppressionTable, "", {std::string(address_hash), *from}));
+    for (const TableRow& stored : page.rows) {
+      HOLDFAST_ASSIGN_OR_RETURN(Suppression row, DecodeSuppression(stored.key, stored.value));
+      if (row.IsActive(now)) rows.push_back(std::move(row));
+    }
+    from = std::move(page.next);
+  }
+  return rows;
+}
+
 absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
                                                            std::string_view address_hash,
-                                                           const MailOrigin& origin,
-                                                           absl::Time now) {
-  // Point lookups use the Bloom filters, which a scan of the hash's rows would not.
-  for (const std::string_view owner : {std::string_view(origin.owner), kEverybody}) {
-    for (const std::string_view stream : {std::string_view(), std::string_view(origin.stream)}) {
-      const std::string key = RowKey(address_hash, owner, stream);
-      HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kSuppressionTable, "", key));
-      if (!found.list) return std::optional<Suppression>();
-      if (!found.row) continue;
-      HOLDFAST_ASSIGN_OR_RETURN(Suppression row, DecodeSuppression(key, found.row->value));
-      if (row.IsActive(now)) return std::optional(std::move(row));
-    }
+                                                           const MailOrigin& origin, absl::Time now,
+                                                           const SuppressionRules& rules) {
+  HOLDFAST_ASSIGN_OR_RETURN(const auto rows, SuppressionsOf(tables, address_hash, now));
+  for (const Suppression& row : rows) {
+    if (Stops(row, origin, rules)) return std::optional(row);
   }
   return std::optional<Suppression>();
 }
@@ -200,20 +259,26 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
   const std::string key = RowKey(row);
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
   if (!slot->planned) {
-    slot->planned = EncodeSuppression(row);
+    slot->planned = EncodeSuppression(row, level_);
     return Added::kNew;
   }
   HOLDFAST_ASSIGN_OR_RETURN(const Suppression old, DecodeSuppression(key, *slot->planned));
   if (old.removed && *old.removed >= row.since && !overrides_removal) return Added::kRemovedLater;
-  const bool replaces = old.removed || row.until > old.until;
+  const bool replaces =
+      old.removed || row.until > old.until || (level_ >= kOptOutLevel && WouldHideOptOut(old, row));
   Suppression merged = replaces ? row : old;
   merged.address = old.address.empty() ? row.address : old.address;
   merged.forgotten = old.forgotten || row.forgotten;
-  slot->planned = EncodeSuppression(merged);
+  if (old.IsActive(now_)) {
+    merged.bounced = merged.is_opt_out() && (IsHardBounce(old) || IsHardBounce(row));
+    merged.automatic = old.automatic && row.automatic;
+  }
+  slot->planned = EncodeSuppression(merged, level_);
   return replaces && !old.IsActive(now_) ? Added::kNew : Added::kExisted;
 }
 
-absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pending) {
+absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pending,
+                                         std::string_view campaign) {
   if (pending.address_hash().size() != kAddressHashBytes) return absl::OkStatus();
   Suppression row;
   row.address_hash = pending.address_hash();
@@ -224,13 +289,23 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
   row.stream = pending.stream();
   row.since = absl::FromUnixMicros(pending.stamped_us());
   row.note = CutUtf8(pending.note(), kSuppressionNoteBytesMax);
+  row.automatic = true;
+  row.mailing = pending.mailing();
+  row.campaign = campaign;
+  if (const auto id = queue::QueueId::Parse(pending.queue_id())) row.owned = id->time();
   switch (pending.cause()) {
     case command::PendingSuppression::UNKNOWN_RECIPIENT:
       row.reason = SuppressionReason::kUnknownRecipient;
       row.stream.clear();
+      if (level_ >= kOptOutLevel) PutRefusal(pending, refusals_);
       break;
     case command::PendingSuppression::COMPLAINT:
       row.reason = SuppressionReason::kComplaint;
+      if (level_ >= kOptOutLevel) {
+        const MailOrigin transactional{row.owner, row.stream, row.mailing, /*bulk=*/false};
+        HOLDFAST_ASSIGN_OR_RETURN(const auto origin, FindOrigin(tables_, transactional.Id()));
+        if (origin) row.stream = kAllBulkStreams;
+      }
       break;
     case command::PendingSuppression::UNSUBSCRIBE:
       row.reason = SuppressionReason::kUnsubscribe;
@@ -252,9 +327,14 @@ absl::Status SuppressionPlan::CountMailing(const command::PendingSuppression& pe
       static_cast<size_t>(std::count_if(counted.results().begin(), counted.results().end(),
                                         [](const auto& one) { return one.full(); }));
   slot->planned = counted.SerializeAsString();
-  if (full == 0) slot->planned.reset();
-  if (full < kFullMailboxMailings) return absl::OkStatus();
-  row.reason = SuppressionReason::kMailboxFull;
+  size_t no_domain = 0;  // Among the newest results, in a row.
+  for (const MailingResult& one : counted.results()) {
+    no_domain = one.no_domain() ? no_domain + 1 : 0;
+  }
+  if (full == 0 && no_domain == 0) slot->planned.reset();
+  if (full < kFullMailboxMailings && no_domain < kNoDomainMailings) return absl::OkStatus();
+  row.reason =
+      no_domain > 0 ? SuppressionReason::kUnknownRecipient : SuppressionReason::kMailboxFull;
   row.since = absl::FromUnixMicros(counted.results().rbegin()->at_us());
   row.until = row.since + kFullMailboxPeriod;
   return Add(row, /*overrides_removal=*/false).status();
@@ -265,9 +345,11 @@ absl::Status SuppressionPlan::Remove(const Suppression& row) {
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
   if (!slot->planned) return absl::OkStatus();
   HOLDFAST_ASSIGN_OR_RETURN(Suppression changed, DecodeSuppression(key, *slot->planned));
+  // An opt-out may have replaced the row since the caller read it.
+  if (changed.is_opt_out() && !row.is_opt_out()) return absl::OkStatus();
   // The node that stamped the row may have a clock that is ahead.
   if (!changed.removed) changed.removed = std::max(now_, changed.since);
-  slot->planned = EncodeSuppression(changed);
+  slot->planned = EncodeSuppression(changed, level_);
   // Otherwise the next full mailbox would suppress the address again.
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const counted, Load(full_mailboxes_, key));
   counted->planned.reset();
@@ -280,12 +362,20 @@ absl::Status SuppressionPlan::Forget(const Suppression& row) {
   if (!slot->planned) return absl::OkStatus();
   HOLDFAST_ASSIGN_OR_RETURN(Suppression changed, DecodeSuppression(key, *slot->planned));
   changed.forgotten = true;
-  slot->planned = EncodeSuppression(changed);
+  slot->planned = EncodeSuppression(changed, level_);
   return absl::OkStatus();
 }
 
+absl::Status SuppressionPlan::Withdraw(std::string_view address_hash, std::string_view owner) {
+  const std::string key = RowKey(address_hash, owner, "");
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
+  if (!slot->planned) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(const Suppression row, DecodeSuppression(key, *slot->planned));
+  return row.automatic ? Remove(row) : absl::OkStatus();
+}
+
 TableBatch SuppressionPlan::MakeBatch() const {
-  TableBatch batch;
+  TableBatch batch = refusals_;
   for (const Rows* rows : {&suppressions_, &full_mailboxes_}) {
     for (const auto& [key, slot] : rows->slots) {
       if (slot.planned == slot.stored) continue;

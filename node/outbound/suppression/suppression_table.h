@@ -6,8 +6,8 @@
 //   full-mailboxes     the same key                       the results of the last mailings
 //   mail-origins       origin id                          what tokens refer to (token.h)
 //
-// A row applies to the mail of one owner or of everybody, in one stream or in all. A removal leaves
-// a row with its time, so that an event from before it cannot suppress the address again.
+// A row applies to the mail of one owner or of everybody; Stops() says in which streams. A removal
+// leaves a row with its time, so that an event from before it cannot suppress the address again.
 //
 // Changes are planned against this node's replica, as a batch that fails with kAborted if a row
 // that was read has changed. Planning the same change twice has no further effect.
@@ -28,6 +28,7 @@
 
 #include "base/status.h"
 #include "node/outbound/suppression/token.h"
+#include "node/replication/tables/table_batch.h"
 
 namespace holdfast::command {
 class PendingSuppression;
@@ -35,17 +36,23 @@ class PendingSuppression;
 
 namespace holdfast::node {
 
-class TableBatch;
 class TableReader;
+struct PolicySettings;
 
 inline constexpr std::string_view kSuppressionTable = "suppressions";
 inline constexpr std::string_view kFullMailboxTable = "full-mailboxes";
 // As the owner: the mail of all users and trusted clients. Only operators write such rows.
 inline constexpr std::string_view kEverybody = "*";
+// As the stream: all mail in streams of kind BULK.
+inline constexpr std::string_view kAllBulkStreams = "*bulk";
+// From this feature level on, opt-outs cover all bulk streams, and mass failures are detected.
+inline constexpr uint32_t kOptOutLevel = 4;
 inline constexpr size_t kSuppressionNoteBytesMax = 200;
 // After so many mailings in a row have bounced with a full mailbox, it is suppressed for so long.
 inline constexpr size_t kFullMailboxMailings = 5;
 inline constexpr absl::Duration kFullMailboxPeriod = absl::Hours(30 * 24);
+// An address is suppressed for as long after its domain did not exist in so many mailings in a row.
+inline constexpr size_t kNoDomainMailings = 3;
 
 // The numbers are stored.
 enum class SuppressionReason {
@@ -71,15 +78,40 @@ struct Suppression {
   std::optional<absl::Time> removed;  // Set if it was removed.
   bool forgotten = false;  // Address and note are erased, and events do not restore them.
 
+  // These are stored from kOptOutLevel on.
+  bool only_stream = false;  // An opt-out that was explicitly limited to `stream`.
+  bool bounced = false;      // The address also does not exist, whatever `reason` says.
+  bool automatic = false;    // Only events have asked for this row, and no person.
+  std::string mailing;       // Of the message that caused it.
+  std::string campaign;      // Of which that mailing is a part.
+  // When that message was accepted, or the row was added. It tells users of the same name apart.
+  std::optional<absl::Time> owned;
+
+  bool is_opt_out() const {
+    return reason == SuppressionReason::kComplaint || reason == SuppressionReason::kUnsubscribe;
+  }
   bool IsActive(absl::Time now) const { return !removed && now < until; }
   bool operator==(const Suppression&) const = default;
 };
 
+struct SuppressionRules {
+  bool wide_opt_outs = false;              // The cluster is at kOptOutLevel.
+  bool ignores_opt_outs = false;           // As in the message's envelope.
+  const PolicySettings* policy = nullptr;  // Null: every stream is taken to exist.
+};
+
+// Whether an active row stops mail of `origin`. It stops its own stream. An opt-out also stops all
+// bulk mail, unless it was limited to a stream that still exists.
+bool Stops(const Suppression& row, const MailOrigin& origin, const SuppressionRules& rules);
+// The active rows of an address, for all owners.
+absl::StatusOr<std::vector<Suppression>> SuppressionsOf(const TableReader& tables,
+                                                        std::string_view address_hash,
+                                                        absl::Time now);
 // The row that stops mail of `origin` to the address; nullopt: it may be sent.
 absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
                                                            std::string_view address_hash,
-                                                           const MailOrigin& origin,
-                                                           absl::Time now);
+                                                           const MailOrigin& origin, absl::Time now,
+                                                           const SuppressionRules& rules = {});
 // Whether full-mailbox bounces are being counted, so that a delivery must be reported.
 absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
                                        const MailOrigin& origin);
@@ -92,7 +124,14 @@ struct SuppressionFilter {
   std::optional<std::string> owner = std::nullopt;
   std::optional<std::string> stream = std::nullopt;
   std::optional<SuppressionReason> reason = std::nullopt;
-  bool inactive = false;  // Also rows that were removed or have expired.
+  bool inactive = false;      // Also rows that were removed or have expired.
+  bool only_bounces = false;  // Only kUnknownRecipient and kMailboxFull.
+  std::string domain = {};    // In lower-case A-labels.
+  std::string mailing = {};   // Or a campaign.
+  absl::Time since = absl::InfinitePast();
+  absl::Time until = absl::InfiniteFuture();
+  // When the user `owner` was added. Rows of an earlier user with that name do not match.
+  absl::Time owner_added = absl::InfinitePast();
 };
 struct SuppressionPage {
   std::vector<Suppression> rows;    // By address hash, owner and stream.
@@ -109,17 +148,21 @@ class SuppressionPlan {
  public:
   enum class Added { kNew, kExisted, kRemovedLater };
 
-  // `tables` outlives it.
-  SuppressionPlan(const TableReader& tables, absl::Time now) : tables_(tables), now_(now) {}
+  // `tables` outlives it. The rows are written for the cluster's feature level `level`.
+  SuppressionPlan(const TableReader& tables, absl::Time now, uint32_t level = kOptOutLevel - 1)
+      : tables_(tables), now_(now), level_(level) {}
 
-  // An active row keeps its reason and time, unless it would expire earlier than `row`. A removal
-  // at or after `row.since` prevails, unless `overrides_removal` is set.
+  // An active row keeps its reason and time, unless it would expire earlier than `row`, or would
+  // hide an opt-out. A removal at or after `row.since` prevails, unless `overrides_removal` is set.
   absl::StatusOr<Added> Add(const Suppression& row, bool overrides_removal);
   // The effect of a bounce, a delivery, a complaint or an unsubscribe.
-  absl::Status AddPending(const command::PendingSuppression& pending);
+  absl::Status AddPending(const command::PendingSuppression& pending,
+                          std::string_view campaign = {});
   // These take the key from `row`, and do nothing if there is no such row.
   absl::Status Remove(const Suppression& row);
   absl::Status Forget(const Suppression& row);
+  // Removes the row that a bounce has added, unless a person has asked for it too.
+  absl::Status Withdraw(std::string_view address_hash, std::string_view owner);
 
   // Empty if nothing changes.
   TableBatch MakeBatch() const;
@@ -141,6 +184,8 @@ class SuppressionPlan {
 
   const TableReader& tables_;
   const absl::Time now_;
+  const uint32_t level_;
+  TableBatch refusals_;  // See mass_failure.h.
   Rows suppressions_{kSuppressionTable};
   Rows full_mailboxes_{kFullMailboxTable};
 };

@@ -16,7 +16,7 @@ constexpr char kPerson[] = "anna@example.com";
 
 class SuppressionTableTest : public testing::Test {
  protected:
-  SuppressionPlan Plan() { return {tables_.store.reader(), tables_.clock.Now()}; }
+  SuppressionPlan Plan() { return {tables_.store.reader(), tables_.clock.Now(), level_}; }
   absl::Status Commit(const SuppressionPlan& plan) {
     return tables_.store.WriteAndWait(plan.MakeBatch(), absl::InfiniteFuture());
   }
@@ -51,6 +51,7 @@ class SuppressionTableTest : public testing::Test {
   }
 
   FakeTables tables_;
+  uint32_t level_ = kOptOutLevel;
 };
 
 TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {
@@ -58,6 +59,49 @@ TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {
   EXPECT_TRUE(Find() && !Find("shop", "resets"));
   Record(Event(Pending::UNKNOWN_RECIPIENT));
   EXPECT_TRUE(Find("shop", "resets") && !Find("other") && !Find(""));
+}
+
+TEST_F(SuppressionTableTest, AnOptOutOfLevel3StopsItsStreamAndLaterAllBulkMail) {
+  level_ = 3;
+  Record(Event(Pending::UNSUBSCRIBE, "a"));
+  const Suppression row = Find().value();
+  EXPECT_TRUE(!row.automatic && row.mailing.empty());
+  const SuppressionRules wide{.wide_opt_outs = true};
+  EXPECT_TRUE(Stops(row, {"shop", "news", "", false}, wide));
+  EXPECT_TRUE(Stops(row, {"shop", "offers", "", true}, wide));
+  EXPECT_FALSE(Stops(row, {"shop", "resets", "", false}, wide));
+  EXPECT_FALSE(Stops(row, {"other", "offers", "", true}, wide));
+}
+
+TEST_F(SuppressionTableTest, AComplaintAboutTransactionalMailStopsOnlyBulkMail) {
+  TableBatch batch;
+  PutOrigin({"shop", "news", "", false}, batch);
+  ASSERT_TRUE(tables_.store.WriteAndWait(batch, absl::InfiniteFuture()).ok());
+  Record(Event(Pending::COMPLAINT));
+  EXPECT_TRUE(!Find() && Find("shop", std::string(kAllBulkStreams)));
+}
+
+TEST_F(SuppressionTableTest, ABounceAndAnOptOutDoNotHideEachOther) {
+  Record(Event(Pending::UNKNOWN_RECIPIENT));
+  Suppression imported = Find().value();
+  imported.reason = SuppressionReason::kUnsubscribe;
+  imported.automatic = false;
+  SuppressionPlan plan = Plan();
+  ASSERT_TRUE(plan.Add(imported, false).ok());
+  ASSERT_TRUE(plan.Withdraw(imported.address_hash, "shop").ok());
+  ASSERT_TRUE(Commit(plan).ok());
+  EXPECT_TRUE(Find().value().is_opt_out());
+  EXPECT_TRUE(Stops(Find().value(), {"shop", "resets", ""}, {.ignores_opt_outs = true}));
+}
+
+TEST_F(SuppressionTableTest, AMissingDomainSuppressesAfterThreeMailingsInARow) {
+  for (const char* mailing : {"a", "b"}) Record(Event(Pending::NO_SUCH_DOMAIN, mailing));
+  Record(Event(Pending::DELIVERED, "c"));
+  for (const char* mailing : {"d", "e", "e", "f"}) {
+    EXPECT_FALSE(Find()) << mailing;
+    Record(Event(Pending::NO_SUCH_DOMAIN, mailing));
+  }
+  EXPECT_EQ(Find().value().reason, SuppressionReason::kUnknownRecipient);
 }
 
 TEST_F(SuppressionTableTest, OnlyALaterEventUndoesARemoval) {

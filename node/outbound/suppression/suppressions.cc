@@ -35,7 +35,7 @@ bool HasControls(std::string_view text) {
 using RowSpan = std::span<const Suppression* const>;
 
 std::vector<RowSpan> SplitIntoParts(RowSpan rows) {
-  constexpr size_t kRowOverheadBytes = 80;
+  constexpr size_t kRowOverheadBytes = 100;
   std::vector<RowSpan> parts;
   while (!rows.empty()) {
     size_t count = 0;
@@ -115,7 +115,7 @@ absl::Status Suppressions::Change(const std::function<absl::Status(SuppressionPl
   HOLDFAST_RETURN_IF_ERROR(parts_.may_stamp());
   for (int conflicts = 0; conflicts < kConflictsMax; ++conflicts) {
     HOLDFAST_RETURN_IF_ERROR(AwaitCurrent());
-    SuppressionPlan changes(parts_.tables.reader(), parts_.clock.Now());
+    SuppressionPlan changes(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
     HOLDFAST_RETURN_IF_ERROR(plan(changes));
     TableBatch batch = changes.MakeBatch();
     if (batch.empty()) return absl::OkStatus();
@@ -136,6 +136,11 @@ absl::StatusOr<Suppressions::Counts> Suppressions::AddPart(RowSpan rows, const A
       Suppression row = *given;
       const bool is_undated = row.since == absl::UnixEpoch();
       row.since = is_undated ? now : std::min(row.since, now);
+      row.owned = now;
+      if (is_undated && row.is_opt_out() && row.stream.empty() &&
+          parts_.level.Speaks(kOptOutLevel)) {
+        row.stream = kAllBulkStreams;
+      }
       HOLDFAST_ASSIGN_OR_RETURN(const SuppressionPlan::Added added, changes.Add(row, is_undated));
       counts.added += added == SuppressionPlan::Added::kNew;
       counts.existed += added == SuppressionPlan::Added::kExisted;
@@ -157,6 +162,7 @@ absl::StatusOr<Suppressions::Counts> Suppressions::Add(std::span<const Suppressi
   std::vector<const Suppression*> sorted;
   for (const Suppression& row : rows) {
     HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
+    if (row.stream == kAllBulkStreams) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kOptOutLevel));
     sorted.push_back(&row);
   }
   // Duplicates come into the same part, and the store reads and writes neighbouring keys.
@@ -212,6 +218,19 @@ absl::StatusOr<size_t> Suppressions::ChangeAddress(SuppressionFilter filter, boo
 absl::StatusOr<size_t> Suppressions::Remove(const SuppressionFilter& filter, bool forget,
                                             const Audit& audit, absl::Time deadline) {
   return ChangeAddress(filter, /*remove=*/true, forget, audit, deadline);
+}
+
+absl::StatusOr<SuppressionPage> Suppressions::RemovePage(const SuppressionFilter& filter,
+                                                         std::string_view cursor,
+                                                         const Audit& audit, absl::Time deadline) {
+  constexpr size_t kRowsAtOnce = 500;
+  HOLDFAST_ASSIGN_OR_RETURN(SuppressionPage page, List(filter, cursor, kRowsAtOnce));
+  const auto plan = [&page](SuppressionPlan& changes) -> absl::Status {
+    for (const Suppression& row : page.rows) HOLDFAST_RETURN_IF_ERROR(changes.Remove(row));
+    return absl::OkStatus();
+  };
+  HOLDFAST_RETURN_IF_ERROR(Change(plan, audit, deadline));
+  return page;
 }
 
 absl::StatusOr<size_t> Suppressions::Forget(const SuppressionFilter& filter, const Audit& audit,

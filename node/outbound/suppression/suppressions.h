@@ -30,6 +30,7 @@
 
 namespace holdfast::node {
 
+class FeatureLevel;
 class TableStore;
 class TokenKeys;
 
@@ -55,6 +56,7 @@ class Suppressions {
   struct Parts {
     TableStore& tables;
     TokenKeys& keys;
+    const FeatureLevel& level;
     const Clock& clock;
     // Whether this node's clock may stamp rows, and its disk may take more of them.
     std::function<absl::Status()> may_stamp = [] { return absl::OkStatus(); };
@@ -69,13 +71,18 @@ class Suppressions {
 
   explicit Suppressions(Parts parts) : parts_(std::move(parts)) {}
 
-  // A row whose `since` is unset gets the current time, and overrides an earlier removal.
+  // A row whose `since` is unset gets the current time, and overrides an earlier removal. From
+  // kOptOutLevel on, such an opt-out without a stream is stored for kAllBulkStreams.
   absl::StatusOr<Counts> Add(std::span<const Suppression> rows, const Audit& audit,
                              absl::Time deadline);
   // Removes the active rows of one address that match, and returns how many there were. With
   // `forget`, it also erases the address from all matching rows, and counts those.
   absl::StatusOr<size_t> Remove(const SuppressionFilter& filter, bool forget, const Audit& audit,
                                 absl::Time deadline);
+  // Removes the rows of the page that List() would return, and returns that page.
+  absl::StatusOr<SuppressionPage> RemovePage(const SuppressionFilter& filter,
+                                             std::string_view cursor, const Audit& audit,
+                                             absl::Time deadline);
   // Erases one address from the rows that match. They stay in force.
   absl::StatusOr<size_t> Forget(const SuppressionFilter& filter, const Audit& audit,
                                 absl::Time deadline);

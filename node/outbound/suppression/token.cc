@@ -94,6 +94,12 @@ std::string CanonicalAddress(std::string_view address) {
       format("{}@{}", smtp::UnquoteLocalPart(path->local_part), path->domain_key));
 }
 
+std::string CanonicalDomainOf(std::string_view address) {
+  const std::string canonical = CanonicalAddress(address);
+  const size_t at = canonical.rfind('@');
+  return at == std::string::npos ? "" : canonical.substr(at + 1);
+}
+
 std::string AddressHash(std::string_view address) {
   return Sha256Prefix(CanonicalAddress(address), kAddressHashBytes);
 }

@@ -37,6 +37,8 @@ inline constexpr absl::Duration kReturnPathLifetime = absl::Hours(30 * 24);
 
 // The address with ASCII letters in lower case, without quotes, and with its domain in A-labels.
 std::string CanonicalAddress(std::string_view address);
+// The part of that after the last "@"; empty if there is none.
+std::string CanonicalDomainOf(std::string_view address);
 // The first kAddressHashBytes of the SHA-256 of CanonicalAddress().
 std::string AddressHash(std::string_view address);
 

@@ -68,6 +68,8 @@ absl::StatusOr<std::string> TokenKeys::UnsubscribeUrl(std::string_view base_url,
 
 bool TokenKeys::any() const { return !records_.Current()->All(kTokenKeyKind).empty(); }
 
+bool TokenKeys::may_create() const { return secrets_.Seal("probe", kTokenKeyKind).ok(); }
+
 RecordEdit TokenKeys::NewKey(absl::Time now) {
   constexpr size_t kSecretBytes = 32;
   RecordEdit edit;

@@ -48,6 +48,8 @@ class TokenKeys {
 
   // Whether the cluster has a key, as far as this node knows.
   bool any() const;
+  // Whether this node has the secrets key that creating one needs.
+  bool may_create() const;
   // Adds a key, which is used for mail that is accepted after `now`.
   static RecordEdit NewKey(absl::Time now);
 

@@ -6,6 +6,7 @@
 
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/route_options.h"
+#include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/group_duties.h"
 
@@ -15,9 +16,14 @@ namespace {
 using PendingCause = command::PendingSuppression::Cause;
 
 std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& recorded,
-                                           const smtp::RecipientOutcome& said) {
+                                           const smtp::RecipientOutcome& said, uint32_t level) {
   const bool bounced = recorded.result() == command::RESULT_BOUNCED;
   if (!bounced && recorded.result() != command::RESULT_EXPIRED) return std::nullopt;
+  // DNS says that the domain does not exist, or takes no mail.
+  if (bounced && said.phase == smtp::Phase::kRoute && recorded.enhanced().starts_with("5.1.")) {
+    if (level < kOptOutLevel) return std::nullopt;
+    return command::PendingSuppression::NO_SUCH_DOMAIN;
+  }
   const smtp::ReplyMeaning& meaning = said.answer.meaning;
   if (meaning.IsCertainly(smtp::ReplyCause::kMailboxFull)) {
     return command::PendingSuppression::MAILBOX_FULL;
@@ -26,23 +32,39 @@ std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& reco
   return command::PendingSuppression::UNKNOWN_RECIPIENT;
 }
 
-void AddPendingRows(const AttemptTask& task, const AttemptReport& report,
+void NoteRecentOutcomes(const AttemptTask& task, const command::AttemptOutcome& outcome,
+                        absl::Duration now, RecentOutcomes& recent) {
+  size_t delivered = 0;
+  size_t unknown = 0;
+  for (const command::RecipientOutcome& one : outcome.recipients()) {
+    delivered += one.result() == command::RESULT_DELIVERED;
+    unknown += !one.suppression().destination().empty();
+  }
+  recent.Add({task.destination, EvidenceUser(task.mailer.user, task.mailer.sender)},
+             {delivered, unknown, outcome.ended_us()}, now);
+}
+
+void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32_t level,
                     command::AttemptOutcome* outcome) {
   const MailOrigin& origin = task.stream->origin;
   // The outcome begins with the attempt's recipients, in their order.
   for (size_t i = 0; i < task.recipients.size(); ++i) {
     const AttemptRecipient& recipient = task.recipients[i];
     command::RecipientOutcome& recorded = *outcome->mutable_recipients(static_cast<int>(i));
-    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i]);
+    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i], level);
     if (recorded.result() == command::RESULT_DELIVERED &&
         task.stream->counted.contains(recipient.index)) {
       cause = command::PendingSuppression::DELIVERED;
     }
-    if (!cause || (cause == command::PendingSuppression::MAILBOX_FULL && origin.mailing.empty())) {
-      continue;
-    }
+    const bool is_unknown = cause == command::PendingSuppression::UNKNOWN_RECIPIENT;
+    // The other causes are counted for each mailing.
+    if (!cause || (!is_unknown && origin.mailing.empty())) continue;
     command::PendingSuppression& pending = *recorded.mutable_suppression();
     pending.set_cause(*cause);
+    if (is_unknown && level >= kOptOutLevel) {
+      pending.set_destination(task.destination);
+      pending.set_sender(task.mailer.sender);
+    }
     pending.set_queue_id(task.queue_id);
     pending.set_address_hash(AddressHash(recipient.recipient.mailbox));
     pending.set_address(recipient.recipient.mailbox);
@@ -67,7 +89,8 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
   const absl::Status checked =
       may_start ? CheckSuppressionTable(key.queue_id, *task) : absl::OkStatus();
   parts_.notes.Begin(key);
-  const bool is_paused = next_hop_entry_.IsPaused(task->destination, task->mailer);
+  const bool is_paused =
+      next_hop_entry_.IsPaused(task->destination, task->mailer, task->attempt_id);
   if (!may_start || !MayStart(*task) || is_rerouted || task->recipients.empty() ||
       (is_paused && failed_already.empty())) {
     ReportNotSent(task);
@@ -85,17 +108,21 @@ void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task
   if (task->stream == nullptr || parts_.send_check == nullptr) return done(true);
   const MailOrigin& origin = task->stream->origin;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  parts_.send_check->Await(origin, FindStream(policy->settings(), origin.stream), std::move(done));
+  parts_.send_check->Await(origin, FindStream(policy->settings(), origin.stream),
+                           {task->destination, EvidenceUser(origin.owner, task->mailer.sender)},
+                           std::move(done));
 }
 
 absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const {
   if (task.stream == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
   StreamAttempt& found = *task.stream;
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
+  const SuppressionRules rules{parts_.level.Speaks(kOptOutLevel), found.ignores_opt_outs,
+                               &task.policy->settings()};
   absl::Status status;
   for (AttemptRecipient& one : task.recipients) {
     absl::StatusOr<SendCheck::Verdict> verdict =
-        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox);
+        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, rules);
     status.Update(verdict.status());
     if (!verdict.ok()) continue;
     if (!verdict->suppressed.empty()) found.suppressed[one.index] = std::move(verdict->suppressed);
@@ -122,8 +149,11 @@ void GroupDuties::DeferUnchecked(const std::shared_ptr<AttemptTask>& task,
 
 void GroupDuties::AddSuppressions(const AttemptTask& task, const AttemptReport& report,
                                   command::AttemptOutcome* outcome) {
+  if (task.stream != nullptr) AddPendingRows(task, report, parts_.level.agreed(), outcome);
+  if (parts_.send_check != nullptr) {
+    NoteRecentOutcomes(task, *outcome, parts_.clock.SinceBoot(), *parts_.send_check->outcomes());
+  }
   if (task.stream == nullptr) return;
-  AddPendingRows(task, report, outcome);
   for (const auto& [index, text] : task.stream->suppressed) {
     const auto is_same = [index = index](const auto& one) { return one.recipient() == index; };
     // The policy may have begun to suppress it during the attempt.

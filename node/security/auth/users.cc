@@ -144,4 +144,14 @@ SendLimits LimitsOf(const record::User& user) {
   return limits;
 }
 
+absl::Time UserAddedAt(const RecordSnapshot& records, std::string_view name) {
+  const std::optional<record::User> user = FindUser(records, name);
+  return user ? absl::FromUnixMillis(user->added_us() / 1000) : absl::InfinitePast();
+}
+
+std::string UserIdScope(const RecordSnapshot& records, std::string_view name) {
+  const std::optional<record::User> user = FindUser(records, name);
+  return user && user->own_ids() ? format("{}/{}", name, user->added_us()) : std::string(name);
+}
+
 }  // namespace holdfast::node

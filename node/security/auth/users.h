@@ -25,6 +25,12 @@ inline constexpr std::string_view kUserKind = "user";
 // characters of a-z 0-9 - _ . + @).
 std::string UserName(std::string_view text);
 std::optional<record::User> FindUser(const RecordSnapshot& records, std::string_view name);
+// When the user was added, as precisely as a queue id has it. Older mail under this name belongs to
+// a former user. InfinitePast() if there is no such user.
+absl::Time UserAddedAt(const RecordSnapshot& records, std::string_view name);
+// What the user's campaign ids and idempotency keys are derived from. It differs from that of a
+// former user with this name; see User.own_ids.
+std::string UserIdScope(const RecordSnapshot& records, std::string_view name);
 
 // Whether `network` contains `address`.
 bool Covers(const Network& network, const smtp::IpAddress& address);

@@ -296,4 +296,10 @@ std::string SpreadsheetCell(std::string_view text) {
   return CsvCell(safe);
 }
 
+std::string_view WithoutFormulaGuard(std::string_view cell) {
+  const bool is_guarded = cell.size() > 1 && cell.front() == '\'' &&
+                          std::string_view("=+-@").find(cell[1]) != std::string_view::npos;
+  return cell.substr(is_guarded ? 1 : 0);
+}
+
 }  // namespace holdfast::cli

@@ -46,5 +46,7 @@ std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems*
 // A cell for a comma-separated file. Control characters become blanks, and an apostrophe is put
 // before text that a spreadsheet would evaluate as a formula.
 std::string SpreadsheetCell(std::string_view text);
+// Removes that apostrophe from a cell that was read.
+std::string_view WithoutFormulaGuard(std::string_view cell);
 
 }  // namespace holdfast::cli

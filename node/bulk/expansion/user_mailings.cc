@@ -1,0 +1,87 @@
+#include "node/bulk/expansion/user_mailings.h"
+
+#include <utility>
+
+#include "base/text.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/groups/queue_readers.h"
+#include "queue/state/command_codec.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kHeldWithUser = "held with its user's mail: ";
+
+bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& mailing,
+                  absl::Time now) {
+  const command::MailingState& state = mailing.state;
+  const absl::Duration age = now - absl::FromUnixMicros(mailing.definition.created_us());
+  if (action.age_min > absl::ZeroDuration() && age < action.age_min) return false;
+  if (state.phase() == command::MailingState::PAUSED && state.reason().starts_with(kHeldWithUser)) {
+    return action.verb != command::ChangeMailing::PAUSE;
+  }
+  if (action.only_held || !HasUnexpandedMail(mailing)) return false;
+  return action.verb == command::ChangeMailing::CANCEL ||
+         (action.verb == command::ChangeMailing::PAUSE &&
+          state.phase() == command::MailingState::RUNNING);
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<queue::MailingStatus>> OpenMailingsOf(const Groups& groups,
+                                                                 uint32_t queue_groups,
+                                                                 std::string_view user) {
+  constexpr size_t kPageRows = 200;
+  const QueueReaders readers(groups, queue_groups);
+  std::vector<queue::MailingStatus> found;
+  for (uint32_t number = 1; number <= readers.size(); ++number) {
+    const queue::TablesReader& home = readers.Of(GroupId(number));
+    std::string cursor;
+    do {
+      for (const queue::QueueId& id :
+           queue::ListDueMailings(home, absl::FromUnixSeconds(1), kPageRows, &cursor)) {
+        if (queue::IsCampaign(id) || queue::HomeGroup(id, readers.size()) != GroupId(number)) {
+          continue;
+        }
+        const auto row = queue::ReadMailing(home, id);
+        if (!row.ok() || row->definition().envelope().auth_user() != user) continue;
+        HOLDFAST_ASSIGN_OR_RETURN(auto status, queue::ReadMailingStatus(readers.all(), id));
+        if (status.state.phase() == command::MailingState::CANCELLED) continue;
+        found.push_back(std::move(status));
+      }
+    } while (!cursor.empty());
+    HOLDFAST_RETURN_IF_ERROR(home.status());
+  }
+  return found;
+}
+
+bool HasUnexpandedMail(const queue::MailingStatus& mailing) {
+  return mailing.stats.unexpanded() > 0 || mailing.state.phase() == command::MailingState::DRAFT;
+}
+
+absl::StatusOr<std::vector<queue::MailingStatus>> ActOnUserMailings(Groups& groups,
+                                                                    uint32_t queue_groups,
+                                                                    const Clock& clock,
+                                                                    const UserMailingAction& action,
+                                                                    absl::Time deadline) {
+  HOLDFAST_ASSIGN_OR_RETURN(auto mailings, OpenMailingsOf(groups, queue_groups, action.user));
+  std::erase_if(mailings, [&](const auto& one) { return !IsAffectedBy(action, one, clock.Now()); });
+  if (action.dry_run) return mailings;
+  command::ChangeMailing change;
+  change.set_verb(action.verb);
+  change.set_actor(action.actor);
+  const bool holds = action.verb == command::ChangeMailing::PAUSE;
+  change.set_reason(format("{}{}", holds ? kHeldWithUser : "", action.reason));
+  for (const queue::MailingStatus& mailing : mailings) {
+    const queue::QueueId id = queue::QueueId::Parse(mailing.definition.id()).value();
+    raft::Proposal proposal;
+    HOLDFAST_ASSIGN_OR_RETURN(proposal.command,
+                              queue::EncodeCommand(queue::ChangeCommand(id, change, clock.Now())));
+    const raft::ProposeResult result = ProposeAndWait(
+        groups, clock, queue::HomeGroup(id, queue_groups), std::move(proposal), deadline);
+    HOLDFAST_RETURN_IF_ERROR(Annotate(result.status, format("mailing {}", id.text())));
+  }
+  return mailings;
+}
+
+}  // namespace holdfast::node

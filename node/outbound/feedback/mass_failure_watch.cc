@@ -1,0 +1,225 @@
+#include "node/outbound/feedback/mass_failure_watch.h"
+
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/inbound/health/node_health.h"
+#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/suppression/mass_failure.h"
+#include "node/outbound/suppression/recent_outcomes.h"
+#include "node/outbound/suppression/suppression_table.h"
+#include "node/replication/control/pauses.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/groups/queue_readers.h"
+#include "node/replication/tables/table_store.h"
+#include "queue/state/mailing_status.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kMassFailurePassInterval = absl::Milliseconds(500);
+constexpr absl::Duration kMassFailurePause = absl::Hours(4);
+// A domain with less evidence costs no further reads or writes.
+constexpr uint64_t kEvidenceRowsMin = 5;
+constexpr size_t kEpisodeRefusalsMax = 20'000;
+constexpr size_t kWithdrawalsPerBatch = 500;
+
+// The bulk mail of an EvidenceUser().
+PausedMail BulkMailOf(const std::string& user, const std::string& domain) {
+  PausedMail mail{.place = domain, .stream = std::string(kBulkStreams)};
+  if (!user.starts_with(kNoUserMark)) {
+    mail.user = user;
+  } else {
+    mail.sender = user.size() == 1 ? "<>" : format("@{}", user.substr(1));
+  }
+  return mail;
+}
+
+}  // namespace
+
+class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
+ public:
+  explicit Worker(const Parts& parts) : parts_(parts) {}
+
+  void Tick() {
+    const absl::Duration now = parts_.clock.SinceBoot();
+    if (now < next_pass_ || !parts_.level.Speaks(kOptOutLevel)) return;
+    next_pass_ = now + kMassFailurePassInterval;
+    // A cached read. A cluster without suppressions has no evidence, and needs no reading thread.
+    if (!parts_.tables.reader().FindList(kSuppressionTable, "").value_or(std::nullopt)) return;
+    if (busy_.exchange(true)) return;
+    parts_.tables.Read([self = shared_from_this()](const absl::Status& status) {
+      if (status.ok()) self->Pass();
+      self->busy_ = false;
+    });
+  }
+
+ private:
+  // A version of a domain's evidence, which the leader judges after kEvidenceSettleTime.
+  struct Seen {
+    uint64_t version = 0;
+    absl::Duration since;
+    bool is_judged = false;
+  };
+
+  void Write(TableBatch batch) {
+    if (batch.empty()) return;
+    parts_.tables.Write(std::move(batch), [](const absl::StatusOr<uint64_t>&) {});
+  }
+
+  void Pass() {
+    const TableReader& tables = parts_.tables.reader();
+    const bool judges = parts_.tables.leads() && parts_.health.MayStamp().ok();
+    std::map<std::string, Seen> before = std::exchange(seen_, {});
+    TableBatch deliveries;
+    TableBatch cleanup;
+    // The next pass reads again, and the table store reports damaged rows.
+    (void)tables.ForEachList(kEvidenceTable, [&](const TableList& list) -> absl::Status {
+      if (judges) Follow(list, seen_[list.name] = before[list.name], cleanup);
+      if (list.rows < kEvidenceRowsMin) return absl::OkStatus();
+      for (const auto& [user, times] : parts_.outcomes->DeliveriesTo(list.name)) {
+        HOLDFAST_RETURN_IF_ERROR(
+            PutDeliveries(tables, list.name, user, parts_.self, times, deliveries));
+        if (deliveries.full()) Write(std::exchange(deliveries, {}));
+      }
+      return absl::OkStatus();
+    });
+    Write(std::move(deliveries));
+    Write(std::move(cleanup));
+  }
+
+  void Follow(const TableList& list, Seen& seen, TableBatch& cleanup) {
+    const absl::Duration now = parts_.clock.SinceBoot();
+    if (seen.version != 0 && !seen.is_judged) {
+      if (now - seen.since < kEvidenceSettleTime) return;
+      seen.is_judged = list.rows < kEvidenceRowsMin || Judge(list, seen.version, cleanup);
+    }
+    if (!seen.is_judged || seen.version != list.version) {
+      seen = {list.version, now};
+    } else if (now - seen.since > kEpisodeIdleMax && !cleanup.full()) {
+      cleanup.Drop(kEvidenceTable, list.name);
+    }
+  }
+
+  // These return true if nothing was left to do. Otherwise they are called again.
+
+  bool Judge(const TableList& list, uint64_t version, TableBatch& cleanup) {
+    const absl::StatusOr<DomainEvidence> evidence =
+        ReadEvidence(parts_.tables.reader(), list.name, version);
+    if (!evidence.ok()) return false;
+    const absl::Time now = parts_.clock.Now();
+    bool is_done = true;
+    bool has_refusals = false;
+    const auto keep_last = [&](const std::string& user, std::span<const UnknownRecipient> refusals,
+                               size_t count) {
+      has_refusals |= !refusals.empty();
+      for (size_t i = 0; i + std::min(count, kEpisodeRefusalsMax) < refusals.size(); ++i) {
+        // Newer refusals may yet join a recent one to their episode.
+        if (cleanup.full() || now - refusals[i].at < absl::Minutes(1)) break;
+        DeleteRefusal(list.name, user, refusals[i], cleanup);
+      }
+    };
+    for (const auto& [user, own] : evidence->by_user) {
+      const RefusalEpisode episode = LastEpisode(own, evidence->deliveries, now);
+      is_done &= Act(BulkMailOf(user, list.name), episode);
+      keep_last(user, own.refusals, episode.refusals.size());
+      for (const auto& [mailing, refusals] : own.late_refusals) {
+        is_done &= JudgeReports(list.name, mailing, refusals);
+        keep_last(user, refusals, now - refusals.back().at > kEpisodeIdleMax ? 0 : refusals.size());
+      }
+    }
+    if (!has_refusals && !evidence->has_newer_refusals) {
+      TableBatch drop;
+      drop.ExpectList(kEvidenceTable, list.name, list.version);
+      drop.Drop(kEvidenceTable, list.name);
+      Write(std::move(drop));
+    }
+    return is_done;
+  }
+
+  // A gateway accepts every recipient first, so those without a DSN count as accepted.
+  bool JudgeReports(const std::string& domain, const std::string& mailing,
+                    std::span<const UnknownRecipient> refusals) {
+    const std::optional<queue::QueueId> id = queue::QueueId::Parse(mailing);
+    if (!id || refusals.size() < kMassFailureRecipientsMin) return true;
+    const auto status =
+        queue::ReadMailingStatus(QueueReaders(parts_.groups, parts_.queue_groups).all(), *id);
+    if (!status.ok()) return true;
+    for (const queue::rows::ReceiverCounts& receiver : status->stats.receivers()) {
+      if (receiver.domain() != domain || receiver.counts().delivered() < refusals.size()) continue;
+      const size_t accepted = receiver.counts().delivered() - refusals.size();
+      const command::Envelope& envelope = status->definition.envelope();
+      return Act(BulkMailOf(EvidenceUser(envelope.auth_user(), envelope.sender()), domain),
+                 {refusals, accepted, accepted > 0});
+    }
+    return true;
+  }
+
+  bool Act(const PausedMail& mail, const RefusalEpisode& episode) {
+    if (!episode.is_mass_failure()) return true;
+    const bool is_paused = BeginPause(mail, episode);
+    return (episode.accepts_others || Withdraw(mail, episode.refusals)) && is_paused;
+  }
+
+  bool BeginPause(const PausedMail& mail, RefusalEpisode episode) {
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    const auto& pauses = policy->pauses();
+    const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
+    const absl::Time now = parts_.clock.Now();
+    if (!policy->settings().pause_when_refused) return true;
+    if (former == nullptr && pauses != nullptr && pauses->records().size() >= kPausesMax) {
+      return true;
+    }
+    if (former != nullptr) {
+      // Refusals from before the end of a pause do not begin another.
+      const auto is_new = [former](const UnknownRecipient& one) { return one.at > former->until; };
+      const auto count = std::count_if(episode.refusals.begin(), episode.refusals.end(), is_new);
+      if (former->Holds(now) || std::cmp_less(count, kMassFailureRecipientsMin)) return true;
+    }
+    const std::string reason =
+        format("the domain called {} of {} recipients unknown; {}", episode.refusals.size(),
+               episode.refusals.size() + episode.delivered,
+               episode.accepts_others ? "it accepts others, so check the list"
+                                      : "it accepts nobody, so their suppressions are withdrawn");
+    ProposePause(parts_.groups, mail, former,
+                 NewTestedPause(former, now, kMassFailurePause, reason,
+                                {.cause = smtp::ReplyCause::kNoSuchRecipient}),
+                 "destination pause", reason, now, [](const auto&) {});
+    return false;
+  }
+
+  bool Withdraw(const PausedMail& mail, std::span<const UnknownRecipient> refusals) {
+    bool is_done = true;
+    for (std::span<const UnknownRecipient> rest = refusals; !rest.empty();) {
+      const size_t count = std::min(rest.size(), kWithdrawalsPerBatch);
+      SuppressionPlan plan(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
+      for (const UnknownRecipient& one : rest.first(count)) {
+        if (!plan.Withdraw(one.address_hash, mail.user).ok()) return false;
+      }
+      rest = rest.subspan(count);
+      TableBatch batch = plan.MakeBatch();
+      is_done &= batch.empty();
+      Write(std::move(batch));
+    }
+    if (is_done) return true;
+    Log(LogLevel::kWarn, "suppressions_withdrawn",
+        {{"destination", mail.place}, {"user", mail.user}, {"recipients", refusals.size()}});
+    return false;
+  }
+
+  const Parts parts_;
+  absl::Duration next_pass_ = -absl::InfiniteDuration();  // The ticker's.
+  std::atomic<bool> busy_{false};
+  std::map<std::string, Seen> seen_;  // By domain.
+};
+
+MassFailureWatch::MassFailureWatch(const Parts& parts) : worker_(std::make_shared<Worker>(parts)) {}
+
+void MassFailureWatch::Tick() { worker_->Tick(); }
+
+}  // namespace holdfast::node
