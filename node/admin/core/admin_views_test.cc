@@ -126,7 +126,11 @@ TEST(AdminViewsTest, AnAttemptThatRunsIsNotInDoubt) {
   // After an orderly leadership transfer, the former leader finishes attempts that have sent their
   // final dot.
   cut_off.heard[NodeId{2}].beat.clear_groups();
+  cut_off.heard[NodeId{2}].beat.set_wall_time_us(absl::ToUnixMicros(AtSecond(6)));
   EXPECT_EQ(Show(queue, cut_off, policy).message().state(), admin::ACTIVE);
+  // It became the leader, began the attempt and stopped, all after its last heartbeat.
+  cut_off.heard[NodeId{2}].beat.set_wall_time_us(absl::ToUnixMicros(AtSecond(4)));
+  EXPECT_EQ(Show(queue, cut_off, policy).message().state(), admin::IN_DOUBT);
 }
 
 TEST(AdminViewsTest, WhatMailWaitsForIsAQuestionToTheLeader) {

@@ -25,7 +25,9 @@ std::string AttemptMakers::DoubtOf(GroupId group, const queue::rows::AttemptRow&
   const bool says_it_leads =
       std::any_of(beat.groups().begin(), beat.groups().end(),
                   [group](const auto& led) { return led.group() == group.value(); });
-  return led_elsewhere && says_it_leads
+  // A heartbeat from before the intent may also be from before the node led the group.
+  const bool heard_since = beat.wall_time_us() >= intent.stamped_us();
+  return led_elsewhere && (says_it_leads || !heard_since)
              ? format("node {} was sending it and is no longer the leader", maker.value())
              : "";
 }

@@ -9,6 +9,7 @@ must belong to what these list as in doubt; what was past the dot must be on tha
 import asyncio
 import dataclasses
 import json
+import os
 import re
 import signal
 import sys
@@ -75,12 +76,13 @@ class TakeOver:
 
     host: str
     groups: set  # What it led then.
-    since: float  # When it no longer took part.
+    since: float  # It took part at least until then.
+    silent: float  # It no longer took part by then.
     at: float  # When the others were seen to lead.
     listed: set  # Queue ids in its groups that the others list as in doubt, before anything was settled.
 
 
-def wait_for_take_over(world, number, since, groups):
+def wait_for_take_over(world, number, since, silent, groups):
     """`groups`: what the node led."""
     others = [node for place, node in enumerate(world.cluster.nodes, 1) if place != number]
 
@@ -89,9 +91,26 @@ def wait_for_take_over(world, number, since, groups):
 
     cases.wait_until(lambda: groups <= led(), TAKE_OVER_SECONDS,
                      lambda: f"others lead what node {number} led: {groups - led()} nobody")
-    at = time.monotonic()
-    listed = set().union(*(in_doubt(node, groups) for node in others))
-    return TakeOver(cluster_module.host_name(number), groups, since, at, listed)
+    took = TakeOver(cluster_module.host_name(number), groups, since, silent, time.monotonic(), set())
+
+    def unknown():
+        took.listed.update(*(in_doubt(node, groups) for node in others))
+        return open_dots(world, took) - known_in_doubt(world.doubts(), took)
+
+    # The list depends on status heartbeats too, so it may be complete later than the election.
+    cases.wait_until(lambda: not unknown(), TAKE_OVER_SECONDS,
+                     lambda: f"past the dot, not answered, and not known to be in doubt: {unknown()}", poll=0.2)
+    return took
+
+
+def open_dots(world, took):
+    """The messages whose final dot the sink had not answered when the node fell silent."""
+    return {copy.id for copy in world.sink.account_parts()[0] if copy.host == took.host and
+            copy.recipient.startswith("late") and took.silent - LATE_SECONDS < copy.at < took.since - 0.1}
+
+
+def known_in_doubt(doubts, took):
+    return {doubts.identities.get(queue_id, queue_id) for queue_id in took.listed} | set(doubts.settled)
 
 
 def in_doubt(node, groups):
@@ -118,7 +137,7 @@ def check_dots(world, number, took, prefix):
     Only of groups that others took over: one that was just on its way home to the node when it was stopped is led by it
     when it wakes up, and what it sends there is new."""
     doubts, epoch = world.doubts(), time.time() - time.monotonic()
-    known = {doubts.identities.get(queue_id, queue_id) for queue_id in took.listed} | set(doubts.settled)
+    known = known_in_doubt(doubts, took)
     groups = {identity: doubts.groups.get(queue_id) for queue_id, identity in doubts.identities.items()}
     back = {}  # group -> when it came back to the node.
     for group, at in hand_overs(world, number):
@@ -129,14 +148,9 @@ def check_dots(world, number, took, prefix):
             copy.at + epoch < back.get(groups.get(copy.id), float("inf"))]
     strange = [(copy.id, round(copy.at - took.at, 2)) for copy in late if copy.id not in known]
     cases.expect(not strange, f"final dots after others led, of what they did not know to be in doubt: {strange[:5]}")
-    # The sink had not answered these: their outcome can't have been recorded. A group may have gone to its home with
-    # an attempt under way, just before: then the node's silence begins later for its new leader.
-    open_dots = [copy for copy in ours if took.since - LATE_SECONDS < copy.at < took.since - 0.1
-                 and copy.recipient.startswith("late") and groups.get(copy.id) in took.groups | {None}]
-    unknown = [copy.id for copy in open_dots if copy.id not in known]
-    cases.expect(not unknown, f"past the dot, not answered, and not known to be in doubt: {unknown[:5]}")
-    cases.expect(open_dots, "no attempt was past its dot: the case tried nothing")
-    return (f"others led after {took.at - took.since:.1f} s, past the dot {len(open_dots)}, listed in doubt "
+    past_dot = open_dots(world, took)
+    cases.expect(past_dot, "no attempt was past its dot: the case tried nothing")
+    return (f"others led after {took.at - took.since:.1f} s, past the dot {len(past_dot)}, listed in doubt "
             f"{len(took.listed)}, final dots afterwards {len(late)}")
 
 
@@ -157,12 +171,15 @@ def the_leader_is_paused(world):
         cases.expect(theirs, "node 2 leads nothing")
         since = time.monotonic()
         node.process.send_signal(signal.SIGSTOP)
+        # Until its last thread has stopped, the node can still receive a reply and record it.
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
+        silent = time.monotonic()
         coming = threading.Thread(target=hand_over, args=(world.node(2), min(theirs), number))
         coming.start()
         try:
             # The answers wait in the sockets of the paused node: it may go on the moment it wakes up.
             world.sink.let_go(host)
-            took = wait_for_take_over(world, number, since, groups)
+            took = wait_for_take_over(world, number, since, silent, groups)
             cases.wait_until(lambda: delivered_by_others(world, took), 30, "a delivery while the node is paused")
         finally:
             node.process.send_signal(signal.SIGCONT)
@@ -225,9 +242,10 @@ def a_node_is_cut_off(world, network):
         groups = groups_led(node)
         since = time.monotonic()
         network.cut(number)
+        silent = time.monotonic()
         world.sink.let_go(host)
         refused_after = wait_until_refused(node) - since
-        took = wait_for_take_over(world, number, since, groups)
+        took = wait_for_take_over(world, number, since, silent, groups)
         loads.stop()
         more = Loads(prefix + "more", others, messages_max=20)
         more.wait_for(20)
