@@ -125,6 +125,13 @@ def clang_tidy_reads_sources_together_that_use_a_name_twice() -> None:
     expect_equal(places(found), ["a.cc:5:", "b.cc:5:", "c.cc:5:"], "\n".join(found))
 
 
+def sources_with_the_same_local_name_are_grouped_apart() -> None:
+    files = {"a.cc": "constexpr int kSize = 1;\n", "b.cc": '#include "b.h"\nint Count() { return 1; }\n',
+             "b.h": "int Count();\n", "c.cc": "constexpr int kSize = 2;\n", "d.cc": "struct Count {};\n"}
+    groups = in_a_tree(files, lambda root: map(" ".join, clang_tidy.grouped(root, ["a.cc", "b.cc", "c.cc", "d.cc"])))
+    expect_equal(list(groups), ["a.cc b.cc", "c.cc d.cc"], "groups")
+
+
 def clang_tidy_says_when_a_file_does_not_compile() -> None:
     files = {"a.cc": MOVED_FROM % "Good", "b.cc": '#include "missing.h"\n', "c.cc": MOVED_FROM % "Last"}
     found = in_a_tree(files, lambda root: clang_tidy.check(root, sorted(files), set(files)))
@@ -222,6 +229,7 @@ def main() -> int:
                      entries_must_mean_one_file, rooms_stand_on_those_before_them,
                      clang_tidy_sees_faults_in_young_files,
                      clang_tidy_reads_sources_together_that_use_a_name_twice,
+                     sources_with_the_same_local_name_are_grouped_apart,
                      clang_tidy_says_when_a_file_does_not_compile,
                      a_source_is_read_again_when_a_header_below_it_changes, flake8_and_mypy_see_faults,
                      file_local_names_are_unique_in_a_unit, a_file_local_function_may_not_hide_a_shared_one,
