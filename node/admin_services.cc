@@ -162,13 +162,16 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
                          node_->apply,
                          node_->own_hosts,
                          MakeFreshRows(),
+                         state_.dead_letters,
                          node_->certificates,
                          node_->dnssec.get(),
-                         node_->history});
+                         node_->history,
+                         [this] { return state_.outages.Warnings(); }});
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
       OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
                            state_.policy, state_.records, node_->statistics, clock_,
-                           settings_.hostname, node_->cluster.beats(), state_.outages},
+                           settings_.hostname, node_->cluster.beats(), state_.outages,
+                           state_.dead_letters},
       node_->statistics, node_->history,
       [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
   AddMetrics();
@@ -179,9 +182,12 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
 
 void AdminServices::AddServices() {
   services_.push_back(MakeSecretService({node_->records, state_.policy, clock_}));
-  services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_));
+  services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_,
+                                       node_->relay.actions()));
   services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));
-  services_.push_back(MakeUserService({node_->records, state_.policy, node_->rates, clock_}));
+  services_.push_back(
+      MakeUserService({node_->records, state_.policy, node_->rates, clock_, node_->relay.groups(),
+                       state_.level, state_.leaders.queue_groups()}));
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
   services_.push_back(
       MakeBackupService({*backend_, node_->relay.control(), state_.policy, state_.records,

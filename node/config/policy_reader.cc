@@ -49,6 +49,7 @@ class PolicyReader {
     ReadRoutes();
     ReadDestinations();
     ReadInDoubt();
+    ReadDeadLetters();
     ReadReplays();
     ReadSuppressions();
     ReadOwnHosts();
@@ -63,7 +64,7 @@ class PolicyReader {
     CheckTrustedProxies();
     ReadReplyRules();
     root_.ReadFlag("root_to_postmaster", &settings_.root_to_postmaster);
-    ReadRecipientDelimiter();
+    ReadDelimiterField(root_, &settings_.recipient_delimiter);
     ReadPageLogin(root_, options_, &settings_.page_login);
     ReadTlsExceptions(root_, options_, &settings_);
     settings_.milters = ReadMilters(root_);
@@ -107,17 +108,6 @@ class PolicyReader {
                     "postmaster_address is required when a listener can be reached from outside: "
                     "it receives mail to postmaster and reports of undeliverable bounces");
     }
-  }
-
-  void ReadRecipientDelimiter() {
-    // The punctuation of an unquoted local part (RFC 5322 3.2.3).
-    constexpr std::string_view kAllowed = "+-=_.!#$%&'*/?^`{|}~";
-    root_.ReadText("recipient_delimiter", &settings_.recipient_delimiter);
-    if (settings_.recipient_delimiter.find_first_not_of(kAllowed) == std::string::npos) return;
-    root_.Problem(
-        "recipient_delimiter",
-        format("`{}` is not a valid recipient delimiter; expected one or more of {}, such as \"+\"",
-               settings_.recipient_delimiter, kAllowed));
   }
 
   void CheckDots(const ConfigScope& scope, std::string_view field, int index,
@@ -444,6 +434,20 @@ class PolicyReader {
     }
     general_.pattern = "*";
     settings_.destinations.emplace("*", general_);
+  }
+
+  void ReadDeadLetters() {
+    const auto scope = root_.Nested("dead_letters");
+    DeadLetterSettings& read = settings_.dead_letters;
+    const DurationBounds kept{absl::ZeroDuration(), absl::Hours(365 * 24)};
+    scope.ReadDuration("keep_failed", &read.keep_failed, kept);
+    scope.ReadDuration("keep_removed", &read.keep_removed, kept);
+    scope.ReadDuration("quarantine_expiry", &read.quarantine_expiry, kept);
+    scope.ReadNumber("spam_bytes_max", &read.spam_bytes_max, 0, INT64_MAX);
+    scope.ReadFlag("digest", &read.digest);
+    scope.ReadDuration("digest_delay", &read.digest_delay, {absl::Seconds(0), absl::Minutes(45)});
+    scope.ReadDuration("digest_interval", &read.digest_interval,
+                       {absl::Seconds(1), absl::Hours(24)});
   }
 
   void ReadInDoubt() {

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "node/config/dead_letter_settings.h"
 #include "node/config/network_address.h"
 #include "node/config/node_settings.h"
 #include "node/config/trust_settings.h"
@@ -128,6 +129,7 @@ struct PolicySettings {
   uint32_t unknown_recipients_percent_max = 0;       // 0: nobody is stopped for it.
   std::map<std::string, NextHopSettings> next_hops;  // By pattern; "*" is always there.
   bool report_lost_notices = false;
+  DeadLetterSettings dead_letters;
   bool pause_when_refused = true;
   std::vector<std::string> public_addresses;  // IP addresses.
   std::string also_sign_as;                   // A domain; empty: none.

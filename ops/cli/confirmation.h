@@ -3,6 +3,7 @@
 // Threads: one.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "ops/cli/session.h"
@@ -13,6 +14,12 @@ namespace holdfast::cli {
 inline constexpr const char* kNoReason = "no reason given";
 inline constexpr const char* kUnconfirmed =
     "this cannot be undone; confirm it with --yes, or give a --reason";
+
+// A CLI11 validator for an option that selects mail. If an empty shell variable dropped the
+// condition, the command would act on more mail than was meant.
+inline std::string RefuseEmptySelector(const std::string& value) {
+  return value.empty() ? "the value is empty; leave the option out to drop the condition" : "";
+}
 
 // The functions below need a `verb` with this flag.
 void AddYesFlag(CLI::App* verb);

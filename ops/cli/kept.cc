@@ -1,10 +1,12 @@
-// `holdfast redeliver` and `holdfast kept ...`: the copies that keep_delivered retains.
+// `holdfast redeliver` and `holdfast kept ...`: copies of delivered mail, and dead letters.
 #include "ops/cli/kept.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <vector>
 
 #include "base/text.h"
@@ -27,24 +29,19 @@ std::string CopiesText(uint64_t count) {
 
 void AddDomainOptions(CLI::App* verb, const SharedSelection& selection) {
   verb->add_option_function<std::vector<std::string>>(
-          "--domain",
-          [selection](const std::vector<std::string>& domains) {
-            selection->mutable_domains()->Add(domains.begin(), domains.end());
-          },
-          "mail to this domain; may be repeated, or a comma-separated list")
-      ->delimiter(',');
+      "--domain",
+      [selection](const std::vector<std::string>& domains) {
+        for (const std::string& list : domains) {
+          // A list without a domain is passed on and refused; it must not select all domains.
+          if (list.find_first_not_of(',') == std::string::npos) selection->add_domains(list);
+          for (const std::string& domain : CLI::detail::split(list, ',')) {
+            if (!domain.empty()) selection->add_domains(domain);
+          }
+        }
+      },
+      "mail to this domain; may be repeated, or a comma-separated list");
   verb->add_option("--primary", *selection->mutable_primary(),
                    "mail to all hosted domains of this primary, as in `hosted list`");
-}
-
-void AddMailOptions(CLI::App* verb, const SharedSelection& selection, const char* recipient_names,
-                    const char* failed) {
-  AddDomainOptions(verb, selection);
-  verb->add_option(recipient_names, *selection->mutable_recipient(),
-                   "only mail to this address, including its extensions such as user+tag");
-  AddTimeOptions(verb, selection);
-  verb->add_flag_callback(
-      "--failed", [selection] { selection->set_failed(true); }, failed);
 }
 
 // For calls that are safe to repeat: they are repeated while leaders change, for up to --timeout.
@@ -67,6 +64,22 @@ bool CallWithRetries(Session& session, Session::Method<KeptStub, Request, Respon
   return session.Call(method, request, response);
 }
 
+void PrintTold(uint64_t told, Session& session) {
+  if (told == 0) return;
+  session.out() << format("the sender was already told about {}\n", CountOf(told, "recipient"));
+}
+
+void PrintSkipped(const admin::SkippedCopies& skipped, Session& session) {
+  for (const auto& [count, why] :
+       {std::pair{skipped.told(), "the sender was already told (add --include told)"},
+        {skipped.spam(), "refused as spam (add --include spam)"},
+        {skipped.dsn(), "the cluster's own DSNs and notifications (add --include dsn)"},
+        {skipped.suspended(), "the user is suspended, or was replaced"},
+        {skipped.waiting(), "an earlier redelivery is still queued"}}) {
+    if (count > 0) session.out() << format("would skip {}: {}\n", CountOf(count, "recipient"), why);
+  }
+}
+
 void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   admin::RedeliverBeginResponse total;
   do {
@@ -75,6 +88,13 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
     total.set_messages(total.messages() + part.messages());
     total.set_recipients(total.recipients() + part.recipients());
     total.set_bytes(total.bytes() + part.bytes());
+    total.set_told(total.told() + part.told());
+    admin::SkippedCopies& skipped = *total.mutable_skipped();
+    skipped.set_told(skipped.told() + part.skipped().told());
+    skipped.set_spam(skipped.spam() + part.skipped().spam());
+    skipped.set_dsn(skipped.dsn() + part.skipped().dsn());
+    skipped.set_suspended(skipped.suspended() + part.skipped().suspended());
+    skipped.set_waiting(skipped.waiting() + part.skipped().waiting());
     total.set_incomplete(part.incomplete());
     request.set_page_token(part.next_page_token());
   } while (!request.page_token().empty());
@@ -82,6 +102,8 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   if (!total.incomplete().empty()) session.err() << "note: " << Shown(total.incomplete()) << '\n';
   session.out() << format("would queue {} ({}) for {}\n", CountOf(total.messages(), "message"),
                           BytesText(total.bytes()), CountOf(total.recipients(), "recipient"));
+  PrintTold(total.told(), session);
+  PrintSkipped(total.skipped(), session);
 }
 
 void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
@@ -100,11 +122,15 @@ void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
     session.err() << format("{} queued so far\n", CountOf(job.messages(), "message"));
   }
   if (session.json()) return session.PrintJson(job);
-  session.out() << format("job {} has queued {}; `holdfast queue summary` shows what still waits\n",
+  session.out() << format("job {} has queued {}; `holdfast kept jobs` shows the outcome\n",
                           job.job(), CountOf(job.messages(), "message"));
+  if (job.skipped() == 0) return;
+  session.out() << format("skipped {}; --dry-run says why\n", CountOf(job.skipped(), "recipient"));
 }
 
-void RunRedeliver(Session& session, const admin::RedeliverBeginRequest& request) {
+void RunRedeliver(Session& session, admin::RedeliverBeginRequest request) {
+  if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
+  if (request.selection().failed()) DefaultToAllDomains(request.mutable_selection());
   if (request.dry_run()) return CountRedelivery(session, request);
   admin::RedeliverBeginResponse begun;
   if (!CallWithRetries(session, &KeptStub::RedeliverBegin, request, &begun)) return;
@@ -119,12 +145,22 @@ void RunRedeliver(Session& session, const admin::RedeliverBeginRequest& request)
 }
 
 void AddRedeliver(CLI::App& app, Session& session) {
-  CLI::App* const verb =
-      app.add_subcommand("redeliver", "Deliver kept copies again, after a primary has lost mail");
+  CLI::App* const verb = app.add_subcommand(
+      "redeliver", "Deliver failed or removed mail again, or mail that a primary has lost");
   const auto request = std::make_shared<admin::RedeliverBeginRequest>();
   const SharedSelection selection(request, request->mutable_selection());
-  AddMailOptions(verb, selection, "--recipient",
-                 "refused and expired mail, instead of delivered mail");
+  AddCopyIds(verb, selection);
+  AddCopyOptions(verb, selection, "--recipient");
+  verb->add_flag_callback(
+      "--all", [selection] { selection->set_all(true); },
+      "all domains; the default for undelivered mail");
+  verb->add_option_function<std::vector<std::string>>(
+          "--include",
+          [selection](const std::vector<std::string>& kinds) {
+            selection->mutable_include()->Add(kinds.begin(), kinds.end());
+          },
+          "also what is skipped across all domains: told (the sender has a DSN), spam, dsn")
+      ->delimiter(',');
   verb->add_flag_callback(
       "--waiting", [selection] { selection->set_waiting(true); },
       "copy queued mail to the mailbox of --deliver-to; the originals stay queued");
@@ -145,7 +181,8 @@ void AddRedeliver(CLI::App& app, Session& session) {
       "Examples:\n"
       "  holdfast redeliver --domain customer.example --since 2027-01-04T02:00Z --dry-run\n"
       "  holdfast redeliver --primary '[mail.hoster.example]' --since 26h --reason \"restore\"\n"
-      "  holdfast redeliver --recipient anna@customer.example --failed\n"
+      "  holdfast redeliver --failed --unreported --dry-run\n"
+      "  holdfast redeliver --removed --since 1h\n"
       "  holdfast redeliver --recipient anna@customer.example --waiting --deliver-to "
       "anna@other.example");
   session.OnRun(verb, [&session, request, job, resume, others] {
@@ -165,7 +202,7 @@ void AddKeptShow(CLI::App* kept, Session& session) {
   AddDomainOptions(verb, selection);
   verb->footer("Examples:\n  holdfast kept show\n  holdfast kept show --domain customer.example");
   session.OnRun(verb, [&session, request, selection] {
-    selection->set_all(selection->domains().empty() && selection->primary().empty());
+    DefaultToAllDomains(selection.get());
     admin::KeptShowResponse response;
     if (!session.Call(&KeptStub::KeptShow, *request, &response)) return;
     if (session.json()) return session.PrintJson(response);
@@ -184,32 +221,108 @@ void AddKeptShow(CLI::App* kept, Session& session) {
   });
 }
 
+void PrintCopies(const admin::KeptListResponse& page, std::ostream& out) {
+  Table table(
+      {{"ID"}, {"ENDED"}, {"OUTCOME"}, {"DSN"}, {"SENDER"}, {"RECIPIENT"}, {"CAUSE"}, {"REASON"}});
+  for (const admin::KeptCopy& copy : page.copies()) {
+    const auto cell = [](const std::string& text, const char* none) {
+      return text.empty() ? none : CellText(text, 40);
+    };
+    table.AddRow({copy.queue_id(), TimeText(copy.ended()),
+                  copy.redelivery().empty() ? copy.outcome() : "requeued", cell(copy.dsn(), "-"),
+                  cell(copy.sender(), "<>"), cell(copy.recipient(), "-"), cell(copy.cause(), "-"),
+                  ReasonText(copy.reason())});
+  }
+  table.Print(out);
+}
+
+void RunKeptList(Session& session, admin::KeptListRequest request, uint64_t limit) {
+  constexpr uint64_t kPageMax = 1000;
+  DefaultToAllDomains(request.mutable_selection());
+  uint64_t shown = 0;
+  do {
+    request.set_page_size(
+        static_cast<uint32_t>(limit == 0 ? kPageMax : std::min(kPageMax, limit - shown)));
+    admin::KeptListResponse page;
+    if (!CallWithRetries(session, &KeptStub::KeptList, request, &page)) return;
+    if (session.json()) session.PrintJson(page);
+    if (!session.json() && page.copies_size() > 0) PrintCopies(page, session.out());
+    shown += static_cast<uint64_t>(page.copies_size());
+    request.set_page_token(page.next_page_token());
+  } while (!request.page_token().empty() && (limit == 0 || shown < limit));
+  if (session.json()) return;
+  if (shown == 0) session.err() << "no copies\n";
+  if (!request.page_token().empty()) {
+    session.err() << format("there are more than {} (see --limit)\n", CountText(shown));
+  }
+}
+
+void AddKeptList(CLI::App* kept, Session& session) {
+  CLI::App* const verb =
+      kept->add_subcommand("list", "List kept copies, with the reason and the state of the DSN");
+  const auto request = std::make_shared<admin::KeptListRequest>();
+  const SharedSelection selection(request, request->mutable_selection());
+  const auto limit = std::make_shared<uint64_t>(100);
+  AddCopyIds(verb, selection);
+  AddCopyOptions(verb, selection);
+  verb->add_option("--limit", *limit, "number of copies to show; 0 for all")->capture_default_str();
+  verb->footer(
+      "Without options it lists delivered and failed mail, by queue group, domain and time.\n"
+      "With --output json each line is one page of at most 1000 copies.\n"
+      "Examples:\n"
+      "  holdfast kept list --unreported\n"
+      "  holdfast kept list --failed --removed --sender @shop.example --since 2h");
+  session.OnRun(verb, [&session, request, limit] { RunKeptList(session, *request, *limit); });
+}
+
+std::string JobStateText(const admin::RedeliveryJob& job) {
+  if (!job.done()) return "unfinished";
+  if (job.waiting() > 0) return "delivering";
+  return job.failed() > 0 ? "done with failures" : "done";
+}
+
 std::string SelectedText(const admin::RedeliveryJob& job) {
   const admin::KeptSelection& selection = job.selection();
   std::string whose = selection.recipient().empty() ? selection.primary() : selection.recipient();
+  if (whose.empty() && selection.domains().empty()) whose = "all domains";
   if (whose.empty()) {
     whose = selection.domains_size() == 1
                 ? selection.domains(0)
                 : CountOf(static_cast<uint64_t>(selection.domains_size()), "domain");
   }
-  const char* kind = selection.failed() ? "failed" : "delivered";
+  const char* kind = selection.failed() || HasLetterConditions(selection) ? "failed" : "delivered";
+  if (selection.removed()) kind = selection.failed() ? "failed and removed" : "removed";
+  if (selection.quarantined()) kind = "quarantined";
   if (selection.waiting()) kind = "waiting";
   return Shown(format("{} mail of {}{}{}", kind, whose, job.to().empty() ? "" : " to ", job.to()));
 }
 
 void AddKeptJobs(CLI::App* kept, Session& session) {
   CLI::App* const verb = kept->add_subcommand("jobs", "List the last 100 redelivery jobs");
-  verb->footer("Examples:\n  holdfast kept jobs");
+  verb->footer(
+      "QUEUED counts messages, and the other columns count recipients. SKIPPED includes "
+      "suppressed\n"
+      "and removed ones. `holdfast redeliver --job JOB` repeats those that failed.\n"
+      "Examples:\n  holdfast kept jobs");
   session.OnRun(verb, [&session] {
     admin::RedeliverListResponse response;
     if (!session.Call(&KeptStub::RedeliverList, admin::RedeliverListRequest(), &response)) return;
     if (session.json()) return session.PrintJson(response);
-    Table table(
-        {{"JOB"}, {"BEGUN"}, {"STATE"}, {"QUEUED", Align::kRight}, {"SINCE"}, {"SELECTION"}});
+    Table table({{"JOB"},
+                 {"BEGUN"},
+                 {"STATE"},
+                 {"QUEUED", Align::kRight},
+                 {"WAITING", Align::kRight},
+                 {"DELIVERED", Align::kRight},
+                 {"FAILED", Align::kRight},
+                 {"SKIPPED", Align::kRight},
+                 {"SINCE"},
+                 {"SELECTION"}});
     for (const admin::RedeliveryJob& job : response.jobs()) {
-      table.AddRow({job.job(), TimeText(job.begun()), job.done() ? "done" : "unfinished",
-                    CountText(job.messages()), TimeText(job.selection().since()),
-                    SelectedText(job)});
+      table.AddRow({job.job(), TimeText(job.begun()), JobStateText(job), CountText(job.messages()),
+                    CountText(job.waiting()), CountText(job.delivered()), CountText(job.failed()),
+                    CountText(job.skipped() + job.suppressed() + job.removed()),
+                    TimeText(job.selection().since()), SelectedText(job)});
     }
     table.Print(session.out());
   });
@@ -221,6 +334,7 @@ bool PurgeAllPages(Session& session, admin::KeptPurgeRequest request,
     admin::KeptPurgeResponse part;
     if (!CallWithRetries(session, &KeptStub::KeptPurge, request, &part)) return false;
     total.set_copies(total.copies() + part.copies());
+    total.set_told(total.told() + part.told());
     request.set_page_token(part.next_page_token());
   } while (!request.page_token().empty());
   return true;
@@ -229,6 +343,7 @@ bool PurgeAllPages(Session& session, admin::KeptPurgeRequest request,
 void RunPurge(Session& session, const CLI::App& verb, const admin::KeptPurgeRequest& request) {
   const bool asks = !request.dry_run() && ShouldAsk(session, verb);
   if (!request.dry_run() && !asks && !IsDeliberate(verb)) return session.Fail(kUnconfirmed);
+  if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
   admin::KeptPurgeRequest first = request;
   if (asks) first.set_dry_run(true);
   admin::KeptPurgeResponse total;
@@ -241,13 +356,15 @@ void RunPurge(Session& session, const CLI::App& verb, const admin::KeptPurgeRequ
   if (session.json()) return session.PrintJson(total);
   session.out() << format("{} {}\n", request.dry_run() ? "would erase" : "erased",
                           CopiesText(total.copies()));
+  if (request.dry_run()) PrintTold(total.told(), session);
 }
 
 void AddKeptPurge(CLI::App* kept, Session& session) {
   CLI::App* const verb = kept->add_subcommand("purge", "Erase kept copies on all nodes");
   const auto request = std::make_shared<admin::KeptPurgeRequest>();
   const SharedSelection selection(request, request->mutable_selection());
-  AddMailOptions(verb, selection, "--recipient,--to", "only copies of refused and expired mail");
+  AddCopyIds(verb, selection);
+  AddCopyOptions(verb, selection);
   verb->add_flag_callback(
       "--all", [selection] { selection->set_all(true); }, "copies of all domains");
   verb->add_flag_callback(
@@ -257,6 +374,7 @@ void AddKeptPurge(CLI::App* kept, Session& session) {
   AddYesFlag(verb);
   verb->footer(
       "This cannot be undone. Queued mail is not affected. If it is interrupted, run it again.\n"
+      "Removed and quarantined mail is erased only with --removed and --quarantined.\n"
       "Examples:\n"
       "  holdfast kept purge --domain customer.example --reason \"contract ended\"\n"
       "  holdfast kept purge --recipient anna@customer.example --reason \"erasure request\"\n"
@@ -266,7 +384,60 @@ void AddKeptPurge(CLI::App* kept, Session& session) {
 
 }  // namespace
 
-void AddTimeOptions(CLI::App* verb, const std::shared_ptr<admin::KeptSelection>& selection) {
+void DefaultToAllDomains(admin::KeptSelection* selection) {
+  if (selection->domains().empty() && selection->primary().empty() &&
+      selection->recipient().empty()) {
+    selection->set_all(true);
+  }
+}
+
+bool HasLetterConditions(const admin::KeptSelection& selection) {
+  return selection.removed() || selection.quarantined() || selection.unreported() ||
+         !selection.queue_ids().empty() || !selection.sender().empty() ||
+         !selection.user().empty() || !selection.cause().empty() || !selection.job().empty();
+}
+
+bool NodeKnowsDeadLetters(Session& session) {
+  admin::KeptListRequest request;
+  request.mutable_selection()->add_queue_ids(std::string(16, '0'));
+  admin::KeptListResponse response;
+  return CallWithRetries(session, &KeptStub::KeptList, request, &response);
+}
+
+void AddCopyIds(CLI::App* verb, const SharedSelection& selection) {
+  verb->add_option_function<std::vector<std::string>>(
+          "ID",
+          [selection](const std::vector<std::string>& ids) {
+            selection->mutable_queue_ids()->Add(ids.begin(), ids.end());
+          },
+          "only the undelivered mail with these queue ids")
+      ->check(RefuseEmptySelector);
+}
+
+void AddCopyOptions(CLI::App* verb, const SharedSelection& selection, const char* recipient_names) {
+  using Selection = admin::KeptSelection;
+  for (const auto& [name, set, text] :
+       {std::tuple{"--failed", &Selection::set_failed, "mail that bounced or expired"},
+        {"--removed", &Selection::set_removed, "mail that an operator removed"},
+        {"--quarantined", &Selection::set_quarantined, "mail whose quarantine expired"},
+        {"--unreported", &Selection::set_unreported,
+         "only undelivered mail whose DSN was withheld, was impossible or failed"}}) {
+    verb->add_flag_callback(
+        name, [selection, set = set] { ((*selection).*set)(true); }, text);
+  }
+  AddDomainOptions(verb, selection);
+  verb->get_option("--primary")->check(RefuseEmptySelector);
+  for (const auto& [name, field, text] :
+       {std::tuple{recipient_names, selection->mutable_recipient(),
+                   "only mail to this address, including its extensions such as user+tag"},
+        {"--sender,--from", selection->mutable_sender(),
+         "only undelivered mail from this address, @example.com, or <>"},
+        {"--user", selection->mutable_user(), "only undelivered mail of this SMTP AUTH user"},
+        {"--cause", selection->mutable_cause(),
+         "only undelivered mail with this cause, as in `kept list`"},
+        {"--job", selection->mutable_job(), "only mail that failed in this redelivery job"}}) {
+    verb->add_option(name, *field, text)->check(RefuseEmptySelector);
+  }
   verb->add_option_function<std::string>(
       "--since",
       [selection](const std::string& text) {
@@ -284,14 +455,15 @@ void AddTimeOptions(CLI::App* verb, const std::shared_ptr<admin::KeptSelection>&
 void AddKept(CLI::App& app, Session& session) {
   AddQueueExport(*app.get_subcommand("queue"), session);
   AddRedeliver(app, session);
-  CLI::App* const kept =
-      app.add_subcommand("kept", "Show and erase the kept copies of delivered and failed mail");
+  CLI::App* const kept = app.add_subcommand(
+      "kept", "List and erase kept copies of delivered, failed and removed mail");
   kept->require_subcommand(1);
   kept->footer(
       "Examples:\n"
       "  holdfast kept show\n"
       "  holdfast kept purge --domain customer.example --reason \"contract ended\"");
   AddKeptShow(kept, session);
+  AddKeptList(kept, session);
   AddKeptJobs(kept, session);
   AddKeptPurge(kept, session);
 }

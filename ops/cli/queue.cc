@@ -1,4 +1,6 @@
 // `holdfast queue ...`: what waits, and what to do with it.
+#include <absl/time/time.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
@@ -7,6 +9,7 @@
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
+#include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/time_span.h"
@@ -43,7 +46,7 @@ struct Choice {
   std::string older_than;
 
   // In `queue reroute`, --to names the target.
-  void AddOptions(CLI::App* verb, bool has_target = false) {
+  void AddOptions(CLI::App* verb, bool changes_mail = false, bool has_target = false) {
     for (const auto& [name, field, text] :
          {std::tuple{"--destination", filter.mutable_destination(),
                      "recipient domain, or .example.com for its subdomains"},
@@ -56,7 +59,8 @@ struct Choice {
           {"--user", filter.mutable_user(), "SMTP AUTH user that submitted it"},
           {"--client", filter.mutable_client(),
            "client address or network, such as 10.1.2.0/24"}}) {
-      verb->add_option(name, *field, text);
+      CLI::Option* const option = verb->add_option(name, *field, text);
+      if (changes_mail) option->check(RefuseEmptySelector);
     }
     verb->add_option_function<std::string>(
             "--state", [this](const std::string& name) { filter.set_state(States().at(name)); },
@@ -162,8 +166,11 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
   std::vector<Column> columns = {
       {"ID"},     {"STATE"},       {"ACCEPTED"},   {"SIZE", Align::kRight}, {"OPEN", Align::kRight},
       {"SENDER"}, {"DESTINATION"}, {"LAST STATUS"}};
+  const auto reason_of = [](const admin::QueueEntry& entry) {
+    return entry.state_reason().empty() ? entry.held_reason() : entry.state_reason();
+  };
   const bool reasons = std::any_of(page.messages().begin(), page.messages().end(),
-                                   [](const auto& entry) { return !entry.state_reason().empty(); });
+                                   [&](const auto& entry) { return !reason_of(entry).empty(); });
   if (reasons) columns.push_back({"REASON"});
   Table table(std::move(columns));
   for (const admin::QueueEntry& entry : page.messages()) {
@@ -175,7 +182,7 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
                                       CellText(SenderText(entry.sender()), kColumnCharactersMax),
                                       CellText(entry.destination(), kColumnCharactersMax),
                                       CellText(entry.last_status(), kColumnCharactersMax)};
-    if (reasons) cells.push_back(ReasonText(entry.state_reason()));
+    if (reasons) cells.push_back(ReasonText(reason_of(entry)));
     table.AddRow(std::move(cells));
   }
   table.Print(out);
@@ -231,6 +238,7 @@ void AddList(CLI::App* queue, Session& session) {
     admin::QueueListRequest request;
     *request.mutable_filter() = choice->filter;
     if (NodeSupports(choice->filter, session)) RunList(session, std::move(request), *limit);
+    NoteMailingsOf(choice->filter.user(), session);
   });
 }
 
@@ -316,16 +324,27 @@ constexpr Action kActions[] = {
 void AddTo(admin::QueueActionResponse& sum, const admin::QueueActionResponse& part) {
   sum.set_messages_touched(sum.messages_touched() + part.messages_touched());
   sum.set_recipients_touched(sum.recipients_touched() + part.recipients_touched());
+  sum.mutable_mailings()->MergeFrom(part.mailings());
   for (const std::string& id : part.queue_ids()) {
     if (sum.queue_ids_size() < kIdsShownMax) sum.add_queue_ids(id);
   }
+  sum.set_kept_seconds(std::max(sum.kept_seconds(), part.kept_seconds()));
   sum.mutable_refused()->MergeFrom(part.refused());
   sum.mutable_late_groups()->MergeFrom(part.late_groups());
 }
 
 std::string TouchedText(const admin::QueueActionResponse& sum) {
-  return format("{} ({})", CountOf(sum.messages_touched(), "message"),
-                CountOf(sum.recipients_touched(), "recipient"));
+  return format("{} ({}){}{}", CountOf(sum.messages_touched(), "message"),
+                CountOf(sum.recipients_touched(), "recipient"),
+                sum.mailings().empty() ? "" : " and mailing ", fmt::join(sum.mailings(), ", "));
+}
+
+void PrintUndo(const admin::QueueActionResponse& sum, Session& session) {
+  if (sum.kept_seconds() == 0 || sum.messages_touched() == 0) return;
+  session.err() << format(
+      "note: removed mail is kept for {}; `holdfast redeliver --removed --since TIME` restores "
+      "it\n",
+      absl::FormatDuration(absl::Seconds(sum.kept_seconds())));
 }
 
 void PrintAction(const Action& action, bool dry_run, const admin::QueueActionResponse& sum,
@@ -338,6 +357,7 @@ void PrintAction(const Action& action, bool dry_run, const admin::QueueActionRes
       session.out() << format("would {} {}; nothing was done\n", action.name, touched);
     } else {
       session.out() << format("{} {}\n", action.done, touched);
+      PrintUndo(sum, session);
     }
   }
 }
@@ -379,7 +399,8 @@ bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, 
   if (!CallForAllPages(action, count, session, sum)) return false;
   if (!sum.late_groups().empty()) session.err() << "note: the count may be too low\n";
   session.NoteLate(sum.late_groups());
-  if (sum.messages_touched() == 0 && sum.late_groups().empty() && sum.refused().empty()) {
+  if (sum.messages_touched() == 0 && sum.late_groups().empty() && sum.refused().empty() &&
+      sum.mailings().empty()) {
     PrintAction(action, /*dry_run=*/false, sum, session);
     return false;
   }
@@ -398,7 +419,7 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
   const auto request = std::make_shared<admin::QueueActionRequest>();
   const auto all = std::make_shared<bool>(false);
   verb->add_option("ID", *ids, "queue ids; or select messages with the options below");
-  choice->AddOptions(verb, action.needs_target);
+  choice->AddOptions(verb, /*changes_mail=*/true, action.needs_target);
   verb->add_flag("--all", *all, "every message in the queue");
   if (action.needs_target) {
     verb->add_option("--via,--to", *request->mutable_to_destination(),
@@ -408,6 +429,11 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
   if (action.needs_reason) request->set_reason(kNoReason);
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   if (action.question != nullptr) AddYesFlag(verb);
+  if (action.method == &Stub::QueueRemove) {
+    verb->add_flag_callback(
+        "--purge", [request] { request->set_purge(true); },
+        "erase the messages at once, instead of keeping them for `redeliver --removed`");
+  }
   verb->add_flag_callback(
       "--dry-run", [request] { request->set_dry_run(true); },
       "show what would be done, and change nothing");

@@ -1,5 +1,6 @@
-// `holdfast queue cat`: a queued message as it is stored.
+// `holdfast queue cat`: a queued message or a dead letter as it is stored.
 #include <CLI/CLI.hpp>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -8,6 +9,8 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
+#include "ops/cli/kept.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/looks.grpc.pb.h"
@@ -61,25 +64,61 @@ void PrintContent(std::string_view content, Session& session) {
   }
 }
 
-void RunCat(Session& session, const admin::QueueCatRequest& request) {
+using TakeCatPart = std::function<void(const admin::QueueCatPart&)>;
+
+// Like the call QueueCat, for the one undelivered message that `selection` matches.
+bool CatCopy(Session& session, const admin::QueueCatRequest& asked,
+             const admin::KeptSelection& selection, const TakeCatPart& take) {
+  admin::QueueExportRequest request;
+  request.set_single(true);
+  request.set_reason(asked.reason());
+  admin::KeptSelection& copies = *request.mutable_selection() = selection;
+  if (!asked.queue_id().empty()) copies.add_queue_ids(asked.queue_id());
+  if (!HasLetterConditions(copies)) copies.set_failed(true);
+  DefaultToAllDomains(&copies);
+  admin::QueueCatPart whole;
+  bool readable = true;
+  const bool done =
+      NodeKnowsDeadLetters(session) &&
+      session.Stream<admin::Kept::Stub, admin::QueueExportRequest, admin::QueueExportPart>(
+          &admin::Kept::Stub::QueueExport, request, [&](const admin::QueueExportPart& part) {
+            if (!part.queue_id().empty()) whole.set_queue_id(part.queue_id());
+            whole.mutable_content()->append(part.content());
+            readable = part.unreadable().empty();
+            if (!readable) session.Fail(part.unreadable());
+          });
+  if (!done || !readable) return false;
+  whole.set_message_bytes(whole.content().size());
+  const size_t header_end = whole.content().find("\r\n\r\n");
+  if (!asked.body() && header_end != std::string::npos)
+    whole.mutable_content()->resize(header_end + 4);
+  take(whole);
+  return true;
+}
+
+void RunCat(Session& session, const admin::QueueCatRequest& request,
+            const admin::KeptSelection& selection) {
   admin::StoredMessage message;
   std::string rest;  // An incomplete line, when writing to a terminal.
   const bool whole = session.json();
-  const bool done = session.Stream<LooksStub, admin::QueueCatRequest, admin::QueueCatPart>(
-      &LooksStub::QueueCat, request, [&](const admin::QueueCatPart& part) {
-        if (!part.queue_id().empty()) {
-          message.set_queue_id(part.queue_id());
-          message.set_message_bytes(part.message_bytes());
-        }
-        if (whole) {
-          message.mutable_content()->append(part.content());
-          return;
-        }
-        rest += part.content();
-        const size_t end = session.to_terminal() ? rest.rfind('\n') + 1 : rest.size();
-        PrintContent(std::string_view(rest).substr(0, end), session);
-        rest.erase(0, end);
-      });
+  const TakeCatPart take = [&](const admin::QueueCatPart& part) {
+    if (!part.queue_id().empty()) {
+      message.set_queue_id(part.queue_id());
+      message.set_message_bytes(part.message_bytes());
+    }
+    if (whole) {
+      message.mutable_content()->append(part.content());
+      return;
+    }
+    rest += part.content();
+    const size_t end = session.to_terminal() ? rest.rfind('\n') + 1 : rest.size();
+    PrintContent(std::string_view(rest).substr(0, end), session);
+    rest.erase(0, end);
+  };
+  const bool done = selection.ByteSizeLong() > 0
+                        ? CatCopy(session, request, selection, take)
+                        : session.Stream<LooksStub, admin::QueueCatRequest, admin::QueueCatPart>(
+                              &LooksStub::QueueCat, request, take);
   PrintContent(rest, session);
   if (!done || !whole) return;
   AddFields(message.content(), &message);
@@ -92,7 +131,9 @@ void AddCat(CLI::App& queue, Session& session) {
   CLI::App* const verb =
       queue.add_subcommand("cat", "Print the header of a queued message, or the whole message");
   const auto request = std::make_shared<admin::QueueCatRequest>();
-  verb->add_option("ID", *request->mutable_queue_id(), "queue id")->required();
+  verb->add_option("ID", *request->mutable_queue_id(), "queue id")->check(RefuseEmptySelector);
+  const auto selection = std::make_shared<admin::KeptSelection>();
+  AddCopyOptions(verb, selection);
   verb->add_flag_callback(
       "--body", [request] { request->set_body(true); }, "print the whole message, in .eml format");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
@@ -100,10 +141,15 @@ void AddCat(CLI::App& queue, Session& session) {
       "Each access is recorded in the audit log. A file or pipe gets the exact bytes; on a "
       "terminal,\n"
       "control characters other than tab are shown as `?`.\n"
+      "With --failed or another condition, it prints the one dead letter that matches.\n"
       "Examples:\n"
       "  holdfast queue cat 01J9ABCDEFGHJKMN\n"
       "  holdfast queue cat 01J9ABCDEFGHJKMN --body --reason \"complaint 4711\" > message.eml");
-  session.OnRun(verb, [&session, request] { RunCat(session, *request); });
+  session.OnRun(verb, [&session, request, selection] {
+    if (request->queue_id().empty() && selection->ByteSizeLong() == 0)
+      throw CLI::RequiredError("ID");
+    RunCat(session, *request, *selection);
+  });
 }
 
 }  // namespace holdfast::cli

@@ -1,4 +1,4 @@
-// `holdfast queue export`: one recipient's waiting and kept mail as a Maildir.
+// `holdfast queue export`: one recipient's waiting and kept mail, or dead letters, as a Maildir.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -143,22 +143,29 @@ void RunQueueExport(Session& session, const admin::QueueExportRequest& request,
 
 void AddQueueExport(CLI::App& queue, Session& session) {
   CLI::App* const verb =
-      queue.add_subcommand("export", "Write a recipient's waiting and kept mail to a new Maildir");
+      queue.add_subcommand("export", "Write a recipient's mail, or dead letters, to a new Maildir");
   const auto request = std::make_shared<admin::QueueExportRequest>();
   const std::shared_ptr<admin::KeptSelection> selection(request, request->mutable_selection());
   const auto path = std::make_shared<std::string>();
-  verb->add_option("--recipient,--to", *selection->mutable_recipient(),
-                   "the address, including its extensions such as user+tag")
-      ->required();
+  AddCopyIds(verb, selection);
   verb->add_option("--maildir", *path, "the directory to create; it must not exist")->required();
-  AddTimeOptions(verb, selection);
+  AddCopyOptions(verb, selection);
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer(
       "Each export is recorded in the audit log. The originals stay queued, and held mail is left\n"
       "out. Files are named by queue id and contain no envelope. An export may take five minutes.\n"
       "Examples:\n"
-      "  holdfast queue export --recipient anna@customer.example --maildir anna");
-  session.OnRun(verb, [&session, request, path] { RunQueueExport(session, *request, *path); });
+      "  holdfast queue export --recipient anna@customer.example --maildir anna\n"
+      "  holdfast queue export --failed --unreported --maildir unreported");
+  session.OnRun(verb, [&session, request, selection, path] {
+    if (selection->failed() || HasLetterConditions(*selection)) {
+      if (!NodeKnowsDeadLetters(session)) return;
+      DefaultToAllDomains(selection.get());
+    } else if (selection->recipient().empty()) {
+      throw CLI::RequiredError("--recipient");
+    }
+    RunQueueExport(session, *request, *path);
+  });
 }
 
 }  // namespace holdfast::cli

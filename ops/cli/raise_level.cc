@@ -10,6 +10,11 @@
 
 namespace holdfast::cli {
 
+constexpr const char* kRetentionNote =
+    "From now on, failed mail is kept for 7 days and removed mail for 1 day, and the postmaster\n"
+    "gets a digest of unreported failures. Quarantines expire after 30 days, counted from now.\n"
+    "The policy's `dead_letters` changes this; see docs/runbooks/recover-mail.md.\n";
+
 void AddRaiseLevel(CLI::App& cluster, Session& session) {
   CLI::App* const raise = cluster.add_subcommand(
       "raise-level", "Permanently enable the features of the new version on all nodes");
@@ -30,6 +35,7 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
       "start.\n"
       "Read docs/runbooks/upgrade.md first. `holdfast cluster status` shows each node's highest "
       "level.\n"
+      "From level 4 on, the content of failed and removed mail is kept (`dead_letters`).\n"
       "Examples:\n"
       "  holdfast cluster raise-level --reason 'all nodes run 0.3.0 since Monday'");
   session.OnRun(raise, [&session, request, raise] {
@@ -41,6 +47,9 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
     } else {
       session.out() << format("the cluster is now at feature level {} (previously {})\n",
                               response.level(), response.before());
+    }
+    if (response.before() < 4 && response.level() >= 4) {
+      (session.json() ? session.err() : session.out()) << kRetentionNote;
     }
     if (!response.done()) {
       session.Fail(

@@ -349,7 +349,7 @@ absl::Status ApplyStep::RecordOutcome(const command::AttemptOutcome& outcome) {
   KeepCopies(outcome, *unit, after, message->row);
   FinishUnit(key, *unit, after, *message, outcome.ended_us());
   // A late outcome was adopted in part at most, and what its notices say may be settled otherwise.
-  if (kind == OutcomeKind::kNormal) QueueNotices(outcome.notices(), *id);
+  if (kind == OutcomeKind::kNormal) QueueDsns(outcome.notices(), *id);
   return absl::OkStatus();
 }
 

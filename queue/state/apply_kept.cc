@@ -16,50 +16,92 @@ void ApplyStep::ShareContent(const QueueId& id, MessageRow& message) {
 
 void ApplyStep::KeepCopies(const command::AttemptOutcome& outcome, const UnitRow& before,
                            const UnitRow& after, MessageRow& message) {
+  const bool is_plain = !message.envelope().has_redelivery() && !message.envelope().is_notice();
   for (const command::RecipientOutcome& said : outcome.recipients()) {
-    if (said.keep_seconds() == 0 && !message.envelope().has_redelivery()) continue;
+    if (is_plain && said.keep_seconds() == 0 && said.result() == command::RESULT_DELIVERED)
+      continue;
     for (int i = 0; i < after.recipients_size(); ++i) {
-      const bool was_open = before.recipients(i).end() == rows::RecipientRow::OPEN;
-      if (after.recipients(i).recipient() != said.recipient() || !was_open) continue;
-      KeepCopy(*QueueId::Parse(outcome.queue_id()), message, after.recipients(i),
-               said.keep_seconds(), outcome.ended_us());
+      const rows::RecipientRow& row = after.recipients(i);
+      if (row.recipient() != said.recipient() || row.end() == before.recipients(i).end()) continue;
+      if (before.recipients(i).end() != rows::RecipientRow::OPEN) continue;
+      KeepCopy(*QueueId::Parse(outcome.queue_id()), message,
+               {row, outcome.ended_us(), said.keep_seconds(), said.failure(),
+                said.remote().empty() ? outcome.remote() : said.remote(), said.dsn_withheld(),
+                !outcome.notices().empty()});
     }
   }
 }
 
-void ApplyStep::KeepCopy(const QueueId& id, MessageRow& message, const rows::RecipientRow& ended,
-                         uint32_t keep_seconds, int64_t now_us) {
+void ApplyStep::KeepCopy(const QueueId& id, MessageRow& message, const EndedRecipient& ended) {
   const command::Envelope& envelope = message.envelope();
-  const bool failed =
-      ended.end() == rows::RecipientRow::BOUNCED || ended.end() == rows::RecipientRow::EXPIRED;
-  const bool wanted =
-      ended.end() == rows::RecipientRow::DELIVERED || (failed && !envelope.has_redelivery());
-  if (!wanted || HasTemplate(message) || StateVersion() < kKeptStateVersion) return;
-  const command::Recipient& recipient = envelope.recipients(static_cast<int>(ended.recipient()));
-  if (recipient.address().size() > kCopyAddressBytesMax) return;
   const command::Redelivery& redelivery = envelope.redelivery();
+  const rows::RecipientRow::End end = ended.row.end();
+  const bool failed = end == rows::RecipientRow::BOUNCED || end == rows::RecipientRow::EXPIRED;
+  if (StateVersion() >= kDeadLetterStateVersion) {
+    if (envelope.has_redelivery()) CountJobEnd(redelivery.job(), end);
+    const bool needs_no_report = envelope.is_notice() && SettleDsn(id, ended);
+    if (failed || end == rows::RecipientRow::REMOVED) {
+      return KeepDeadLetter(id, message, ended, needs_no_report);
+    }
+  }
+  const bool wanted =
+      end == rows::RecipientRow::DELIVERED || (failed && !envelope.has_redelivery());
+  if (!wanted || HasTemplate(message) || StateVersion() < kKeptStateVersion) return;
+  const auto& recipient = envelope.recipients(static_cast<int>(ended.row.recipient()));
+  if (recipient.address().size() > kCopyAddressBytesMax) return;
   if (envelope.has_redelivery() && !redelivery.redirected()) {
     CopyKey source = *FromCommand(redelivery.source());
     source.address = recipient.address();
-    const auto old = Load<rows::CopyRow>(tables_, EncodeCopyKey(source));
-    if (old && (keep_seconds > 0 || old->failed())) kept_.Drop(source, command::DropCopies::PURGED);
+    // Returns the end time of the linked copy.
+    const auto supersede = [&]() -> int64_t {
+      const auto old = Load<rows::CopyRow>(tables_, EncodeCopyKey(source));
+      if (!old) return 0;
+      if (ended.keep_seconds > 0 || old->failed()) kept_.Drop(source, command::DropCopies::PURGED);
+      return old->linked_us();
+    };
+    source.ended_us = supersede();
+    if (source.ended_us != 0) supersede();
   }
-  if (keep_seconds == 0) return;
-  ShareContent(id, message);
+  if (ended.keep_seconds == 0) return;
+  kept_.Add({recipient.destination(), ended.at_us, id, recipient.address()},
+            NewCopy(id, message, ended));
+}
+
+rows::CopyRow ApplyStep::NewCopy(const QueueId& id, MessageRow& message,
+                                 const EndedRecipient& ended) {
+  if (ended.keep_seconds > 0) ShareContent(id, message);
+  const command::Envelope& envelope = message.envelope();
   rows::CopyRow copy;
   *copy.mutable_content() = message.bodies(0);
   copy.set_content_bytes(envelope.content_bytes());
-  copy.set_keep_seconds(keep_seconds);
-  copy.set_failed(failed);
-  copy.set_orcpt(recipient.orcpt());
-  copy.set_job(redelivery.job());
-  kept_.Add({recipient.destination(), now_us, id, recipient.address()}, copy);
+  copy.set_keep_seconds(ended.keep_seconds);
+  copy.set_failed(ended.row.end() != rows::RecipientRow::DELIVERED);
+  copy.set_orcpt(envelope.recipients(static_cast<int>(ended.row.recipient())).orcpt());
+  copy.set_job(envelope.redelivery().job());
+  return copy;
+}
+
+void ApplyStep::CountJobEnd(const std::string& job_id, rows::RecipientRow::End end) {
+  const std::string key = RedeliveryJobKey(QueueId::Parse(job_id).value_or(QueueId()));
+  auto job = Load<rows::RedeliveryJobRow>(tables_, key);
+  if (!job) return;
+  if (end == rows::RecipientRow::DELIVERED) {
+    job->set_delivered(job->delivered() + 1);
+  } else if (end == rows::RecipientRow::SUPPRESSED) {
+    job->set_suppressed(job->suppressed() + 1);
+  } else if (end == rows::RecipientRow::REMOVED) {
+    job->set_removed(job->removed() + 1);
+  } else {
+    job->set_failed(job->failed() + 1);
+  }
+  tables_.Put(key, EncodeRow(*job));
 }
 
 absl::Status ApplyStep::KeptCopies(const command::KeptCopies& kept) {
   if (StateVersion() < kKeptStateVersion) {
     return absl::FailedPreconditionError("the queue group is not at feature level 3 yet");
   }
+  if (kept.has_digest()) return Digest(kept.digest());
   if (kept.has_drop()) return DropCopies(kept.drop());
   if (kept.has_begin()) return BeginRedelivery(kept.begin());
   if (kept.has_redeliver()) return Redeliver(kept.redeliver());
@@ -71,6 +113,7 @@ absl::Status ApplyStep::DropCopies(const command::DropCopies& drop) {
   std::vector<absl::Status> items;
   for (const command::CopyId& id : drop.copies()) {
     const std::optional<CopyKey> key = FromCommand(id);
+    if (key && drop.cause() == command::DropCopies::EVICTED) NoteEviction(*key, drop.stamped_us());
     const bool dropped = key && kept_.Drop(*key, drop.cause());
     items.push_back(dropped ? absl::OkStatus() : absl::NotFoundError("no such copy"));
   }
@@ -121,6 +164,43 @@ std::vector<BodyRef> ApplyStep::ReferToSource(const command::Redelivery& redeliv
   return kept_.Refer(message->bodies(0));
 }
 
+void ApplyStep::RedeliverCopies(command::Enqueue enqueue, rows::RedeliveryJobRow* job) {
+  const command::Redelivery& redelivery = enqueue.envelope().redelivery();
+  std::optional<rows::CopyRow> source;
+  auto claim = [&, key = *FromCommand(redelivery.source())](const std::string& address) mutable {
+    key.address = address;
+    const auto copy = Load<rows::CopyRow>(tables_, EncodeCopyKey(key));
+    if (!copy || !WaitingRedelivery(tables_, key, *copy).empty()) {
+      job->set_skipped(job->skipped() + 1);
+      return false;
+    }
+    source = copy;
+    source->set_redelivered_as(enqueue.queue_id());
+    kept_.Update(key, *copy, *source);
+    return true;
+  };
+  auto& recipients = *enqueue.mutable_envelope()->mutable_recipients();
+  if (redelivery.redirected()) {
+    if (redelivery.source_addresses().empty()) claim(redelivery.source().address());
+    for (const std::string& address : redelivery.source_addresses()) claim(address);
+  } else {
+    for (auto one = recipients.begin(); one != recipients.end();) {
+      one = claim(one->address()) ? one + 1 : recipients.erase(one);
+    }
+  }
+  if (!source) return;
+  enqueue.set_held(source->letter().has_held_reason() && !redelivery.redirected());
+  enqueue.set_held_reason(source->letter().held_reason());
+  AcceptMessage(enqueue, kept_.Refer(source->content()));
+  job->set_messages(job->messages() + 1);
+  job->set_recipients(job->recipients() + static_cast<uint64_t>(recipients.size()));
+  if (!enqueue.held()) return;
+  const QueueId id = *QueueId::Parse(enqueue.queue_id());
+  MessageRow message = *LoadMessage(id);
+  message.set_held_by(source->letter().held_by());
+  SaveMessage(id, message);
+}
+
 absl::Status ApplyStep::Redeliver(const command::Redeliver& redeliver) {
   const std::optional<QueueId> id = QueueId::Parse(redeliver.job());
   if (!id) return absl::InvalidArgumentError("not a job id");
@@ -143,12 +223,19 @@ absl::Status ApplyStep::Redeliver(const command::Redeliver& redeliver) {
     }
     previous_id = enqueue.queue_id();
   }
+  const bool is_tracked = StateVersion() >= kDeadLetterStateVersion;
   for (const command::Enqueue& enqueue : redeliver.messages()) {
+    if (is_tracked && !enqueue.envelope().redelivery().waiting()) {
+      RedeliverCopies(enqueue, &*job);
+      continue;
+    }
     std::vector<BodyRef> content = ReferToSource(enqueue.envelope().redelivery());
     if (content.empty()) continue;
     AcceptMessage(enqueue, std::move(content));
     job->set_messages(job->messages() + 1);
+    if (is_tracked) job->set_recipients(job->recipients() + 1);
   }
+  job->set_skipped(job->skipped() + redeliver.skipped());
   job->set_cursor(redeliver.cursor());
   job->set_done(redeliver.done());
   tables_.Put(RedeliveryJobKey(*id), EncodeRow(*job));

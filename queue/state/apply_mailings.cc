@@ -53,6 +53,7 @@ class MailingStep {
     if (mailing_.has_sweep()) verdict = Sweep(mailing_.sweep());
     if (const auto added = static_cast<int64_t>(entry_->stats.unexpanded() - before); added != 0) {
       step_.ledger_.subqueues().AddUnexpanded(LoadRow().definition().envelope().stream(), added);
+      step_.mailings_.OnBatchesChanged(*entry_, added, mailing_.has_sweep(), now_us_);
     }
     return verdict;
   }
@@ -287,7 +288,7 @@ absl::Status MailingStep::Expand(const command::ExpandBatch& expand) {
 
 uint32_t MailingStep::EndMessage(const QueueId& id, rows::RecipientRow::End end,
                                  const rows::AuditRow& cause) {
-  const std::optional<rows::MessageRow> message = step_.LoadMessage(id);
+  std::optional<rows::MessageRow> message = step_.LoadMessage(id);
   if (!message || message->envelope().mailing() != id_.text()) return 0;
   uint32_t recipients = 0;
   for (const ApplyStep::OpenUnit& unit : step_.LoadOpenUnits(id)) {

@@ -1,5 +1,6 @@
 // What operators and delay do to messages: Hold, Release, Remove, Retry, Reroute, Bounce, Warn.
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "base/text.h"
@@ -120,14 +121,21 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
   return absl::OkStatus();
 }
 
-void ApplyStep::EndAllUnits(const QueueId& id, const MessageRow& message,
-                            rows::RecipientRow::End end, const rows::AuditRow& audit,
-                            int64_t now_us) {
+void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::RecipientRow::End end,
+                            const rows::AuditRow& audit, int64_t now_us) {
   const command::Bounce& bounce = command_.bounce();  // Empty for another command.
   std::set<uint32_t> withheld;
   for (int i = 0; i < std::min(bounce.recipients_size(), bounce.dsn_withheld_size()); ++i) {
     if (bounce.dsn_withheld(i)) withheld.insert(bounce.recipients(i));
   }
+  std::map<uint32_t, uint32_t> keep_seconds;
+  for (int i = 0; i < std::min(bounce.recipients_size(), bounce.keep_seconds_size()); ++i) {
+    keep_seconds.emplace(bounce.recipients(i), bounce.keep_seconds(i));
+  }
+  const uint32_t keep_all_seconds =
+      std::max(command_.remove().keep_seconds(), command_.mailing().sweep().keep_seconds());
+  command::FailureCause cause;
+  cause.set_name("operator");
   for (const OpenUnit& unit : LoadOpenUnits(id)) {
     for (rows::RecipientRow recipient : unit.row.recipients()) {
       if (recipient.end() != rows::RecipientRow::OPEN) continue;
@@ -142,6 +150,10 @@ void ApplyStep::EndAllUnits(const QueueId& id, const MessageRow& message,
       event.dsn_withheld = withheld.contains(recipient.recipient());
       mailings_.OnRecipient(message, recipient.recipient(), event);
       result_.events.push_back(std::move(event));
+      KeepCopy(id, message,
+               {recipient, now_us, std::max(keep_all_seconds, keep_seconds[recipient.recipient()]),
+                cause, audit.actor(), withheld.contains(recipient.recipient()),
+                !bounce.notices().empty()});
     }
     ledger_.ChangeUnit(unit.key, &unit.row, nullptr, now_us);
   }
@@ -168,6 +180,10 @@ void AddRecipients(const rows::MessageRow& message, const rows::UnitRow& unit,
 
 absl::Status ApplyStep::RemoveOne(const QueueId& id, MessageRow& message) {
   const command::Remove& remove = command_.remove();
+  if (remove.quarantine_expired() && !IsQuarantined(message)) {
+    return absl::FailedPreconditionError("not quarantined");
+  }
+  if (remove.purge()) PurgeDeadLetters(id, message);
   rows::AuditRow audit = AuditOf("remove", id, message);
   audit.set_actor(BoundedText(remove.actor(), kAuditTextBytesMax));
   audit.set_reason(BoundedText(remove.reason(), kAuditTextBytesMax));
@@ -201,15 +217,9 @@ absl::Status ApplyStep::Bounce(const command::Bounce& bounce) {
         "the open recipients have changed; check the message and try again");
   }
   HOLDFAST_RETURN_IF_ERROR(CheckNotices(bounce.notices()));
-  for (int i = 0; i < std::min(bounce.recipients_size(), bounce.keep_seconds_size()); ++i) {
-    rows::RecipientRow ended;
-    ended.set_recipient(bounce.recipients(i));
-    ended.set_end(rows::RecipientRow::BOUNCED);
-    KeepCopy(*id, *message, ended, bounce.keep_seconds(i), bounce.stamped_us());
-  }
   EndAllUnits(*id, *message, rows::RecipientRow::BOUNCED, audit, bounce.stamped_us());
   RecordAudit(std::move(audit));
-  QueueNotices(bounce.notices(), *id);
+  QueueDsns(bounce.notices(), *id);
   return absl::OkStatus();
 }
 
@@ -222,7 +232,7 @@ absl::Status ApplyStep::Warn(const command::Warn& warn) {
   HOLDFAST_RETURN_IF_ERROR(CheckNotices(warn.notices()));
   message->set_warned_us(std::max<int64_t>(warn.stamped_us(), 1));  // 0: not warned.
   SaveMessage(*id, *message);
-  QueueNotices(warn.notices(), *id);
+  QueueDsns(warn.notices(), *id);
   return absl::OkStatus();
 }
 

@@ -50,6 +50,17 @@ class ApplyStep {
     UnitKey key;
     UnitRow row;
   };
+  using Notices = google::protobuf::RepeatedPtrField<command::Notice>;
+  // A recipient that this command ends, and what the command says about its copy.
+  struct EndedRecipient {
+    const rows::RecipientRow& row;
+    int64_t at_us = 0;
+    uint32_t keep_seconds = 0;
+    const command::FailureCause& cause;
+    std::string_view ended_by;
+    bool dsn_withheld = false;
+    bool has_dsn = false;  // The command queues a DSN about the message.
+  };
   // How an outcome stands to what the unit knows of its attempt.
   enum class OutcomeKind { kNormal, kLate };
 
@@ -102,7 +113,7 @@ class ApplyStep {
   absl::Status Warn(const command::Warn& warn);
   absl::Status RaiseVersion(const command::RaiseStateVersion& raise);
   absl::Status Bounce(const command::Bounce& bounce);
-  void EndAllUnits(const QueueId& id, const MessageRow& message, rows::RecipientRow::End end,
+  void EndAllUnits(const QueueId& id, MessageRow& message, rows::RecipientRow::End end,
                    const rows::AuditRow& audit, int64_t now_us);
 
   // apply_replays.cc
@@ -132,9 +143,34 @@ class ApplyStep {
   // Keeps the copies that an outcome asks for, of the recipients that it has ended.
   void KeepCopies(const command::AttemptOutcome& outcome, const UnitRow& before,
                   const UnitRow& after, MessageRow& message);
-  void KeepCopy(const QueueId& id, MessageRow& message, const rows::RecipientRow& ended,
-                uint32_t keep_seconds, int64_t now_us);
+  // Call once for each recipient that ends, before its message does.
+  void KeepCopy(const QueueId& id, MessageRow& message, const EndedRecipient& ended);
+  // Shares the message's content if `ended` is to be kept.
+  rows::CopyRow NewCopy(const QueueId& id, MessageRow& message, const EndedRecipient& ended);
   void ShareContent(const QueueId& id, MessageRow& message);
+  // Queues those of the message's copies that exist and have no waiting redelivery.
+  void RedeliverCopies(command::Enqueue enqueue, rows::RedeliveryJobRow* job);
+  void CountJobEnd(const std::string& job_id, rows::RecipientRow::End end);
+
+  // apply_dead_letters.cc
+  absl::Status Digest(const command::Digest& digest);
+  // `needs_no_report`: the result of SettleDsn().
+  void KeepDeadLetter(const QueueId& id, MessageRow& message, const EndedRecipient& ended,
+                      bool needs_no_report);
+  rows::DeadLetter LetterOf(const MessageRow& message, const EndedRecipient& ended) const;
+  // Makes room for the dead letter of a redelivery, and completes it. False: it is not needed.
+  bool ReplaceSource(const command::Redelivery& redelivery, CopyKey* key, rows::CopyRow* copy);
+  void CountMailingFailure(const MessageRow& message);
+  // Numbers and announces a dead letter that has become unreported.
+  void NoteUnreported(const CopyKey& key, MessageFacts message, int64_t now_us,
+                      rows::CopyRow* copy);
+  void NoteEviction(const CopyKey& key, int64_t now_us);
+  MessageFacts FactsOfCopy(const CopyKey& key, const rows::CopyRow& copy) const;
+  // QueueNotices() for DSNs. The first one reports `awaiting_dsn_`.
+  void QueueDsns(const Notices& notices, const QueueId& about);
+  // Passes the end of a DSN on to its dead letters. True: its own failure needs no report.
+  bool SettleDsn(const QueueId& dsn, const EndedRecipient& ended);
+  void PurgeDeadLetters(const QueueId& id, const MessageRow& message);
 
   // queue_state.cc: rows and records
   absl::Status Dispatch();
@@ -171,6 +207,7 @@ class ApplyStep {
   Ledger ledger_;
   KeptLedger kept_;
   MailingLedger mailings_{tables_, result_.ended_bodies};
+  rows::QueuedDsnRow awaiting_dsn_;
   std::vector<bool> adopted_;  // As bodies_.
 };
 

@@ -73,6 +73,9 @@ struct TextOf {
   std::string operator()(const FeedbackRecorded& e) const {
     return format("feedback {} {}", FeedbackEventType(*e.feedback), e.feedback->queue_id());
   }
+  std::string operator()(const DeadLetterEvent& e) const {
+    return format("{} {} to={} ({})", e.type, e.message.queue_id.text(), e.address, e.text);
+  }
   std::string operator()(const MessageEnded& e) const {
     return format("ended {}", e.queue_id.text());
   }

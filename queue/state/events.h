@@ -175,6 +175,19 @@ struct FeedbackRecorded {
   std::shared_ptr<const command::Feedback> feedback;
 };
 
+// See dead_letters.h.
+struct DeadLetterEvent {
+  // "unreported": a recipient has failed, and its sender will not be told.
+  // "evicted":    an unreported dead letter was dropped early.
+  // "digest":     a digest was created. Of `message`, only the queue id is set.
+  std::string type;
+  MessageFacts message;
+  std::string address;
+  std::string destination;
+  std::string text;
+  absl::Time at;
+};
+
 // Every recipient has ended, and the rows are gone.
 struct MessageEnded {
   QueueId queue_id;
@@ -183,7 +196,7 @@ struct MessageEnded {
 using Event =
     std::variant<MessageAccepted, UnitDue, UnitGone, AttemptsAsked, IntentOpened, IntentRefused,
                  AttemptRecorded, OutcomeRefused, RecipientFinal, RecipientDeferred, MessageHeld,
-                 MessageReleased, NoticeQueued, FeedbackRecorded, MessageEnded>;
+                 MessageReleased, NoticeQueued, FeedbackRecorded, DeadLetterEvent, MessageEnded>;
 
 // One line, for scripts and debug logs.
 std::string EventText(const Event& event);

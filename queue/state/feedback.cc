@@ -18,6 +18,8 @@ std::string FeedbackPrefix(char part) { return FamilyPrefix(KeyFamily::kFeedback
 
 std::string_view FeedbackEventType(const command::Feedback& feedback) {
   switch (feedback.kind()) {
+    case command::Feedback::ANNOUNCEMENT:
+      return feedback.event_type();
     case command::Feedback::BOUNCE:
       return "bounced";
     case command::Feedback::DELAY:

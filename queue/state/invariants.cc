@@ -119,6 +119,7 @@ class Checker {
       case KeyFamily::kKeptDestination:
       case KeyFamily::kKeptTotals:
       case KeyFamily::kRedeliveryJob:
+      case KeyFamily::kDeadLetter:
         return;  // See CheckKeptInvariants().
     }
     Say("a row of no family known");

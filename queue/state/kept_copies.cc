@@ -1,5 +1,6 @@
 #include "queue/state/kept_copies.h"
 
+#include "queue/state/dead_letters.h"
 #include "queue/state/queue_state.h"
 
 namespace holdfast::queue {
@@ -15,15 +16,20 @@ std::vector<QueueId> ListRedeliveryJobs(const TablesReader& reader) {
   return jobs;
 }
 
-std::vector<CopyKey> ListOldestCopies(const TablesReader& reader, uint32_t keep_seconds,
-                                      int64_t from_us, int64_t to_us, size_t max) {
+std::vector<CopyKey> ListOldestCopies(const TablesReader& reader,
+                                      const rows::KeptTotalsRow::Period& period, int64_t from_us,
+                                      int64_t to_us, size_t max) {
   std::vector<CopyKey> copies;
   if (from_us >= to_us || max == 0) return copies;
-  const KeyRange range = CopiesByAge(keep_seconds, from_us, to_us);
-  reader.Scan(range.from, range.to, max, [&copies](std::string_view key, std::string_view) {
-    if (std::optional<CopyKey> copy = DecodeCopyAgeKey(key)) copies.push_back(*std::move(copy));
-    return true;
-  });
+  const KeyRange range = CopiesByAge(period.keep_seconds(), from_us, to_us);
+  const std::string prefix = AgeIndexPrefix(period.category());
+  reader.Scan(prefix + range.from, prefix + range.to, max,
+              [&](std::string_view key, std::string_view) {
+                key.remove_prefix(prefix.size());
+                if (std::optional<CopyKey> copy = DecodeCopyAgeKey(key))
+                  copies.push_back(*std::move(copy));
+                return true;
+              });
   return copies;
 }
 

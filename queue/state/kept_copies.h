@@ -7,7 +7,9 @@
 //    to one SharedContentRow, and its bodies end with the last reference.
 //  - A redelivery is a new message that refers to the same content. Once it is delivered to the
 //    original recipient, its copy replaces the old one, so each mailbox has one copy of a message,
-//    with the time of the last delivery. A failed redelivery leaves the old copy and makes none.
+//    with the time of the last delivery.
+//  - From state version 4 on, the copies of undelivered mail are dead letters (dead_letters.h), and
+//    a copy is not queued again while its redelivery waits.
 //  - A job's cursor advances in the command that queues its messages, so it queues each once.
 //  - The queue's totals and lists do not include copies.
 //
@@ -49,9 +51,10 @@ absl::StatusOr<rows::RedeliveryJobRow> ReadRedeliveryJob(const TablesReader& rea
 
 // The ids of the group's jobs, the oldest first.
 std::vector<QueueId> ListRedeliveryJobs(const TablesReader& reader);
-// The first `max` copies of one retention period that ended in [from_us, to_us), the oldest first.
-std::vector<CopyKey> ListOldestCopies(const TablesReader& reader, uint32_t keep_seconds,
-                                      int64_t from_us, int64_t to_us, size_t max);
+// The first `max` copies of one period that ended in [from_us, to_us), the oldest first.
+std::vector<CopyKey> ListOldestCopies(const TablesReader& reader,
+                                      const rows::KeptTotalsRow::Period& period, int64_t from_us,
+                                      int64_t to_us, size_t max);
 
 command::Command DropCommand(command::DropCopies::Cause cause, const std::vector<CopyKey>& copies);
 command::CopyId ToCommand(const CopyKey& key);

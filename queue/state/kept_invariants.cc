@@ -4,10 +4,11 @@
 #include <limits>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "base/text.h"
-#include "queue/state/kept_copies.h"
+#include "queue/state/dead_letters.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::queue {
@@ -23,15 +24,20 @@ class KeptChecker {
     CountCopies();
     CheckContent();
     CheckIndex();
+    CheckDsns();
     CheckDestinations();
     CheckKeptTotals();
     return std::move(findings_);
   }
 
  private:
+  // Copies, the oldest one's time, and bytes.
+  using Periods =
+      std::map<std::pair<uint32_t, rows::CopyCategory>, std::tuple<uint64_t, int64_t, uint64_t>>;
+
   template <typename Visit>
-  void ForEachKey(KeyFamily family, const Visit& visit) {
-    const KeyRange range = PrefixRange(FamilyPrefix(family));
+  void ForEachKey(const std::string& prefix, const Visit& visit) {
+    const KeyRange range = PrefixRange(prefix);
     reader_.Scan(range.from, range.to, std::numeric_limits<size_t>::max(),
                  [&visit](std::string_view key, std::string_view value) {
                    visit(key, value);
@@ -41,7 +47,7 @@ class KeptChecker {
 
   template <typename Row, typename Visit>
   void ForEachRow(KeyFamily family, const Visit& visit) {
-    ForEachKey(family, [&](std::string_view key, std::string_view value) {
+    ForEachKey(FamilyPrefix(family), [&](std::string_view key, std::string_view value) {
       Row row;
       if (DecodeRow(value, &row).ok()) return visit(std::string(key), row);
       findings_.push_back(format("family {}: unreadable row", static_cast<char>(family)));
@@ -59,11 +65,16 @@ class KeptChecker {
       const std::optional<CopyKey> key = DecodeCopyKey(bytes);
       if (!key) return findings_.push_back("copy: unreadable key");
       ++references_[SharedContentKey(FromRow(row.content()))];
-      index_.insert(CopyAgeKey(row.keep_seconds(), *key));
+      for (auto& index_row : IndexRowsOf(*key, row)) index_.insert(std::move(index_row));
+      if (row.letter().dsn() == rows::DeadLetter::PENDING) pending_.insert(*key);
+      if (IsUnreported(row.letter())) {
+        CountUnreported(CategoryOf(row), 1, &unreported_[key->destination]);
+      }
       auto& [copies, copy_bytes] = destinations_[KeptDestinationKey(key->destination)];
       ++copies;
       copy_bytes += row.content_bytes();
-      auto& [count, oldest_us] = periods_[row.keep_seconds()];
+      auto& [count, oldest_us, letter_bytes] = periods_[{row.keep_seconds(), CategoryOf(row)}];
+      if (row.has_letter()) letter_bytes += row.content_bytes();
       oldest_us = ++count == 1 ? key->ended_us : std::min(oldest_us, key->ended_us);
     });
   }
@@ -83,10 +94,35 @@ class KeptChecker {
   }
 
   void CheckIndex() {
-    std::set<std::string> stored;
-    ForEachKey(KeyFamily::kCopyAge,
-               [&stored](std::string_view key, std::string_view) { stored.emplace(key); });
+    std::map<std::string, std::string> stored;
+    const auto take = [&stored](std::string_view key, std::string_view value) {
+      stored.emplace(key, value);
+    };
+    ForEachKey(FamilyPrefix(KeyFamily::kCopyAge), take);
+    for (const auto kind : {LetterKeyKind::kAge, LetterKeyKind::kId, LetterKeyKind::kListed}) {
+      ForEachKey(LetterKey(kind), take);
+    }
     if (stored != index_) findings_.push_back("copies and their index differ");
+  }
+
+  void CheckDsns() {
+    const std::string prefix = LetterKey(LetterKeyKind::kQueuedDsn);
+    ForEachKey(prefix, [&](std::string_view key, std::string_view value) {
+      const std::optional<QueueId> dsn = QueueId::Parse(key.substr(prefix.size()));
+      rows::QueuedDsnRow row;
+      if (!dsn || !reader_.Get(MessageKey(*dsn)) || !DecodeRow(value, &row).ok()) {
+        findings_.push_back("the row of a DSN is unreadable, or has outlived the DSN");
+      }
+      for (const auto& id : row.letters()) pending_.erase(FromCommand(id).value_or(CopyKey()));
+    });
+    if (!pending_.empty()) findings_.push_back("a dead letter waits for a DSN that is not queued");
+    auto stored = ListUnreportedDestinations(reader_, "", std::numeric_limits<size_t>::max());
+    bool equal = stored.size() == unreported_.size();
+    for (auto& [destination, row] : stored) {
+      row.clear_sequence();
+      equal = equal && EncodeRow(row) == EncodeRow(unreported_[destination]);
+    }
+    if (!equal) findings_.push_back("counters of unreported mail differ from a recount");
   }
 
   void CheckDestinations() {
@@ -102,9 +138,10 @@ class KeptChecker {
   void CheckKeptTotals() {
     const absl::StatusOr<rows::KeptTotalsRow> totals = ReadKeptTotals(reader_);
     if (!totals.ok()) return findings_.push_back("totals of copies: unreadable");
-    std::map<uint32_t, std::pair<uint64_t, int64_t>> stored;
+    Periods stored;
     for (const rows::KeptTotalsRow::Period& period : totals->periods()) {
-      stored[period.keep_seconds()] = {period.copies(), period.oldest_us()};
+      stored[{period.keep_seconds(), period.category()}] = {period.copies(), period.oldest_us(),
+                                                            period.bytes()};
     }
     if (stored != periods_ || totals->content_bytes() != content_bytes_) {
       findings_.push_back("totals of copies differ from a recount");
@@ -114,9 +151,11 @@ class KeptChecker {
   const TablesReader& reader_;
   std::vector<std::string> findings_;
   std::map<std::string, uint64_t> references_;  // By the key of the content.
-  std::set<std::string> index_;
+  std::map<std::string, std::string> index_;
+  std::set<CopyKey> pending_;
+  std::map<std::string, rows::UnreportedRow> unreported_;
   std::map<std::string, std::pair<uint64_t, uint64_t>> destinations_;  // Copies and bytes.
-  std::map<uint32_t, std::pair<uint64_t, int64_t>> periods_;           // Copies and the oldest.
+  Periods periods_;
   uint64_t content_bytes_ = 0;
 };
 

@@ -14,6 +14,10 @@ uint64_t BytesOf(const rows::SharedContentRow& content) {
   return bytes;
 }
 
+std::pair<uint32_t, rows::CopyCategory> PeriodId(const rows::KeptTotalsRow::Period& period) {
+  return {period.keep_seconds(), period.category()};
+}
+
 }  // namespace
 
 rows::KeptTotalsRow& KeptLedger::totals() {
@@ -23,12 +27,14 @@ rows::KeptTotalsRow& KeptLedger::totals() {
   return *totals_;
 }
 
-KeptLedger::Period& KeptLedger::PeriodOf(uint32_t keep_seconds) {
+KeptLedger::Period& KeptLedger::PeriodOf(const rows::CopyRow& copy) {
+  const rows::CopyCategory category = CategoryOf(copy);
   for (Period& period : *totals().mutable_periods()) {
-    if (period.keep_seconds() == keep_seconds) return period;
+    if (PeriodId(period) == std::pair(copy.keep_seconds(), category)) return period;
   }
   Period& period = *totals().add_periods();
-  period.set_keep_seconds(keep_seconds);
+  period.set_keep_seconds(copy.keep_seconds());
+  period.set_category(category);
   period.set_oldest_us(std::numeric_limits<int64_t>::max());
   return period;
 }
@@ -71,11 +77,39 @@ void KeptLedger::Release(const rows::BodyRefRow& first_body) {
   totals().set_content_bytes(totals().content_bytes() - BytesOf(content));
 }
 
+void KeptLedger::Index(const CopyKey& key, const rows::CopyRow& copy, int change) {
+  for (const auto& [index_key, value] : IndexRowsOf(key, copy)) {
+    change > 0 ? tables_.Put(index_key, value) : tables_.Delete(index_key);
+  }
+  Period& period = PeriodOf(copy);
+  const auto added = static_cast<uint64_t>(change);
+  period.set_copies(period.copies() + added);
+  if (copy.has_letter()) period.set_bytes(period.bytes() + added * copy.content_bytes());
+  if (change > 0) period.set_oldest_us(std::min(period.oldest_us(), key.ended_us));
+  if (change < 0 && key.ended_us == period.oldest_us()) lost_oldest_.insert(PeriodId(period));
+  if (!IsUnreported(copy.letter())) return;
+
+  const std::string row_key = LetterKey(LetterKeyKind::kUnreported, key.destination);
+  auto row = Load<rows::UnreportedRow>(tables_, row_key).value_or(rows::UnreportedRow());
+  CountUnreported(period.category(), change, &row);
+  if (row.failed() + row.spam() + row.quarantined() == 0) return tables_.Delete(row_key);
+  row.set_sequence(std::max(row.sequence(), copy.letter().sequence()));
+  tables_.Put(row_key, EncodeRow(row));
+}
+
+void KeptLedger::Update(const CopyKey& key, const rows::CopyRow& before,
+                        const rows::CopyRow& after) {
+  tables_.Put(EncodeCopyKey(key), EncodeRow(after));
+  if (IndexRowsOf(key, before) == IndexRowsOf(key, after)) return;
+  Index(key, before, -1);
+  Index(key, after, 1);
+}
+
 void KeptLedger::Add(const CopyKey& key, const rows::CopyRow& copy) {
   const std::string copy_key = EncodeCopyKey(key);
   if (tables_.Get(copy_key)) return;  // The envelope names the address twice.
   tables_.PutNew(copy_key, EncodeRow(copy));
-  tables_.PutNew(CopyAgeKey(copy.keep_seconds(), key), "");
+  Index(key, copy, 1);
   Refer(copy.content());
 
   const std::string counters_key = KeptDestinationKey(key.destination);
@@ -84,10 +118,6 @@ void KeptLedger::Add(const CopyKey& key, const rows::CopyRow& copy) {
   counters.set_copies(counters.copies() + 1);
   counters.set_bytes(counters.bytes() + copy.content_bytes());
   tables_.Put(counters_key, EncodeRow(counters));
-
-  Period& period = PeriodOf(copy.keep_seconds());
-  period.set_copies(period.copies() + 1);
-  period.set_oldest_us(std::min(period.oldest_us(), key.ended_us));
 }
 
 bool KeptLedger::Drop(const CopyKey& key, command::DropCopies::Cause cause) {
@@ -95,7 +125,7 @@ bool KeptLedger::Drop(const CopyKey& key, command::DropCopies::Cause cause) {
   const std::optional<rows::CopyRow> copy = Load<rows::CopyRow>(tables_, copy_key);
   if (!copy) return false;
   tables_.Delete(copy_key);
-  tables_.Delete(CopyAgeKey(copy->keep_seconds(), key));
+  Index(key, *copy, -1);
   Release(copy->content());
 
   const std::string counters_key = KeptDestinationKey(key.destination);
@@ -104,16 +134,19 @@ bool KeptLedger::Drop(const CopyKey& key, command::DropCopies::Cause cause) {
   counters.set_copies(counters.copies() - 1);
   counters.set_bytes(counters.bytes() - copy->content_bytes());
   // What an operator erased on purpose is no gap that a redelivery must warn of.
-  if (cause != command::DropCopies::PURGED && copy->failed()) {
+  const bool is_gap =
+      cause != command::DropCopies::PURGED && CategoryOf(*copy) != rows::COPY_REMOVED;
+  if (is_gap && copy->failed()) {
     counters.set_failed_dropped_us(std::max(counters.failed_dropped_us(), key.ended_us));
-  } else if (cause != command::DropCopies::PURGED) {
+  } else if (is_gap) {
     counters.set_delivered_dropped_us(std::max(counters.delivered_dropped_us(), key.ended_us));
   }
-  tables_.Put(counters_key, EncodeRow(counters));
-
-  Period& period = PeriodOf(copy->keep_seconds());
-  period.set_copies(period.copies() - 1);
-  if (key.ended_us == period.oldest_us()) lost_oldest_.insert(period.keep_seconds());
+  // Any domain can have dead letters, so these rows would otherwise accumulate without a bound.
+  if (copy->has_letter() && counters.copies() == 0 && counters.delivered_dropped_us() == 0) {
+    tables_.Delete(counters_key);
+  } else {
+    tables_.Put(counters_key, EncodeRow(counters));
+  }
   if (cause == command::DropCopies::EVICTED) {
     totals().set_evicted_bytes(totals().evicted_bytes() + copy->content_bytes());
   }
@@ -125,18 +158,17 @@ void KeptLedger::Flush() {
   std::vector<Period> periods;
   for (Period& period : *totals_->mutable_periods()) {
     if (period.copies() == 0) continue;
-    if (lost_oldest_.contains(period.keep_seconds())) {
+    if (lost_oldest_.contains(PeriodId(period))) {
       // From the previous time on, so that the scan does not pass over older deleted rows.
-      const std::vector<CopyKey> oldest =
-          ListOldestCopies(tables_, period.keep_seconds(), period.oldest_us(),
-                           std::numeric_limits<int64_t>::max(), 1);
+      const std::vector<CopyKey> oldest = ListOldestCopies(tables_, period, period.oldest_us(),
+                                                           std::numeric_limits<int64_t>::max(), 1);
       period.set_oldest_us(oldest.empty() ? std::numeric_limits<int64_t>::max()
                                           : oldest.front().ended_us);
     }
     periods.push_back(std::move(period));
   }
   std::sort(periods.begin(), periods.end(),
-            [](const Period& a, const Period& b) { return a.keep_seconds() < b.keep_seconds(); });
+            [](const Period& a, const Period& b) { return PeriodId(a) < PeriodId(b); });
   *totals_->mutable_periods() = {periods.begin(), periods.end()};
   tables_.Put(KeptTotalsKey(), EncodeRow(*totals_));
 }

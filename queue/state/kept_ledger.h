@@ -9,10 +9,11 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "proto/queue_rows.pb.h"
-#include "queue/state/kept_copies.h"
+#include "queue/state/dead_letters.h"
 
 namespace holdfast::queue {
 
@@ -30,23 +31,28 @@ class KeptLedger {
 
   // The content must be shared. Does nothing if the copy exists.
   void Add(const CopyKey& key, const rows::CopyRow& copy);
+  // `before` is the stored row, and `after` has the same content.
+  void Update(const CopyKey& key, const rows::CopyRow& before, const rows::CopyRow& after);
   // False: there is no such copy.
   bool Drop(const CopyKey& key, command::DropCopies::Cause cause);
 
+  rows::KeptTotalsRow& totals();
   // Writes the totals if they changed. Call once, last.
   void Flush();
 
  private:
   using Period = rows::KeptTotalsRow::Period;
 
-  rows::KeptTotalsRow& totals();
-  Period& PeriodOf(uint32_t keep_seconds);
+  Period& PeriodOf(const rows::CopyRow& copy);
+  // Enters a copy into the indexes and the counters of its category (1), or removes it (-1).
+  void Index(const CopyKey& key, const rows::CopyRow& copy, int change);
   rows::SharedContentRow LoadContent(const std::string& key) const;
 
   Tables& tables_;
   std::vector<BodyRef>& ended_bodies_;
   std::optional<rows::KeptTotalsRow> totals_;
-  std::set<uint32_t> lost_oldest_;  // Periods whose oldest copy was dropped.
+  // Periods whose oldest copy was dropped.
+  std::set<std::pair<uint32_t, rows::CopyCategory>> lost_oldest_;
 };
 
 }  // namespace holdfast::queue

@@ -61,6 +61,7 @@ enum class KeyFamily : char {
   kKeptDestination = 'Z',
   kKeptTotals = 'Y',
   kRedeliveryJob = 'J',
+  kDeadLetter = 'd',      // See dead_letters.h.
   kSubqueue = 's',        // See subqueue_rows.h.
   kIdempotencyKey = 'i',  // See idempotency_rows.h.
   kIdempotencyExpiry = 'j',

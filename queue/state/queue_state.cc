@@ -127,7 +127,11 @@ uint32_t ApplyStep::StateVersion() const {
 absl::Status ApplyStep::RaiseVersion(const command::RaiseStateVersion& raise) {
   if (raise.version() <= StateVersion())
     return absl::AlreadyExistsError("the group is there already");
-  rows::StateVersionRow row;
+  auto row =
+      Load<rows::StateVersionRow>(tables_, StateVersionKey()).value_or(rows::StateVersionRow());
+  if (row.version() < kDeadLetterStateVersion && raise.version() >= kDeadLetterStateVersion) {
+    row.set_dead_letters_since_us(raise.stamped_us());
+  }
   row.set_version(raise.version());
   tables_.Put(StateVersionKey(), EncodeRow(row));
   return absl::OkStatus();

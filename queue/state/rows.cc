@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "proto/queue_rows.pb.h"
+#include "queue/state/dead_letters.h"
 #include "queue/state/kept_copies.h"
 #include "queue/state/keys.h"
 
@@ -103,6 +104,20 @@ absl::StatusOr<rows::SharedContentRow> ReadSharedContent(const TablesReader& rea
 absl::StatusOr<rows::RedeliveryJobRow> ReadRedeliveryJob(const TablesReader& reader,
                                                          const QueueId& job) {
   return ReadRow<rows::RedeliveryJobRow>(reader, RedeliveryJobKey(job));
+}
+
+absl::StatusOr<command::DigestState> ReadDigestState(const TablesReader& reader,
+                                                     std::string_view contact) {
+  auto row = ReadRow<command::DigestState>(reader, LetterKey(LetterKeyKind::kDigest, contact));
+  if (row.status().code() == kAbsent) return command::DigestState();
+  return row;
+}
+
+absl::StatusOr<absl::Time> ReadDeadLettersSince(const TablesReader& reader) {
+  const auto row = ReadRow<rows::StateVersionRow>(reader, StateVersionKey());
+  if (!row.ok() && row.status().code() != kAbsent) return row.status();
+  if (!row.ok() || row->version() < kDeadLetterStateVersion) return absl::InfiniteFuture();
+  return absl::FromUnixMicros(row->dead_letters_since_us());
 }
 
 BodyRef FromRow(const rows::BodyRefRow& row) {

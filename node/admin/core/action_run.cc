@@ -105,7 +105,7 @@ std::string ChoiceText(const admin::QueueActionRequest& request) {
   add("--state", std::string(StateName(filter.state())));
   if (filter.age_seconds_min() != 0) add("--older-than", format("{}s", filter.age_seconds_min()));
   add("--to", request.to_destination());
-  return text;
+  return request.purge() ? text + " --purge" : text;
 }
 
 }  // namespace holdfast::node

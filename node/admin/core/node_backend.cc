@@ -136,9 +136,12 @@ std::vector<std::string> NodeBackend::Warnings() const {
       {parts_.own_hosts, parts_.health, parts_.certificates, parts_.dnssec, parts_.history});
   const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *policy,
                                                parts_.cluster.beats(), parts_.clock.SinceBoot());
+  admin::ClusterStatusResponse cluster;
+  parts_.cluster.Status(&cluster).IgnoreError();  // Only its list of nodes is needed.
   for (const std::vector<std::string>& some :
-       {SecretWarnings(*records, now), LoginWarnings(logins), PauseWarnings(*policy, now),
-        UserWarnings(*records), DkimWarnings(*records, now), DomainWarnings(*records)}) {
+       {parts_.dead_letters.Warnings(now), SecretWarnings(*records, now), LoginWarnings(logins),
+        PauseWarnings(*policy, now), UserWarnings(*records), DkimWarnings(*records, now),
+        DomainWarnings(*records), SilentNodeWarnings(cluster), parts_.primary_warnings()}) {
     all.insert(all.end(), some.begin(), some.end());
   }
   return all;

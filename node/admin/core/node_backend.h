@@ -23,6 +23,7 @@
 #include "node/admin/core/admin_backend.h"
 #include "node/admin/core/attempt_makers.h"
 #include "node/admin/core/wait_views.h"
+#include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
 #include "node/inbound/health/node_health.h"
@@ -72,9 +73,11 @@ class NodeBackend final : public AdminBackend {
     Context& apply;
     const OwnHostRegistry& own_hosts;
     FreshRows fresh;
+    const DeadLetterStatus& dead_letters;
     const Certificates& certificates;
     const smtp::DnssecWatch* dnssec;  // Null: nothing is validated.
     const History* history;           // Null: this node keeps none.
+    std::function<std::vector<std::string>()> primary_warnings;
   };
 
   explicit NodeBackend(const Parts& parts);

@@ -10,6 +10,7 @@
 #include "node/admin/core/action_run.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
+#include "node/admin/core/mailing_actions.h"
 #include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/node_backend.h"
 #include "node/admin/core/queue_position.h"
@@ -22,6 +23,8 @@
 #include "proto/admin.pb.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
+#include "queue/state/dead_letters.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -37,6 +40,14 @@ constexpr absl::Duration kFreshForPagesMax = absl::Milliseconds(300);
 bool Changes(QueueAction action, const queue::MessageView& message) {
   if (action == QueueAction::kHold || action == QueueAction::kRetry) return !message.row.held();
   return action != QueueAction::kRelease || message.row.held();
+}
+
+// A copy without content cannot be delivered, and would keep replicas from completing a snapshot.
+bool HasLostContent(const FoundMessage& message) { return message.view.row.held_by() == "store"; }
+
+bool KeepsDeadLetters(const Groups& groups, GroupId group) {
+  const auto version = queue::ReadStateVersion(GroupReader(*groups.Rows(group)));
+  return version.value_or(0) >= queue::kDeadLetterStateVersion;
 }
 
 }  // namespace
@@ -106,6 +117,10 @@ command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCa
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
   StampKeepPeriods(message.view.row.envelope(), *policy, &bounce);
+  if (KeepsDeadLetters(parts_.groups, message.group)) {
+    StampDeadLetters(message.view.row.envelope(), *policy, &bounce);
+    if (HasLostContent(message)) bounce.clear_keep_seconds();
+  }
   for (MadeNotice& made : writer.Make(message.view, facts, *policy, now)) {
     command::Enqueue& enqueue = *bounce.add_notices()->mutable_enqueue();
     enqueue = made.enqueue;
@@ -142,6 +157,12 @@ std::string NodeBackend::ActionCommand(QueueAction action, const FoundMessage& m
       break;
     case QueueAction::kRemove:
       fill(command.mutable_remove());
+      if (!KeepsDeadLetters(parts_.groups, message.group)) break;
+      command.mutable_remove()->set_purge(request.purge() || HasLostContent(message));
+      command.mutable_remove()->set_keep_seconds(
+          command.remove().purge()
+              ? 0
+              : parts_.policy.Current()->settings().dead_letters.removed_seconds());
       break;
     case QueueAction::kReroute:
       fill(command.mutable_reroute());
@@ -162,6 +183,12 @@ absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
   admin::QueueActionRequest request = asked;
   ActionRun run = ActionRun::Take(request.mutable_cursor());
   if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  // First, so that the mailings add no messages behind the scan. The scan reports late groups.
+  if (request.cursor().empty() && !request.filter().user().empty()) {
+    (void)WaitFresh(call, 1, kFreshForPagesMax);
+    HOLDFAST_RETURN_IF_ERROR(ActOnSelectedMailings(parts_.groups, parts_.queues.size(),
+                                                   parts_.clock, call, action, request, response));
+  }
   std::vector<FoundMessage> chosen;
   HOLDFAST_RETURN_IF_ERROR(Choose(call, action, request, &chosen, response));
   if (request.dry_run()) {
@@ -184,6 +211,13 @@ absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
       (void)WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
       return Annotate(noted, "nothing was changed, because the audit log cannot be written");
     }
+  }
+  const auto is_kept = [this](const FoundMessage& one) {
+    return !one.view.row.envelope().has_variables() && !HasLostContent(one) &&
+           KeepsDeadLetters(parts_.groups, one.group);
+  };
+  if (action == QueueAction::kRemove && !request.purge() && std::ranges::any_of(chosen, is_kept)) {
+    response->set_kept_seconds(parts_.policy.Current()->settings().dead_letters.removed_seconds());
   }
   uint64_t unsure = 0;
   const absl::Status unknown = CarryOut(call, action, request, chosen, response, &unsure);

@@ -17,6 +17,7 @@
 #include "node/admin/overview/cluster_summary.h"
 #include "node/admin/overview/primary_findings.h"
 #include "node/admin/overview/standing_concerns.h"
+#include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/ask_context.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/dkim/dkim_watch.h"
@@ -240,9 +241,11 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
   const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   std::set<std::string> left(status.warnings().begin(), status.warnings().end());
-  // Pauses, and nodes that cannot lead, already have concerns.
+  // Pauses, primaries, and nodes that are silent or cannot lead, already have concerns.
   for (const admin::ClusterNode& node : cluster.nodes()) left.erase(node.cannot_lead());
   for (const std::string& pause : PauseWarnings(*policy, now)) left.erase(pause);
+  for (const std::string& one : SilentNodeWarnings(cluster)) left.erase(one);
+  for (const std::string& one : parts_.outages.Warnings()) left.erase(one);
   const auto add = [&](const std::vector<std::string>& some, std::string_view subject,
                        admin::Mood mood) {
     for (const std::string& one : some) {
@@ -255,6 +258,7 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
   add(DomainWarnings(*records), "domains", admin::ATTENTION);
   add(LoginWarnings(logins), "login", admin::TROUBLE);
   add(UserWarnings(*records), "user", admin::ATTENTION);
+  add(parts_.dead_letters.Warnings(now), "undelivered mail", admin::ATTENTION);
   add(SecretWarnings(*records, now), "secret", admin::ATTENTION);
   const std::string self = format("node {}", status.node_id());
   add({left.begin(), left.end()}, self, admin::ATTENTION);

@@ -29,6 +29,7 @@
 
 namespace holdfast::node {
 
+class DeadLetterStatus;
 class OutageStatus;
 
 class OverviewMaker {
@@ -47,6 +48,7 @@ class OverviewMaker {
     std::string hostname;
     const BeatTable& beats;
     const OutageStatus& outages;
+    const DeadLetterStatus& dead_letters;
   };
 
   explicit OverviewMaker(const Parts& parts) : parts_(parts) {}

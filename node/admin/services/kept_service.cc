@@ -28,6 +28,8 @@ namespace {
 constexpr absl::Duration kKeptFreshWait = absl::Seconds(2);
 constexpr absl::Duration kKeptWorkPerCall = absl::Seconds(5);
 constexpr absl::Duration kJobIdleMax = absl::Seconds(30);
+constexpr uint32_t kListedCopiesDefault = 100;
+constexpr uint32_t kListedCopiesMax = 1000;
 constexpr size_t kExportPieceBytes = 256 << 10;  // Far below the admin socket's message limit.
 
 // The committed rows of one group on this node.
@@ -46,6 +48,11 @@ absl::StatusOr<KeptReach> ReachOf(const Groups& groups, const std::vector<GroupI
   return reach;
 }
 
+uint64_t CountTold(const SelectedMail& mail) {
+  const auto is_told = [](const auto& copy) { return queue::IsSenderTold(copy.letter()); };
+  return static_cast<uint64_t>(std::ranges::count_if(mail.copies, is_told));
+}
+
 class KeptService final : public admin::Kept::Service, public HostedStateSource {
  public:
   explicit KeptService(const KeptServiceParts& parts)
@@ -62,6 +69,10 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   grpc::Status KeptShow(grpc::ServerContext*, const admin::KeptShowRequest* request,
                         admin::KeptShowResponse* response) override {
     return Answer(Show(*request, response), response);
+  }
+  grpc::Status KeptList(grpc::ServerContext* context, const admin::KeptListRequest* request,
+                        admin::KeptListResponse* response) override {
+    return Answer(ListCopies(CallOf(*context), *request, response), response);
   }
   grpc::Status RedeliverBegin(grpc::ServerContext* context,
                               const admin::RedeliverBeginRequest* request,
@@ -103,7 +114,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   }
 
  private:
-  using TakePage = std::function<absl::Status(GroupId, const MailPage&)>;
+  // kOutOfRange: it wants no more, and has set the page's cursor to the first copy that it left.
+  using TakePage = std::function<absl::Status(GroupId, MailPage&)>;
 
   void AddMetrics(MetricRegistry& registry) const {
     const auto read = [&groups = groups_, ids = ids_](uint64_t KeptReach::*figure) {
@@ -162,13 +174,16 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     if (position >= ids_.size()) return absl::InvalidArgumentError("invalid page token");
     while (true) {
       const GroupId group = ids_[position];
-      HOLDFAST_ASSIGN_OR_RETURN(const MailPage page,
+      HOLDFAST_ASSIGN_OR_RETURN(MailPage page,
                                 SelectMail(KeptRows(groups_, group).reader, selection, cursor));
-      HOLDFAST_RETURN_IF_ERROR(take(group, page));
+      const absl::Status taken = take(group, page);
       cursor = page.cursor;
+      if (absl::IsOutOfRange(taken)) break;
+      HOLDFAST_RETURN_IF_ERROR(taken);
       if (page.done && ++position == ids_.size()) return std::string();
-      if (parts_.clock.Now() >= until) return format("{}{}", static_cast<char>(position), cursor);
+      if (parts_.clock.Now() >= until) break;
     }
+    return format("{}{}", static_cast<char>(position), cursor);
   }
 
   absl::Time WorkUntil(const AdminCall& call) const {
@@ -192,6 +207,53 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
       SetTimestamp(absl::FromUnixMicros(reach.dropped_us), response->mutable_dropped_until());
     }
     return absl::OkStatus();
+  }
+
+  // A selection that names no kind of mail gets delivered and failed copies.
+  absl::StatusOr<MailSelection> ResolveCopies(const admin::KeptSelection& asked) const {
+    if (SelectsDeadLetters(asked)) {
+      HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kDeadLetterStateVersion));
+    }
+    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
+    HOLDFAST_ASSIGN_OR_RETURN(MailSelection selection,
+                              ResolveSelection(asked, *parts_.state.policy.Current()));
+    if (!asked.failed() && !SelectsDeadLetters(asked)) selection.kind = MailSelection::Kind::kKept;
+    return selection;
+  }
+
+  absl::Status ListCopies(const AdminCall& call, const admin::KeptListRequest& request,
+                          admin::KeptListResponse* response) const {
+    HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
+    const uint32_t wanted = request.page_size() == 0
+                                ? kListedCopiesDefault
+                                : std::min(request.page_size(), kListedCopiesMax);
+    const auto list = [&](GroupId group, MailPage& page) {
+      const KeptRows rows(groups_, group);
+      for (const SelectedMail& mail : page.mail) {
+        for (size_t i = 0; i < mail.copies.size(); ++i) {
+          if (std::cmp_equal(response->copies_size(), wanted)) {
+            page.cursor = queue::EncodeCopyKey(mail.KeyOf(i));
+            return absl::OutOfRangeError("the page is full");
+          }
+          *response->add_copies() = DescribeCopy(rows.reader, mail, i);
+        }
+      }
+      return absl::OkStatus();
+    };
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_next_page_token(),
+                              ForEachPage(selection, request.page_token(), WorkUntil(call), list));
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<RedeliveryPlan> Plan(const admin::RedeliveryJob& job,
+                                      const PolicySnapshot& policy) const {
+    HOLDFAST_ASSIGN_OR_RETURN(RedeliveryPlan plan, PlanRedelivery(job, policy));
+    plan.users = parts_.state.records.Current();
+    // An older node that resumed such a job would select other mail.
+    if (SelectsDeadLetters(job.selection()) || job.selection().all()) {
+      HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kDeadLetterStateVersion));
+    }
+    return plan;
   }
 
   admin::RedeliveryJob JobOf(const AdminCall& call,
@@ -244,7 +306,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
     const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
     admin::RedeliveryJob job = JobOf(call, request);
-    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, PlanRedelivery(job, *policy));
+    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(job, *policy));
     HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
     HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, plan.selection));
     response->set_incomplete(WhyIncomplete(plan.selection, reach, *policy));
@@ -276,8 +338,10 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
 
   absl::Status Count(const AdminCall& call, const RedeliveryPlan& plan, const std::string& token,
                      admin::RedeliverBeginResponse* response) const {
-    const auto count = [&](GroupId, const MailPage& page) {
+    const auto count = [&](GroupId group, MailPage& page) {
+      SkipCopies(KeptRows(groups_, group).reader, plan, &page, response->mutable_skipped());
       for (const SelectedMail& mail : page.mail) {
+        response->set_told(response->told() + CountTold(mail));
         const command::Envelope& envelope = mail.content.envelope();
         response->set_messages(response->messages() + 1);
         response->set_recipients(response->recipients() +
@@ -307,6 +371,14 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
         return absl::DataLossError("the job's description is unreadable");
       }
       messages += row->messages();
+      // Mail that was queued below feature level 4 is counted only when it ends.
+      const uint64_t ended = row->delivered() + row->failed() + row->suppressed() + row->removed();
+      job.set_waiting(job.waiting() + row->recipients() - std::min(row->recipients(), ended));
+      job.set_delivered(job.delivered() + row->delivered());
+      job.set_failed(job.failed() + row->failed());
+      job.set_suppressed(job.suppressed() + row->suppressed());
+      job.set_removed(job.removed() + row->removed());
+      job.set_skipped(job.skipped() + row->skipped());
       done = done && row->done();
     }
     job.set_messages(messages);
@@ -347,7 +419,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     HOLDFAST_ASSIGN_OR_RETURN(*job, ReadJob(*id));
     if (job->done()) return absl::OkStatus();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
-    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, PlanRedelivery(*job, *policy));
+    HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(*job, *policy));
     HOLDFAST_RETURN_IF_ERROR(StartSlowly(call, plan, *policy));
     const absl::Time until = WorkUntil(call);
     const auto next_queue_id = [this] { return parts_.relay.submit().NextQueueId(); };
@@ -387,20 +459,15 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     if (request.selection().waiting()) {
       return absl::InvalidArgumentError("waiting mail is removed with `holdfast queue remove`");
     }
-    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
-    HOLDFAST_ASSIGN_OR_RETURN(
-        MailSelection selection,
-        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
-    if (!request.selection().failed()) selection.kind = MailSelection::Kind::kKept;
+    HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
     AuditNote note{call.Audited(), "kept purge", request.reason(),
                    SelectionText(request.selection()), parts_.clock.Now()};
     if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(Audit(call, note));
     const auto drop = [&](GroupId group, const MailPage& page) {
       std::vector<queue::CopyKey> copies;
       for (const SelectedMail& mail : page.mail) {
-        for (const command::Recipient& recipient : mail.content.envelope().recipients()) {
-          copies.emplace_back(mail.source).address = recipient.address();
-        }
+        for (size_t i = 0; i < mail.copies.size(); ++i) copies.push_back(mail.KeyOf(i));
+        response->set_told(response->told() + CountTold(mail));
       }
       response->set_copies(response->copies() + copies.size());
       if (request.dry_run() || copies.empty()) return absl::OkStatus();
@@ -418,19 +485,20 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   absl::Status Export(const AdminCall& call, const admin::QueueExportRequest& request,
                       grpc::ServerWriter<admin::QueueExportPart>& writer) const {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
-    if (request.selection().recipient().empty()) {
+    const bool is_undelivered =
+        request.selection().failed() || SelectsDeadLetters(request.selection());
+    if (request.selection().recipient().empty() && !is_undelivered) {
       return absl::InvalidArgumentError("an export needs a recipient");
     }
-    HOLDFAST_RETURN_IF_ERROR(AwaitRows());
-    HOLDFAST_ASSIGN_OR_RETURN(
-        MailSelection selection,
-        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
+    HOLDFAST_ASSIGN_OR_RETURN(MailSelection selection, ResolveCopies(request.selection()));
+    if (request.single()) return Cat(call, selection, request.reason(), writer);
     HOLDFAST_RETURN_IF_ERROR(Audit(call, {call.Audited(), "queue export", request.reason(),
                                           SelectionText(request.selection()), parts_.clock.Now()}));
     selection.with_mailings = true;
     std::set<std::string> sent;
     // Waiting mail comes first, so that a message that is delivered meanwhile is found as a copy.
-    for (const auto kind : {MailSelection::Kind::kWaiting, MailSelection::Kind::kKept}) {
+    for (const auto kind : {MailSelection::Kind::kWaiting, selection.kind}) {
+      if (is_undelivered && kind == MailSelection::Kind::kWaiting) continue;
       selection.kind = kind;
       const auto send = [&](GroupId group, const MailPage& page) {
         for (const SelectedMail& mail : page.mail) {
@@ -446,6 +514,31 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
       return absl::DeadlineExceededError(
           "the export took too long; divide it with --since and --until");
     }
+    return absl::OkStatus();
+  }
+
+  absl::Status Cat(const AdminCall& call, const MailSelection& selection, const std::string& reason,
+                   grpc::ServerWriter<admin::QueueExportPart>& writer) const {
+    std::optional<std::pair<GroupId, SelectedMail>> found;
+    const auto find = [&found](GroupId group, const MailPage& page) {
+      for (const SelectedMail& mail : page.mail) {
+        if (!found) found.emplace(group, mail);
+        if (found->second.content.queue_id() == mail.content.queue_id()) continue;
+        return absl::InvalidArgumentError(
+            "several messages match; give a queue id from `holdfast kept list`, or use `holdfast "
+            "queue export`");
+      }
+      return absl::OkStatus();
+    };
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
+                              ForEachPage(selection, "", call.deadline, find));
+    if (!rest.empty())
+      return absl::DeadlineExceededError("the search took too long; give a queue id");
+    if (!found) return absl::NotFoundError("no kept copy matches; see `holdfast kept list`");
+    const std::string detail = format("{} (kept copy)", found->second.source.queue_id.text());
+    HOLDFAST_RETURN_IF_ERROR(
+        Audit(call, {call.Audited(), "queue cat", reason, detail, parts_.clock.Now()}));
+    Send(call, found->first, found->second, /*waiting=*/false, writer);
     return absl::OkStatus();
   }
 

@@ -9,6 +9,8 @@
 #include "base/log.h"
 #include "node/replication/groups/group_tables.h"
 #include "queue/state/command_codec.h"
+#include "queue/state/dead_letters.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -22,6 +24,25 @@ constexpr uint64_t kRoundBytesMin = uint64_t{4} << 20;
 // Copies that ended before this time have expired.
 int64_t ExpiredBefore(const KeptPeriod& period, absl::Time now) {
   return absl::ToUnixMicros(now - absl::Seconds(period.keep_seconds()));
+}
+
+constexpr int kJunkRank = 0;
+constexpr int kUnreportedRank = 3;
+
+// Copies with a lower rank are evicted first.
+int EvictionRank(const KeptPeriod& period) {
+  switch (period.category()) {
+    case queue::rows::COPY_SPAM:
+    case queue::rows::COPY_NEVER_KNOWN:
+    case queue::rows::COPY_REPORTED_JUNK:
+      return kJunkRank;
+    case queue::rows::COPY_DSN_PENDING:
+      return 2;
+    case queue::rows::COPY_UNREPORTED:
+      return kUnreportedRank;
+    default:
+      return 1;
+  }
 }
 
 }  // namespace
@@ -66,9 +87,13 @@ void CopySweeper::ReadTotals() {
 void CopySweeper::ConsiderEviction() {
   uint64_t kept_bytes = 0;
   uint64_t evicted_bytes = 0;
+  uint64_t junk_bytes = 0;
   for (const Group& group : groups_) {
     if (!group.totals.periods().empty()) kept_bytes += group.totals.content_bytes();
     evicted_bytes += group.totals.evicted_bytes();
+    for (const KeptPeriod& period : group.totals.periods()) {
+      if (EvictionRank(period) == kJunkRank) junk_bytes += period.bytes();
+    }
   }
   const absl::Duration now = parts_.clock.SinceBoot();
   if (std::exchange(evicted_bytes_, evicted_bytes) != evicted_bytes) {
@@ -77,9 +102,15 @@ void CopySweeper::ConsiderEviction() {
   if (round_bytes_ > 0 || now < next_round_) return;
   const DiskBudget& disk = parts_.health.disk();
   round_bytes_ = BytesToEvict(disk.Room(), kept_bytes);
+  round_only_junk_ = round_bytes_ == 0;
+  if (round_only_junk_ && junk_bytes > 0 && parts_.groups.LeaderOf(groups_.front().id).here) {
+    const uint64_t allowed = parts_.policy.Current()->settings().dead_letters.spam_bytes_max;
+    round_bytes_ = junk_bytes - std::min(junk_bytes, allowed);
+  }
   if (round_bytes_ == 0) return;
-  round_from_us_ = std::numeric_limits<int64_t>::min();
+  round_from_ = {kJunkRank, std::numeric_limits<int64_t>::min()};
   next_round_ = now + kEvictionPause;
+  if (round_only_junk_) return;
   Log(LogLevel::kWarn, "kept_copies_evicted",
       {{"bytes", std::min(round_bytes_, kept_bytes)},
        {"kept_bytes", kept_bytes},
@@ -100,52 +131,66 @@ void CopySweeper::Expire(const Group& group) {
   std::vector<queue::CopyKey> expired;
   for (const KeptPeriod& period : group.totals.periods()) {
     const std::vector<queue::CopyKey> copies = queue::ListOldestCopies(
-        GroupReader(*group.rows), period.keep_seconds(), period.oldest_us(),
+        GroupReader(*group.rows), period, period.oldest_us(),
         ExpiredBefore(period, parts_.clock.Now()), kCopiesPerPass - expired.size());
     expired.insert(expired.end(), copies.begin(), copies.end());
   }
   if (expired.size() == kCopiesPerPass) next_pass_ = parts_.clock.SinceBoot();
-  if (!expired.empty()) Drop(group.id, command::DropCopies::EXPIRED, expired);
+  if (!expired.empty()) Drop(group, command::DropCopies::EXPIRED, expired);
 }
 
 void CopySweeper::Evict() {
-  std::multimap<int64_t, std::pair<const Group*, queue::CopyKey>> oldest;
-  for (const Group& group : groups_) {
-    for (const KeptPeriod& period : group.totals.periods()) {
-      for (queue::CopyKey& key :
-           queue::ListOldestCopies(GroupReader(*group.rows), period.keep_seconds(),
-                                   std::max(period.oldest_us(), round_from_us_),
-                                   std::numeric_limits<int64_t>::max(), kCopiesPerPass)) {
-        const int64_t ended_us = key.ended_us;
-        oldest.emplace(ended_us, std::pair(&group, std::move(key)));
+  std::multimap<std::pair<int, int64_t>, std::pair<const Group*, queue::CopyKey>> oldest;
+  const int last_rank = round_only_junk_ ? kJunkRank : kUnreportedRank;
+  for (int rank = round_from_.first; rank <= last_rank && oldest.size() < kCopiesPerPass; ++rank) {
+    for (const Group& group : groups_) {
+      for (const KeptPeriod& period : group.totals.periods()) {
+        if (EvictionRank(period) != rank) continue;
+        const int64_t from_us = std::max(std::pair(rank, period.oldest_us()), round_from_).second;
+        for (queue::CopyKey& key :
+             queue::ListOldestCopies(GroupReader(*group.rows), period, from_us,
+                                     std::numeric_limits<int64_t>::max(), kCopiesPerPass)) {
+          const std::pair order(rank, key.ended_us);
+          oldest.emplace(order, std::pair(&group, std::move(key)));
+        }
       }
     }
   }
-  std::map<GroupId, std::vector<queue::CopyKey>> chosen;
+  std::map<const Group*, std::vector<queue::CopyKey>> chosen;
   size_t count = 0;
-  for (const auto& [ended_us, found] : oldest) {
+  for (const auto& [order, found] : oldest) {
     // Copies with one end time share their content, which only all of them together release.
-    const bool shares = ended_us < round_from_us_;
+    const bool shares = order < round_from_;
     if (count == kCopiesPerPass || (round_bytes_ == 0 && !shares)) break;
     const auto& [group, key] = found;
     const auto copy = queue::ReadCopy(GroupReader(*group->rows), key);
-    if (copy.ok() && !shares) round_bytes_ -= std::min(round_bytes_, copy->content_bytes());
+    if (copy.ok() && (!shares || round_only_junk_)) {
+      round_bytes_ -= std::min(round_bytes_, copy->content_bytes());
+    }
     // The rows here may show the copy for a moment after the leader has dropped it.
-    round_from_us_ = ended_us + 1;
-    chosen[group->id].push_back(key);
+    round_from_ = {order.first, order.second + 1};
+    chosen[group].push_back(key);
     ++count;
   }
   if (count < kCopiesPerPass) round_bytes_ = 0;
   next_pass_ = parts_.clock.SinceBoot();
-  for (const auto& [group, copies] : chosen) Drop(group, command::DropCopies::EVICTED, copies);
+  // The limit on spam is part of its retention, and says nothing about the disk.
+  const auto cause = round_only_junk_ ? command::DropCopies::EXPIRED : command::DropCopies::EVICTED;
+  for (const auto& [group, copies] : chosen) Drop(*group, cause, copies);
 }
 
-void CopySweeper::Drop(GroupId group, command::DropCopies::Cause cause,
+void CopySweeper::Drop(const Group& group, command::DropCopies::Cause cause,
                        const std::vector<queue::CopyKey>& copies) {
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(queue::DropCommand(cause, copies));
+  command::Command drop = queue::DropCommand(cause, copies);
+  if (queue::ReadStateVersion(GroupReader(*group.rows)).value_or(0) >=
+      queue::kDeadLetterStateVersion) {
+    drop.mutable_kept_copies()->mutable_drop()->set_stamped_us(
+        absl::ToUnixMicros(parts_.clock.Now()));
+  }
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(drop));
   HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
   ++*pending_;
-  parts_.groups.Propose(group, {*std::move(bytes), {}},
+  parts_.groups.Propose(group.id, {*std::move(bytes), {}},
                         [pending = pending_](const raft::ProposeResult&) { --*pending; });
 }
 

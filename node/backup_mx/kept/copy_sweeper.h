@@ -5,7 +5,9 @@
 //  - Eviction: a node whose own disk is short of space drops the oldest copies of all groups, led
 //    here or not. It begins while there is still room for new mail. The store returns space with a
 //    delay, so a round evicts a bounded part, and the next one follows kEvictionPause after the
-//    last eviction by any node.
+//    last eviction by any node. Spam and mail for never-known recipients go first, and other
+//    unreported dead letters last.
+//  - The leader of the first group evicts the former kind beyond the policy's `spam_bytes_max`.
 //
 // Without copies it costs one read for each group and second, and nothing below feature level 3.
 // Threads:  Tick() is the ticker's. Scans run in the apply context, never at the same time.
@@ -19,12 +21,14 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/control/policy.h"
 #include "node/replication/groups/groups.h"
 #include "queue/state/kept_copies.h"
 
@@ -45,6 +49,7 @@ class CopySweeper {
     const NodeHealth& health;
     const FeatureLevel& level;
     const Clock& clock;
+    const PolicyHolder& policy;
     uint32_t queue_groups = 0;
   };
 
@@ -65,7 +70,7 @@ class CopySweeper {
   bool HasExpired(const Group& group) const;
   void Expire(const Group& group);
   void Evict();
-  void Drop(GroupId group, command::DropCopies::Cause cause,
+  void Drop(const Group& group, command::DropCopies::Cause cause,
             const std::vector<queue::CopyKey>& copies);
 
   const Parts parts_;
@@ -75,9 +80,10 @@ class CopySweeper {
   absl::Duration next_pass_ = -absl::InfiniteDuration();  // Clock::SinceBoot(), like the next.
   absl::Duration next_round_ = -absl::InfiniteDuration();
   uint64_t evicted_bytes_ = 0;  // By all nodes, when the totals were last read.
-  // Of the current round: what is left to evict, and the end time at which it continues.
+  // Of the current round: what is left to evict, and the rank and end time at which it continues.
   uint64_t round_bytes_ = 0;
-  int64_t round_from_us_ = 0;
+  std::pair<int, int64_t> round_from_;
+  bool round_only_junk_ = false;
 };
 
 }  // namespace holdfast::node

@@ -44,6 +44,22 @@ class KeptQueue : public TestQueue {
     ASSERT_TRUE(Apply(outcome).verdict.ok());
   }
 
+  // An unreported dead letter of 5 MiB.
+  void Fail(uint32_t id, bool spam) {
+    command::Command command;
+    command.mutable_raise_state_version()->set_version(queue::kDeadLetterStateVersion);
+    Apply(command);
+    command = queue::testing::MakeEnqueue({.id = id});
+    command.mutable_enqueue()->mutable_envelope()->set_content_bytes(5 * kMiB);
+    Apply(command, 1);
+    command = queue::testing::MakeOutcome(
+        {.id = id, .at = 1.0 * id, .results = {command::RESULT_BOUNCED}});
+    auto& said = *command.mutable_outcomes()->mutable_attempts(0)->mutable_recipients(0);
+    said.set_keep_seconds(3600);
+    said.mutable_failure()->set_spam(spam);
+    ASSERT_TRUE(Apply(command).verdict.ok());
+  }
+
   // "second:address,address" for each selected message.
   std::vector<std::string> Select(const MailSelection& selection, int* pages = nullptr) {
     std::vector<std::string> found;
@@ -221,7 +237,8 @@ class CopySweeperTest : public ::testing::Test {
   NodeHealth health_{leaders_, 0};
   FeatureLevel level_{kBuildLevels, nullptr};
   ManualClock clock_{absl::UnixEpoch()};
-  CopySweeper sweeper_{{groups_, apply_, health_, level_, clock_, 2}};
+  PolicyHolder policy_;
+  CopySweeper sweeper_{{groups_, apply_, health_, level_, clock_, policy_, 2}};
 };
 
 TEST_F(CopySweeperTest, ALeaderWithACorrectClockDropsWhatHasExpired) {
@@ -265,6 +282,36 @@ TEST_F(CopySweeperTest, AFollowerEvictsTheOldestOfAllGroupsWhileItStillHasRoomFo
   SetRoom(kEvictionRoomBytes);
   Run(20);
   EXPECT_EQ(Left(0).size() + Left(1).size(), 2u);
+}
+
+TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailLast) {
+  KeptQueue& rows = groups_.queues[0];
+  rows.Fail(1, /*spam=*/false);
+  rows.Keep(2, {"b@one.test"}, 3600, command::RESULT_DELIVERED, 5 * kMiB);
+  rows.Fail(3, /*spam=*/true);
+  MailSelection all;
+  all.kind = MailSelection::Kind::kKept;
+  SetRoom(kEvictionRoomBytes - kMiB);
+  Run(5);
+  EXPECT_EQ(rows.Select(all), (Found{"1 b@one.test", "2 b@one.test"}));
+  Run(11);
+  EXPECT_EQ(rows.Select(all), Found{"1 b@one.test"});
+  EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->losses().evicted(), 0u);
+  Run(11);
+  EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->losses().evicted(), 1u);
+}
+
+TEST_F(CopySweeperTest, SpamIsLimitedAlthoughTheDiskHasRoom) {
+  KeptQueue& rows = groups_.queues[1];
+  for (uint32_t id = 1; id <= 220; ++id) rows.Fail(id, /*spam=*/id > 1);
+  groups_.leader.here = true;
+  Run(30);
+  MailSelection failed;
+  failed.kind = MailSelection::Kind::kFailed;
+  const Found left = rows.Select(failed);
+  ASSERT_EQ(left.size(), 1u + 1024 / 5);
+  EXPECT_EQ(left[0], "1 b@one.test");
+  EXPECT_EQ(left[1], "17 b@one.test");
 }
 
 TEST(BytesToEvictTest, IsBoundedAndLargeEnoughForTheStoreToReclaim) {

@@ -1,9 +1,12 @@
 #include "node/backup_mx/kept/mail_selection.h"
 
+#include <absl/strings/ascii.h>
 #include <absl/time/time.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
+#include <set>
 #include <utility>
 
 #include "base/text.h"
@@ -11,8 +14,10 @@
 #include "node/config/sender_key.h"
 #include "node/config/written_names.h"
 #include "node/replication/control/hosted_domains.h"
+#include "node/security/auth/users.h"
 #include "queue/queue_view.h"
 #include "queue/state/rows.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 namespace {
@@ -28,6 +33,7 @@ constexpr size_t kPageEnvelopeBytesMax = 256 << 10;  // A command may have 1 MiB
 constexpr int64_t kEarliestUs = std::numeric_limits<int64_t>::min();
 constexpr int64_t kLatestUs = std::numeric_limits<int64_t>::max();
 constexpr int kDomainsInText = 10;
+constexpr int kSelectedIdsMax = 1000;
 
 int64_t MicrosOf(const google::protobuf::Timestamp& time) {
   return absl::ToUnixMicros(absl::FromUnixSeconds(time.seconds()) +
@@ -51,7 +57,8 @@ absl::StatusOr<std::vector<std::string>> DomainsOf(const admin::KeptSelection& a
   }
   std::vector<std::string> domains;
   for (const std::string& written : asked.domains()) {
-    std::optional<std::string> domain = WrittenDomain(written);
+    const bool is_literal = written.starts_with('[') && written.ends_with(']');
+    std::optional<std::string> domain = is_literal ? written : WrittenDomain(written);
     if (!domain) return InvalidName("domain", written);
     domains.push_back(*std::move(domain));
   }
@@ -97,11 +104,71 @@ bool HasTime(const MailSelection& selection, int64_t us) {
   return us >= selection.since_us && us < selection.until_us;
 }
 
+// False: no copy of this category is selected.
+bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory category) {
+  if (selection.unreported && category < queue::rows::COPY_UNREPORTED) return false;
+  if (category == queue::rows::COPY_REMOVED) return selection.removed;
+  if (category == queue::rows::COPY_QUARANTINED) return selection.quarantined;
+  return selection.kind != SelectedKind::kNone;
+}
+
 bool HasCopy(const MailSelection& selection, const FoundCopy& copy) {
-  const SelectedKind kind = copy.second.failed() ? SelectedKind::kFailed : SelectedKind::kDelivered;
-  return (selection.kind == kind || selection.kind == SelectedKind::kKept) &&
-         (selection.job.empty() || copy.second.job() != selection.job) &&
-         HasTime(selection, copy.first.ended_us) && HasRecipient(selection, copy.first.address);
+  const auto& [key, row] = copy;
+  const bool has_kind = selection.kind == SelectedKind::kKept ||
+                        row.failed() != (selection.kind == SelectedKind::kDelivered);
+  const std::vector<queue::QueueId>& ids = selection.queue_ids;
+  return has_kind && HasCategory(selection, queue::CategoryOf(row)) &&
+         (selection.job.empty() || row.job() != selection.job) &&
+         (selection.failed_in_job.empty() || row.job() == selection.failed_in_job) &&
+         (selection.cause.empty() || row.letter().cause().name() == selection.cause) &&
+         (ids.empty() || std::binary_search(ids.begin(), ids.end(), key.queue_id)) &&
+         HasTime(selection, key.ended_us) && HasRecipient(selection, key.address);
+}
+
+bool HasEnvelope(const MailSelection& selection, const command::Envelope& envelope) {
+  if (!selection.user.empty() && envelope.auth_user() != selection.user) return false;
+  if (selection.sender.empty()) return true;
+  const std::string key =
+      envelope.sender().empty() ? "<>" : SenderKey(envelope.sender()).value_or("");
+  return selection.sender.starts_with('@') ? key.ends_with(selection.sender)
+                                           : key == selection.sender;
+}
+
+absl::Status ResolveLetterFields(const admin::KeptSelection& asked, MailSelection* selection) {
+  selection->removed = asked.removed();
+  selection->quarantined = asked.quarantined();
+  selection->unreported = asked.unreported();
+  const bool has_failed = asked.failed() || (!asked.removed() && !asked.quarantined());
+  selection->kind = has_failed ? SelectedKind::kFailed : SelectedKind::kNone;
+  if (asked.queue_ids_size() > kSelectedIdsMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "more than {} queue ids",
+                      kSelectedIdsMax);
+  }
+  for (const std::string& typed : asked.queue_ids()) {
+    const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(typed);
+    if (!id) return InvalidName("queue id", typed);
+    selection->queue_ids.push_back(*id);
+  }
+  std::sort(selection->queue_ids.begin(), selection->queue_ids.end());
+  if (!asked.job().empty()) {
+    const std::optional<queue::QueueId> job = queue::QueueId::ParseTyped(asked.job());
+    if (!job) return InvalidName("job", asked.job());
+    selection->failed_in_job = job->ToString();
+  }
+  if (!asked.sender().empty()) {
+    selection->sender = asked.sender() == "<>" ? "<>" : WrittenSender(asked.sender()).value_or("");
+    if (selection->sender.empty()) return InvalidName("sender", asked.sender());
+  }
+  selection->user = UserName(asked.user());
+  if (selection->user.empty() != asked.user().empty()) return InvalidName("user", asked.user());
+  const std::string& cause = selection->cause = asked.cause();
+  if (cause.empty() || cause == "operator" || cause == "quarantine" ||
+      smtp::ParseReplyCause(cause)) {
+    return absl::OkStatus();
+  }
+  return MakeStatus(absl::StatusCode::kInvalidArgument,
+                    "invalid cause `{}`: expected one of {}, operator, quarantine",
+                    cause.substr(0, 255), smtp::ReplyCauseNames());
 }
 
 bool IsSameDelivery(const queue::CopyKey& a, const queue::CopyKey& b) {
@@ -149,15 +216,38 @@ struct CopyScan {
   }
 };
 
-absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
-                                      const MailSelection& selection, std::string_view cursor) {
-  CopyScan scan{selection};
-  if (selection.domains.empty()) {
-    scan.Read(rows, queue::PrefixRange(queue::FamilyPrefix(queue::KeyFamily::kCopy)), cursor);
-  }
+void ScanCopies(const queue::TablesReader& rows, std::string_view cursor, CopyScan& scan) {
+  const MailSelection& selection = scan.selection;
   for (const std::string& domain : selection.domains) {
     const queue::KeyRange range = queue::CopiesOf(domain, selection.since_us, selection.until_us);
     if (!scan.Read(rows, range, cursor)) break;
+  }
+  if (!selection.domains.empty()) return;
+  if (selection.queue_ids.empty()) {
+    scan.Read(rows, queue::PrefixRange(queue::FamilyPrefix(queue::KeyFamily::kCopy)), cursor);
+  }
+  std::set<std::string> keys;  // More than a page can read.
+  for (const queue::QueueId& id : selection.queue_ids) {
+    for (const queue::CopyKey& letter : queue::ListDeadLetters(rows, id)) {
+      if (std::string key = queue::EncodeCopyKey(letter); key >= cursor)
+        keys.insert(std::move(key));
+      if (keys.size() > kPageRowsMax + 1) keys.erase(std::prev(keys.end()));
+    }
+  }
+  for (const std::string& key : keys) {
+    if (!scan.Read(rows, {key, key + '\0'}, cursor)) break;
+  }
+}
+
+absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
+                                      const MailSelection& selection, std::string_view cursor) {
+  CopyScan scan{selection};
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::KeptTotalsRow totals, queue::ReadKeptTotals(rows));
+  const auto may_match = [&](const auto& period) {
+    return HasCategory(selection, period.category());
+  };
+  if (std::any_of(totals.periods().begin(), totals.periods().end(), may_match)) {
+    ScanCopies(rows, cursor, scan);
   }
   HOLDFAST_RETURN_IF_ERROR(scan.status);
   HOLDFAST_RETURN_IF_ERROR(rows.status());
@@ -173,6 +263,7 @@ absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
       auto content = queue::ReadSharedContent(rows, copy.content());
       if (absl::IsNotFound(content.status())) continue;  // It was dropped after the scan.
       HOLDFAST_RETURN_IF_ERROR(content.status());
+      if (!HasEnvelope(selection, content->envelope())) continue;
       envelope_bytes += content->envelope().ByteSizeLong();
       page.mail.push_back({key, *std::move(content)});
     }
@@ -180,6 +271,7 @@ absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
     recipient.set_address(key.address);
     recipient.set_destination(key.destination);
     recipient.set_orcpt(copy.orcpt());
+    page.mail.back().copies.push_back(copy);
     envelope_bytes += recipient.ByteSizeLong();
   }
   return page;
@@ -262,6 +354,43 @@ void NoteOldest(int64_t us, KeptReach* reach) {
 
 }  // namespace
 
+bool SelectsDeadLetters(const admin::KeptSelection& selection) {
+  return selection.removed() || selection.quarantined() || selection.unreported() ||
+         !selection.queue_ids().empty() || !selection.sender().empty() ||
+         !selection.user().empty() || !selection.cause().empty() || !selection.job().empty();
+}
+
+queue::CopyKey SelectedMail::KeyOf(size_t copy) const {
+  queue::CopyKey key = source;
+  key.address = content.envelope().recipients(static_cast<int>(copy)).address();
+  return key;
+}
+
+admin::KeptCopy DescribeCopy(const queue::TablesReader& rows, const SelectedMail& mail,
+                             size_t copy) {
+  const queue::CopyKey key = mail.KeyOf(copy);
+  const queue::rows::CopyRow& row = mail.copies[copy];
+  admin::KeptCopy out;
+  out.set_queue_id(key.queue_id.ToString());
+  out.set_sender(mail.content.envelope().sender());
+  out.set_recipient(key.address);
+  out.set_user(mail.content.envelope().auth_user());
+  out.set_bytes(row.content_bytes());
+  out.mutable_ended()->set_seconds(key.ended_us / 1'000'000);
+  out.mutable_kept_until()->set_seconds(out.ended().seconds() + row.keep_seconds());
+  out.set_redelivery(queue::WaitingRedelivery(rows, key, row));
+  out.set_outcome(row.failed() ? "failed" : "delivered");
+  if (!row.has_letter()) return out;
+  const queue::rows::DeadLetter& letter = row.letter();
+  out.set_outcome(absl::AsciiStrToLower(queue::rows::DeadLetter::End_Name(letter.end())));
+  out.set_dsn(absl::AsciiStrToLower(queue::rows::DeadLetter::Dsn_Name(letter.dsn())));
+  out.set_cause(letter.cause().name());
+  out.set_reason(letter.reason());
+  out.set_ended_by(letter.ended_by());
+  out.set_unreported(queue::IsUnreported(letter));
+  return out;
+}
+
 absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked,
                                                const PolicySnapshot& policy) {
   MailSelection selection;
@@ -269,17 +398,22 @@ absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked
   if (!asked.recipient().empty()) {
     HOLDFAST_RETURN_IF_ERROR(NarrowToRecipient(asked.recipient(), &selection));
   }
-  if (selection.domains.empty() != asked.all()) {
+  const bool selects_letters = SelectsDeadLetters(asked);
+  if (selection.domains.empty() != asked.all() && (asked.all() || !selects_letters)) {
     return absl::InvalidArgumentError(asked.all()
                                           ? "--all excludes --domain, --primary and --recipient"
                                           : "select mail with --domain, --primary or --recipient");
   }
-  if (asked.failed() && asked.waiting()) {
+  if ((asked.failed() || selects_letters) && asked.waiting()) {
     return absl::InvalidArgumentError("--failed and --waiting exclude each other");
   }
   if (asked.failed()) selection.kind = SelectedKind::kFailed;
   if (asked.waiting()) selection.kind = SelectedKind::kWaiting;
-  selection.delimiters = policy.settings().recipient_delimiter;
+  if (selects_letters) HOLDFAST_RETURN_IF_ERROR(ResolveLetterFields(asked, &selection));
+  const HostedDomain* const home =
+      policy.Hosted(selection.recipient.substr(selection.recipient.rfind('@') + 1));
+  selection.delimiters =
+      home == nullptr ? policy.settings().recipient_delimiter : home->profile->recipient_delimiter;
   if (asked.has_since()) selection.since_us = MicrosOf(asked.since());
   if (asked.has_until()) selection.until_us = MicrosOf(asked.until());
   if (selection.since_us >= selection.until_us) {
@@ -309,6 +443,20 @@ std::string SelectionText(const admin::KeptSelection& selection) {
   }
   if (selection.failed()) words.emplace_back("--failed");
   if (selection.waiting()) words.emplace_back("--waiting");
+  if (selection.removed()) words.emplace_back("--removed");
+  if (selection.quarantined()) words.emplace_back("--quarantined");
+  if (selection.unreported()) words.emplace_back("--unreported");
+  const auto add = [&words](std::string_view option, const std::string& value) {
+    if (!value.empty()) words.push_back(format("{} {}", option, value));
+  };
+  add("--sender", selection.sender());
+  add("--user", selection.user());
+  add("--cause", selection.cause());
+  add("--job", selection.job());
+  for (const std::string& kind : selection.include()) add("--include", kind);
+  const int ids = selection.queue_ids_size();
+  for (int i = 0; i < std::min(ids, kDomainsInText); ++i) words.push_back(selection.queue_ids(i));
+  if (ids > kDomainsInText) words.push_back(format("(and {} more)", ids - kDomainsInText));
   return format("{}", fmt::join(words, " "));
 }
 
@@ -353,6 +501,8 @@ absl::Status AddReach(const queue::TablesReader& rows, const MailSelection& sele
 std::string WhyIncomplete(const MailSelection& selection, const KeptReach& reach,
                           const PolicySnapshot& policy) {
   if (selection.kind == SelectedKind::kWaiting || selection.since_us == kEarliestUs) return "";
+  // Gaps are recorded by domain, and only for delivered and failed mail.
+  if (selection.domains.empty() || selection.kind == SelectedKind::kNone) return "";
   if (selection.kind == SelectedKind::kDelivered) {
     for (const std::string& name : selection.domains) {
       const HostedDomain* const domain = policy.Hosted(name);
@@ -365,6 +515,8 @@ std::string WhyIncomplete(const MailSelection& selection, const KeptReach& reach
     return format("copies of {} up to {} have expired or were evicted", reach.dropped_domain,
                   MicrosText(reach.dropped_us));
   }
+  // Only a restore needs copies from the beginning of its period.
+  if (selection.unreported || !selection.cause.empty()) return "";
   if (!reach.oldest_us) return "there are no copies of the selected domains";
   // Times are shown in whole seconds, and the time shown must be accepted.
   if (selection.since_us >= *reach.oldest_us - *reach.oldest_us % 1'000'000) return "";

@@ -20,14 +20,15 @@
 #include "base/status.h"
 #include "node/replication/control/policy.h"
 #include "proto/kept.pb.h"
-#include "queue/state/kept_copies.h"
+#include "queue/state/dead_letters.h"
 
 namespace holdfast::node {
 
 inline constexpr int kSelectedDomainsMax = 1000;
 
 struct MailSelection {
-  enum class Kind { kDelivered, kFailed, kKept, kWaiting };  // kKept: delivered or failed.
+  // kKept: delivered or failed. kNone: only what `removed` and `quarantined` add.
+  enum class Kind { kDelivered, kFailed, kKept, kWaiting, kNone };
 
   Kind kind = Kind::kDelivered;
   std::vector<std::string> domains;  // Sorted. Empty: all.
@@ -38,7 +39,20 @@ struct MailSelection {
   std::string job;  // Copies that this job's own deliveries made are left out.
   // Also waiting messages of mailings, whose bodies are a template. They cannot be redelivered.
   bool with_mailings = false;
+
+  // As in admin::KeptSelection. `sender` is a SenderKey() or "<>".
+  bool removed = false;
+  bool quarantined = false;
+  bool unreported = false;
+  std::vector<queue::QueueId> queue_ids;  // Sorted.
+  std::string sender;
+  std::string user;
+  std::string cause;
+  std::string failed_in_job;
 };
+
+// Whether it has a field that needs feature level 4.
+bool SelectsDeadLetters(const admin::KeptSelection& selection);
 
 absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked,
                                                const PolicySnapshot& policy);
@@ -50,6 +64,10 @@ struct SelectedMail {
   queue::CopyKey source;
   // The envelope has the selected recipients, and no others.
   queue::rows::SharedContentRow content;
+  // One for each of those recipients; none for waiting mail.
+  std::vector<queue::rows::CopyRow> copies = {};
+
+  queue::CopyKey KeyOf(size_t copy) const;
 };
 
 struct MailPage {
@@ -61,6 +79,10 @@ struct MailPage {
 // An empty `cursor` is the beginning.
 absl::StatusOr<MailPage> SelectMail(const queue::TablesReader& rows, const MailSelection& selection,
                                     std::string_view cursor);
+
+// Describes one of the mail's copies.
+admin::KeptCopy DescribeCopy(const queue::TablesReader& rows, const SelectedMail& mail,
+                             size_t copy);
 
 // How far back the copies of a selection's domains reach, over the groups that were added.
 struct KeptReach {

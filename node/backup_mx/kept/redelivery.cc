@@ -1,7 +1,10 @@
 #include "node/backup_mx/kept/redelivery.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "node/security/auth/users.h"
+#include "queue/state/rows.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
@@ -21,12 +24,64 @@ absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   return recipient;
 }
 
-command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& mail) {
+absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* plan) {
+  const MailSelection& selection = plan->selection;
+  if (selection.queue_ids.empty() && selection.failed_in_job.empty()) {
+    plan->skips_dsns = plan->skips_told = selection.domains.empty();
+    plan->skips_spam =
+        (selection.domains.empty() || selection.unreported) && selection.cause.empty();
+  }
+  for (const std::string& kind : asked.include()) {
+    if (kind == "dsn") {
+      plan->skips_dsns = false;
+    } else if (kind == "spam") {
+      plan->skips_spam = false;
+    } else if (kind == "told") {
+      plan->skips_told = false;
+    } else {
+      return absl::InvalidArgumentError("invalid --include: expected told, spam or dsn");
+    }
+  }
+  return absl::OkStatus();
+}
+
+bool IsOfSuspendedUser(const RedeliveryPlan& plan, const queue::rows::SharedContentRow& content) {
+  if (plan.users == nullptr || content.envelope().auth_user().empty()) return false;
+  const std::optional<record::User> user = FindUser(*plan.users, content.envelope().auth_user());
+  return user && (user->stopped() || content.accepted_us() < user->added_us());
+}
+
+// Counts the copy if it is skipped.
+bool SkipsCopy(const queue::TablesReader& rows, const RedeliveryPlan& plan,
+               const SelectedMail& mail, size_t copy, admin::SkippedCopies* skipped) {
+  const queue::rows::DeadLetter& letter = mail.copies[copy].letter();
+  if (!queue::WaitingRedelivery(rows, mail.KeyOf(copy), mail.copies[copy]).empty()) {
+    skipped->set_waiting(skipped->waiting() + 1);
+  } else if (IsOfSuspendedUser(plan, mail.content)) {
+    skipped->set_suspended(skipped->suspended() + 1);
+  } else if (plan.skips_dsns && mail.content.envelope().is_notice()) {
+    skipped->set_dsn(skipped->dsn() + 1);
+  } else if (plan.skips_spam && letter.cause().spam()) {
+    skipped->set_spam(skipped->spam() + 1);
+  } else if (plan.skips_told && queue::IsSenderTold(letter)) {
+    skipped->set_told(skipped->told() + 1);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+// `is_tracked`: the group is at state version 4 or later.
+command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& mail,
+                                      bool is_tracked) {
   command::Envelope envelope = std::move(*mail.content.mutable_envelope());
   // The campaign has counted these recipients already.
   envelope.clear_mailing();
   envelope.clear_campaign();
   if (plan.to) {
+    for (const command::Recipient& recipient : envelope.recipients()) {
+      if (is_tracked) envelope.mutable_redelivery()->add_source_addresses(recipient.address());
+    }
     envelope.clear_recipients();
     *envelope.add_recipients() = *plan.to;
   }
@@ -46,12 +101,17 @@ command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& 
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
                                               const PolicySnapshot& policy) {
   const admin::KeptSelection& asked = job.selection();
-  if (asked.all()) return absl::InvalidArgumentError("a redelivery cannot select all domains");
+  const bool is_undelivered = asked.failed() || SelectsDeadLetters(asked);
+  if (asked.all() && !is_undelivered) {
+    return absl::InvalidArgumentError(
+        "a redelivery cannot select all domains, except with --failed, --removed or --quarantined");
+  }
   RedeliveryPlan plan;
   plan.job = queue::QueueId::Parse(job.job()).value_or(queue::QueueId());
   HOLDFAST_ASSIGN_OR_RETURN(plan.selection, ResolveSelection(asked, policy));
   plan.selection.job = job.job();
-  if (!asked.has_since() && !asked.failed() && !asked.waiting()) {
+  HOLDFAST_RETURN_IF_ERROR(ChooseSkipped(asked, &plan));
+  if (!asked.has_since() && !is_undelivered && !asked.waiting()) {
     return absl::InvalidArgumentError(
         "--since is required: the time of the backup that the primary was restored from");
   }
@@ -62,6 +122,24 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
     HOLDFAST_ASSIGN_OR_RETURN(plan.to, MailboxOf(job.to()));
   }
   return plan;
+}
+
+uint64_t SkipCopies(const queue::TablesReader& rows, const RedeliveryPlan& plan, MailPage* page,
+                    admin::SkippedCopies* skipped) {
+  uint64_t count = 0;
+  for (SelectedMail& mail : page->mail) {
+    for (auto i = static_cast<int>(mail.copies.size()); i-- > 0;) {
+      if (!SkipsCopy(rows, plan, mail, static_cast<size_t>(i), skipped)) continue;
+      mail.copies.erase(mail.copies.begin() + i);
+      mail.content.mutable_envelope()->mutable_recipients()->DeleteSubrange(i, 1);
+      ++count;
+    }
+    if (!mail.copies.empty()) mail.source = mail.KeyOf(0);
+  }
+  std::erase_if(page->mail, [](const SelectedMail& mail) {
+    return mail.content.envelope().recipients().empty();
+  });
+  return count;
 }
 
 absl::StatusOr<std::optional<command::Command>> NextRedelivery(
@@ -78,14 +156,19 @@ absl::StatusOr<std::optional<command::Command>> NextRedelivery(
   redeliver.set_expected_cursor(job.cursor());
   redeliver.set_cursor(page.cursor);
   redeliver.set_done(page.done);
+  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version, queue::ReadStateVersion(rows));
+  const bool is_tracked = version >= queue::kDeadLetterStateVersion;
+  admin::SkippedCopies reasons;
+  const uint64_t skipped = SkipCopies(rows, plan, &page, &reasons);
+  if (is_tracked) redeliver.set_skipped(skipped);
   for (SelectedMail& mail : page.mail) {
     command::Enqueue& enqueue = *redeliver.add_messages();
     enqueue.set_queue_id(next_queue_id());
-    *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail);
+    *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail, is_tracked);
     const command::Envelope& envelope = enqueue.envelope();
     const RetrySettings& retry = policy.DestinationFor(envelope.recipients(0).destination()).retry;
     enqueue.set_accepted_us(absl::ToUnixMicros(now));
-    enqueue.set_due_us(enqueue.accepted_us());
+    enqueue.set_due_us(std::max(enqueue.accepted_us(), envelope.release_us()));
     enqueue.set_expires_us(absl::ToUnixMicros(
         now + (envelope.sender().empty() ? retry.null_sender_expiry : retry.expiry)));
   }

@@ -8,12 +8,14 @@
 #include <absl/time/time.h>
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "base/status.h"
 #include "node/backup_mx/kept/mail_selection.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/control/records.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
@@ -22,11 +24,20 @@ struct RedeliveryPlan {
   queue::QueueId job;
   MailSelection selection;
   std::optional<command::Recipient> to;  // Absent: the original recipients.
+  // See admin::SkippedCopies.
+  bool skips_dsns = false;
+  bool skips_spam = false;
+  bool skips_told = false;
+  std::shared_ptr<const RecordSnapshot> users = nullptr;  // Null: none is suspended.
 };
 
 // Checks a job. Its `job` may be empty, for a dry run.
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
                                               const PolicySnapshot& policy);
+
+// Removes the recipients that are not to be redelivered, counts them, and returns their number.
+uint64_t SkipCopies(const queue::TablesReader& rows, const RedeliveryPlan& plan, MailPage* page,
+                    admin::SkippedCopies* skipped);
 
 // The command that queues the job's next part in this group. nullopt: the job is done here.
 // `next_queue_id` must return ascending ids.

@@ -17,7 +17,7 @@
 
 namespace holdfast::node {
 
-// Failed mail whose sender was not told is kept this long, for `holdfast redeliver --failed`.
+// Below feature level 4, failed mail whose DSN is withheld is kept this long.
 inline constexpr absl::Duration kKeepUnreportedFor = absl::Hours(7 * 24);
 
 enum class DsnRestriction { kNone, kHeaderOnly, kWithheld };

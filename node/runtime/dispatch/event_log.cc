@@ -91,6 +91,14 @@ void LogWithheldDsn(const queue::RecipientFinal& final) {
        {"to", final.address}});
 }
 
+void LogDeadLetter(const queue::DeadLetterEvent& event) {
+  Log(event.type == "evicted" ? LogLevel::kWarn : LogLevel::kInfo, "dead_letter",
+      {{"kind", event.type},
+       {"queue_id", event.message.queue_id.text()},
+       {"to", event.address},
+       {"reason", event.text}});
+}
+
 void Count(const queue::RecipientFinal& final, NodeMetrics& metrics) {
   switch (final.end) {
     case queue::RecipientEnd::kDelivered:
@@ -153,6 +161,8 @@ void EventLog::WriteOne(const queue::Event& event) {
     line.attempt = deferred->attempts;
     line.delay = deferred->at - deferred->message.accepted;
     LogMailEvent(line);
+  } else if (const auto* letter = std::get_if<queue::DeadLetterEvent>(&event)) {
+    LogDeadLetter(*letter);
   } else if (const auto* held = std::get_if<queue::MessageHeld>(&event)) {
     MailEvent line = About(MailEventKind::kHeld, group_, held->message);
     line.reply = format("{} ({})", held->reason, held->actor);

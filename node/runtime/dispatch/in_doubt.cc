@@ -6,6 +6,9 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "node/runtime/dispatch/keep_stamp.h"
+#include "queue/state/dead_letters.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -43,7 +46,7 @@ void InDoubt::Sweep(const queue::TablesReader& rows) {
     if (Waits(unit, now)) continue;
     const absl::StatusOr<queue::MessageView> view =
         queue::ShowMessage(rows, unit.key.queue_id, parts_.clock.Now());
-    if (view.ok()) Settle(unit, *view);
+    if (view.ok()) Settle(unit, *view, queue::ReadStateVersion(rows).value_or(0));
   }
 }
 
@@ -88,7 +91,8 @@ bool InDoubt::Waits(const queue::InDoubtUnit& unit, absl::Duration now) const {
          now;
 }
 
-void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view) {
+void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view,
+                     uint32_t state_version) {
   // The following steps read the message to build DSNs.
   if (parts_.notes.Of(unit.key) == Suspicion::kQuarantine) {
     parts_.holds.Quarantine(unit.key, view);
@@ -111,7 +115,11 @@ void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& v
   // was sent, so the message is not cleared of suspicion either.
   const bool has_note = parts_.under_way.Has(unit.key);
   if (!has_note) parts_.notes.Begin(unit.key);
-  parts_.recorder.Outcome(parts_.outcomes.MakeUnknown(view, unit, *policy, parts_.clock.Now()),
+  MadeOutcome made = parts_.outcomes.MakeUnknown(view, unit, *policy, parts_.clock.Now());
+  if (state_version >= queue::kDeadLetterStateVersion) {
+    StampDeadLetters(view.row.envelope(), AttemptReport(), *policy, nullptr, &made.outcome);
+  }
+  parts_.recorder.Outcome(std::move(made),
                           [this, attempt = unit.attempt] { settling_.erase(attempt); });
   if (!has_note) parts_.notes.Interrupt(unit.key);
 }

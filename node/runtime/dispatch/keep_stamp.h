@@ -1,15 +1,18 @@
 // node/runtime/dispatch/keep_stamp.h
-// Puts the `keep_delivered` of a hosted domain into an outcome, because apply reads no policy. Only
-// for a group at queue::kKeptStateVersion.
-// Threads: a pure function.
+// Puts retention periods into commands, because apply reads no policy: StampKeepPeriods() from
+// state version 3 on, followed by StampDeadLetters() from version 4 on.
+// Threads: pure functions.
 #pragma once
 
 #include <absl/time/time.h>
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <limits>
+#include <string_view>
 
+#include "node/outbound/delivery/attempt.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
 #include "proto/command.pb.h"
@@ -50,5 +53,16 @@ inline void StampKeepPeriods(const command::Envelope& envelope, const PolicySnap
     bounce->set_keep_seconds(i, std::max(bounce->keep_seconds(i), seconds));
   }
 }
+
+// Whether an address is listed, or was verified with the primary.
+using KnownRecipientLookup = std::function<bool(const HostedDomain&, std::string_view address)>;
+
+// Sets the retention period and the cause of each failure. The outcome begins with the report's
+// recipients, in their order. Without `is_known`, all recipients of hosted domains are known.
+void StampDeadLetters(const command::Envelope& envelope, const AttemptReport& report,
+                      const PolicySnapshot& policy, const KnownRecipientLookup& is_known,
+                      command::AttemptOutcome* outcome);
+void StampDeadLetters(const command::Envelope& envelope, const PolicySnapshot& policy,
+                      command::Bounce* bounce);
 
 }  // namespace holdfast::node

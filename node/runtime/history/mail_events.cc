@@ -26,6 +26,7 @@ const command::Enqueue* FindEnqueue(std::string_view queue_id, const command::Co
     }
     return nullptr;
   };
+  if (command.has_kept_copies()) return among(command.kept_copies().digest().notices());
   if (command.has_warn()) return among(command.warn().notices());
   if (command.has_bounce()) return among(command.bounce().notices());
   if (command.has_mailing()) return among(command.mailing().change().notices());
@@ -61,7 +62,7 @@ void SetLabels(const queue::MessageLabels& labels, MailEvent& event) {
 }
 
 void SetFeedback(const command::Feedback& feedback, MailEvent& event) {
-  event.set_queue_id(feedback.queue_id());
+  event.set_queue_id(feedback.kind() == command::Feedback::ANNOUNCEMENT ? "" : feedback.queue_id());
   event.set_sender(feedback.sender());
   event.set_message_id(feedback.message_id());
   if (!feedback.address().empty()) event.add_recipients(feedback.address());
@@ -154,6 +155,12 @@ class Maker {
     const command::Feedback& feedback = *recorded.feedback;
     SetFeedback(feedback, Begin(queue::FeedbackEventType(feedback), {},
                                 absl::FromUnixMicros(feedback.stamped_us())));
+  }
+  void operator()(const queue::DeadLetterEvent& letter) {
+    MailEvent& event = Begin(letter.type, letter.message, letter.at);
+    if (!letter.address.empty()) event.add_recipients(letter.address);
+    event.set_destination(letter.destination);
+    event.set_text(letter.text);
   }
   template <typename Other>
   void operator()(const Other&) {}

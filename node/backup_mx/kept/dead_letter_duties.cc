@@ -1,0 +1,137 @@
+#include "node/backup_mx/kept/dead_letter_duties.h"
+
+#include <algorithm>
+#include <deque>
+
+#include "base/check.h"
+#include "node/replication/groups/group_tables.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/rows.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr GroupId kDigestGroup{1};
+constexpr absl::Duration kSurveyPauseMin = absl::Seconds(2);
+constexpr absl::Duration kSurveyPauseMax = absl::Minutes(10);
+constexpr absl::Duration kSurveyPausePerStep = absl::Milliseconds(250);
+constexpr absl::Duration kSurveyPausePerDomain = absl::Milliseconds(1);
+constexpr int kAudiencesPerStep = 16;
+
+// A reader keeps its first error, so each step has new ones.
+struct SurveyReaders {
+  explicit SurveyReaders(const std::vector<std::unique_ptr<raft::StateReader>>& rows) {
+    for (const auto& one : rows) groups.push_back(&readers.emplace_back(*one));
+  }
+  std::deque<GroupReader> readers;
+  SurveyedGroups groups;
+};
+
+}  // namespace
+
+void DeadLetterDuties::Tick() {
+  if (pending_->load() > 0 || !parts_.level.Speaks(queue::kDeadLetterStateVersion)) return;
+  if (!survey_ && parts_.clock.SinceBoot() >= next_survey_) Begin();
+  if (!survey_) return;
+  ++*pending_;
+  parts_.apply.Post([this] {
+    Step();
+    --*pending_;
+  });
+}
+
+void DeadLetterDuties::Begin() {
+  while (rows_.size() < parts_.queue_groups) {
+    rows_.push_back(parts_.groups.Rows(GroupId(static_cast<uint32_t>(rows_.size() + 1))));
+  }
+  MailSurvey::Options options{parts_.policy.Current(), parts_.clock.Now()};
+  options.for_digests = options.policy->settings().dead_letters.digest && MayPropose(kDigestGroup);
+  pause_ = kSurveyPauseMin + kSurveyPausePerDomain * options.policy->hosted_domains()->size();
+  const std::shared_ptr<const PrimaryIndex> index = parts_.outages.Index();
+  for (const auto& [name, primary] : index->primaries) {
+    for (const HostedDomain* domain : primary.domains) {
+      const absl::Duration age = options.now - parts_.outages.WaitingOf(domain->name).oldest;
+      if (age >= domain->profile->expiry - ExpiryWarningOf(*domain))
+        options.aging.push_back(domain->name);
+    }
+  }
+  survey_.emplace(SurveyReaders(rows_).groups, std::move(options));
+  Advance();
+}
+
+void DeadLetterDuties::Step() {
+  const SurveyReaders readers(rows_);
+  pause_ += kSurveyPausePerStep;
+  if (audiences_) {
+    WriteDigests(readers.groups);
+  } else {
+    EndQuarantines(survey_->Step(readers.groups));
+  }
+  Advance();
+}
+
+void DeadLetterDuties::Advance() {
+  if (!survey_->done()) return;
+  if (!audiences_) {
+    parts_.status.Set(survey_->totals());
+    audiences_.emplace();
+    if (survey_->options().for_digests) audiences_ = DigestAudiences(*survey_);
+  }
+  if (!audiences_->empty()) return;
+  audiences_.reset();
+  survey_.reset();
+  next_survey_ = parts_.clock.SinceBoot() + std::min(pause_, kSurveyPauseMax);
+}
+
+void DeadLetterDuties::EndQuarantines(const MailSurvey::Lapsed& lapsed) {
+  for (const auto& [position, ids] : lapsed) {
+    const GroupId group(static_cast<uint32_t>(position + 1));
+    // The clock may have been ahead when the survey began.
+    if (!MayPropose(group) || parts_.clock.Now() < survey_->options().now) continue;
+    command::Command command;
+    command::Remove& remove = *command.mutable_remove();
+    for (const queue::QueueId& id : ids) remove.add_queue_ids(id.ToString());
+    remove.set_actor("policy");
+    remove.set_reason("the quarantine has expired");
+    remove.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+    remove.set_keep_seconds(parts_.policy.Current()->settings().dead_letters.failed_seconds());
+    remove.set_quarantine_expired(true);
+    Propose(group, std::move(command));
+  }
+}
+
+void DeadLetterDuties::WriteDigests(const SurveyedGroups& groups) {
+  if (!MayPropose(kDigestGroup)) return audiences_->clear();
+  const DigestInput input{
+      groups,
+      *survey_,
+      parts_.clock.Now(),
+      parts_.hostname,
+      parts_.next_queue_id,
+      [this](const HostedDomain& domain) { return parts_.outages.IsUnreachable(domain); }};
+  for (int i = 0; i < kAudiencesPerStep && !audiences_->empty(); ++i) {
+    std::optional<DigestProposal> next = NextDigest(input, audiences_->back());
+    audiences_->pop_back();
+    if (next) Propose(kDigestGroup, std::move(next->command), std::move(next->body));
+  }
+}
+
+bool DeadLetterDuties::MayPropose(GroupId group) const {
+  if (!parts_.groups.LeaderOf(group).here || !parts_.health.MayStamp().ok()) return false;
+  if (!parts_.policy.known()) return false;
+  const auto version = queue::ReadStateVersion(GroupReader(*rows_[group.value() - 1]));
+  return version.value_or(0) >= queue::kDeadLetterStateVersion;
+}
+
+void DeadLetterDuties::Propose(GroupId group, command::Command command, std::string body) {
+  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
+  HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
+  raft::Proposal proposal{*std::move(bytes), {}};
+  if (!body.empty())
+    proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
+  ++*pending_;
+  parts_.groups.Propose(group, std::move(proposal),
+                        [pending = pending_](const raft::ProposeResult&) { --*pending; });
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,105 @@
+#include "node/backup_mx/kept/dead_letter_status.h"
+
+#include <utility>
+
+#include "base/text.h"
+#include "node/backup_mx/outage/outage_notice.h"
+
+namespace holdfast::node {
+
+UndeliveredCounts& UndeliveredCounts::operator+=(const UndeliveredCounts& other) {
+  unreported += other.unreported;
+  spam += other.spam;
+  quarantine_expired += other.quarantine_expired;
+  quarantined += other.quarantined;
+  expiring += other.expiring;
+  return *this;
+}
+
+std::string UndeliveredCounts::ToString() const {
+  return format("unreported={} spam={} quarantined={} expiring={}", unreported, spam,
+                quarantined + quarantine_expired, expiring);
+}
+
+std::string RecipientCountText(uint64_t count) {
+  return format("{} recipient{}", count, count == 1 ? "" : "s");
+}
+
+DeadLetterStatus::DeadLetterStatus(MetricRegistry& registry) {
+  using Totals = UndeliveredTotals;
+  const auto read = [this](uint64_t Totals::*count) {
+    return [this, count] { return static_cast<double>(Get().*count); };
+  };
+  registry.AddGaugeFunction("holdfast_dead_letters",
+                            "Kept copies of failed and removed mail, in the whole cluster.",
+                            read(&Totals::dead_letters));
+  const auto add_unreported = [&registry](const char* kind, std::function<double()> count) {
+    registry.AddGaugeFunction("holdfast_unreported_recipients",
+                              "Dead letters whose sender was not told, in the whole cluster.",
+                              std::move(count), {{"kind", kind}});
+  };
+  add_unreported("failed", [this] {
+    const Totals totals = Get();
+    return static_cast<double>(totals.unreported - totals.never_known);
+  });
+  add_unreported("never_known", read(&Totals::never_known));
+  add_unreported("spam", read(&Totals::spam));
+  add_unreported("quarantine_expired", read(&Totals::quarantine_expired));
+  registry.AddGaugeFunction("holdfast_quarantined_recipients",
+                            "Recipients of quarantined messages, in the whole cluster.",
+                            read(&Totals::quarantined));
+  registry.AddGaugeFunction("holdfast_expiring_recipients",
+                            "Recipients in hosted domains whose mail expires within "
+                            "`expiry_warning`, in the whole cluster.",
+                            read(&Totals::expiring));
+  registry.AddGaugeFunction(
+      "holdfast_unreported_evicted_timestamp_seconds",
+      "When the cluster last evicted an unreported dead letter for lack of disk space; 0: never.",
+      [this] { return static_cast<double>(absl::ToUnixSeconds(Get().last_eviction)); });
+  const auto add_loss = [&](const char* kind, uint64_t Totals::*count) {
+    registry.AddGaugeFunction(
+        "holdfast_unreported_losses",
+        "Unreported failures since the cluster began whose copy was evicted, was kept for a day or "
+        "less, or belonged to a mailing without a summary.",
+        read(count), {{"kind", kind}});
+  };
+  add_loss("evicted", &Totals::evicted);
+  add_loss("unkept", &Totals::unkept);
+  add_loss("mailing", &Totals::mailing_failures);
+}
+
+void DeadLetterStatus::Set(UndeliveredTotals totals) {
+  MutexLock lock(mutex_);
+  totals_ = std::move(totals);
+}
+
+UndeliveredTotals DeadLetterStatus::Get() const {
+  MutexLock lock(mutex_);
+  return totals_;
+}
+
+std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
+  const UndeliveredTotals totals = Get();
+  std::vector<std::string> warnings;
+  const auto add = [&warnings](uint64_t count, std::string_view what, std::string_view command) {
+    if (count == 0) return;
+    warnings.push_back(
+        format("mail for {} {}; see `holdfast {}`", RecipientCountText(count), what, command));
+  };
+  add(totals.unreported, "has failed, and no sender was told", "kept list --unreported");
+  add(totals.quarantined, "is quarantined", "queue list --state=held");
+  add(totals.quarantine_expired, "was not released before its quarantine expired",
+      "kept list --quarantined");
+  add(totals.expiring,
+      format("in hosted domains expires soon, the first at {}",
+             OutageTimeText(totals.first_expiry)),
+      format("queue list --destination {}", totals.first_expiry_domain));
+  add(now - totals.last_eviction < absl::Hours(24) ? totals.evicted : 0,
+      format("is lost: no sender was told, and the copies were evicted for lack of disk space, the "
+             "last at {}",
+             OutageTimeText(totals.last_eviction)),
+      "events --since=24h --types=evicted");
+  return warnings;
+}
+
+}  // namespace holdfast::node

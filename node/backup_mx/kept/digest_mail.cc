@@ -1,0 +1,239 @@
+#include "node/backup_mx/kept/digest_mail.h"
+
+#include <algorithm>
+#include <tuple>
+#include <vector>
+
+#include "base/text.h"
+#include "node/backup_mx/outage/outage_notice.h"
+#include "queue/dsn/text_lines.h"
+#include "queue/state/rows.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kDigestDomainsMax = 50;
+constexpr size_t kDigestListedMax = 100;
+
+std::string DigestValue(std::string_view text) {
+  return queue::CleanText(text.substr(0, queue::kLetterReasonBytesMax), /*utf8=*/false);
+}
+
+// A destination may be an address literal.
+std::string DigestShellWord(std::string_view destination) {
+  std::string word = DigestValue(destination);
+  if (word.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") == word.npos) return word;
+  std::erase(word, '\'');
+  return format("'{}'", word);
+}
+
+class DigestText {
+ public:
+  DigestText(const DigestInput& input, const DigestAudience& audience)
+      : in_(input), audience_(audience) {}
+
+  std::string Write(const command::DigestState& last, const command::DigestState& next,
+                    const std::string& mail_name) {
+    queue::AppendWrapped(
+        format("{} has mail that did not reach its recipients. {}", mail_name,
+               audience_.contact.empty()
+                   ? "The runbook \"Recover failed or removed mail\" explains the commands below."
+                   : "Its operator can run the commands below for you."),
+        0, out_);
+    AddCounts(last.losses(), next.losses());
+    std::vector<std::tuple<bool, bool, std::string>> ranked;
+    for (const std::string& name : audience_.domains) {
+      const DomainSurvey& domain = in_.survey.domains().at(name);
+      const UndeliveredCounts& counts = domain.counts;
+      if (counts.unreported + counts.quarantined + counts.expiring == 0) continue;
+      ranked.emplace_back(counts.expiring == 0, !IsNewSince(last, domain.marks), name);
+    }
+    std::sort(ranked.begin(), ranked.end());
+    const size_t named = std::min(ranked.size(), kDigestDomainsMax);
+    for (size_t i = 0; i < named; ++i) AddDomain(std::get<2>(ranked[i]), kDigestListedMax / named);
+    if (named < ranked.size()) out_ += "\r\nFurther domains are only counted above.\r\n";
+    return std::move(out_);
+  }
+
+ private:
+  // False: there is nothing to say.
+  bool AddHeading(uint64_t count, std::string_view what) {
+    if (count > 0) out_ += format("\r\n{}: {}\r\n", what, RecipientCountText(count));
+    return count > 0;
+  }
+
+  void AddCounts(const command::LossCounts& last, const command::LossCounts& next) {
+    // These commands cover all domains.
+    const auto add = [this](uint64_t count, std::string_view what,
+                            std::initializer_list<std::string_view> commands) {
+      if (!AddHeading(count, what) || !audience_.contact.empty()) return;
+      for (const std::string_view command : commands) out_ += format("  holdfast {}\r\n", command);
+    };
+    const UndeliveredCounts& counts = audience_.counts;
+    add(counts.unreported, "Failed, and the sender was not told",
+        {"kept list --unreported", "redeliver --failed --unreported"});
+    add(counts.spam, "Refused as spam", {"kept list --unreported --cause content"});
+    add(counts.quarantined, "Quarantined", {"queue list --state held"});
+    add(counts.quarantine_expired, "Not released before the quarantine expired",
+        {"kept list --quarantined", "redeliver --quarantined ID"});
+    add(counts.expiring, "Expiring soon", {"queue summary"});
+    add(next.evicted() - last.evicted(),
+        "Lost, because unreported copies were evicted from a full disk",
+        {"events --since 2d --types evicted"});
+    add(next.unkept() - last.unkept(), "Unreported, and not kept for more than a day",
+        {"events --since 2d --types unreported"});
+    add(next.mailing_failures() - last.mailing_failures(), "Failed in mailings without a summary",
+        {"mailing list", "mailing failures ID"});
+  }
+
+  void AddDomain(const std::string& name, size_t listed_max) {
+    const DomainSurvey& domain = in_.survey.domains().at(name);
+    const std::string word = DigestShellWord(name);
+    out_ += format("\r\n== {} ==\r\n", DigestValue(name));
+    const auto add = [&](uint64_t count, std::string_view what, const auto& list,
+                         const std::string& advice) {
+      if (!AddHeading(count, what)) return;
+      left_ = listed_max;
+      list();
+      const size_t listed = listed_max - left_;
+      if (listed < count) out_ += format("  and {} more\r\n", count - listed);
+      out_ += advice + "\r\n";
+    };
+    add(
+        domain.counts.expiring, "Expiring",
+        [&] {
+          for (const auto& [at, unit] : domain.expiring) AddUnit(unit, "expires", at);
+        },
+        format("Raise the profile's expiry, or repair the cause and run:\r\n  holdfast queue retry "
+               "--destination {}",
+               word));
+    add(
+        domain.counts.unreported, "Unreported", [&] { AddLetters(name, domain); },
+        format(
+            "Repair the cause, and run:\r\n  holdfast redeliver --failed --unreported --domain {}",
+            word));
+    add(
+        domain.counts.quarantined, "In quarantine",
+        [&] {
+          for (const auto& [at, unit] : domain.quarantined) AddUnit(unit, "held since", at);
+        },
+        "To deliver a message, run:\r\n  holdfast queue release ID");
+  }
+
+  void AddRecipient(const queue::QueueId& id, std::string_view sender, std::string_view address,
+                    std::string_view event, absl::Time at, std::string_view reason) {
+    if (left_ == 0) return;
+    --left_;
+    out_ += format("  {} from <{}> to <{}>\r\n    {} {}: {}\r\n", id.text(), DigestValue(sender),
+                   DigestValue(address), event, OutageTimeText(at), DigestValue(reason));
+  }
+
+  void AddUnit(const DomainSurvey::Unit& unit, std::string_view event, absl::Time at) {
+    if (left_ == 0) return;
+    const auto message = queue::ReadMessage(*in_.groups[unit.group], unit.key.queue_id);
+    const auto row = queue::ReadUnit(*in_.groups[unit.group], unit.key);
+    if (!message.ok() || !row.ok()) return;  // It ended after the survey.
+    for (const queue::rows::RecipientRow& one : row->recipients()) {
+      const auto& recipient = message->envelope().recipients(static_cast<int>(one.recipient()));
+      // Mail for another domain may have been rerouted to the contact's.
+      const bool is_foreign =
+          !audience_.contact.empty() && recipient.destination() != row->destination();
+      if (one.end() != queue::rows::RecipientRow::OPEN || is_foreign) continue;
+      const std::string reply =
+          one.code() == 0 ? one.text() : format("{} {}", one.code(), one.text());
+      AddRecipient(unit.key.queue_id, message->envelope().sender(), recipient.address(), event, at,
+                   message->held() ? message->held_reason() : reply);
+    }
+  }
+
+  void AddLetters(const std::string& name, const DomainSurvey& domain) {
+    struct Letter {
+      size_t group;
+      queue::CopyKey key;
+      queue::rows::CopyRow copy;
+    };
+    std::multimap<std::pair<bool, int64_t>, Letter> letters;
+    for (const auto& [group, sequence] : domain.marks.sequences) {
+      for (const queue::CopyKey& key : queue::ListUnreported(*in_.groups[group], name, left_)) {
+        const auto copy = queue::ReadCopy(*in_.groups[group], key);
+        if (!copy.ok()) continue;
+        letters.emplace(std::pair(copy->letter().cause().never_known(), -key.ended_us),
+                        Letter{group, key, *copy});
+      }
+    }
+    for (const auto& [order, one] : letters) {
+      if (left_ == 0) break;
+      const auto content = queue::ReadSharedContent(*in_.groups[one.group], one.copy.content());
+      if (!content.ok()) continue;
+      AddRecipient(one.key.queue_id, content->envelope().sender(), one.key.address, "kept until",
+                   absl::FromUnixMicros(one.key.ended_us) + absl::Seconds(one.copy.keep_seconds()),
+                   one.copy.letter().reason());
+    }
+  }
+
+  const DigestInput& in_;
+  const DigestAudience& audience_;
+  std::string out_;
+  size_t left_ = 0;  // Recipients that the current list may still name.
+};
+
+}  // namespace
+
+std::string AddDigestMail(const DigestInput& input, const DigestAudience& audience,
+                          const command::DigestState& last, command::Digest* digest) {
+  const PolicySnapshot& policy = *input.survey.options().policy;
+  const std::string& postmaster = policy.settings().postmaster_address;
+  const std::string& written = audience.contact.empty() ? postmaster : audience.contact;
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const smtp::PathResult to = smtp::ParseMailbox(written, rules);
+  if (!to.path || to.path->domain_key.empty()) return "";
+  const std::string address = smtp::AsciiMailbox(*to.path).value_or(written);
+  const std::string mail_name = DigestValue(
+      policy.settings().mail_name.empty() ? input.hostname : policy.settings().mail_name);
+  command::Enqueue& enqueue = *digest->add_notices()->mutable_enqueue();
+  command::Envelope& envelope = *enqueue.mutable_envelope();
+  envelope.set_message_id(format("<{}@{}>", digest->queue_id(), mail_name));
+  std::string content;
+  const auto field = [&content](std::string_view name, std::string_view value) {
+    queue::AppendField(name, value, content);
+  };
+  field("From", format("Mail Delivery System <MAILER-DAEMON@{}>", mail_name));
+  field("To", format("<{}>", address));
+  if (!postmaster.empty() && queue::IsAscii(postmaster))
+    field("Reply-To", format("<{}>", postmaster));
+  field("Subject", format("Digest of undelivered mail at {}", mail_name));
+  field("Date", absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", input.now, absl::UTCTimeZone()));
+  field("Message-ID", envelope.message_id());
+  field("Auto-Submitted", "auto-generated");
+  field("X-Holdfast-Digest", digest->summary());
+  field("MIME-Version", "1.0");
+  field("Content-Type", "text/plain; charset=us-ascii");
+  content += "\r\n";
+  envelope.set_header_bytes(content.size());
+  content += DigestText(input, audience).Write(last, digest->state(), mail_name);
+
+  envelope.set_content_bytes(content.size());
+  envelope.set_is_notice(true);
+  envelope.set_is_digest(true);
+  if (!queue::IsAscii(address)) {
+    envelope.set_smtputf8(true);
+    envelope.set_utf8_headers(true);
+    envelope.set_has_8bit(true);
+    envelope.set_body_kind(command::BODY_8BITMIME);
+  }
+  command::Recipient& recipient = *envelope.add_recipients();
+  recipient.set_address(address);
+  recipient.set_destination(to.path->domain_key);
+  recipient.set_notify(command::NOTIFY_NEVER);
+  enqueue.set_queue_id(digest->queue_id());
+  enqueue.set_accepted_us(absl::ToUnixMicros(input.now));
+  enqueue.set_due_us(enqueue.accepted_us());
+  const RetrySettings& retry = policy.DestinationFor(to.path->domain_key).retry;
+  enqueue.set_expires_us(absl::ToUnixMicros(input.now + retry.null_sender_expiry));
+  enqueue.set_body_count(1);
+  return content;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,169 @@
+"""Dead letters and digests: failed, removed and quarantined mail is reported, and can be recovered.
+
+  ops/dev run tests/e2e/backup_mx/dead_letters.py [--only NAME]
+"""
+
+import json
+import re
+import sys
+import tempfile
+
+import cases
+import harness
+import scripted_smtp
+import smtp_auth
+from cases import expect, expect_equal
+from hosted_world import DOMAIN, SECONDS, TRUSTED, World
+
+ALICE, CONTACT, POSTMASTER = f"alice@{DOMAIN}", "contact@outside.test", "operator@outside.test"
+SOON = 'dead_letters { digest_delay: "1s" digest_interval: "1s" }'
+REFUSAL, SPAM = "554 5.6.0 Malformed message", "554 5.7.1 Spam message rejected"
+
+
+def accept(world, recipient, identity, **more):
+    """Returns the queue id."""
+    def accepted():
+        code, text = world.send([recipient], identity, **more)
+        expect(code < 500, text)
+        return code == 250 and re.search(r"\b[0-9A-Z]{16}\b", text).group()
+    return cases.wait_until(accepted, SECONDS, f"{identity} is accepted", poll=0.5)
+
+
+def copies(node, *selection):
+    pages = node.cli("--output", "json", "kept", "list", *selection).stdout.splitlines()
+    return [copy for page in pages for copy in json.loads(page).get("copies", [])]
+
+
+def wait_copies(node, count, *selection):
+    cases.wait_until(lambda: len(copies(node, *selection)) == count, SECONDS,
+                     lambda: f"{count} of {selection}: {copies(node, *selection)}", poll=0.3)
+    return copies(node, *selection)
+
+
+def wait_output(node, command, text):
+    def output():
+        return node.cli(*command.split(), check=False).stdout
+    cases.wait_until(lambda: re.search(text, output()), SECONDS, lambda: f"{text} in {output()}", poll=0.5)
+
+
+def wait_digest(outside, address, *texts):
+    def digests():
+        return [one.content.decode() for one in outside.taken
+                if address in one.rcpts[0] and b"X-Holdfast-Digest" in one.content]
+    return cases.wait_until(lambda: [one for one in digests() if all(text in one for text in texts)], SECONDS,
+                            lambda: f"{texts} for {address} in {digests()}")[0]
+
+
+def unreported_mail_is_recovered():
+    answers = {"DOT": lambda session: SPAM if b"Subject: spam" in session.content else REFUSAL}
+    with scripted_smtp.Host(answers=answers) as wrong, scripted_smtp.Host() as outside, World(
+            3, policy=SOON, domains=(), postfix_primary=False,
+            routes={"*": wrong.hop, "outside.test": outside.hop}) as world:
+        node = world.nodes[1]
+        world.host(DOMAIN, "--contact", CONTACT, primary=wrong.hop)
+        world.load_recipients([ALICE])
+        ids = {"withheld": accept(world, ALICE, "withheld"), "impossible": accept(world, ALICE, "null", sender=""),
+               "failed": accept(world, "b@far.test", "lost-dsn", sender="no-reply@shop.test", source=TRUSTED)}
+        spam, told = accept(world, ALICE, "spam"), accept(world, "c@far.test", "told", source=TRUSTED)
+        digest = wait_digest(outside, POSTMASTER, "unreported=3 spam=1", *ids.values())
+        expect(spam not in digest and told not in digest and REFUSAL in digest, digest)
+        expect("far.test" not in wait_digest(outside, CONTACT, "unreported=2 spam=1"), "another domain is named")
+        for dsn, queue_id in {**ids, "delivered": told}.items():
+            wait_output(node, f"kept list {queue_id}", f"bounced +{dsn}")
+        for one in world.nodes:
+            wait_output(one, "status", "mail for 3 recipients has failed")
+            expect_equal(one.metric('holdfast_unreported_recipients{kind="failed"}'), 3, "the metric")
+        wait_output(node, "overview", "kept list --unreported")
+        wait_output(node, "events --since 1h --types unreported", ids["failed"])
+        expect("Subject: lost-dsn" in node.cli("queue", "cat", "--sender", "@shop.test").stdout, "queue cat")
+        expect("several messages" in node.cli("queue", "cat", "--failed", check=False).stderr, "an ambiguous cat")
+        exported = node.cli_json("queue", "export", "--unreported", "--maildir", str(node.directory / "out"))
+        expect_equal(exported["kept"], "4", "exported messages")
+        counted = node.cli_json("redeliver", "--failed", "--dry-run")
+        expect_equal([counted["messages"], *(counted["skipped"][why] for why in ("told", "spam", "dsn"))],
+                     ["3", "1", "1", "1"], "the dry run")
+
+        job = node.cli_json("redeliver", "--failed")["job"]
+        wait_output(node, "kept jobs", "done with failures +3 +0 +0 +3")
+        wait_copies(node, 3, "--job", job)
+        world.cluster.compare_replicas()
+        world.nodes[0].terminate()
+        answers["DOT"] = None
+        node.cli(*re.search(r"holdfast (redeliver .*)\r", digest).group(1).split())
+        wait_output(node, "kept jobs", "done +3 +0 +3 +0")
+        expect_equal(sorted(wrong.delivered()), [ALICE, ALICE, "b@far.test"], "deliveries")
+        expect_equal([copy["queue_id"] for copy in copies(node, "--unreported")], [spam], "what is left")
+
+
+def removed_mail_is_restored():
+    with World(domains=(), postfix_primary=False) as world:
+        node = world.node
+        node.cli("destination", "pause", "--all", "--for", "1h", "--reason", "a test")
+        ids = [accept(world, f"{name}@far.test", name, source=TRUSTED) for name in ("purged", "a", "b", "c")]
+        for command in ("queue remove --sender @outside.test --yes --recipient", "kept purge --all --yes --sender",
+                        "redeliver --removed --domain", "redeliver --removed"):
+            expect(node.cli(*command.split(), "", check=False).returncode != 0, f"{command} '' was accepted")
+        node.cli("queue", "remove", ids[0], "--purge")
+        expect("redeliver --removed" in node.cli("queue", "remove", "--all", "--reason", "oops").stderr, "the hint")
+        expect_equal((copies(node), len(copies(node, "--removed", "--limit", "2"))), ([], 2), "copies")
+        expect("erased 0" in node.cli("kept", "purge", "--all", "--yes").stdout, "a purge without --removed")
+        expect("erased 1" in node.cli("kept", "purge", "--removed", ids[3], "--yes").stdout, "a purge by id")
+        for queued in (2, 0):
+            expect(f"queued {queued} messages" in node.cli("redeliver", "--removed", "--since", "1h").stdout, queued)
+        node.apply_policy(policy_extra=node.options.policy_extra + 'suppressions { address: "b@far.test" }')
+        node.cli("destination", "resume", "--all")
+        wait_output(node, "kept jobs", "done +2 +0 +1 +0 +1")
+        expect_equal([list(record.recipients) for record in world.outside.records()], [["a@far.test"]], "deliveries")
+
+
+def a_suspended_user_is_skipped():
+    with tempfile.TemporaryDirectory() as directory, scripted_smtp.Host(answers={"DOT": REFUSAL}) as wrong, \
+            harness.Node(smtp_auth.secured_options(directory, wrong)) as node:
+        node.start()
+        node.wait_admin_service()
+        node.cli("user", "add", "shop", "--password-stdin", input_text=smtp_auth.PASSWORD)
+        with smtp_auth.session(node.smtp_port, "shop") as client:
+            client.sendmail("a@shop.test", ["b@far.test"], b"From: a@shop.test\r\n\r\nx\r\n")
+        wait_copies(node, 1, "--user", "shop", "--unreported")
+        for verb, queued in (("stop", 0), ("start", 1)):
+            node.cli("user", verb, "shop", "--reason", "a test")
+            expect(f"queued {queued} message" in node.cli("redeliver", "--user", "shop").stdout, f"after {verb}")
+
+
+def quarantine_is_reported_and_expires():
+    milter = f'milters {{ name: "gone" address: "127.0.0.1:{harness.free_port()}" when_down: QUARANTINE }}'
+    with scripted_smtp.Host() as outside, World(policy=SOON + milter, postfix_primary=False,
+                                                routes={"*": outside.hop}) as world:
+        node = world.node
+        world.load_recipients([ALICE])
+        queue_id = accept(world, ALICE, "quarantined")
+        wait_digest(outside, POSTMASTER, queue_id, "milter gone failed")
+        wait_output(node, "queue list", "milter gone failed")
+        wait_output(node, "status", "is quarantined")
+        node.apply_policy(policy_extra=node.options.policy_extra.replace("digest_delay", "quarantine_expiry"))
+        expect("milter gone failed" in wait_copies(node, 1, "--quarantined")[0]["reason"], "the reason")
+        expect_equal(copies(node, "--failed"), [], "failed mail")
+        node.cli("redeliver", "--quarantined", queue_id)
+        world.wait_delivered("quarantined")
+
+
+def expiry_is_announced_while_the_primary_works():
+    answers = {"RCPT": lambda session: "452 4.2.2 Mailbox full" if ALICE in session.last["RCPT"] else None}
+    with scripted_smtp.Host(answers=answers) as primary, scripted_smtp.Host() as outside, World(
+            profile='expiry: "10m" expiry_warning: "599s"', domains=(), postfix_primary=False,
+            routes={"*": outside.hop}) as world:
+        world.host(DOMAIN, "--contact", CONTACT, primary=primary.hop)
+        world.load_recipients([ALICE])
+        queue_id = accept(world, ALICE, "waiting")
+        for address in (CONTACT, POSTMASTER):
+            wait_digest(outside, address, "expiring=1", queue_id)
+        wait_output(world.node, "status", "expires soon")
+
+
+if __name__ == "__main__":
+    sys.exit(cases.main(__doc__, [
+        ("unreported mail is recovered", unreported_mail_is_recovered),
+        ("removed mail is restored", removed_mail_is_restored),
+        ("a suspended user is skipped", a_suspended_user_is_skipped),
+        ("a quarantine is reported and expires", quarantine_is_reported_and_expires),
+        ("expiry is announced while the primary works", expiry_is_announced_while_the_primary_works)]))
