@@ -199,6 +199,17 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
                       ListLocation(path, 0), CountOf(failed.size(), "failed recipient")));
 }
 
+void FailIfCancelled(Session& session, const std::string& id) {
+  admin::GetMailingRequest request;
+  request.set_id(id);
+  admin::MailingResponse response;
+  if (!session.Ask(&MailingStub::GetMailing, request, &response).ok()) return;
+  if (response.mailing().state() != "cancelled") return;
+  session.Fail(
+      "the list is incomplete: the mailing was cancelled, and the recipients that were still "
+      "waiting are not recorded");
+}
+
 void AddMailingFailures(CLI::App& mailing, Session& session) {
   CLI::App* const verb = mailing.add_subcommand(
       "failures", "List the recipients that a mailing has not reached, with the reasons");
@@ -222,6 +233,7 @@ void AddMailingFailures(CLI::App& mailing, Session& session) {
       "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --csv > failures.csv\n"
       "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --list people.csv > again.csv");
   session.OnRun(verb, [&session, request, csv, list, options] {
+    if (request->removed()) FailIfCancelled(session, request->id());
     if (list->empty()) return PrintMailingFailures(session, *request, *csv);
     PrintFailedRows(session, *request, *list, *options);
   });

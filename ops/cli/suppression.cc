@@ -207,8 +207,9 @@ void AddSuppressionRemove(CLI::App* group, Session& session) {
   CLI::Option* const address =
       verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, its hash, or @DOMAIN");
   for (CLI::Option* const option : AddSuppressionSelectors(verb, scope)) option->excludes(address);
-  verb->add_flag("--dry-run", "count the suppressions, and change nothing");
-  verb->add_flag("--all", "all addresses; needed if --cause is the only selection")
+  verb->add_flag("--dry-run")->description("count the suppressions, and change nothing");
+  verb->add_flag("--all")
+      ->description("all addresses; needed if --cause is the only selection")
       ->excludes(address)
       ->needs("--cause");
   verb->add_option("--note", *request->mutable_reason(), "recorded in the audit log");

@@ -160,6 +160,8 @@ MailingGate ReadMailingGate(const TablesReader& reader, std::string_view mailing
         {absl::FromUnixMicros(pause.from_us()),
          pause.until_us() == 0 ? absl::InfiniteFuture() : absl::FromUnixMicros(pause.until_us())});
   }
+  std::sort(gate.pauses.begin(), gate.pauses.end(),
+            [](const MailingPause& a, const MailingPause& b) { return a.until < b.until; });
   return gate;
 }
 

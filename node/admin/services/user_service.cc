@@ -400,6 +400,17 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
   if (edit.expected_version == 0) {
     return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
   }
+  // Without the record, nothing else would keep a suspended user's mailings from starting.
+  if (FindUser(*parts_.records.Current(), name).value_or(record::User()).stopped()) {
+    UserMailingAction hold;
+    hold.verb = command::ChangeMailing::PAUSE;
+    hold.user = name;
+    hold.actor = call.actor;
+    hold.reason = "the user was removed while suspended";
+    HOLDFAST_RETURN_IF_ERROR(
+        ActOnUserMailings(parts_.groups, parts_.queue_groups, parts_.clock, hold, call.deadline)
+            .status());
+  }
   edit.remove = true;
   std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.records.Current(), name);
   edits.push_back(std::move(edit));

@@ -25,7 +25,7 @@ struct UserServiceParts {
   const PolicyHolder& policy;
   const SenderRateLimiter& rates;
   const Clock& clock;
-  const Groups& groups;
+  Groups& groups;
   const FeatureLevel& level;
   uint32_t queue_groups = 0;
 };

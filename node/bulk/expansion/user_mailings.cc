@@ -17,13 +17,19 @@ bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& m
   const command::MailingState& state = mailing.state;
   const absl::Duration age = now - absl::FromUnixMicros(mailing.definition.created_us());
   if (action.age_min > absl::ZeroDuration() && age < action.age_min) return false;
-  if (state.phase() == command::MailingState::PAUSED && state.reason().starts_with(kHeldWithUser)) {
+  if (state.phase() == command::MailingState::PAUSED && state.reason().starts_with(kHeldWithUser) &&
+      !state.actor().starts_with("user:")) {
     return action.verb != command::ChangeMailing::PAUSE;
   }
   if (action.only_held || !HasUnexpandedMail(mailing)) return false;
-  return action.verb == command::ChangeMailing::CANCEL ||
-         (action.verb == command::ChangeMailing::PAUSE &&
-          state.phase() == command::MailingState::RUNNING);
+  if (action.verb != command::ChangeMailing::PAUSE) {
+    return action.verb == command::ChangeMailing::CANCEL;
+  }
+  if (state.phase() != command::MailingState::PAUSED) {
+    return state.phase() == command::MailingState::RUNNING;
+  }
+  // The owner could end these pauses.
+  return state.actor() == queue::kQueueActor || state.actor().starts_with("user:");
 }
 
 }  // namespace
@@ -71,8 +77,11 @@ absl::StatusOr<std::vector<queue::MailingStatus>> ActOnUserMailings(Groups& grou
   change.set_verb(action.verb);
   change.set_actor(action.actor);
   const bool holds = action.verb == command::ChangeMailing::PAUSE;
-  change.set_reason(format("{}{}", holds ? kHeldWithUser : "", action.reason));
   for (const queue::MailingStatus& mailing : mailings) {
+    // An earlier pause keeps its reason, so that a release does not end it.
+    const bool stays = holds && mailing.state.phase() == command::MailingState::PAUSED;
+    change.set_reason(stays ? mailing.state.reason()
+                            : format("{}{}", holds ? kHeldWithUser : "", action.reason));
     const queue::QueueId id = queue::QueueId::Parse(mailing.definition.id()).value();
     raft::Proposal proposal;
     HOLDFAST_ASSIGN_OR_RETURN(proposal.command,

@@ -111,6 +111,8 @@ class MailingWrite {
   // Counts the recipients against the owner's limit.
   absl::Status Admit(size_t recipients, size_t bytes) const;
   absl::Status AdmitDraft() const;
+  // Refuses a new part of a cancelled campaign, which would not be delivered.
+  absl::Status CheckCampaign() const;
 
   // Sets `definition_` from an earlier request with this id. Returns whether there was one.
   absl::StatusOr<bool> AdoptEarlier(const std::string& digest);
@@ -245,6 +247,16 @@ absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   return absl::UnavailableError("the rate limit cannot be checked now; try again");
 }
 
+absl::Status MailingWrite::CheckCampaign() const {
+  const std::optional<QueueId> id = QueueId::Parse(definition_.envelope().mailing());
+  if (!id) return absl::OkStatus();
+  const GroupId home = store_.GroupOf(*id);
+  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp({home}, caller_.deadline));
+  const auto state = queue::ReadMailingState(GroupReader(*parts_.groups.Rows(home)), *id);
+  if (!state.ok() || state->phase() != command::MailingState::CANCELLED) return absl::OkStatus();
+  return absl::InvalidArgumentError("campaign: it was cancelled; use another name");
+}
+
 absl::Status MailingWrite::AdmitDraft() const {
   if (owner_.user.empty() || response_.repeated()) return absl::OkStatus();
   // A group that is late only makes the count inexact.
@@ -374,6 +386,7 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
   if (request.draft()) HOLDFAST_RETURN_IF_ERROR(AdmitDraft());
   template_ = compiled.Serialize();
   if (!response_.repeated()) Define(request, compiled, start);
+  HOLDFAST_RETURN_IF_ERROR(CheckCampaign());
   definition_.set_digest(digest);
   std::vector<StoredRecipients> batches = SplitIntoBatches(std::move(recipients));
   const auto count = static_cast<uint32_t>(batches.size());
@@ -572,7 +585,8 @@ absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
   HOLDFAST_ASSIGN_OR_RETURN(queue::MailingStatus before, Open(request.id()));
   // A part has a pause of its own only if it is held with its user's mail.
   if (const std::string campaign = before.state.campaign();
-      !campaign.empty() && before.state.phase() == command::MailingState::RUNNING) {
+      !campaign.empty() && change.verb() != ChangeMailing::CANCEL &&
+      before.state.phase() == command::MailingState::RUNNING) {
     HOLDFAST_ASSIGN_OR_RETURN(before, Open(campaign));
   }
   const std::string& actor = before.state.actor();

@@ -23,6 +23,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kMassFailurePassInterval = absl::Milliseconds(500);
+// Leaves the reading thread to others while very many domains have evidence.
+constexpr absl::Duration kPassDelayPerDomain = absl::Microseconds(100);
 constexpr absl::Duration kMassFailurePause = absl::Hours(4);
 // A domain with less evidence costs no further reads or writes.
 constexpr uint64_t kEvidenceRowsMin = 5;
@@ -49,7 +51,8 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
   void Tick() {
     const absl::Duration now = parts_.clock.SinceBoot();
     if (now < next_pass_ || !parts_.level.Speaks(kOptOutLevel)) return;
-    next_pass_ = now + kMassFailurePassInterval;
+    next_pass_ = now + std::min(kMassFailurePassInterval + kPassDelayPerDomain * domains_.load(),
+                                kEvidenceSettleTime * 2 / 3);
     // A cached read. A cluster without suppressions has no evidence, and needs no reading thread.
     if (!parts_.tables.reader().FindList(kSuppressionTable, "").value_or(std::nullopt)) return;
     if (busy_.exchange(true)) return;
@@ -78,8 +81,10 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     std::map<std::string, Seen> before = std::exchange(seen_, {});
     TableBatch deliveries;
     TableBatch cleanup;
+    domains_ = 0;
     // The next pass reads again, and the table store reports damaged rows.
     (void)tables.ForEachList(kEvidenceTable, [&](const TableList& list) -> absl::Status {
+      ++domains_;
       if (judges) Follow(list, seen_[list.name] = before[list.name], cleanup);
       if (list.rows < kEvidenceRowsMin) return absl::OkStatus();
       for (const auto& [user, times] : parts_.outcomes->DeliveriesTo(list.name)) {
@@ -115,7 +120,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     const absl::Time now = parts_.clock.Now();
     bool is_done = true;
     bool has_refusals = false;
-    const auto keep_last = [&](const std::string& user, std::span<const UnknownRecipient> refusals,
+    const auto keep_last = [&](const std::string& user, std::span<const RefusedRecipient> refusals,
                                size_t count) {
       has_refusals |= !refusals.empty();
       for (size_t i = 0; i + std::min(count, kEpisodeRefusalsMax) < refusals.size(); ++i) {
@@ -142,9 +147,10 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     return is_done;
   }
 
-  // A gateway accepts every recipient first, so those without a DSN count as accepted.
+  // A gateway accepts every recipient first, so those without a DSN count as accepted. Up to one
+  // DSN in fifty may be lost or unreadable.
   bool JudgeReports(const std::string& domain, const std::string& mailing,
-                    std::span<const UnknownRecipient> refusals) {
+                    std::span<const RefusedRecipient> refusals) {
     const std::optional<queue::QueueId> id = queue::QueueId::Parse(mailing);
     if (!id || refusals.size() < kMassFailureRecipientsMin) return true;
     const auto status =
@@ -155,7 +161,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
       const size_t accepted = receiver.counts().delivered() - refusals.size();
       const command::Envelope& envelope = status->definition.envelope();
       return Act(BulkMailOf(EvidenceUser(envelope.auth_user(), envelope.sender()), domain),
-                 {refusals, accepted, accepted > 0});
+                 {refusals, accepted, accepted > refusals.size() / 50});
     }
     return true;
   }
@@ -177,14 +183,14 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     }
     if (former != nullptr) {
       // Refusals from before the end of a pause do not begin another.
-      const auto is_new = [former](const UnknownRecipient& one) { return one.at > former->until; };
+      const auto is_new = [former](const RefusedRecipient& one) { return one.at > former->until; };
       const auto count = std::count_if(episode.refusals.begin(), episode.refusals.end(), is_new);
       if (former->Holds(now) || std::cmp_less(count, kMassFailureRecipientsMin)) return true;
     }
     const std::string reason =
         format("the domain called {} of {} recipients unknown; {}", episode.refusals.size(),
                episode.refusals.size() + episode.delivered,
-               episode.accepts_others ? "it accepts others, so check the list"
+               episode.accepts_others ? "it has accepted others so far, so check the list"
                                       : "it accepts nobody, so their suppressions are withdrawn");
     ProposePause(parts_.groups, mail, former,
                  NewTestedPause(former, now, kMassFailurePause, reason,
@@ -193,12 +199,12 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     return false;
   }
 
-  bool Withdraw(const PausedMail& mail, std::span<const UnknownRecipient> refusals) {
+  bool Withdraw(const PausedMail& mail, std::span<const RefusedRecipient> refusals) {
     bool is_done = true;
-    for (std::span<const UnknownRecipient> rest = refusals; !rest.empty();) {
+    for (std::span<const RefusedRecipient> rest = refusals; !rest.empty();) {
       const size_t count = std::min(rest.size(), kWithdrawalsPerBatch);
       SuppressionPlan plan(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
-      for (const UnknownRecipient& one : rest.first(count)) {
+      for (const RefusedRecipient& one : rest.first(count)) {
         if (!plan.Withdraw(one.address_hash, mail.user).ok()) return false;
       }
       rest = rest.subspan(count);
@@ -215,6 +221,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
   const Parts parts_;
   absl::Duration next_pass_ = -absl::InfiniteDuration();  // The ticker's.
   std::atomic<bool> busy_{false};
+  std::atomic<int64_t> domains_{0};   // In the last pass.
   std::map<std::string, Seen> seen_;  // By domain.
 };
 

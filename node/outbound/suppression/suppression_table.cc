@@ -86,8 +86,8 @@ std::string EncodeSuppression(const Suppression& row, uint32_t level) {
   return stored.SerializeAsString();
 }
 
-bool IsHardBounce(const Suppression& row) {
-  return row.bounced || row.reason == SuppressionReason::kUnknownRecipient;
+bool IsMoreThanOptOut(const Suppression& row) {
+  return row.bounced || (!row.is_opt_out() && row.until == absl::InfiniteFuture());
 }
 
 // Both have the same key, so only one can stay.
@@ -270,7 +270,7 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
   merged.address = old.address.empty() ? row.address : old.address;
   merged.forgotten = old.forgotten || row.forgotten;
   if (old.IsActive(now_)) {
-    merged.bounced = merged.is_opt_out() && (IsHardBounce(old) || IsHardBounce(row));
+    merged.bounced = merged.is_opt_out() && (IsMoreThanOptOut(old) || IsMoreThanOptOut(row));
     merged.automatic = old.automatic && row.automatic;
   }
   slot->planned = EncodeSuppression(merged, level_);

@@ -55,12 +55,18 @@ def ends(world, mailing):
     return {name: counts[name] for name in mailings.OUTCOMES if counts[name]}
 
 
-def mailgun(world, people, fields=None, key=None):
+def mailgun(world, people, fields=None, key=None, status=200):
     form = {"from": SENDER, "to": people, "subject": "News", "text": "Hello", "recipient-variables": "{}",
             **(fields or {})}
     answer = world.request("POST", "/v3/d/messages", urllib.parse.urlencode(form, True).encode(), key, headers=FORM)
-    expect_equal(answer.status, 200, answer.body)
-    return answer.json()["id"][1:17]
+    expect_equal(answer.status, status, answer.body)
+    return answer.json().get("id", "")[1:17]
+
+
+def campaign_id(world, name):
+    only, = wait_until(lambda: [one["id"] for one in world.node.cli_json("mailing", "list")["mailings"]
+                                if one["name"] == name], SECONDS, name, poll=0.2)
+    return only
 
 
 def sendgrid(world, people, key=None, **fields):
@@ -171,9 +177,13 @@ def a_new_user_sees_nothing_of_a_former_one(world):
     again, campaign = {"Idempotency-Key": "first"}, {"h:X-Holdfast-Campaign": "weekly"}
     former = start(world, ["a@former.test", "reject@former.test"], key, again)
     ends(world, former)
-    world.node.cli("mailing", "cancel", mailgun(world, ["b@former.test"], campaign, key), check=False)
+    ends(world, mailgun(world, ["b@former.test"], campaign, key))
+    world.node.cli("mailing", "cancel", campaign_id(world, "weekly"))
+    mailgun(world, ["b@former.test"], campaign, key, status=400)
     later = mailings.send(world, "c@former.test", "Later", "--user", "client", "--at", "1h")["mailing"]["id"]
+    world.node.cli("user", "pause", "client")
     world.node.cli("user", "remove", "client")
+    expect_equal(mailings.status(world.node, later)["state"], "paused", "after the removal of a suspended user")
     expect(later in world.node.cli("user", "add", "client", check=False).stderr, "the name is refused")
     world.node.cli("mailing", "cancel", later)
     key = world.add_user("client")
@@ -195,7 +205,7 @@ def requests_with_one_campaign_are_one_mailing(world):
     world.node.cli("mailing", "pause", first)
     second = mailgun(world, ["b@may.test", "c@may.test"], campaign)
     expect_equal(mailings.status(world.node, second)["state"], "paused", "a later request")
-    whole, = [one["id"] for one in world.node.cli_json("mailing", "list")["mailings"] if one["name"] == "May"]
+    whole = campaign_id(world, "May")
     world.node.cli("mailing", "resume", whole)
     expect_equal(ends(world, whole), {"delivered": 3, "bounced": 1}, "the campaign")
     eventually(lambda: rows(world, "may.test"), ["unknown_recipient"])
@@ -263,7 +273,7 @@ def a_broken_receiver_suppresses_nobody(world):
     world.wait_for("a@elsewhere.test")
     world.sink.refuse("co.test", None)
     expect_equal(single(world, people[0]), "delivered", "transactional mail")
-    world.node.cli("destination", "resume", "co.test", "--user", "shop")
+    world.node.cli("destination", "resume", "co.test", "--user", "shop", check=False)  # A trial may be first.
     expect_equal(ends(world, waiting), {"delivered": 21}, "after the repair")
 
 
