@@ -74,7 +74,7 @@ void PrintSkipped(const admin::SkippedCopies& skipped, Session& session) {
        {std::pair{skipped.told(), "the sender was already told (add --include told)"},
         {skipped.spam(), "refused as spam (add --include spam)"},
         {skipped.dsn(), "the cluster's own DSNs and notifications (add --include dsn)"},
-        {skipped.suspended(), "the user is suspended, or was replaced"},
+        {skipped.suspended(), "the user is suspended or was removed"},
         {skipped.waiting(), "an earlier redelivery is still queued"}}) {
     if (count > 0) session.out() << format("would skip {}: {}\n", CountOf(count, "recipient"), why);
   }

@@ -86,15 +86,22 @@ bool ApplyStep::ReplaceSource(const command::Redelivery& redelivery, CopyKey* ke
   key->queue_id = source.queue_id;
   std::optional<rows::CopyRow> old = Load<rows::CopyRow>(tables_, EncodeCopyKey(source));
   if (!old) return true;
+  const auto set_job = [&](const std::string& address) {
+    source.address = address;
+    const auto before = Load<rows::CopyRow>(tables_, EncodeCopyKey(source));
+    if (!before || !before->failed()) return;
+    rows::CopyRow after = *before;
+    after.set_job(copy->job());
+    kept_.Update(source, *before, after);
+  };
+  for (const std::string& address : redelivery.source_addresses()) set_job(address);
   if (redelivery.redirected() || copy->keep_seconds() == 0) return false;
   // Removing a redelivery only undoes it.
   const bool was_removed = CategoryOf(*old) == rows::COPY_REMOVED;
   if (CategoryOf(*copy) == rows::COPY_REMOVED && !was_removed) return false;
   if (old->letter().dsn() == DeadLetter::PENDING) {
     // The row of its DSN names this key.
-    rows::CopyRow updated = *old;
-    updated.set_job(copy->job());
-    kept_.Update(source, *old, updated);
+    set_job(key->address);
     return false;
   }
   CopyKey linked = source;
@@ -124,20 +131,27 @@ void ApplyStep::NoteUnreported(const CopyKey& key, MessageFacts message, int64_t
   rows::KeptTotalsRow& totals = kept_.totals();
   totals.set_sequence(totals.sequence() + 1);
   copy->mutable_letter()->set_sequence(totals.sequence());
-  if (copy->letter().cause().spam()) return;
   const absl::Time now = absl::FromUnixMicros(now_us);
   if (absl::FromUnixMicros(key.ended_us) + absl::Seconds(copy->keep_seconds()) <
       now + kDigestReach) {
     totals.mutable_losses()->set_unkept(totals.losses().unkept() + 1);
   }
+  if (copy->letter().cause().spam()) return;
   result_.events.push_back(DeadLetterEvent{"unreported", std::move(message), key.address,
                                            key.destination, copy->letter().reason(), now});
 }
 
 void ApplyStep::NoteEviction(const CopyKey& key, int64_t now_us) {
   const auto copy = Load<rows::CopyRow>(tables_, EncodeCopyKey(key));
-  if (!copy || CategoryOf(*copy) != rows::COPY_UNREPORTED) return;
+  if (!copy || !IsUnreported(copy->letter())) return;
+  const absl::Duration age = absl::FromUnixMicros(now_us) - absl::FromUnixMicros(key.ended_us);
+  if (age >= absl::Seconds(copy->keep_seconds())) return;
   rows::KeptTotalsRow& totals = kept_.totals();
+  if (copy->letter().cause().spam() || copy->letter().cause().never_known()) {
+    if (age < kDigestReach) totals.mutable_losses()->set_unkept(totals.losses().unkept() + 1);
+    return;
+  }
+  if (command_.kept_copies().drop().cause() != command::DropCopies::EVICTED) return;
   totals.mutable_losses()->set_evicted(totals.losses().evicted() + 1);
   totals.set_evicted_us(now_us);
   result_.events.push_back(DeadLetterEvent{"evicted", FactsOfCopy(key, *copy), key.address,

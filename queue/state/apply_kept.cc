@@ -113,7 +113,7 @@ absl::Status ApplyStep::DropCopies(const command::DropCopies& drop) {
   std::vector<absl::Status> items;
   for (const command::CopyId& id : drop.copies()) {
     const std::optional<CopyKey> key = FromCommand(id);
-    if (key && drop.cause() == command::DropCopies::EVICTED) NoteEviction(*key, drop.stamped_us());
+    if (key && drop.cause() != command::DropCopies::PURGED) NoteEviction(*key, drop.stamped_us());
     const bool dropped = key && kept_.Drop(*key, drop.cause());
     items.push_back(dropped ? absl::OkStatus() : absl::NotFoundError("no such copy"));
   }

@@ -150,6 +150,7 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
       event.dsn_withheld = withheld.contains(recipient.recipient());
       mailings_.OnRecipient(message, recipient.recipient(), event);
       result_.events.push_back(std::move(event));
+      if (unit.row.has_intent()) recipient.set_text("may have been delivered; " + audit.reason());
       KeepCopy(id, message,
                {recipient, now_us, std::max(keep_all_seconds, keep_seconds[recipient.recipient()]),
                 cause, audit.actor(), withheld.contains(recipient.recipient()),

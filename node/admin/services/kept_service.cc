@@ -114,6 +114,10 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   }
 
  private:
+  struct JobRamps {
+    absl::Time last_step;
+    std::set<std::string> primaries;
+  };
   // kOutOfRange: it wants no more, and has set the page's cursor to the first copy that it left.
   using TakePage = std::function<absl::Status(GroupId, MailPage&)>;
 
@@ -386,28 +390,23 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return job;
   }
 
-  // Restarts the connection ramp of the job's primaries, when it begins or is resumed here.
-  absl::Status StartSlowly(const AdminCall& call, const RedeliveryPlan& plan,
-                           const PolicySnapshot& policy) {
-    {
-      MutexLock lock(mutex_);
-      const auto found = last_steps_.find(plan.job);
-      if (found != last_steps_.end() && parts_.clock.Now() - found->second < kJobIdleMax) {
-        found->second = parts_.clock.Now();
-        return absl::OkStatus();
-      }
-    }
-    std::set<std::string> primaries;
-    for (const std::string& name :
-         plan.to ? std::vector{plan.to->destination()} : plan.selection.domains) {
-      const HostedDomain* const domain = policy.Hosted(name);
-      if (domain == nullptr || !primaries.insert(domain->primary).second) continue;
-      HOLDFAST_RETURN_IF_ERROR(
-          RestartRamp(parts_.relay.tables(), *domain, parts_.clock.Now(), call.deadline));
-    }
+  // Restarts the connection ramp of each primary before a job that begins or is resumed here
+  // queues its first mail for it.
+  absl::Status StartSlowly(const AdminCall& call, const queue::QueueId& job,
+                           const command::Redeliver& part, const PolicySnapshot& policy) {
     MutexLock lock(mutex_);
-    if (last_steps_.size() == queue::kRedeliveryJobsMax) last_steps_.erase(last_steps_.begin());
-    last_steps_[plan.job] = parts_.clock.Now();
+    const absl::Time now = parts_.clock.Now();
+    std::erase_if(ramps_,
+                  [now](const auto& one) { return now - one.second.last_step > kJobIdleMax; });
+    JobRamps& ramps = ramps_[job];
+    ramps.last_step = now;
+    for (const command::Enqueue& message : part.messages()) {
+      const HostedDomain* const domain =
+          policy.Hosted(message.envelope().recipients(0).destination());
+      if (domain == nullptr || ramps.primaries.contains(domain->primary)) continue;
+      HOLDFAST_RETURN_IF_ERROR(RestartRamp(parts_.relay.tables(), *domain, now, call.deadline));
+      ramps.primaries.insert(domain->primary);
+    }
     return absl::OkStatus();
   }
 
@@ -420,7 +419,6 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     if (job->done()) return absl::OkStatus();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(*job, *policy));
-    HOLDFAST_RETURN_IF_ERROR(StartSlowly(call, plan, *policy));
     const absl::Time until = WorkUntil(call);
     const auto next_queue_id = [this] { return parts_.relay.submit().NextQueueId(); };
     for (const GroupId group : ids_) {
@@ -428,6 +426,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
                                 NextRedelivery(KeptRows(groups_, group).reader, plan, *policy,
                                                parts_.clock.Now(), next_queue_id));
       if (!command) continue;
+      HOLDFAST_RETURN_IF_ERROR(StartSlowly(call, *id, command->kept_copies().redeliver(), *policy));
       HOLDFAST_RETURN_IF_ERROR(
           Propose(call, group, *std::move(command), absl::StatusCode::kAlreadyExists));
       if (parts_.clock.Now() >= until) break;
@@ -571,7 +570,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
   const StoredMail mail_;
   std::vector<GroupId> ids_;  // Of the queue groups.
   Mutex mutex_;
-  std::map<queue::QueueId, absl::Time> last_steps_ ABSL_GUARDED_BY(mutex_);  // By job.
+  std::map<queue::QueueId, JobRamps> ramps_ ABSL_GUARDED_BY(mutex_);  // By job.
 };
 
 }  // namespace

@@ -39,6 +39,7 @@ int EvictionRank(const KeptPeriod& period) {
     case queue::rows::COPY_DSN_PENDING:
       return 2;
     case queue::rows::COPY_UNREPORTED:
+    case queue::rows::COPY_QUARANTINED:
       return kUnreportedRank;
     default:
       return 1;
@@ -91,9 +92,11 @@ void CopySweeper::ConsiderEviction() {
   for (const Group& group : groups_) {
     if (!group.totals.periods().empty()) kept_bytes += group.totals.content_bytes();
     evicted_bytes += group.totals.evicted_bytes();
+    uint64_t by_recipient = 0;
     for (const KeptPeriod& period : group.totals.periods()) {
-      if (EvictionRank(period) == kJunkRank) junk_bytes += period.bytes();
+      if (EvictionRank(period) == kJunkRank) by_recipient += period.bytes();
     }
+    junk_bytes += std::min(by_recipient, group.totals.content_bytes());
   }
   const absl::Duration now = parts_.clock.SinceBoot();
   if (std::exchange(evicted_bytes_, evicted_bytes) != evicted_bytes) {

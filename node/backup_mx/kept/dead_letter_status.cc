@@ -95,7 +95,8 @@ std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
              OutageTimeText(totals.first_expiry)),
       format("queue list --destination {}", totals.first_expiry_domain));
   add(now - totals.last_eviction < absl::Hours(24) ? totals.evicted : 0,
-      format("is lost: no sender was told, and the copies were evicted for lack of disk space, the "
+      format("in total is lost: no sender was told, and the copies were evicted for lack of disk "
+             "space, the "
              "last at {}",
              OutageTimeText(totals.last_eviction)),
       "events --since=24h --types=evicted");

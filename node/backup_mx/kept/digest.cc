@@ -12,6 +12,8 @@ namespace {
 
 // A digest that is overdue by this much was scheduled for mail that has been recovered since.
 constexpr absl::Duration kDigestOverdueMax = absl::Hours(1);
+// With less time left, the mail is better reported after it has failed.
+constexpr absl::Duration kWarningLeadMin = absl::Seconds(2);
 
 bool NeedsDigest(const command::DigestState& last, const DigestAudience& audience) {
   const command::LossCounts& losses = audience.losses;
@@ -25,7 +27,8 @@ bool NeedsDigest(const command::DigestState& last, const DigestAudience& audienc
 bool IsDigestUrgent(const DigestInput& input, const DigestAudience& audience,
                     absl::Duration delay) {
   return std::ranges::any_of(audience.domains, [&](const std::string& name) {
-    return input.survey.domains().at(name).first_expiry < input.now + 2 * delay &&
+    const absl::Duration left = input.survey.domains().at(name).first_expiry - input.now;
+    return left > kWarningLeadMin && left < 2 * delay &&
            !input.is_unreachable(*input.survey.options().policy->Hosted(name));
   });
 }

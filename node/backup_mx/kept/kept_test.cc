@@ -44,13 +44,13 @@ class KeptQueue : public TestQueue {
     ASSERT_TRUE(Apply(outcome).verdict.ok());
   }
 
-  // An unreported dead letter of 5 MiB.
-  void Fail(uint32_t id, bool spam) {
+  // An unreported dead letter.
+  void Fail(uint32_t id, bool spam, uint64_t bytes = 5 * kMiB) {
     command::Command command;
     command.mutable_raise_state_version()->set_version(queue::kDeadLetterStateVersion);
     Apply(command);
     command = queue::testing::MakeEnqueue({.id = id});
-    command.mutable_enqueue()->mutable_envelope()->set_content_bytes(5 * kMiB);
+    command.mutable_enqueue()->mutable_envelope()->set_content_bytes(bytes);
     Apply(command, 1);
     command = queue::testing::MakeOutcome(
         {.id = id, .at = 1.0 * id, .results = {command::RESULT_BOUNCED}});
@@ -303,15 +303,15 @@ TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailLast) {
 
 TEST_F(CopySweeperTest, SpamIsLimitedAlthoughTheDiskHasRoom) {
   KeptQueue& rows = groups_.queues[1];
-  for (uint32_t id = 1; id <= 220; ++id) rows.Fail(id, /*spam=*/id > 1);
+  for (uint32_t id = 1; id <= 8; ++id) rows.Fail(id, /*spam=*/id > 1, /*bytes=*/1000);
+  PolicySettings settings = policy_.Current()->settings();
+  settings.dead_letters.spam_bytes_max = 2000;
+  policy_.Publish(std::make_shared<PolicySnapshot>(1, settings));
   groups_.leader.here = true;
   Run(30);
   MailSelection failed;
   failed.kind = MailSelection::Kind::kFailed;
-  const Found left = rows.Select(failed);
-  ASSERT_EQ(left.size(), 1u + 1024 / 5);
-  EXPECT_EQ(left[0], "1 b@one.test");
-  EXPECT_EQ(left[1], "17 b@one.test");
+  EXPECT_EQ(rows.Select(failed), (Found{"1 b@one.test", "7 b@one.test", "8 b@one.test"}));
 }
 
 TEST(BytesToEvictTest, IsBoundedAndLargeEnoughForTheStoreToReclaim) {

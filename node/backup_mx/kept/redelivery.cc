@@ -27,7 +27,9 @@ absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
 absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* plan) {
   const MailSelection& selection = plan->selection;
   if (selection.queue_ids.empty() && selection.failed_in_job.empty()) {
-    plan->skips_dsns = plan->skips_told = selection.domains.empty();
+    plan->skips_told = selection.domains.empty();
+    // A DSN is unreported only if its message is no longer kept.
+    plan->skips_dsns = selection.domains.empty() && !selection.unreported;
     plan->skips_spam =
         (selection.domains.empty() || selection.unreported) && selection.cause.empty();
   }
@@ -48,7 +50,10 @@ absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* pl
 bool IsOfSuspendedUser(const RedeliveryPlan& plan, const queue::rows::SharedContentRow& content) {
   if (plan.users == nullptr || content.envelope().auth_user().empty()) return false;
   const std::optional<record::User> user = FindUser(*plan.users, content.envelope().auth_user());
-  return user && (user->stopped() || content.accepted_us() < user->added_us());
+  // A removed user may have been suspended first, so its mail has to be named.
+  const MailSelection& named = plan.selection;
+  if (!user) return named.domains.empty() && named.user.empty() && named.queue_ids.empty();
+  return user->stopped() || content.accepted_us() < user->added_us();
 }
 
 // Counts the copy if it is skipped.

@@ -49,7 +49,7 @@ def wait_output(node, command, text):
 def wait_digest(outside, address, *texts):
     def digests():
         return [one.content.decode() for one in outside.taken
-                if address in one.rcpts[0] and b"X-Holdfast-Digest" in one.content]
+                if address in " ".join(one.rcpts) and b"X-Holdfast-Digest" in one.content]
     return cases.wait_until(lambda: [one for one in digests() if all(text in one for text in texts)], SECONDS,
                             lambda: f"{texts} for {address} in {digests()}")[0]
 
