@@ -126,6 +126,7 @@ std::shared_ptr<const PoolSettings> ReadPools(const ConfigScope& root) {
   const DurationBounds bounds{absl::Seconds(1), absl::Hours(24)};
   shaping.ReadDuration("recovery_interval", &pools->shaping.recovery_interval, bounds);
   shaping.ReadDuration("block_pause", &pools->shaping.block_pause, bounds);
+  pools->shaping.has_block_pause = shaping.Has("block_pause");
   return pools;
 }
 

@@ -136,7 +136,7 @@ void AddVerbs(CLI::App& app, Session& session) {
   add("installation", {AddSetup, AddImport, AddEnroll});
   add("monitoring", {AddOverview, AddTop, AddStatus, AddEvents, AddAudit});
   add("troubleshooting", {AddTrace, AddExplain, AddRoute, AddDebug});
-  add("the queue and delivery", {AddQueue, AddDestination, AddPool});
+  add("the queue and delivery", {AddQueue, AddDestination, AddPool, AddAutomaticActions});
   add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
   add("a backup MX", {AddHosted, AddRecipients, AddKept});
   add("bulk mail", {AddMailing, AddSuppression, AddWebhook});

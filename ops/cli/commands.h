@@ -32,6 +32,7 @@ void AddQueue(CLI::App& app, Session& session);
 void AddCat(CLI::App& queue, Session& session);
 void AddWhy(CLI::App& queue, Session& session);
 void AddExplain(CLI::App& app, Session& session);
+void AddAutomaticActions(CLI::App& app, Session& session);
 void AddAudit(CLI::App& app, Session& session);
 void AddDestination(CLI::App& app, Session& session);
 void AddPolicy(CLI::App& app, Session& session);

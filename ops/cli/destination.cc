@@ -135,10 +135,15 @@ void AddResume(CLI::App* destination, Session& session) {
   CLI::App* const verb = destination->add_subcommand(
       "resume", "Resume paused delivery; rate and connection limits still apply");
   const auto request = AddPauseTarget<admin::PauseEndRequest>(verb, "recorded in the audit log");
+  verb->add_option("--source", *request->mutable_source_address(),
+                   "only the automatic pause of this source address")
+      ->excludes("--sender")
+      ->excludes("--user");
   verb->footer(
       "Examples:\n"
       "  holdfast destination resume big.example\n"
       "  holdfast destination resume --next-hop .outlook.com\n"
+      "  holdfast destination resume big.example --source 192.0.2.41\n"
       "  holdfast destination resume --user billing");
   session.OnChange(verb, [&session, request] {
     admin::PauseEndResponse response;

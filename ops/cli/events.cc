@@ -62,7 +62,8 @@ void AddEvents(CLI::App& app, Session& session) {
             for (const std::string& type : types) request->add_types(type);
           },
           "only these event types: accepted, delivered, deferred, bounced, expired, suppressed, "
-          "removed, held, released, complained, unsubscribed, unclassified")
+          "removed, held, released, complained, unsubscribed, unclassified, action_began, "
+          "action_ended, unreported, evicted, digest")
       ->delimiter(',');
   events->add_option("--after", *request->mutable_after(),
                      "resume after the event with this cursor (shown by --output json)");

@@ -10,6 +10,7 @@ PausedTimes::PausedTimes(std::vector<PausedSpan> spans) {
             [](const PausedSpan& one, const PausedSpan& other) { return one.from < other.from; });
   for (const PausedSpan& span : spans) {
     if (span.until <= span.from) continue;
+    opens_ = std::max(opens_, span.opens.value_or(span.until));
     if (!spans_.empty() && span.from <= spans_.back().until) {
       spans_.back().until = std::max(spans_.back().until, span.until);
     } else {
@@ -18,9 +19,7 @@ PausedTimes::PausedTimes(std::vector<PausedSpan> spans) {
   }
 }
 
-absl::Time PausedTimes::MayBegin(absl::Time now) const {
-  return spans_.empty() ? now : std::max(now, spans_.back().until);
-}
+absl::Time PausedTimes::MayBegin(absl::Time now) const { return std::max(now, opens_); }
 
 absl::Time PausedTimes::After(absl::Time from, absl::Duration time) const {
   for (const PausedSpan& span : spans_) {

@@ -7,6 +7,7 @@
 #include <absl/time/time.h>
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace holdfast::queue {
@@ -14,6 +15,8 @@ namespace holdfast::queue {
 struct PausedSpan {
   absl::Time from;
   absl::Time until;
+  // When attempts may begin, if not at `until`.
+  std::optional<absl::Time> opens = std::nullopt;
 };
 
 class PausedTimes {
@@ -31,6 +34,7 @@ class PausedTimes {
 
  private:
   std::vector<PausedSpan> spans_;  // Sorted and disjoint.
+  absl::Time opens_ = absl::InfinitePast();
 };
 
 // The same, where `paused` may be null.

@@ -38,7 +38,7 @@ TEST(RefusalTest, WhatIsTemporaryIsAskedElsewhere) {
   EXPECT_EQ(Judged(Phase::kMail, "421 closing"), "the host, temporary +");
   EXPECT_EQ(Judged(Phase::kMail, "452 4.3.1 no space"), "the host, temporary +");
   EXPECT_EQ(Judged(Phase::kRcpt, "450 4.2.0 greylisted"), "the recipient, temporary +");
-  EXPECT_EQ(Judged(Phase::kFinalDot, "451 4.3.0 filter away"), "the host, temporary +");
+  EXPECT_EQ(Judged(Phase::kFinalDot, "451 4.3.0 filter away"), "the message, temporary +");
   EXPECT_EQ(Judged(Phase::kRcpt, "451 4.3.0 lookup failure"), "the recipient, temporary +");
   EXPECT_EQ(Judged(Phase::kRcpt, "452 4.3.1 no space"), "the host, temporary +");
   // A backup MX may queue mail for a full mailbox.

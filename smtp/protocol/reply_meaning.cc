@@ -205,12 +205,14 @@ void FitToStage(const ReplyFacts& reply, ReplyMeaning& meaning) {
   if (meaning.cause == ReplyCause::kContent && before_rcpt) meaning.certain = false;
   if (before_mail && meaning.scope != ReplyScope::kSourceAddress) meaning.scope = ReplyScope::kHost;
   if (meaning.scope == ReplyScope::kMailbox && reply.shared) meaning.certain = false;
-  // A failed lookup of one recipient says nothing about the others.
-  if (meaning.cause == ReplyCause::kServer && !meaning.certain &&
-      reply.stage == ReplyStage::kRcpt && !IsPermanentReply(reply) &&
-      reply.code != kServiceClosing) {
-    meaning.scope = ReplyScope::kMailbox;
+  if (meaning.cause != ReplyCause::kServer || IsPermanentReply(reply) ||
+      reply.code == kServiceClosing) {
+    return;
   }
+  // A failed lookup of one recipient says nothing about the others.
+  if (reply.stage == ReplyStage::kRcpt && !meaning.certain) meaning.scope = ReplyScope::kMailbox;
+  // A filter may fail on one message, and a disk may be too full for a large one.
+  if (reply.stage == ReplyStage::kContent) meaning.scope = ReplyScope::kMessage;
 }
 
 }  // namespace

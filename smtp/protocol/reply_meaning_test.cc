@@ -39,7 +39,7 @@ TEST(ReplyMeaningTest, AStatementOutranksTheStatusButAWordDoesNot) {
       {"550 #5.1.0 Address rejected.", "unknown_recipient mailbox"},
       {"550 5.1.0 No", "other message?"},
       {"550 mailbox unavailable / by local policy", "policy message?"},
-      {"550 Too many invalid recipients", "reputation message"},
+      {"550 Too many invalid recipients", "rate host"},
       {"550 5.2.1 Mailbox temporarily disabled", "mailbox_disabled mailbox"},
       {"552 refused", "mailbox_full mailbox?"},
       {"550 5.7.513 Client host [192.0.2.1] blocked by b.example", "source_address domain"},

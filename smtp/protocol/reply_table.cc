@@ -401,7 +401,8 @@ constexpr ReplyRow kRows[] = {
     {kSender, "", "1.", "recipient preferences"},
     {kMailboxFull, "", "1.", kQuotaExceeded},
 
-    {kReputation, "", "", "too many ~{invalid,unknown,bad,nonexistent,non existent}"},
+    // This recipient may exist, and be accepted in a later session.
+    {kRate, "", "", "too many ~{invalid,unknown,bad,nonexistent,non existent}"},
 
     // A status and a statement that agree outrank the single words below.
     {kNoSuchRecipient, "5", "1.1|1.2|1.6|1.10", "user unknown|unknown user|no such"},

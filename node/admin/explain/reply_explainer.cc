@@ -10,6 +10,7 @@
 #include "node/outbound/bounce/bounce_class.h"
 #include "node/outbound/delivery/repairable_refusals.h"
 #include "node/outbound/delivery/reply_rules.h"
+#include "node/outbound/reputation/wide_refusals.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 #include "smtp/protocol/address.h"
@@ -83,6 +84,11 @@ std::string BounceAction(const smtp::RecipientOutcome& one, bool configured) {
   } else if (IsConfigurationFault(meaning, /*passed_spf=*/true)) {
     text += configured ? "; it is deferred instead if the sender passed SPF here"
                        : "; for the host of a route or a primary, see --configured";
+  }
+  if (SuggestsWiderFault(one, configured)) {
+    text +=
+        "; with automatic pauses, outgoing mail is first deferred for up to an hour, and stays "
+        "queued if a pause begins";
   }
   return text;
 }

@@ -17,6 +17,7 @@
 #include "node/outbound/limits/destination_limits.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
+#include "node/runtime/cluster/automatic_actions.h"
 #include "node/security/auth/users.h"
 #include "proto/pauses.grpc.pb.h"
 #include "proto/record.pb.h"
@@ -29,6 +30,7 @@ namespace {
 constexpr absl::Duration kLongest = absl::Hours(30 * 24);
 constexpr size_t kExpiredDeletesMax = 100;
 constexpr size_t kEndedAtOnce = 100;
+constexpr int kConflictRetries = 3;
 // Older builds ignore the pause of a next hop with a port, and would go on delivering.
 constexpr uint32_t kPortPausesLevel = 3;
 
@@ -104,19 +106,41 @@ record::Pause Stored(const RecordRow* row) {
   return pause;
 }
 
+// A trial may change the record between its reading and the operator's change.
+template <typename Change>
+absl::Status Repeated(Change change) {
+  absl::Status status = change();
+  for (int i = 0; i < kConflictRetries && absl::IsAborted(status); ++i) status = change();
+  return status;
+}
+
 class PauseService final : public admin::Pauses::Service {
  public:
   PauseService(RecordStore& records, const FeatureLevel& level, const PolicyHolder& policy,
-               const Clock& clock)
-      : records_(records), level_(level), policy_(policy), clock_(clock) {}
+               const Clock& clock, AutomaticActions& actions)
+      : records_(records), level_(level), policy_(policy), clock_(clock), actions_(actions) {}
 
   grpc::Status PauseBegin(grpc::ServerContext* context, const admin::PauseBeginRequest* request,
                           admin::PauseBeginResponse* response) override {
-    return Answer(Begin(CallOf(*context), *request, response), response);
+    return Answer(Repeated([&] { return Begin(CallOf(*context), *request, response); }), response);
   }
   grpc::Status PauseEnd(grpc::ServerContext* context, const admin::PauseEndRequest* request,
                         admin::PauseEndResponse*) override {
-    return ToGrpc(End(CallOf(*context), *request));
+    return ToGrpc(Repeated([&] { return End(CallOf(*context), *request); }));
+  }
+  grpc::Status ActionList(grpc::ServerContext*, const admin::ActionListRequest*,
+                          admin::ActionListResponse* response) override {
+    for (const AutomaticAction& action : actions_.List()) {
+      admin::AutomaticAction& one = *response->add_actions();
+      one.set_kind(action.kind());
+      one.set_subject(action.subject());
+      SetTimestamp(absl::FromUnixMicros(action.since_us()), one.mutable_since());
+      one.set_evidence(action.evidence());
+      one.set_command(action.command());
+      if (action.next_trial_us() == 0) continue;
+      SetTimestamp(absl::FromUnixMicros(action.next_trial_us()), one.mutable_next_trial());
+    }
+    return Answer(absl::OkStatus(), response);
   }
 
  private:
@@ -156,15 +180,17 @@ class PauseService final : public admin::Pauses::Service {
   }
 
   absl::Status End(const AdminCall& call, const admin::PauseEndRequest& request) {
-    HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
+    HOLDFAST_ASSIGN_OR_RETURN(PausedMail mail, ReadMail(request.place()));
+    if (!request.source_address().empty()) {
+      const auto source = smtp::IpAddress::Parse(request.source_address());
+      if (!source) return absl::InvalidArgumentError("invalid source: expected an IP address");
+      mail.source = source->ToString();
+    }
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = records_.Current();
     const std::string name = mail.RecordName();
     std::vector<std::string> ended = {name};
-    if (mail.kind == PausedKind::kDestination && mail.is_everybodys()) {
-      AddAutomaticPauses(mail.place, &ended);
-    }
-    if (mail.is_everybodys()) AddPrimaryPauses(mail, &ended);
+    if (mail.source.empty()) AddAutomaticPauses(mail, &ended);
     std::erase_if(ended, [&](const std::string& one) {
       const record::Pause pause = Stored(records->Find(kPauseKind, one));
       return absl::FromUnixMicros(pause.until_us()) <= clock_.Now();
@@ -199,29 +225,22 @@ class PauseService final : public admin::Pauses::Service {
                       mail.Text());
   }
 
-  // Adds the automatic pauses of single senders at this destination.
-  void AddAutomaticPauses(const std::string& destination, std::vector<std::string>* names) const {
+  // Adds the narrower automatic pauses there. A host's name alone covers all its ports.
+  void AddAutomaticPauses(const PausedMail& asked, std::vector<std::string>* names) const {
     const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
     if (pauses == nullptr) return;
-    for (const Pause& pause : pauses->all()) {
-      const bool is_there = pause.mail.place == destination && !pause.mail.is_everybodys();
-      if (is_there && pause.actor == kPausedByNode && names->size() < kEndedAtOnce) {
-        names->push_back(pause.mail.RecordName());
-      }
-    }
-  }
-
-  // Adds the automatic pauses of primaries on this host, so that its name alone resumes them.
-  void AddPrimaryPauses(const PausedMail& asked, std::vector<std::string>* names) const {
-    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
-    if (pauses == nullptr) return;
-    for (const Pause& pause : pauses->all()) {
-      if (pause.mail.kind != PausedKind::kNextHop || pause.actor != kPausedByNode) continue;
-      const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(pause.mail.place);
+    for (const Pause& pause : pauses->records()) {
+      const PausedMail& mail = pause.mail;
+      if (pause.actor != kPausedByNode || !pause.Holds(clock_.Now())) continue;
+      const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(mail.place);
       const bool is_there =
-          pause.mail.place == asked.place || (server.ok() && server->host == asked.place);
-      const std::string name = pause.mail.RecordName();
-      if (is_there && name != asked.RecordName() && names->size() < kEndedAtOnce) {
+          mail.kind == PausedKind::kNextHop
+              ? mail.place == asked.place || (server.ok() && server->host == asked.place)
+              : mail.place == asked.place && mail.kind == asked.kind;
+      const bool is_theirs =
+          asked.is_everybodys() || (mail.sender == asked.sender && mail.user == asked.user);
+      const std::string name = mail.RecordName();
+      if (is_there && is_theirs && name != asked.RecordName() && names->size() < kEndedAtOnce) {
         names->push_back(name);
       }
     }
@@ -253,13 +272,15 @@ class PauseService final : public admin::Pauses::Service {
   const FeatureLevel& level_;
   const PolicyHolder& policy_;
   const Clock& clock_;
+  AutomaticActions& actions_;
 };
 
 }  // namespace
 
 std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const PolicyHolder& policy, const Clock& clock) {
-  return std::make_unique<PauseService>(records, level, policy, clock);
+                                                const PolicyHolder& policy, const Clock& clock,
+                                                AutomaticActions& actions) {
+  return std::make_unique<PauseService>(records, level, policy, clock, actions);
 }
 
 }  // namespace holdfast::node

@@ -18,7 +18,10 @@ class Service;
 
 namespace holdfast::node {
 
+class AutomaticActions;
+
 std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const PolicyHolder& policy, const Clock& clock);
+                                                const PolicyHolder& policy, const Clock& clock,
+                                                AutomaticActions& actions);
 
 }  // namespace holdfast::node

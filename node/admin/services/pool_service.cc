@@ -6,10 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_views.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/pools/pools.h"
+#include "node/replication/control/pauses.h"
 #include "node/runtime/dispatch/queue_groups.h"
 #include "proto/pools.grpc.pb.h"
 
@@ -77,6 +79,25 @@ class PoolService final : public admin::Pools::Service {
     }
   }
 
+  void AddPauses(const std::string& ip, std::vector<admin::PoolReceiverState>* receivers) const {
+    const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+    if (pauses == nullptr) return;
+    for (const Pause& pause : pauses->records()) {
+      if (pause.mail.source != ip || !pause.test || !pause.Holds(parts_.clock.Now())) continue;
+      const auto found = std::find_if(receivers->begin(), receivers->end(), [&](const auto& one) {
+        return one.receiver() == pause.test->receiver && !one.has_paused_until();
+      });
+      admin::PoolReceiverState& state =
+          found == receivers->end() ? receivers->emplace_back() : *found;
+      if (state.receiver().empty()) state.set_rate_percent(100);
+      state.set_receiver(pause.test->receiver);
+      SetTimestamp(pause.Opens(), state.mutable_paused_until());
+      const bool is_whole = pause.mail.kind == PausedKind::kNextHop;
+      state.set_reason(is_whole ? pause.reason
+                                : format("only for {}: {}", pause.mail.place, pause.reason));
+    }
+  }
+
   void Describe(const PoolAddress& address, const AddressClaims::Map& holders,
                 const ShapingSettings& shaping, size_t receivers_max,
                 admin::PoolAddressState* state) const {
@@ -99,6 +120,7 @@ class PoolService final : public admin::Pools::Service {
       state->set_sent_today(state->sent_today() + one.sent_today());
       state->set_deferred_today(state->deferred_today() + one.deferred_today());
     }
+    AddPauses(state->ip(), &receivers);
     std::stable_sort(receivers.begin(), receivers.end(), [](const auto& a, const auto& b) {
       return std::tuple(!a.reason().empty(), a.sent_today()) >
              std::tuple(!b.reason().empty(), b.sent_today());

@@ -6,6 +6,7 @@
 
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -22,6 +23,10 @@
 #include "queue/schedule/route_lookup.h"
 #include "raft/storage/body_key.h"
 #include "smtp/client/transaction.h"
+
+namespace holdfast::command {
+class SourceHistory;
+}
 
 namespace holdfast::node {
 
@@ -64,7 +69,10 @@ struct AttemptTask {
   std::vector<StoredPiece> bodies;
   std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
   std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
-  std::shared_ptr<Source> source;                  // Null likewise.
+  std::shared_ptr<Source> source;                  // Null: it leaves from this node's address.
+  // After the attempt, in the apply context only; see WideRefusals::Verdict.
+  std::shared_ptr<const command::SourceHistory> refusals;
+  bool moves = false;
   // One snapshot serves the whole attempt.
   std::shared_ptr<const PolicySnapshot> policy;
   // Crashes make it suspect: no other suspect is attempted beside it.
@@ -114,6 +122,11 @@ struct AttemptReport {
   std::optional<raft::BodyRef> unreadable;
   // Its checksum is right but it does not decompress, so every replica has the same fault.
   bool unrepairable = false;
+
+  bool HasOutcome(smtp::OutcomeClass wanted) const {
+    return std::any_of(outcomes.begin(), outcomes.end(),
+                       [wanted](const auto& one) { return one.outcome == wanted; });
+  }
 };
 
 inline constexpr std::string_view kAttemptsStopped = "attempts are being stopped";

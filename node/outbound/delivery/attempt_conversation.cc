@@ -44,6 +44,10 @@ bool NeedsOwnTransaction(const AttemptRecipient& recipient) {
 // The next transaction, for the first of the recipients that are due. Removes the others.
 smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* positions) {
   smtp::Transaction transaction = task.transaction;
+  // A primary without SMTPUTF8 gets a UTF-8 header as it is: the sender may never see a bounce.
+  if (transaction.utf8_headers && task.policy->Hosted(task.destination) != nullptr) {
+    transaction.utf8_headers = false;
+  }
   const AttemptRecipient& first = task.recipients[positions->front()];
   if (NeedsOwnTransaction(first)) {
     positions->resize(1);

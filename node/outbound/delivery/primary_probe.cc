@@ -78,20 +78,32 @@ boost::asio::awaitable<void> RunPrimaryProbe(ProbeTarget target, PrimaryProbeTas
   if (state->connection == nullptr || state->stop->stopped()) co_return;
   state->report.ready = true;
   state->report.failure.clear();
-  if (!task.recipients.empty()) {
+  if (!state->connection->lacks().any()) state->report.offers = state->connection->capabilities();
+  std::vector<smtp::RecipientOutcome>& outcomes = state->report.recipients;
+  while (outcomes.size() < task.recipients.size() && state->connection->reusable()) {
     smtp::Transaction transaction;
     transaction.reverse_path = task.sender;
-    for (const std::string& mailbox : task.recipients) {
-      transaction.recipients.push_back({mailbox, std::nullopt, std::nullopt});
-    }
+    transaction.recipients.emplace_back().mailbox = task.recipients[outcomes.size()];
     smtp::TransactionResult result = co_await state->connection->Verify(std::move(transaction));
     ApplyReplyRules({task.policy->settings().reply_rules, /*configured=*/true}, &result);
-    state->report.recipients = std::move(result.recipients);
+    if (task.may_use_null_sender && !task.sender.empty() && result.reusable &&
+        RefusesProbeSender(result.recipients.front())) {
+      task.sender.clear();
+      continue;
+    }
+    outcomes.push_back(std::move(result.recipients.front()));
+    if (task.is_enough && task.is_enough(outcomes.size() - 1, outcomes.back())) break;
   }
   co_await state->connection->Quit();
 }
 
 }  // namespace
+
+bool RefusesProbeSender(const smtp::RecipientOutcome& outcome) {
+  const smtp::Answer& answer = outcome.answer;
+  return answer.from_remote && (answer.meaning.scope == smtp::ReplyScope::kSender ||
+                                (outcome.phase == smtp::Phase::kMail && answer.code >= 500));
+}
 
 void StartPrimaryProbe(ProbeTarget target, PrimaryProbeTask task,
                        std::function<void(PrimaryProbeReport)> done) {

@@ -12,11 +12,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "node/outbound/delivery/route_probe.h"
 #include "node/replication/control/policy.h"
+#include "smtp/client/capabilities.h"
 #include "smtp/client/transaction.h"
 
 namespace holdfast::node {
@@ -30,16 +32,23 @@ struct PrimaryProbeTask {
   std::string sender = {};                   // For MAIL; empty is the null sender.
   std::vector<std::string> recipients = {};  // Empty: QUIT follows the session setup.
   absl::Duration timeout = absl::Seconds(10);
+  bool may_use_null_sender = false;  // If `sender` is refused.
+  // Each recipient has its own transaction. If this returns true, the remaining ones are left out.
+  std::function<bool(size_t index, const smtp::RecipientOutcome&)> is_enough = nullptr;
 };
 
 struct PrimaryProbeReport {
   // A host completed the session setup, so a delivery attempt would get as far as MAIL.
   bool ready = false;
   std::string failure;  // Why it is not ready, for operators.
-  // One for each of the task's recipients if the dialogue ended in time; otherwise empty. See
+  // For the first of the task's recipients, as far as they were asked for in time. See
   // smtp::Connection::Verify().
   std::vector<smtp::RecipientOutcome> recipients;
+  // Absent if the session fell back to HELO or plain text, where a host may offer less.
+  std::optional<smtp::Capabilities> offers = std::nullopt;
 };
+
+bool RefusesProbeSender(const smtp::RecipientOutcome& outcome);
 
 // `done` is called once, on the executor of `target`, unless that stops first.
 void StartPrimaryProbe(ProbeTarget target, PrimaryProbeTask task,

@@ -11,7 +11,7 @@ namespace {
 
 const Pause* Longer(const Pause* one, const Pause* other) {
   if (one == nullptr || other == nullptr) return one == nullptr ? other : one;
-  return one->until >= other->until ? one : other;
+  return one->Opens() >= other->Opens() ? one : other;
 }
 
 // The pause that names the route's next hop as the route does, with its port. Unlike a pause of a

@@ -25,7 +25,7 @@ std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& po
                                                         const queue::Originator& originator,
                                                         bool by_node = true);
 
-// The active pause of this mail that ends last, or nullptr. It lives as long as `policy`. If
+// The active pause of this mail that opens last, or nullptr. It lives as long as `policy`. If
 // `mailer` is nullptr, only pauses for all senders count.
 const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
                      std::string_view destination, const queue::Originator* originator,

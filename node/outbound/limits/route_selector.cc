@@ -27,8 +27,11 @@ std::string BackoffKey(const RouteSettings& route, std::string_view destination)
                 static_cast<int>(route.tls));
 }
 
-std::vector<std::string> PoolBars(std::string_view stream, std::string_view place) {
-  return {format("pool {}", stream), format("pool {} {}", stream, place)};
+std::vector<std::string> PoolBars(std::string_view stream, std::string_view destination,
+                                  const std::optional<queue::NextHopLimits>& next_hop) {
+  std::vector bars = {format("pool {}", stream), format("pool {} {}", stream, destination)};
+  if (next_hop) bars.push_back(format("pool {} {}", stream, next_hop->key.name()));
+  return bars;
 }
 
 queue::Originator MailerOf(const command::Envelope& envelope) {
@@ -87,7 +90,7 @@ queue::Route RouteSelector::Of(std::string_view destination,
 
 void RouteSelector::AddStreamRules(std::string_view stream, std::string_view destination,
                                    queue::Route* route) const {
-  route->bars = PoolBars(stream, route->next_hop ? route->next_hop->key.name() : destination);
+  route->bars = PoolBars(stream, destination, route->next_hop);
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const StreamSettings* const settings = FindStream(policy->settings(), stream);
   if (settings != nullptr && settings->expiry) route->limits.expiry = settings->expiry;

@@ -55,9 +55,9 @@ bool DependsOnMailer(const PolicySnapshot& policy, absl::Time now);
 // required TLS is unavailable.
 std::string BackoffKey(const RouteSettings& route, std::string_view destination);
 // The names that node/outbound/pools bars while a stream has no source address at all, or none for
-// a place:
-// the next hop if that is known, otherwise the destination.
-std::vector<std::string> PoolBars(std::string_view stream, std::string_view place);
+// a destination or its next hop.
+std::vector<std::string> PoolBars(std::string_view stream, std::string_view destination,
+                                  const std::optional<queue::NextHopLimits>& next_hop);
 queue::Originator MailerOf(const command::Envelope& envelope);
 
 }  // namespace holdfast::node

@@ -256,7 +256,7 @@ ShareExchange::Waiting ShareExchange::StreamWaitOf(std::string_view destination,
   const queue::LimitKey key = queue::LimitKey::Stream(stream);
   const std::optional<queue::NextHopLimits> next_hop =
       next_hops_.For(*policy, policy->RouteFor(destination, originator.sender), destination);
-  for (const std::string& name : PoolBars(stream, next_hop ? next_hop->key.name() : destination)) {
+  for (const std::string& name : PoolBars(stream, destination, next_hop)) {
     const queue::PermitWait bar = permits_.BarOf(name);
     if (bar.why != queue::PermitWait::Why::kNothing) return {key, bar};
   }
@@ -278,7 +278,9 @@ ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
     const queue::LimitKey key = is_hop          ? queue::LimitKey::NextHop(pause->mail.place)
                                 : is_everybodys ? own
                                                 : queue::LimitKey::FromText(pause->TargetText());
-    return {key, {queue::PermitWait::Why::kPaused, now + (pause->until - wall), pause->Because()}};
+    return {key,
+            {queue::PermitWait::Why::kPaused, now + (std::max(pause->Opens(), wall) - wall),
+             pause->Because()}};
   }
   const queue::DestinationLimits limits = LimitsOf(*policy, destination);
   Waiting waiting{own, permits_.WaitAt(own, limits, bulk)};

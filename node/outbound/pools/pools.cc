@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/common/metrics.h"
+#include "node/replication/control/hosted_domains.h"
 #include "node/replication/peers/peer_gate.h"
 
 namespace holdfast::node {
@@ -39,6 +40,14 @@ void Pools::Serve(PeerGate& gate) {
              });
 }
 
+bool Pools::IsPrimaryPort(const PolicySnapshot& policy, uint16_t port) {
+  if (std::exchange(hosted_, policy.hosted_domains()) != policy.hosted_domains()) {
+    primary_ports_.clear();
+    for (const HostedDomain* domain : hosted_->Sorted()) primary_ports_.insert(domain->route->port);
+  }
+  return primary_ports_.contains(port);
+}
+
 absl::Status Pools::Permit(const smtp::IpAddress& source, const smtp::Endpoint& target) {
   if (!holders_.Offers(source)) {
     return MakeStatus(absl::StatusCode::kPermissionDenied,
@@ -53,7 +62,7 @@ absl::Status Pools::Permit(const smtp::IpAddress& source, const smtp::Endpoint& 
       target.port == kMxPort || std::any_of(routes.begin(), routes.end(), [&](const auto& route) {
         return route.second.port == target.port;
       });
-  if (is_mail_port && !is_local) return absl::OkStatus();
+  if (!is_local && (is_mail_port || IsPrimaryPort(*policy, target.port))) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kPermissionDenied,
                     "{} is local to the node, or no route has its port", target.ToString());
 }

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "node/outbound/pools/address_holders.h"
@@ -58,6 +59,7 @@ class Pools {
 
  private:
   absl::Status Permit(const smtp::IpAddress& source, const smtp::Endpoint& target);
+  bool IsPrimaryPort(const PolicySnapshot& policy, uint16_t port);
   void ReportUnusable(const PoolSettings& pools);
 
   const PolicyHolder& policy_;
@@ -67,6 +69,10 @@ class Pools {
   TunnelServer server_;
   std::unique_ptr<SourceUsage> usage_;
   std::unique_ptr<SourceSelector> selector_;
+  // The ports of these domains' primaries. Used only on the tunnel server's executor.
+  std::shared_ptr<const HostedDomains> hosted_;
+  std::set<uint16_t> primary_ports_;
+
   absl::Duration next_check_ = -absl::InfiniteDuration();
   std::map<std::string, std::string> reported_;  // The reasons, by address or pool.
   std::atomic<uint32_t> unusable_addresses_{0};

@@ -1,5 +1,6 @@
 // node/outbound/pools/source.h
-// Source is the address from which one attempt with mail in a stream connects.
+// Source is the address from which one attempt connects, if its mail is in a stream or has to avoid
+// a refused address.
 // Threads: written in the apply context before the attempt connects, which then only reads it.
 #pragma once
 
@@ -9,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/strong_id.h"
 #include "node/config/trust_settings.h"
@@ -29,6 +31,8 @@ struct SourceRequest {
   // The pause of an address that the receiver keeps deferring, or that cannot reach it.
   absl::Duration backoff = absl::Minutes(1);
   bool pause_when_blocked = true;
+  std::vector<std::string> paused = {};     // Addresses that must not be used.
+  std::vector<std::string> preferred = {};  // Those that come before all others.
 };
 
 struct Source {
@@ -49,6 +53,7 @@ struct Source {
   // Reserves one message of the address's allowance while it exists.
   std::shared_ptr<const bool> reservation;
 
+  std::string trial;  // A paused address that this attempt is to test.
   // As in the unit's row.
   command::SourceHistory history;
   // After the attempt, in the apply context only: what its outcome is to record, and whether its
@@ -56,6 +61,8 @@ struct Source {
   std::optional<command::SourceUse> outcome;
   bool spares_destination = false;
 
+  // Whether SourceSelector has chosen the address, and counts its use.
+  bool is_shaped() const { return reservation != nullptr; }
   // Whether the attempt must connect from `ip`, and not as this node otherwise does.
   bool IsBound() const { return ip && (tunnel != nullptr || !request.pool.empty()); }
   // An intent counts against the warm-up allowance, even if it is withdrawn.

@@ -154,7 +154,8 @@ SourceAllowance::Wait SourceAllowance::Check(const SourceLimits& limits, size_t 
   if (wait == absl::ZeroDuration()) return {};
   const uint32_t level = ThrottlePermille(restriction(), limits.shaping, now);
   if (level == kFullPermille) return {wait, "at its address_message_rate"};
-  return {wait, format("throttled to {} % of its rate: {}", level / 10, restriction().reason())};
+  return {wait, format("throttled to {} % of its rate: {}", level / 10, restriction().reason()),
+          true};
 }
 
 bool SourceAllowance::Throttle(const SourceLimits& limits, absl::Time started, absl::Time now) {

@@ -54,6 +54,7 @@ class SourceAllowance {
   struct Wait {
     absl::Duration time;  // Zero: a message may be sent now.
     std::string why;
+    bool throttled = false;  // Because of a rate limit reply.
   };
 
   // Takes the sum of the groups' rows.

@@ -91,11 +91,12 @@ SourceAllowance::Wait SourceSelector::Check(const Candidate& candidate, const So
   }
   Pair& pair = PairOf(candidate.address.ip, limits);
   const absl::Time now = parts_.clock.Now();
-  if (now < pair.closed_until) return {pair.closed_until - now, pair.why_closed};
+  if (now < pair.closed_until)
+    return {pair.closed_until - now, pair.closed.why, pair.closed.throttled};
   const auto reserved = static_cast<size_t>(pair.reservations.use_count() - 1);
   SourceAllowance::Wait wait = pair.allowance.Check(limits, reserved, nodes, now);
   pair.closed_until = now + wait.time;
-  pair.why_closed = wait.why;
+  pair.closed = wait;
   return wait;
 }
 
@@ -131,31 +132,35 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
     return {{}, kHolderWait, format("no node holds an address of pool {}", request.pool), true};
   }
   const absl::Time now = parts_.clock.Now();
-  std::vector<std::tuple<bool, bool, bool, bool, bool, uint64_t, size_t>> order;
+  std::vector<std::tuple<bool, bool, bool, bool, bool, bool, uint64_t, size_t>> order;
   for (size_t i = 0; i < candidates.size(); ++i) {
     const PoolAddress& address = candidates[i].address;
     const SourceLimits limits{request, address.warm_up, pools.shaping};
     const std::string text = address.ip.ToString();
     const bool warms_up =
         address.warm_up && PairOf(address.ip, limits).allowance.Daily(limits, now);
-    order.emplace_back(HasRefused(history, text), text != history.preferred(),
+    if (std::count(request.paused.begin(), request.paused.end(), text) > 0) continue;
+    order.emplace_back(std::count(request.preferred.begin(), request.preferred.end(), text) == 0,
+                       HasRefused(history, text), text != history.preferred(),
                        !(request.pool.empty() && is_here(candidates[i])), !warms_up,
                        address.ip != connected, last_chosen_[address.ip], i);
   }
   std::sort(order.begin(), order.end());
   choice.wait = absl::InfiniteDuration();
   for (const auto& ranked : order) {
-    const Candidate& candidate = candidates[std::get<6>(ranked)];
+    const Candidate& candidate = candidates[std::get<7>(ranked)];
     const SourceLimits limits{request, candidate.address.warm_up, pools.shaping};
     const SourceAllowance::Wait wait = Check(candidate, limits, claims->nodes);
     if (wait.time == absl::ZeroDuration()) {
       last_chosen_[candidate.address.ip] = ++choices_;
       return {Reserve(candidate, limits), absl::ZeroDuration(), "", false};
     }
-    if (wait.time >= choice.wait) continue;
-    choice.wait = wait.time;
-    choice.why = format("no source address may send to {} now; {} is {}", request.receiver,
-                        candidate.address.ip.ToString(), wait.why);
+    if (wait.time < choice.wait) {
+      choice.wait = wait.time;
+      choice.why = format("no source address may send to {} now; {} is {}", request.receiver,
+                          candidate.address.ip.ToString(), wait.why);
+    }
+    if (wait.throttled && request.pool.empty()) break;
   }
   return choice;
 }
@@ -186,6 +191,7 @@ SourceSelector::Judgement SourceSelector::Judge(const PoolSettings& pools, const
   next = history;
   if (next.preferred().empty() || HasRefused(next, next.preferred())) next.set_preferred(address);
   if (verdict == SourceVerdict::kAccepted || verdict == SourceVerdict::kNeutral) return judged;
+  if (verdict == SourceVerdict::kThrottled && source.request.pool.empty()) return judged;
 
   const bool is_new = !HasRefused(next, address);
   if (is_new) next.add_refused(address);

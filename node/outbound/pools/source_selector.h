@@ -8,7 +8,8 @@
 //   3. an address that is warming up, so that its allowance is used and grows;
 //   4. the address of the connection that is probably still open;
 //   5. the one that this node has not used for the longest time.
-// Addresses that the receiver has refused for this unit come last.
+// Addresses that the receiver has refused for this unit come last. Outside pools, mail waits for a
+// throttled address and does not move.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it.
@@ -79,23 +80,24 @@ class SourceSelector {
   // Forgets idle pairs. Call about once a second.
   void Sweep();
 
- private:
   struct Candidate {
     PoolAddress address;
     NodeId holder;
   };
+  // The usable addresses of a pool or its fallback; without a pool, those of the nodes.
+  static std::vector<Candidate> Candidates(const PoolSettings& pools, std::string pool,
+                                           const AddressClaims& claims);
+
+ private:
   struct Pair {
     SourceAllowance allowance;
     // Each Source holds a copy.
     std::shared_ptr<const bool> reservations = std::make_shared<const bool>();
     // Until then the result of the last check stands.
     absl::Time closed_until = absl::InfinitePast();
-    std::string why_closed;
+    SourceAllowance::Wait closed;
   };
 
-  // Follows fallback pools.
-  static std::vector<Candidate> Candidates(const PoolSettings& pools, std::string pool,
-                                           const AddressClaims& claims);
   // Reads the rows again if they may have changed.
   Pair& PairOf(const smtp::IpAddress& ip, const SourceLimits& limits);
   SourceAllowance::Wait Check(const Candidate& candidate, const SourceLimits& limits, size_t nodes);

@@ -5,10 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "node/replication/control/sender_forms.h"
-#include "proto/command.pb.h"
-#include "proto/record.pb.h"
-#include "queue/state/command_codec.h"
+#include "node/outbound/reputation/mail_path.h"
 #include "smtp/protocol/reply.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -50,12 +47,6 @@ std::string_view MeaningOf(const smtp::Answer& answer) {
   return "our IP address is on a blocklist, or has a poor reputation there";
 }
 
-// "@shop.example", or "<>".
-std::string DomainOf(std::string_view sender) {
-  const std::vector<std::string> forms = SenderForms(sender);
-  return forms.empty() ? "<>" : forms.back();
-}
-
 PausedMail MailOf(const std::string& destination, const std::string& sender) {
   return {PausedKind::kDestination, destination, sender, ""};
 }
@@ -94,10 +85,10 @@ std::optional<AttemptReport> DestinationAutoPause::Judge(const std::string& dest
                                                          std::string_view reverse_path,
                                                          const AttemptReport& report) {
   if (!parts_.policy.Current()->settings().pause_when_refused ||
-      !parts_.level.Speaks(kPausesLevel)) {
+      !parts_.level.Speaks(kPausesLevel) || parts_.level.Speaks(kTestedPausesLevel)) {
     return std::nullopt;
   }
-  const std::string sender = DomainOf(reverse_path);
+  const std::string sender = SenderDomainOf(reverse_path);
   const smtp::Answer* refusal = nullptr;
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     const RefusalWatch::Answer answer = AnswerOf(one);
@@ -141,27 +132,11 @@ void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& ans
        {"sender", mail.is_everybodys() ? "*" : mail.sender},
        {"reason", reason},
        {"advice", "its mail stays queued; fix the cause, then run: holdfast destination resume"}});
-  record::Value value;
-  value.set_open(NewPause(former, now, kAutoPauseDuration, reason));
-  command::Command command;
-  command::SetRecords& set = *command.mutable_set_records();
-  command::RecordChange& change = *set.add_changes();
-  change.set_kind(std::string(kPauseKind));
-  change.set_name(name);
-  change.set_expected_version(former == nullptr ? 0 : former->version);
-  change.set_value(value.SerializeAsString());
-  set.set_actor(std::string(kPausedByNode));
-  set.set_verb("destination pause");
-  set.set_reason(reason);
-  set.set_detail(name);
-  set.set_stamped_us(absl::ToUnixMicros(now));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return;  // Not expected: the command is small.
   // If the proposal fails, the next such reply repeats it.
-  parts_.groups.Propose(kControlGroup, {*std::move(bytes), {}},
-                        [this, name](const raft::ProposeResult&) {
-                          parts_.apply.Post([this, name] { asked_.erase(name); });
-                        });
+  ProposePause(parts_.groups, mail, former, NewPause(former, now, kAutoPauseDuration, reason),
+               "destination pause", reason, now, [this, name](const raft::ProposeResult&) {
+                 parts_.apply.Post([this, name] { asked_.erase(name); });
+               });
 }
 
 }  // namespace holdfast::node

@@ -4,6 +4,7 @@
 // domain is rejected because it fails authentication, only that domain's mail is paused. These
 // rejections become temporary, so the mail stays queued until the cause is fixed. When the pause
 // ends, delivery resumes as a probe; the same reply starts a new pause.
+// It serves clusters below kTestedPausesLevel; from there on WideRefusals decides.
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
 #pragma once
@@ -20,6 +21,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/outbound/delivery/attempt.h"
+#include "node/outbound/reputation/pause_writer.h"
 #include "node/outbound/reputation/refusal_watch.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/pauses.h"
@@ -28,17 +30,9 @@
 
 namespace holdfast::node {
 
-inline constexpr absl::Duration kAutoPauseDuration = absl::Hours(4);
-
 class DestinationAutoPause {
  public:
-  struct Parts {
-    Groups& groups;
-    Context& apply;
-    const PolicyHolder& policy;
-    const FeatureLevel& level;
-    const Clock& clock;
-  };
+  using Parts = PauseParts;
   explicit DestinationAutoPause(const Parts& parts) : parts_(parts) {}
 
   // Takes the result of an attempt with mail from `sender`, a reverse-path. Returns a replacement
@@ -48,7 +42,8 @@ class DestinationAutoPause {
 
   // Whether the destination last rejected all senders. It then gets one attempt at a time.
   bool IsOnTrial(std::string_view destination) const {
-    return watch_.Refuses(destination) && parts_.policy.Current()->settings().pause_when_refused;
+    return watch_.Refuses(destination) && !parts_.level.Speaks(kTestedPausesLevel) &&
+           parts_.policy.Current()->settings().pause_when_refused;
   }
   // Increases whenever IsOnTrial() changes for a destination.
   uint64_t changes() const { return watch_.changes(); }

@@ -26,6 +26,10 @@ void UserAutoSuspend::Hear(const std::string& user, const AttemptReport& report)
   if (percent_max == 0 || user.empty()) return;
   if (!users_.contains(user) && users_.size() >= kUsersWatched) return;
   Answers& answers = users_[user];
+  // Replies from before `user resume`, or about a former user's mail, do not count on any node.
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const RecordRow* const row = records->Find(kUserKind, user);
+  if (row != nullptr && row->version != answers.version) answers = {{}, 0, row->version};
   const size_t nodes = std::max<size_t>(parts_.peers.nodes().size(), 1);
   const size_t watched = kAnswersWatched / nodes;
   for (const smtp::RecipientOutcome& one : report.outcomes) {

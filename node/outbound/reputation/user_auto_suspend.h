@@ -49,6 +49,7 @@ class UserAutoSuspend {
   struct Answers {
     std::deque<bool> unknown;  // Oldest first.
     size_t count = 0;          // Number of true entries.
+    uint64_t version = 0;      // Of the user's record.
   };
   void Stop(const std::string& user, const Answers& answers);
 

@@ -69,6 +69,15 @@ TEST_F(UserAutoSuspendTest, AUserWithABadListIsStopped) {
   EXPECT_EQ(user.stopped_reason(), "30 of its last 100 recipients do not exist");
 }
 
+TEST_F(UserAutoSuspendTest, RepliesFromBeforeAResumptionDoNotCount) {
+  Send("billing", 9, 9);
+  RecordRow resumed = *records_.Current()->Find("user", "billing");
+  resumed.version += 2;
+  records_.Publish(std::make_shared<const RecordSnapshot>(std::vector<RecordRow>{resumed}));
+  Send("billing", 20, 0);
+  EXPECT_TRUE(groups_.proposals.empty());
+}
+
 TEST_F(UserAutoSuspendTest, AFewAreNoReason) {
   Send("billing", 100, 2);
   Send("", 100, 9);

@@ -308,7 +308,8 @@ ControlResult ControlState::ApplyRecords(const command::SetRecords& set, int64_t
   audit.set_reason(set.reason());
   audit.set_detail(set.detail());
   audit.set_stamped_us(set.stamped_us());
-  if (set.changes().empty() || set.changes(0).kind() != kLockKind) AppendAudit(audit, index);
+  const bool is_lock = !set.changes().empty() && set.changes(0).kind() == kLockKind;
+  if (!is_lock && set.verb() != kUpkeepVerb) AppendAudit(audit, index);
   result.verdict = ControlVerdict::kApplied;
   result.records_changed = true;
   if (!policies.empty()) {

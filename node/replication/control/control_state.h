@@ -34,6 +34,8 @@ namespace holdfast::node {
 
 // Records of this kind are leases, whose renewals would flood the audit log. Feature level 3.
 inline constexpr std::string_view kLockKind = "lock";
+// Nor are changes with this verb audited, such as the trials of a pause. Feature level 4.
+inline constexpr std::string_view kUpkeepVerb = "upkeep";
 
 // Replicated behaviour: the same on all nodes, so not configuration of one node.
 struct ControlOptions {

@@ -39,9 +39,89 @@ std::optional<PausedMail> ReadName(std::string_view name) {
   return mail;
 }
 
+// Also reads the prefixes "stream/NAME/", "source/ADDRESS/" and "fault//".
+std::optional<PausedMail> ReadPrefixedName(std::string_view name) {
+  const std::string_view prefix = name.substr(0, name.find('/'));
+  if (prefix != "stream" && prefix != "source" && prefix != "fault") return ReadName(name);
+  const size_t begin = prefix.size() + 1;
+  const size_t end = name.find('/', begin);
+  if (end == std::string_view::npos) return std::nullopt;
+  std::optional<PausedMail> mail = ReadName(name.substr(end + 1));
+  if (!mail) return std::nullopt;
+  (prefix == "stream" ? mail->stream : mail->source) = name.substr(begin, end - begin);
+  mail->is_fault = prefix == "fault";
+  return mail;
+}
+
+PauseTest ReadPauseTest(const record::PauseTest& stored) {
+  return {.cause = smtp::ParseReplyCause(stored.cause()).value_or(smtp::ReplyCause::kUnknown),
+          .interval = absl::Microseconds(stored.interval_us()),
+          .next_trial = absl::FromUnixMicros(stored.next_trial_us()),
+          .last_trial = stored.last_trial(),
+          .credited_until = absl::FromUnixMicros(stored.credited_until_us()),
+          .passed = stored.passed(),
+          .passed_sender = stored.passed_sender(),
+          .restorations = stored.restorations(),
+          .destination = stored.destination(),
+          .sender = stored.sender(),
+          .route = stored.route(),
+          .receiver = stored.receiver()};
+}
+
+void WritePauseTest(const PauseTest& test, record::PauseTest* stored) {
+  stored->set_cause(std::string(smtp::ToString(test.cause)));
+  stored->set_interval_us(absl::ToInt64Microseconds(test.interval));
+  stored->set_next_trial_us(absl::ToUnixMicros(test.next_trial));
+  stored->set_last_trial(test.last_trial);
+  stored->set_credited_until_us(absl::ToUnixMicros(test.credited_until));
+  stored->set_passed(test.passed);
+  stored->set_passed_sender(test.passed_sender);
+  stored->set_restorations(test.restorations);
+  stored->set_destination(test.destination);
+  stored->set_sender(test.sender);
+  stored->set_route(test.route);
+  stored->set_receiver(test.receiver);
+}
+
+absl::Time CreditedUntil(const Pause& pause) {
+  return pause.test ? std::min(pause.until, pause.test->credited_until) : pause.until;
+}
+
+Pause PauseAfter(const Pause* former, absl::Time now, absl::Duration duration,
+                 const std::string& reason) {
+  Pause pause;
+  pause.from = now;
+  pause.until = now + duration;
+  pause.reason = reason;
+  if (former == nullptr) return pause;
+  pause.earlier = former->earlier;
+  absl::Duration credit;
+  for (const queue::PausedSpan& span : pause.earlier) {
+    if (PauseCounts(span.until, now)) credit += span.until - span.from;
+  }
+  // The pause of a hosted domain may have outlasted the expiry of its mail.
+  const bool keeps_credit = former->test && former->test->passed && former->test->route.empty() &&
+                            former->mail.is_everybodys() && credit < kForgetAfter / 2 &&
+                            pause.earlier.size() < kEarlierMax;
+  if (former->actor != kPausedByNode || keeps_credit) {
+    pause.earlier.push_back({former->from, std::min(CreditedUntil(*former), now)});
+  }
+  if (pause.earlier.size() > kEarlierMax) pause.earlier.erase(pause.earlier.begin());
+  std::erase_if(pause.earlier, [now](const queue::PausedSpan& span) {
+    return span.until <= span.from || !PauseCounts(span.until, now);
+  });
+  return pause;
+}
+
+bool CoversStream(const PausedMail& mail, const queue::Subqueue& subqueue) {
+  if (mail.stream == kBulkStreams) return subqueue.bulk;
+  if (mail.stream == kNoStream) return subqueue.stream.empty();
+  return mail.stream.empty() || mail.stream == subqueue.stream;
+}
+
 std::optional<Pause> Read(const RecordRow& row) {
   Pause pause;
-  std::optional<PausedMail> mail = ReadName(row.name);
+  std::optional<PausedMail> mail = ReadPrefixedName(row.name);
   if (!mail) return std::nullopt;
   pause.mail = *std::move(mail);
   record::Value value;
@@ -54,6 +134,7 @@ std::optional<Pause> Read(const RecordRow& row) {
   pause.reason = stored.reason();
   pause.actor = row.actor;
   pause.version = row.version;
+  if (stored.has_test()) pause.test = ReadPauseTest(stored.test());
   for (const record::PausedSpan& span : stored.earlier()) {
     pause.earlier.push_back(
         {absl::FromUnixMicros(span.from_us()), absl::FromUnixMicros(span.until_us())});
@@ -64,13 +145,24 @@ std::optional<Pause> Read(const RecordRow& row) {
 }  // namespace
 
 std::string PausedMail::Text() const {
-  const std::string at = place == "*" ? "" : " at " + place;
+  if (!source.empty()) return format("address {} at {}", source, PausedMail{kind, place}.Text());
+  std::string at = place == "*" ? "" : " at " + place;
+  if (stream == kBulkStreams) {
+    at += " (bulk mail)";
+  } else if (!stream.empty() && stream != kNoStream) {
+    at += format(" (stream {})", stream);
+  }
   if (!sender.empty()) return format("sender {}{}", sender, at);
   if (!user.empty()) return format("user {}{}", user, at);
   return kind == PausedKind::kNextHop ? "next hop " + place : place;
 }
 
 std::string PausedMail::RecordName() const {
+  if (!stream.empty() || !stops_mail()) {
+    const std::string_view prefix = is_fault ? "fault" : source.empty() ? "stream" : "source";
+    return format("{}/{}{}/{}", prefix, stream, source,
+                  PausedMail{kind, place, sender, user}.RecordName());
+  }
   if (!sender.empty()) return format("{}/{}/{}", kSender, place, sender);
   if (!user.empty()) return format("{}/{}/{}", kUser, place, user);
   return format("{}/{}", kind == PausedKind::kNextHop ? kNextHop : kDestination, place);
@@ -93,8 +185,17 @@ std::shared_ptr<const Pauses> ReadPauses(const RecordSnapshot& records) {
 }
 
 Pauses::Pauses(std::vector<Pause> pauses) : pauses_(std::move(pauses)) {
+  std::stable_partition(pauses_.begin(), pauses_.end(),
+                        [](const Pause& pause) { return pause.mail.stops_mail(); });
   for (const Pause& pause : pauses_) {
     by_name_.emplace(pause.mail.RecordName(), &pause);
+    if (pause.test) {
+      by_place_.emplace(pause.mail.place, &pause);
+      tested_until_ = std::max(tested_until_, pause.until);
+    }
+    if (!pause.mail.source.empty()) sources_until_ = std::max(sources_until_, pause.until);
+    if (!pause.mail.stops_mail()) continue;
+    ++stopping_;
     if (pause.mail.is_everybodys()) {
       everybodys_.push_back(&pause);
       continue;
@@ -122,6 +223,7 @@ std::vector<const Pause*> Pauses::OfMailer(const queue::Originator& mailer,
   for (const std::string& name : names) {
     const auto [first, last] = by_mailer_.equal_range(name);
     for (auto one = first; one != last; ++one) {
+      if (!CoversStream(one->second->mail, mailer.subqueue)) continue;
       if (one->second->Covers(PausedKind::kDestination, destination)) found.push_back(one->second);
     }
   }
@@ -130,32 +232,49 @@ std::vector<const Pause*> Pauses::OfMailer(const queue::Originator& mailer,
 
 bool PauseCounts(absl::Time until, absl::Time now) { return until > now - kForgetAfter; }
 
+std::string EncodePause(const Pause& pause) {
+  record::Pause stored;
+  stored.set_from_us(absl::ToUnixMicros(pause.from));
+  stored.set_until_us(absl::ToUnixMicros(pause.until));
+  stored.set_reason(pause.reason);
+  for (const queue::PausedSpan& earlier : pause.earlier) {
+    record::PausedSpan& span = *stored.add_earlier();
+    span.set_from_us(absl::ToUnixMicros(earlier.from));
+    span.set_until_us(absl::ToUnixMicros(earlier.until));
+  }
+  if (pause.test) WritePauseTest(*pause.test, stored.mutable_test());
+  return stored.SerializeAsString();
+}
+
 std::string NewPause(const Pause* former, absl::Time now, absl::Duration duration,
                      const std::string& reason) {
-  record::Pause pause;
-  pause.set_from_us(absl::ToUnixMicros(now));
-  pause.set_until_us(absl::ToUnixMicros(now + duration));
-  pause.set_reason(reason);
-  std::vector<queue::PausedSpan> earlier;
-  if (former != nullptr) {
-    earlier = former->earlier;
-    if (former->actor != kPausedByNode) {
-      earlier.push_back({former->from, std::min(former->until, now)});
-    }
+  return EncodePause(PauseAfter(former, now, duration, reason));
+}
+
+std::string NewTestedPause(const Pause* former, absl::Time now, absl::Duration duration,
+                           const std::string& reason, PauseTest test) {
+  Pause pause = PauseAfter(former, now, duration, reason);
+  test.next_trial = now + test.interval;
+  test.credited_until = pause.until;
+  pause.test = std::move(test);
+  return EncodePause(pause);
+}
+
+absl::Time Pause::Opens() const {
+  if (test && test->passed) return absl::InfinitePast();
+  return is_tested() ? std::min(until, test->next_trial) : until;
+}
+
+void Pauses::At(PausedKind kind, std::string_view place, std::vector<const Pause*>* found) const {
+  const auto [first, last] = by_place_.equal_range(place);
+  for (auto one = first; one != last; ++one) {
+    if (one->second->mail.kind == kind) found->push_back(one->second);
   }
-  const size_t dropped = earlier.size() - std::min(earlier.size(), kEarlierMax);
-  for (size_t i = dropped; i < earlier.size(); ++i) {
-    if (earlier[i].until <= earlier[i].from || !PauseCounts(earlier[i].until, now)) continue;
-    record::PausedSpan& span = *pause.add_earlier();
-    span.set_from_us(absl::ToUnixMicros(earlier[i].from));
-    span.set_until_us(absl::ToUnixMicros(earlier[i].until));
-  }
-  return pause.SerializeAsString();
 }
 
 void Pause::AddSpans(bool by_node, std::vector<queue::PausedSpan>* spans) const {
   spans->insert(spans->end(), earlier.begin(), earlier.end());
-  if (by_node || actor != kPausedByNode) spans->push_back({from, until});
+  if (by_node || actor != kPausedByNode) spans->push_back({from, CreditedUntil(*this), Opens()});
 }
 
 void Pauses::AddSpans(PausedKind kind, std::string_view name, bool by_node,
@@ -169,7 +288,7 @@ const Pause* Pauses::HoldingAt(PausedKind kind, std::string_view name, absl::Tim
   const Pause* longest = nullptr;
   for (const Pause* pause : everybodys_) {
     if (!pause->Holds(now) || !pause->Covers(kind, name)) continue;
-    if (longest == nullptr || pause->until > longest->until) longest = pause;
+    if (longest == nullptr || pause->Opens() > longest->Opens()) longest = pause;
   }
   return longest;
 }

@@ -14,6 +14,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +23,7 @@
 #include "node/replication/control/records.h"
 #include "queue/schedule/paused_times.h"
 #include "queue/schedule/route_lookup.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
@@ -29,6 +32,13 @@ inline constexpr std::string_view kPauseKind = "pause";
 inline constexpr size_t kPausesMax = 1000;
 // The actor of automatic pauses.
 inline constexpr std::string_view kPausedByNode = "holdfastd";
+// The feature level of PauseTest, and of the last three members of PausedMail.
+inline constexpr uint32_t kTestedPausesLevel = 4;
+// For this long after a successful trial, the same refusal restores a pause.
+inline constexpr absl::Duration kPauseProbation = absl::Minutes(10);
+// Special values of PausedMail::stream.
+inline constexpr std::string_view kBulkStreams = "(bulk)";
+inline constexpr std::string_view kNoStream = "(none)";
 
 enum class PausedKind { kDestination, kNextHop };
 
@@ -39,13 +49,34 @@ struct PausedMail {
   // At most one is set, and only for destinations: "anna@shop.example", "@shop.example" or "<>".
   std::string sender = {};
   std::string user = {};
+  std::string stream = {};  // With a sender or user: only their mail in this stream.
+  std::string source = {};  // Only this IP address is not used there.
+  bool is_fault = false;    // The record only reports a configuration fault of the next hop.
 
+  bool stops_mail() const { return source.empty() && !is_fault; }
   // Whether it applies to all senders.
   bool is_everybodys() const { return sender.empty() && user.empty(); }
   // "big.example", "next hop .big.example", "sender @shop.example at big.example", "user billing".
   std::string Text() const;
   // The name of its record.
   std::string RecordName() const;
+};
+
+// How an automatic pause tests itself (node/outbound/reputation/pause_trials.h).
+struct PauseTest {
+  smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;  // Of the refusals that began it.
+  absl::Duration interval = absl::Minutes(1);           // Before the first trial; zero: no trials.
+  absl::Time next_trial = {};
+  std::string last_trial = {};     // Its first recipient.
+  absl::Time credited_until = {};  // Queued mail ages again from then on.
+  bool passed = false;             // A delivery ended the pause,
+  std::string passed_sender = {};  // with mail from this domain.
+  uint32_t restorations = 0;       // In a row.
+  // One of the refused messages, and its route. If set, the pause ends when that route changes.
+  std::string destination = {};
+  std::string sender = {};
+  std::string route = {};
+  std::string receiver = {};  // As in `holdfast pool list`.
 };
 
 struct Pause {
@@ -56,9 +87,16 @@ struct Pause {
   std::string actor;
   std::vector<queue::PausedSpan> earlier;
   uint64_t version = 0;  // The version of its record.
+  std::optional<PauseTest> test = std::nullopt;
 
+  bool is_tested() const { return test && test->interval > absl::ZeroDuration(); }
+  // When the next attempt may begin.
+  absl::Time Opens() const;
+  bool IsOnProbation(absl::Time now) const {
+    return test && test->passed && now < until + kPauseProbation;
+  }
   // Also true before `from`, which another node's clock may have set.
-  bool Holds(absl::Time now) const { return now < until; }
+  bool Holds(absl::Time now) const { return now < until && !(test && test->passed); }
   bool Covers(PausedKind of, std::string_view name) const;
   std::string TargetText() const { return mail.Text(); }
   // Adds this pause's time spans, including earlier ones; see Pauses.
@@ -73,7 +111,14 @@ class Pauses {
   Pauses(const Pauses&) = delete;
   Pauses& operator=(const Pauses&) = delete;
 
-  const std::vector<Pause>& all() const { return pauses_; }
+  // Those that stop mail. Only records(), Find(), Has() and At() know the others.
+  std::span<const Pause> all() const { return {pauses_.data(), stopping_}; }
+  const std::vector<Pause>& records() const { return pauses_; }
+  // Appends the past and present records with a PauseTest whose place has exactly this name.
+  void At(PausedKind kind, std::string_view place, std::vector<const Pause*>* found) const;
+  // Whether any record with a PauseTest, or any of a source address, lasts beyond `now`.
+  bool HoldsTested(absl::Time now) const { return now < tested_until_; }
+  bool HoldsSources(absl::Time now) const { return now < sources_until_; }
   // The pause with exactly this scope, or nullptr.
   const Pause* Find(const PausedMail& mail) const;
   bool Has(const std::string& record_name) const { return by_name_.contains(record_name); }
@@ -91,7 +136,11 @@ class Pauses {
   bool HoldsMailers(absl::Time now) const { return now < mailers_until_; }
 
  private:
-  const std::vector<Pause> pauses_;
+  std::vector<Pause> pauses_;
+  size_t stopping_ = 0;
+  std::multimap<std::string, const Pause*, std::less<>> by_place_;
+  absl::Time tested_until_ = absl::InfinitePast();
+  absl::Time sources_until_ = absl::InfinitePast();
   std::map<std::string, const Pause*> by_name_;  // By record name.
   std::vector<const Pause*> everybodys_;
   std::multimap<std::string, const Pause*, std::less<>> by_mailer_;  // "sender <>", "user billing".
@@ -102,6 +151,11 @@ class Pauses {
 // it replaces, or nullptr.
 std::string NewPause(const Pause* former, absl::Time now, absl::Duration duration,
                      const std::string& reason);
+// The same for a pause that tests itself. It sets the times in `test`.
+std::string NewTestedPause(const Pause* former, absl::Time now, absl::Duration duration,
+                           const std::string& reason, PauseTest test);
+// The record of a changed pause.
+std::string EncodePause(const Pause& pause);
 // Whether a pause that ended at `until` may still affect the expiry of queued mail.
 bool PauseCounts(absl::Time until, absl::Time now);
 

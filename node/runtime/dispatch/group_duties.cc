@@ -12,6 +12,7 @@
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/render/templated_mail.h"
+#include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/runtime/dispatch/failure_stamp.h"
@@ -68,7 +69,8 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
                       return self_pause.IsOnTrial(destination);
                     }),
       scheduler_(options.scheduler, route_lookup_, parts.permits, group.value()),
-      next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock),
+      next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock,
+                      parts.trials),
       notices_(parts.store, group, options.hostname, parts.next_queue_id),
       outcomes_(notices_, parts.next_hops),
       recorder_(std::make_shared<Recorder>(group, parts.groups, parts.apply, parts.policy)),
@@ -126,6 +128,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     // Not what this leader proposed itself: two units could drive each other round.
     if (asked != nullptr && asked->by_operator) {
       under_way_.AskAgain(asked->key, asked->destination);
+      if (leads_) parts_.trials.Hasten(asked->destination);
     }
     const queue::QueueId* const stopped = StoppedBy(event);
     if (stopped != nullptr && under_way_.HasAnyOf(*stopped)) {
@@ -346,9 +349,13 @@ void GroupDuties::EnterGate(const std::shared_ptr<AttemptTask>& task, const queu
       grant.destination, 2 * grant.limits.concurrency_max, memory_bytes,
       [this, task, key, failed_already](ByteBudget::Reservation reservation) {
         task->memory = std::move(reservation);
-        AwaitSuppressionTable(task, [this, task, key, failed_already](bool ready) {
-          StartAdmitted(task, key, failed_already, ready);
-        });
+        auto go = [this, task, key, failed_already] {
+          AwaitSuppressionTable(task, [this, task, key, failed_already](bool ready) {
+            StartAdmitted(task, key, failed_already, ready);
+          });
+        };
+        if (!failed_already.empty()) return go();
+        parts_.trials.Await(task, std::move(go));
       },
       task->mailer.subqueue.bulk);
 }
@@ -385,7 +392,8 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   task->accepted = absl::FromUnixMicros(view.row.accepted_us());
   task->message_id = view.row.envelope().message_id();
   task->vouched = MailTrustOf(view.row.envelope());
-  if (!view.row.envelope().stream().empty()) {
+  if (!view.row.envelope().stream().empty() || unit.row.has_sources() ||
+      (pauses_.first != nullptr && pauses_.first->HoldsSources(parts_.clock.Now()))) {
     task->source = std::make_shared<Source>();
     task->source->history = unit.row.sources();
   }
@@ -393,6 +401,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   if (const command::Envelope& envelope = view.row.envelope(); !envelope.stream().empty()) {
     task->stream = std::make_shared<StreamAttempt>(StreamAttempt{
         {envelope.auth_user(), envelope.stream(), envelope.mailing(), envelope.bulk()}});
+    task->stream->ignores_opt_outs = envelope.ignores_opt_outs();
   }
   task->templated = TemplatedMailOf(task->queue_id, view.row);
   task->policy = parts_.policy.Current();
@@ -425,7 +434,7 @@ command::Intent GroupDuties::MakeIntent(const AttemptTask& task) const {
   intent.set_attempt_id(task.attempt_id);
   intent.set_node_id(options_.node.value());
   intent.set_boot_id(options_.boot_id);
-  if (task.source && task.source->ip) *intent.mutable_source() = SourceUseOf(*task.source);
+  if (task.source && task.source->is_shaped()) *intent.mutable_source() = SourceUseOf(*task.source);
   intent.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   return intent;
 }
@@ -464,7 +473,7 @@ void GroupDuties::FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task,
 
 void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
                                 const AttemptReport& heard) {
-  const auto pooled = task->source ? parts_.sources->Judge(*task, heard) : std::nullopt;
+  const std::optional<AttemptReport> pooled = JudgeSource(*task, heard);
   const AttemptReport& report = pooled ? *pooled : heard;
   parts_.metrics.attempts_running.Add(-1);
   task->memory.Release();
@@ -473,7 +482,9 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   const std::optional<queue::QueueId> id = queue::QueueId::Parse(task->queue_id);
   HOLDFAST_CHECK(id.has_value());
   queue::AttemptEnded found = FindingOf({*id, task->unit}, task->attempt_id, report);
-  if (pooled && task->source->spares_destination) found.kind = queue::AttemptEnded::Kind::kAnswered;
+  if (!report.not_sent && (task->moves || (task->source && task->source->spares_destination))) {
+    found.kind = queue::AttemptEnded::Kind::kAnswered;
+  }
   // Of those who are all suppressed the destination has not heard.
   if (task->recipients.empty()) found.kind = queue::AttemptEnded::Kind::kGone;
   // Others may use the connection while the outcome is written.
@@ -501,41 +512,6 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
     }
     RecordOutcome(*task, result, *view, found);
   }
-}
-
-std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
-                                                const AttemptReport& report,
-                                                const queue::MessageView& view) {
-  std::optional<AttemptReport> judged;
-  const auto current = [&]() -> const AttemptReport& { return judged ? *judged : report; };
-  const auto adopt = [&judged](std::optional<AttemptReport> changed) {
-    if (changed) judged = std::move(changed);
-  };
-  const auto defer = [&] { adopt(repairable_.Defer(task, view.row.envelope(), current())); };
-  const bool is_spared = task.source && task.source->spares_destination;
-  // For a primary this comes first, so that no pause outlasts the repair.
-  if (is_spared || task.policy->Hosted(task.destination) != nullptr) defer();
-  if (is_spared) return judged;
-  if (parts_.outages != nullptr) adopt(parts_.outages->Judge(task, view, current()));
-  adopt(parts_.self_pause.Judge(task.destination, task.mailer.sender, current()));
-  defer();
-  adopt(CheckOutbound(task, report, view));
-  return judged;
-}
-
-std::optional<AttemptReport> GroupDuties::CheckOutbound(const AttemptTask& task,
-                                                        const AttemptReport& report,
-                                                        const queue::MessageView& view) {
-  if (task.source && !task.source->is_local) return std::nullopt;
-  const absl::Duration delay = parts_.outbound.OnAttempt(task, report, [&] {
-    return report.ended >=
-           ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops);
-  });
-  if (delay == absl::ZeroDuration()) return std::nullopt;
-  AttemptReport kept = report;
-  kept.wait = delay;
-  kept.postpones_expiry = true;
-  return kept;
 }
 
 bool GroupDuties::IsIntended(const AttemptTask& task, const AttemptReport& report,
@@ -576,9 +552,18 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   AddSuppressions(task, report, &made.outcome);
   // An older build ends at fields that it does not know.
   if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
+  if (task.refusals != nullptr && state_version_ >= kTestedPausesLevel) {
+    *made.outcome.mutable_source()->mutable_history() = *task.refusals;
+  }
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
   if (state_version_ >= 3) StampBounceClasses(report, &made.outcome);
+  if (state_version_ >= 4) {
+    const auto is_known = [this](const HostedDomain& domain, std::string_view address) {
+      return parts_.outages == nullptr || parts_.outages->IsKnown(domain, address);
+    };
+    StampDeadLetters(view.row.envelope(), report, *policy, is_known, &made.outcome);
+  }
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());

@@ -63,8 +63,10 @@
 namespace holdfast::node {
 
 class OutageService;
+class PauseTrials;
 class SendCheck;
 class SourceEntry;
+class WideRefusals;
 
 struct DutyParts {
   raft::GroupHost& host;
@@ -86,6 +88,8 @@ struct DutyParts {
   NextHops& next_hops;
   ProviderAuthGate& logins;
   DestinationAutoPause& self_pause;
+  WideRefusals& refusals;
+  PauseTrials& trials;
   UserAutoSuspend& self_stop;
   OutboundMonitor& outbound;
   std::function<std::string()> next_queue_id;
@@ -178,13 +182,15 @@ class GroupDuties {
   absl::Status CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const;
   void DeferUnchecked(const std::shared_ptr<AttemptTask>& task, const absl::Status& why);
   // Adds the recipients that were removed, and pending rows for failures.
-  static void AddSuppressions(const AttemptTask& task, const AttemptReport& report,
-                              command::AttemptOutcome* outcome);
+  void AddSuppressions(const AttemptTask& task, const AttemptReport& report,
+                       command::AttemptOutcome* outcome);
   void Launch(std::shared_ptr<AttemptTask> task);
   void IntendEarly(AttemptTask& task);
   command::Intent MakeIntent(const AttemptTask& task) const;
   void FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task, const std::string& why);
   void OnAttemptDone(const std::shared_ptr<AttemptTask>& task, const AttemptReport& heard);
+  // Returns the report to use instead, if the source address or a wider fault may be the cause.
+  std::optional<AttemptReport> JudgeSource(AttemptTask& task, const AttemptReport& heard);
   // An intent of the attempt is open, or may be one day.
   bool IsIntended(const AttemptTask& task, const AttemptReport& report,
                   const queue::MessageView& view) const;

@@ -7,11 +7,15 @@
 
 #include "base/status.h"
 #include "node/outbound/limits/pause_lookup.h"
+#include "node/outbound/reputation/pause_trials.h"
 
 namespace holdfast::node {
 
-bool NextHopEntry::IsPaused(std::string_view destination, const queue::Originator& mailer) const {
-  return PauseOf(*policy_.Current(), next_hops_, destination, &mailer, clock_.Now()) != nullptr;
+bool NextHopEntry::IsPaused(std::string_view destination, const queue::Originator& mailer,
+                            uint64_t attempt_id) const {
+  const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+  const Pause* const pause = PauseOf(*policy, next_hops_, destination, &mailer, clock_.Now());
+  return pause != nullptr && !(pause->is_tested() && trials_.IsTrial(attempt_id));
 }
 
 std::string NextHopEntry::WhyGivenUp(const queue::Grant& grant,
@@ -47,9 +51,9 @@ NextHopAnswer NextHopEntry::Enter(const queue::UnitKey& key, uint64_t attempt_id
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const std::optional<queue::NextHopLimits> place =
       next_hops_.Learn(*policy, policy->RouteFor(destination, mailer.sender), destination, site);
-  if (const Pause* const pause = PauseOf(*policy, next_hops_, destination, &mailer, clock_.Now())) {
+  if (IsPaused(destination, mailer, attempt_id)) {
     scheduler_.AskLimits(destination);
-    return {MakeStatus(absl::StatusCode::kResourceExhausted, "{} is paused", pause->TargetText()),
+    return {MakeStatus(absl::StatusCode::kResourceExhausted, "mail for {} is paused", destination),
             false};
   }
   if (!place || place->key.text() == has_permit_for) return {absl::OkStatus(), true};

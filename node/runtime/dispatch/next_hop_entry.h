@@ -23,22 +23,25 @@
 namespace holdfast::node {
 
 struct Pause;
+class PauseTrials;
 
 class NextHopEntry {
  public:
   NextHopEntry(queue::Scheduler& scheduler, NextHops& next_hops, const PolicyHolder& policy,
-               Context& apply, const Clock& clock)
+               Context& apply, const Clock& clock, const PauseTrials& trials)
       : scheduler_(scheduler),
         next_hops_(next_hops),
         policy_(policy),
         apply_(apply),
-        clock_(clock) {}
+        clock_(clock),
+        trials_(trials) {}
 
   // The slot for this grant's attempt.
   AttemptSlot SlotOf(const queue::Grant& grant, const queue::Originator& mailer);
 
-  // Whether a pause covers this mail.
-  bool IsPaused(std::string_view destination, const queue::Originator& mailer) const;
+  // Whether a pause stops this attempt.
+  bool IsPaused(std::string_view destination, const queue::Originator& mailer,
+                uint64_t attempt_id) const;
   // The reason to give the sender of mail that expired during a backoff. It includes the text of an
   // automatic pause, but never an operator's.
   std::string WhyGivenUp(const queue::Grant& grant, const queue::Originator& mailer) const;
@@ -53,6 +56,7 @@ class NextHopEntry {
   const PolicyHolder& policy_;
   Context& apply_;
   const Clock& clock_;
+  const PauseTrials& trials_;
 };
 
 }  // namespace holdfast::node

@@ -7,6 +7,8 @@
 
 #include "node/backup_mx/outage/outage_service.h"
 #include "node/outbound/pools/pools.h"
+#include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/reputation/wide_refusals.h"
 #include "node/outbound/suppression/pending_forwarder.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/source_entry.h"
@@ -97,8 +99,12 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
       Pools::Parts{parts_.groups, parts_.peers, parts_.policy, parts_.clock, options_.self,
                    options_.hostname, options_.queue_groups, options_.boot_id,
                    edges.lanes.back().executor, *edges.connector, read_local});
-  sources_ = std::make_unique<SourceEntry>(
-      SourceEntry::Parts{*pools_, shares_.permits(), shares_.next_hops(), parts_.clock});
+  sources_ = std::make_unique<SourceEntry>(SourceEntry::Parts{
+      *pools_, shares_.permits(), shares_.next_hops(), parts_.clock, parts_.level, options_.self});
+  const PauseParts pauses{parts_.groups, parts_.apply, parts_.policy, parts_.level, parts_.clock};
+  const PathLookup path_of = [this](const AttemptTask& task) { return sources_->PathOf(task); };
+  refusals_ = std::make_unique<WideRefusals>(pauses, path_of);
+  trials_ = std::make_unique<PauseTrials>(pauses, shares_.next_hops(), path_of);
 }
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
@@ -110,7 +116,7 @@ void QueueGroups::MakeOutageService() {
   };
   outages_ = std::make_unique<OutageService>(
       OutageParts{parts_.groups, *parts_.tables, parts_.apply, parts_.policy, parts_.clock,
-                  *parts_.outages, probe, options_.hostname, options_.queue_groups},
+                  *parts_.outages, probe, options_.hostname, options_.queue_groups, parts_.level},
       shares_.permits(), shares_.next_hops());
 }
 
@@ -132,6 +138,8 @@ void QueueGroups::MakeDuties(Random& rng) {
                         shares_.next_hops(),
                         logins_,
                         destination_auto_pause_,
+                        *refusals_,
+                        *trials_,
                         user_auto_suspend_,
                         outbound_,
                         parts_.next_queue_id,
@@ -199,6 +207,7 @@ void QueueGroups::Tick() {
     logins_.Tick();
     outbound_.Tick();
     pools_->Tick();
+    trials_->Tick();
     if (outages_ != nullptr) outages_->Tick();
     if (send_check_ != nullptr) send_check_->Tick();
     if (forwarder_ != nullptr) forwarder_->Tick();

@@ -169,6 +169,8 @@ class QueueGroups final : public IntentRecorder {
   OutboundMonitor outbound_;
   std::unique_ptr<Pools> pools_;
   std::unique_ptr<SourceEntry> sources_;
+  std::unique_ptr<WideRefusals> refusals_;
+  std::unique_ptr<PauseTrials> trials_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
   std::unique_ptr<OutageService> outages_;

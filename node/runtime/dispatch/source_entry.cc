@@ -69,44 +69,141 @@ const NextHopSettings* RuleOfReceiver(const PolicySettings& policy, const std::s
   return nullptr;
 }
 
+std::string ReceiverName(const PolicySnapshot& policy, const std::string& destination,
+                         const NextHopSite& site) {
+  const std::optional<queue::NextHopLimits> place = PlaceOf(policy, destination, site);
+  return place ? std::string(place->key.name()) : site.Name();
+}
+
+// Sending such mail from another node would only spread the damage to its reputation.
+bool IsAboutWhatWeSend(const smtp::RecipientOutcome& one) {
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  return meaning.cause == smtp::ReplyCause::kContent ||
+         meaning.cause == smtp::ReplyCause::kReputation ||
+         (meaning.cause == smtp::ReplyCause::kClientAddress && !meaning.certain);
+}
+
 }  // namespace
 
-std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const NextHopSite& site) {
+std::optional<std::string> SourceEntry::PoolFor(const Mail& mail, const NextHopSite& site) {
   const PolicySettings& policy = mail.policy->settings();
-  const StreamSettings* const stream = FindStream(policy, mail.stream);
-  SourceRequest request;
-  if (stream != nullptr) request.pool = stream->pool;
+  const bool has_stream = !mail.stream.empty() && mail.policy->Hosted(mail.destination) == nullptr;
+  const StreamSettings* const stream = has_stream ? FindStream(policy, mail.stream) : nullptr;
+  const std::string name = stream == nullptr ? "" : stream->pool;
   const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
-  if (policy.pools == nullptr || route.lmtp || mail.policy->Hosted(mail.destination) != nullptr ||
-      (request.pool.empty() && route.login)) {
-    return std::nullopt;
-  }
+  if (policy.pools == nullptr || route.lmtp || (name.empty() && route.login)) return std::nullopt;
   // A next hop on this machine cannot be reached from another node's public address.
   const std::optional<smtp::IpAddress> target = smtp::IpAddress::Parse(site.address);
   if ((target && target->IsLoopback()) || site.host == "localhost") {
-    const auto pool = policy.pools->by_name.find(request.pool);
+    const auto pool = policy.pools->by_name.find(name);
     const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
     const bool is_loopback = pool != policy.pools->by_name.end()
                                  ? pool->second.addresses.front().ip.IsLoopback()
                                  : !claims->own.empty() && claims->own.begin()->first.IsLoopback();
     if (!is_loopback) return std::nullopt;
   }
-  const std::optional<queue::NextHopLimits> place = PlaceOf(*mail.policy, mail.destination, site);
-  request.receiver = place ? std::string(place->key.name()) : site.Name();
+  return name;
+}
+
+MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>& site) {
+  MailPath path{mail.destination};
+  const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
+  if (route.kind != NextHopKind::kMx) path.hop = HostPortName(route.host, route.port);
+  if (site) {
+    path.receiver = ReceiverName(*mail.policy, mail.destination, *site);
+    if (path.hop.empty()) path.hop = path.receiver.starts_with('.') ? path.receiver : site->host;
+  }
+  const std::optional<std::string> pool = PoolFor(mail, site.value_or(NextHopSite()));
+  if (!pool) return path;
+  path.pooled = !pool->empty();
+  for (const SourceSelector::Candidate& one : SourceSelector::Candidates(
+           *mail.policy->settings().pools, *pool, *parts_.pools.holders().Current())) {
+    path.addresses.push_back(one.address.ip.ToString());
+    if (!path.pooled && one.holder == parts_.self) path.own = path.addresses.back();
+  }
+  if (!path.pooled && path.own.empty()) path.addresses.clear();
+  return path;
+}
+
+MailPath SourceEntry::PathOf(const AttemptTask& task) {
+  const Mail mail{
+      task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender, {}};
+  const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
+  MailPath path = PathTo(mail, parts_.next_hops.SiteOf(route, mail.destination));
+  path.used = task.source && task.source->ip ? task.source->ip->ToString() : path.own;
+  return path;
+}
+
+void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source& source,
+                           SourceRequest* request, const Pause** blocking) const {
+  const absl::Time now = parts_.clock.Now();
+  std::vector<const Pause*> pauses = PausesOnPath(*mail.policy, path, {});
+  std::erase_if(pauses, [&](const Pause* one) {
+    return !one->Holds(now) || one->mail.source == source.trial ||
+           std::count(path.addresses.begin(), path.addresses.end(), one->mail.source) == 0;
+  });
+  const std::vector<std::string> open = OpenAddresses(path, pauses, now);
+  // Outside pools the mail is tried anyway, and its refusals pause its sender.
+  if (open.empty() && !path.pooled) return;
+  for (const Pause* pause : pauses) {
+    request->paused.push_back(pause->mail.source);
+    if (open.empty() && (*blocking == nullptr || pause->Opens() < (*blocking)->Opens())) {
+      *blocking = pause;
+    }
+  }
+  request->preferred = source.trial.empty() ? NextAddresses(open, source.history, mail.attempts)
+                                            : std::vector{source.trial};
+}
+
+void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* source) {
+  source->decided = true;
+  const MailPath path = PathTo(mail, site);
+  SourceRequest request;
+  const Pause* blocking = nullptr;
+  Restrict(mail, path, *source, &request, &blocking);
+  const std::vector<std::string>& next = request.preferred;
+  if (next.empty() || std::count(next.begin(), next.end(), path.own) > 0) return;
+  // The same for each retry, because of greylisting.
+  const size_t turn = std::hash<std::string>()(mail.destination) + parts_.self.value();
+  const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(next[turn % next.size()]);
+  const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
+  const AddressHolder* const holder = ip ? UsableHolder(claims->own, *ip) : nullptr;
+  if (holder == nullptr) return;
+  source->ip = ip;
+  source->ehlo_name = holder->hostname;
+  source->holder = holder->node;
+  source->is_local = false;
+  source->tunnel = &parts_.pools.tunnels().Through(holder->node);
+}
+
+std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const NextHopSite& site) {
+  if (mail.stream.empty() || mail.policy->Hosted(mail.destination) != nullptr) return std::nullopt;
+  const std::optional<std::string> pool = PoolFor(mail, site);
+  if (!pool) return std::nullopt;
+  const PolicySettings& policy = mail.policy->settings();
+  SourceRequest request;
+  request.pool = *pool;
+  request.receiver = ReceiverName(*mail.policy, mail.destination, site);
   if (const NextHopSettings* const rule = RuleOfReceiver(policy, request.receiver, site)) {
     request.rate = rule->address_message_rate;
   }
   request.backoff =
       std::min(request.backoff, LimitsOf(*mail.policy, mail.destination).backoff.first);
-  request.pause_when_blocked = policy.pause_when_refused;
+  request.pause_when_blocked =
+      policy.pause_when_refused && !parts_.level.Speaks(kTestedPausesLevel);
   return request;
 }
 
 absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Source* source) {
-  const std::optional<SourceRequest> request = RequestFor(mail, site);
+  std::optional<SourceRequest> request = RequestFor(mail, site);
   if (!request) {
-    source->decided = true;
+    ChooseNode(mail, site, source);
     return absl::OkStatus();
+  }
+  const Pauses* const pauses = mail.policy->pauses().get();
+  const Pause* blocking = nullptr;
+  if (source->history.blocked_size() > 0 || (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
+    Restrict(mail, PathTo(mail, site), *source, &*request, &blocking);
   }
   if (slots_.size() >= kSlotsRememberedMax) slots_.clear();
   SlotUse& slot = slots_[mail.slot.Name()];
@@ -116,12 +213,21 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   SourceSelector::Choice choice =
       parts_.pools.selector().Choose(*mail.policy->settings().pools, *request, source->history,
                                      is_open ? std::optional(slot.ip) : std::nullopt);
+  if (blocking != nullptr) {
+    choice.wait = std::max(blocking->Opens() - parts_.clock.Now(), kSourceBarMin);
+    choice.why = format("{} is paused: {}", blocking->TargetText(), blocking->reason);
+  }
   if (choice.wait > absl::ZeroDuration()) {
     const absl::Duration until =
         parts_.permits.now() + std::clamp(choice.wait, kSourceBarMin, kSourceBarMax);
     const auto bar = [&](const std::string& place) {
       parts_.permits.Bar(format("pool {}{}", mail.stream, place), until, choice.why);
     };
+    // The receiver's other domains may accept the paused addresses.
+    if (!request->paused.empty()) {
+      bar(format(" {}", mail.destination));
+      return absl::ResourceExhaustedError(choice.why);
+    }
     bar(choice.whole_pool ? "" : format(" {}", request->receiver));
     // The scheduler may know no next hop yet, or an outdated one, and would grant again at once.
     const queue::LimitKey granted = queue::LimitKey::FromText(mail.slot.place);
@@ -131,6 +237,7 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
     return absl::ResourceExhaustedError(choice.why);
   }
   choice.source.history = std::move(source->history);
+  choice.source.trial = std::move(source->trial);
   *source = std::move(choice.source);
   if (!source->ip) return absl::OkStatus();
   if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
@@ -141,7 +248,7 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
 
 bool SourceEntry::Prepare(AttemptTask& task) {
   const Mail mail{task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender,
-                  task.slot};
+                  task.slot,   task.attempts_before};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
   if (const std::optional<NextHopSite> site = parts_.next_hops.SiteOf(route, mail.destination)) {
     return Decide(mail, *site, task.source.get()).ok();
@@ -159,15 +266,22 @@ bool SourceEntry::Prepare(AttemptTask& task) {
 std::optional<AttemptReport> SourceEntry::Judge(const AttemptTask& task,
                                                 const AttemptReport& report) {
   Source& source = *task.source;
-  if (!source.ip || report.not_sent || report.waits_for_next_hop) return std::nullopt;
+  if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return std::nullopt;
   const bool tunnel_failed =
       source.tunnel != nullptr &&
       parts_.pools.tunnels().FailedWithin(
           source.holder, parts_.clock.Now() - source.chosen + TunnelClient::kFailurePause);
-  const auto [verdict, reply] = SourceVerdictOf(report, tunnel_failed);
+  auto [verdict, reply] = SourceVerdictOf(report, tunnel_failed);
+  const bool is_blocked = verdict == SourceVerdict::kBlocked;
+  const bool stays = source.request.pool.empty() &&
+                     std::all_of(report.outcomes.begin(), report.outcomes.end(), IsAboutWhatWeSend);
+  if (task.refusals != nullptr || stays) verdict = SourceVerdict::kNeutral;
   SourceSelector::Judgement judged = parts_.pools.selector().Judge(
       *task.policy->settings().pools, source, source.history, verdict, reply);
   source.outcome = std::move(judged.use);
+  if (is_blocked) source.outcome->set_deferred(true);
+  if (task.refusals != nullptr)
+    source.spares_destination = source.IsBound() && report.destination_failed;
   if (verdict == SourceVerdict::kAccepted || verdict == SourceVerdict::kNeutral)
     return std::nullopt;
   source.spares_destination =

@@ -1,7 +1,8 @@
 // node/runtime/dispatch/source_entry.h
 // SourceEntry gives attempts with mail in a stream their source address, and translates their
 // reports for the SourceSelector. If no address may send, it bars the stream's route to that
-// receiver in the scheduler, so the mail waits without attempts and without writes.
+// receiver in the scheduler, so the mail waits without attempts and without writes. Other mail gets
+// the address of another node while this node's is refused or paused (wide_refusals.h).
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it, and it outlives the attempts.
 #pragma once
@@ -16,6 +17,8 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/mail_path.h"
+#include "node/replication/control/feature_level.h"
 #include "queue/schedule/attempt_permits.h"
 
 namespace holdfast::node {
@@ -29,6 +32,8 @@ class SourceEntry {
     queue::AttemptPermits& permits;
     const NextHops& next_hops;
     const Clock& clock;
+    const FeatureLevel& level;
+    NodeId self;
   };
   explicit SourceEntry(const Parts& parts) : parts_(parts) {}
 
@@ -38,6 +43,7 @@ class SourceEntry {
   // Fills the source's `outcome`. Returns the report to record instead, if the mail is to be tried
   // from another address.
   std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report);
+  MailPath PathOf(const AttemptTask& task);
 
  private:
   // What the decision needs of a task, which the task's own callback must not keep alive.
@@ -47,6 +53,7 @@ class SourceEntry {
     std::string destination;
     std::string sender;
     AttemptSlot slot;
+    uint32_t attempts = 0;
   };
   struct SlotUse {
     smtp::IpAddress ip;
@@ -54,6 +61,14 @@ class SourceEntry {
     absl::Duration since;  // Clock::SinceBoot().
   };
 
+  // The pool whose addresses the mail may use; empty: the nodes' own. nullopt: only this node's.
+  std::optional<std::string> PoolFor(const Mail& mail, const NextHopSite& site);
+  MailPath PathTo(const Mail& mail, const std::optional<NextHopSite>& site);
+  // Which addresses pauses and earlier refusals leave. If none, `*blocking` is set to the pause.
+  void Restrict(const Mail& mail, const MailPath& path, const Source& source,
+                SourceRequest* request, const Pause** blocking) const;
+  // For mail to which the limits of addresses do not apply.
+  void ChooseNode(const Mail& mail, const NextHopSite& site, Source* source);
   // nullopt: no pool applies to this mail.
   std::optional<SourceRequest> RequestFor(const Mail& mail, const NextHopSite& site);
   // kResourceExhausted: no address may send now.

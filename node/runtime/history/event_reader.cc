@@ -18,6 +18,13 @@ namespace {
 constexpr std::array kEventTypes = std::to_array<std::string_view>(
     {"accepted", "delivered", "deferred", "bounced", "expired", "suppressed", "removed", "held",
      "released", "complained", "unsubscribed", "unclassified", "missing"});
+// Consumers that were written before these existed must not get them unasked.
+constexpr std::array kNamedEventTypes = std::to_array<std::string_view>(
+    {"action_began", "action_ended", "unreported", "evicted", "digest"});
+
+bool IsNamedEventType(std::string_view type) {
+  return std::count(kNamedEventTypes.begin(), kNamedEventTypes.end(), type) > 0;
+}
 
 constexpr absl::Duration kReaderCatchUpTimeout = absl::Seconds(1);
 
@@ -77,6 +84,9 @@ absl::StatusOr<EventPage> ReadPage(EventFeed feed, absl::Time since, const Clock
 
 bool EventFilter::Matches(const admin::MailEvent& event) const {
   if (event.type() == "missing") return true;
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(event.queue_id());
+  if ((id ? id->time() : absl::FromUnixSeconds(event.time().seconds())) < user_added) return false;
+  if (types.empty() && IsNamedEventType(event.type())) return false;
   const auto has = [](const auto& list, const std::string& value) {
     return std::find(list.begin(), list.end(), value) != list.end();
   };
@@ -93,11 +103,13 @@ bool EventFilter::Matches(const admin::MailEvent& event) const {
 }
 
 absl::Status CheckEventType(std::string_view type) {
-  if (std::find(kEventTypes.begin(), kEventTypes.end(), type) != kEventTypes.end()) {
+  if (std::find(kEventTypes.begin(), kEventTypes.end(), type) != kEventTypes.end() ||
+      IsNamedEventType(type)) {
     return absl::OkStatus();
   }
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "unknown event type `{}`: expected {}",
-                    type.substr(0, 100), fmt::join(kEventTypes, ", "));
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "unknown event type `{}`: expected {}, {}",
+                    type.substr(0, 100), fmt::join(kEventTypes, ", "),
+                    fmt::join(kNamedEventTypes, ", "));
 }
 
 absl::StatusOr<EventPage> ReadEvents(History* history, const Clock& clock,

@@ -31,7 +31,8 @@ class History;
 
 inline constexpr size_t kEventPageMax = 1000;
 
-// An empty filter matches everything.
+// An empty filter matches all events except those about automatic actions and dead letters, which
+// `types` must name.
 struct EventFilter {
   std::optional<std::string> user = std::nullopt;  // Only this user's mail.
   std::vector<std::string> types = {};
@@ -40,6 +41,8 @@ struct EventFilter {
   std::string recipient = {};  // Compared without letter case.
   std::string tag = {};
   std::function<bool(const admin::MailEvent&)> accept = nullptr;  // Any further condition.
+  // When `user` was added. Older mail is that of a former user with the same name.
+  absl::Time user_added = absl::InfinitePast();
 
   bool Matches(const admin::MailEvent& event) const;
 };

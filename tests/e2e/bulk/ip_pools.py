@@ -38,10 +38,10 @@ POLICY_FILE = "/etc/holdfast/policy.textproto"
 FIRST, SECOND, WARMING, SOLO = "192.0.2.41", "192.0.2.42", "192.0.2.43", "192.0.2.44"
 NAMES = {FIRST: "m1.shop.example", SECOND: "m2.shop.example", WARMING: "m3.shop.example"}
 # Each is a receiver of its own, on a port of the strict server.
-STRICT = {"throttle.test": 2501, "block.test": 2502, "grey.test": 2503, "slow.test": 2504, "own.test": 2505,
-          "tenant.test": 2506}
+STRICT = {"throttle.test": 2501, "block.test": 2502, "grey.test": 2503, "slow.test": 2504, "own.test": 2505}
 POLICY = "\n".join([
     f'trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@people.test"',
+    'shaping { block_pause: "1h" }',
     'destinations { destination: "people.test" retry { waits: "1s" } }',
     'destinations { destination: "grey.test" retry { waits: "1s" } }',
     'destinations { destination: "slow.test" retry { waits: "1s" } }',
@@ -198,18 +198,6 @@ def a_blocked_address_is_paused_and_nothing_bounces(world):
     expect("spamhaus" in world.node.cli("pool", "list").stdout, "pool list has the reply")
 
 
-def a_customers_own_block_list_pauses_no_address(world):
-    reply = "550 5.7.513 Client host [{}] blocked by tenant.test using Customer Block list"
-    world.strict.rule = lambda address, _: reply.format(address) if address == SECOND else None
-    before = len(world.strict.asked)
-
-    def refused_often():
-        world.at_strict(world.send(20, "tenant.test"))
-        expect("5.7.513" not in world.node.cli("pool", "list").stdout, "the address is paused for the whole host")
-        return sum(address == SECOND for address, _ in world.strict.asked[before:]) >= 20
-    world.wait(refused_often, "the address is still used")
-
-
 def greylisted_mail_keeps_its_address(world):
     def tries(recipient):
         return [address for address, to in world.strict.asked if to == recipient]
@@ -337,7 +325,6 @@ def main():
         world = start(stack)
         for case in (the_guide_sends_from_the_pool, large_mail_passes_the_tunnel_and_other_mail_does_not,
                      a_throttled_address_is_halved_and_gives_way, a_blocked_address_is_paused_and_nothing_bounces,
-                     a_customers_own_block_list_pauses_no_address,
                      greylisted_mail_keeps_its_address, without_a_pool_the_other_nodes_take_over,
                      a_holder_that_stops_finishes_its_tunnels,
                      a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits,

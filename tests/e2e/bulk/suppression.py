@@ -155,7 +155,7 @@ def the_button_works_in_a_browser(world):
 
 def only_an_unknown_recipient_suppresses(world):
     world.add_user("other")
-    world.sink.refuse("listed.test", "550 5.1.1 Sender address blocked using dbl.spamhaus.org")
+    world.sink.refuse("listed.test", "550 5.1.1 Sender address rejected: access denied")
     world.sink.refuse("picky.test", "550 5.1.1 <x@shop.example>: Sender address rejected: User unknown")
     innocent = ["a@listed.test", "a@picky.test"]
     queue_id = send(world, innocent)

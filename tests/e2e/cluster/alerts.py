@@ -119,6 +119,7 @@ def blocked_address(here):
     here.sink.refuse(PAUSED, BLOCKED)
     plain_mail.send_many(here.nodes.nodes[0], PAUSED, 300)
     here.perhaps.add("HoldfastManyRefused")
+    here.expected.add("HoldfastRelayRefused")
     return here.fires("HoldfastReceiverRefusesUs", mail=PAUSED)
 
 

@@ -1,0 +1,55 @@
+// node/outbound/reputation/mail_path.h
+// MailPath says where an attempt goes and which source addresses could send it. The functions find
+// the automatic pauses on that path, and the addresses that refused mail should use next.
+// Threads: values and pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/outbound/delivery/attempt.h"
+#include "node/replication/control/pauses.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+struct MailPath {
+  std::string destination;
+  std::string hop = {};       // The next hop's name in pauses; empty if it is not known yet.
+  std::string receiver = {};  // Its name in limits.
+  bool pooled = false;
+  // Those of the pool, or of the nodes. Empty: the mail can leave only from this node.
+  std::vector<std::string> addresses = {};
+  std::string own = {};   // Outside pools: this node's, if it is among them.
+  std::string used = {};  // That of the attempt, likewise.
+};
+using PathLookup = std::function<MailPath(const AttemptTask&)>;
+
+// "@shop.example", or "<>".
+std::string SenderDomainOf(std::string_view reverse_path);
+
+// Whether the attempt has delivered to somebody other than postmaster or a similar role. Servers
+// accept those even from blocked clients, and without their list of users.
+bool ShowsAcceptance(const AttemptTask& task, const AttemptReport& report);
+
+// The past and present records with a PauseTest that cover this mail from any source address.
+// They live as long as `policy`.
+std::vector<const Pause*> PausesOnPath(const PolicySnapshot& policy, const MailPath& path,
+                                       const queue::Originator& mailer);
+// The addresses that none of `pauses` excludes now.
+std::vector<std::string> OpenAddresses(const MailPath& path,
+                                       const std::vector<const Pause*>& pauses, absl::Time now);
+// Those of `open` that have not refused the mail.
+std::vector<std::string> UntriedAddresses(std::vector<std::string> open,
+                                          const command::SourceHistory& history);
+// Untried ones while the mail may move. After that the tried ones take turns, because any of them
+// may be accepted again.
+std::vector<std::string> NextAddresses(std::vector<std::string> open,
+                                       const command::SourceHistory& history, uint32_t attempts);
+
+}  // namespace holdfast::node

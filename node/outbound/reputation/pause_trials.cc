@@ -1,0 +1,258 @@
+#include "node/outbound/reputation/pause_trials.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "node/outbound/limits/pause_lookup.h"
+#include "node/outbound/limits/route_selector.h"
+#include "node/outbound/pools/source.h"
+
+namespace holdfast::node {
+namespace {
+
+// A node delays its claim by this for each rank of its best message.
+constexpr absl::Duration kClaimDelayPerRank = absl::Milliseconds(100);
+// How long the losers wait for this node's copy of the record to show the claim.
+constexpr absl::Duration kClaimVisibleWithin = absl::Seconds(1);
+constexpr absl::Duration kUpkeepInterval = absl::Seconds(1);
+constexpr size_t kUpkeepChangesMax = 10;
+// An ended pause still extends the expiry of queued mail, and voids the evidence before its end.
+constexpr absl::Duration kEndedPauseKept = absl::Hours(7 * 24);
+constexpr absl::Duration kEndedPauseKeptLeast = absl::Hours(2);
+
+bool IsTrialDue(const Pause* pause, absl::Time now) {
+  return pause != nullptr && pause->is_tested() && pause->Holds(now) && pause->Opens() <= now;
+}
+
+// Lower is better: another mailbox, domain and sender than before, and few attempts.
+uint32_t TrialRank(const AttemptTask& task, const PauseTest& test) {
+  uint32_t rank = task.attempts_before == 0 ? 0 : 3 + std::min(task.attempts_before, 7U);
+  if (test.last_trial == task.recipients.front().recipient.mailbox) rank += 8;
+  if (test.last_trial.ends_with(task.destination)) rank += 3;
+  if (!test.route.empty() && SenderDomainOf(test.sender) == SenderDomainOf(task.mailer.sender))
+    rank += 2;
+  return rank;
+}
+
+// For an additional trial.
+Pause WithTrialAt(Pause pause, absl::Time time) {
+  pause.test->next_trial = std::min(pause.test->next_trial, time);
+  return pause;
+}
+
+bool IsInconclusive(const AttemptReport& report, smtp::ReplyCause cause) {
+  const auto is_narrow = [cause](const smtp::RecipientOutcome& one) {
+    const smtp::ReplyMeaning& meaning = one.answer.meaning;
+    return one.phase >= smtp::Phase::kMail && meaning.cause != cause &&
+           meaning.scope <= smtp::ReplyScope::kSender &&
+           (one.answer.from_remote || one.outcome == smtp::OutcomeClass::kPermanent);
+  };
+  return report.not_sent || std::all_of(report.outcomes.begin(), report.outcomes.end(), is_narrow);
+}
+
+}  // namespace
+
+void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<void()> go) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const absl::Time now = parts_.clock.Now();
+  if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now - kRampTime)) return go();
+  const Pause* const stopping = PauseOf(*policy, next_hops_, task->destination, &task->mailer, now);
+  if (IsTrialDue(stopping, now)) return Compete(*stopping, {task, std::move(go)});
+  if (stopping != nullptr) return go();
+  const MailPath path = path_of_(*task);
+  const std::vector<const Pause*> pauses = PausesOnPath(*policy, path, task->mailer);
+  // Mail that other addresses could not deliver says little about this one.
+  const bool may_test_address = task->source && (!task->source->history.settled() ||
+                                                 OpenAddresses(path, pauses, now).empty());
+  for (const Pause* pause : pauses) {
+    const bool is_usable =
+        std::count(path.addresses.begin(), path.addresses.end(), pause->mail.source) > 0;
+    if (!is_usable && !pause->mail.stops_mail()) continue;
+    const std::string name = pause->mail.RecordName();
+    // Other mail need not wait for the trial of an address.
+    if (is_usable && may_test_address && IsTrialDue(pause, now) && !contests_.contains(name)) {
+      return Compete(*pause, {task, std::move(go)});
+    }
+    if (!pause->test->passed || absl::AbsDuration(now - pause->until) >= kRampTime) continue;
+    const auto [ramp, is_new] = ramps_.try_emplace(name);
+    if (is_new) ramp->second.until = parts_.clock.SinceBoot() + (pause->until + kRampTime - now);
+    task->slot.behind = true;  // A later grant of its slot may start first.
+    ramp->second.waiters.push_back({task, std::move(go)});
+    return AdvanceRamps();
+  }
+  go();
+}
+
+void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
+  Contest& contest = contests_[pause.mail.RecordName()];
+  if (contest.waiters.empty()) contest = {pause.mail, {}, parts_.clock.SinceBoot()};
+  waiter.task->slot.behind = true;
+  // A claim names its message, which must stay the first.
+  const uint32_t rank =
+      contest.claim == Contest::Claim::kNone ? TrialRank(*waiter.task, *pause.test) : UINT32_MAX;
+  contest.waiters.emplace(rank, std::move(waiter));
+}
+
+bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
+  using Claim = Contest::Claim;
+  if (contest.claim == Claim::kProposed) return false;
+  const absl::Time now = parts_.clock.Now();
+  if (!IsTrialDue(pause, now)) return true;
+  const absl::Duration waited = parts_.clock.SinceBoot() - contest.since;
+  if (contest.claim != Claim::kNone) return waited >= kClaimVisibleWithin;
+  const auto& [rank, best] = *contest.waiters.begin();
+  if (waited < kClaimDelayPerRank * rank) return false;
+  Pause claimed = *pause;
+  claimed.until = std::max(claimed.until, now + kAutoPauseDuration);
+  // The intervals double, however many additional trials there are.
+  claimed.test->next_trial =
+      now + std::min(pause->test->interval + absl::AbsDuration(now - pause->from), kIntervalMax);
+  claimed.test->last_trial = best.task->recipients.front().recipient.mailbox;
+  // The contest is not erased while its claim is proposed.
+  const bool proposed = writer_.Update(claimed, [this, &contest](bool written) {
+    contest.claim = written ? Claim::kWon : Claim::kLost;
+    contest.since = parts_.clock.SinceBoot();
+  });
+  if (proposed) contest.claim = Claim::kProposed;
+  return false;
+}
+
+void PauseTrials::Finish(Contest contest) {
+  if (contest.claim == Contest::Claim::kWon) {
+    const AttemptTask& task = *contest.waiters.begin()->second.task;
+    trials_[task.attempt_id] = contest.mail;
+    if (task.source) task.source->trial = contest.mail.source;
+  }
+  for (const auto& [rank, waiter] : contest.waiters) waiter.go();
+}
+
+void PauseTrials::AdvanceRamps() {
+  std::vector<Waiter> ready;
+  for (auto one = ramps_.begin(); one != ramps_.end();) {
+    Ramp& ramp = one->second;
+    const bool is_over = parts_.clock.SinceBoot() >= ramp.until;
+    while (!ramp.waiters.empty() && (is_over || ramp.running.size() < ramp.window)) {
+      ramp.running.insert(ramp.waiters.front().task->attempt_id);
+      ready.push_back(std::move(ramp.waiters.front()));
+      ramp.waiters.pop_front();
+    }
+    one = is_over ? ramps_.erase(one) : std::next(one);
+  }
+  for (const Waiter& waiter : ready) waiter.go();
+}
+
+void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
+  const bool delivered = report.HasOutcome(smtp::OutcomeClass::kDelivered);
+  for (auto& [name, ramp] : ramps_) {
+    if (ramp.running.erase(task.attempt_id) > 0 && delivered) ++ramp.window;
+  }
+  if (delivered) AdvanceRamps();
+  const auto trial = trials_.extract(task.attempt_id);
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const absl::Time now = parts_.clock.Now();
+  if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
+  const Pause* tested = trial ? policy->pauses()->Find(trial.mapped()) : nullptr;
+  if (tested != nullptr && (!tested->is_tested() || !tested->Holds(now))) tested = nullptr;
+  const bool is_accepted = ShowsAcceptance(task, report);
+  if (tested != nullptr && !is_accepted &&
+      (delivered || IsInconclusive(report, tested->test->cause))) {
+    // An unclear reply may be the same fault in other words.
+    const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
+                          (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
+                           report.outcomes.front().answer.meaning.certain);
+    writer_.Update(WithTrialAt(*tested, now + (is_clear ? kRepeatAfter : tested->test->interval)));
+  }
+  if (!delivered) return;
+  const MailPath path = path_of_(task);
+  if (is_accepted && tested != nullptr &&
+      (tested->mail.stops_mail() || tested->mail.source == path.used)) {
+    Pass(*tested, task);
+  }
+  for (const Pause* pause : PausesOnPath(*policy, path, task.mailer)) {
+    if (!pause->Holds(now) || report.started <= pause->from) continue;
+    const bool is_refuted =
+        pause->mail.is_fault
+            ? pause->test->destination == task.destination &&
+                  SenderDomainOf(pause->test->sender) == SenderDomainOf(task.mailer.sender)
+            : is_accepted && pause->is_tested() &&
+                  (pause->mail.stops_mail() || pause->mail.source == path.used);
+    if (is_refuted) Pass(*pause, task);
+  }
+  WritePassed(*policy->pauses());
+}
+
+void PauseTrials::Hasten(const std::string& destination) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const absl::Time now = parts_.clock.Now();
+  if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
+  AttemptTask any;
+  any.policy = policy;
+  any.destination = destination;
+  std::vector<const Pause*> pauses;
+  policy->pauses()->At(PausedKind::kDestination, destination, &pauses);
+  policy->pauses()->At(PausedKind::kNextHop, path_of_(any).hop, &pauses);
+  for (const Pause* pause : pauses) {
+    if (pause->is_tested() && pause->Opens() > now) writer_.Update(WithTrialAt(*pause, now));
+  }
+}
+
+void PauseTrials::Pass(const Pause& pause, const AttemptTask& task) {
+  Pause& passed = passed_[pause.mail.RecordName()] = pause;
+  passed.test->passed = true;
+  passed.test->passed_sender = SenderDomainOf(task.mailer.sender);
+}
+
+void PauseTrials::WritePassed(const Pauses& pauses) {
+  for (auto one = passed_.begin(); one != passed_.end();) {
+    Pause& passed = one->second;
+    const Pause* const current = pauses.Find(passed.mail);
+    if (current == nullptr || current->from != passed.from || !current->Holds(parts_.clock.Now())) {
+      one = passed_.erase(one);
+      continue;
+    }
+    passed.version = current->version;
+    writer_.End(passed, "a message was delivered");
+    ++one;
+  }
+}
+
+void PauseTrials::Tick() {
+  AdvanceRamps();
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const Pauses* const pauses = policy->pauses().get();
+  std::vector<Contest> over;
+  for (auto one = contests_.begin(); one != contests_.end();) {
+    if (Advance(pauses == nullptr ? nullptr : pauses->Find(one->second.mail), one->second)) {
+      over.push_back(std::move(contests_.extract(one++).mapped()));
+    } else {
+      ++one;
+    }
+  }
+  for (Contest& contest : over) Finish(std::move(contest));
+  if (pauses == nullptr || parts_.clock.SinceBoot() < next_upkeep_) return;
+  next_upkeep_ = parts_.clock.SinceBoot() + kUpkeepInterval;
+  WritePassed(*pauses);
+  if (parts_.policy.known() && parts_.groups.LeaderOf(kControlGroup).here) Tidy(*policy);
+}
+
+void PauseTrials::Tidy(const PolicySnapshot& policy) {
+  const absl::Time now = parts_.clock.Now();
+  const bool is_crowded = policy.pauses()->records().size() > kPausesMax / 2;
+  size_t changes = 0;
+  for (const Pause& pause : policy.pauses()->records()) {
+    if (!pause.test || pause.test->route.empty() || changes >= kUpkeepChangesMax) continue;
+    const PauseTest& test = *pause.test;
+    if (!pause.Holds(now)) {
+      const absl::Duration kept =
+          is_crowded || !pause.mail.stops_mail() ? kEndedPauseKeptLeast : kEndedPauseKept;
+      if (pause.earlier.empty() && now > pause.until + kept) changes += writer_.Delete(pause);
+    } else if (test.route !=
+               BackoffKey(policy.RouteFor(test.destination, test.sender), test.destination)) {
+      changes += writer_.End(pause, "the route has changed");
+    } else if (!policy.settings().pause_when_refused && !pause.mail.is_fault) {
+      changes += writer_.End(pause, "the policy has turned automatic pauses off");
+    }
+  }
+}
+
+}  // namespace holdfast::node

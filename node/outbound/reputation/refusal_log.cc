@@ -1,0 +1,143 @@
+#include "node/outbound/reputation/refusal_log.h"
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kMessagesToPause = 5;
+constexpr size_t kSeveral = 3;
+constexpr size_t kSendersToWiden = 5;
+constexpr size_t kWeakDomainsToPause = 10;
+
+// Of the next hop, the destination and the sender.
+std::array<size_t, 3> ScopeHashes(const LoggedAttempt& one) {
+  const std::hash<std::string> hash;
+  return {hash(one.source), hash(format("{} {}", one.source, one.destination)),
+          hash(format("{} {} {}", one.source, one.destination, one.sender))};
+}
+
+struct RefusalTally {
+  std::set<std::string_view> messages, mailboxes, domains, senders;
+
+  void Add(const LoggedRefusal& one) {
+    messages.insert(one.queue_id);
+    mailboxes.insert(one.mailbox.empty() ? one.queue_id : one.mailbox);
+    domains.insert(one.destination);
+    senders.insert(one.sender);
+  }
+  bool Suffices(size_t senders_least, size_t domains_least) const {
+    return messages.size() >= kMessagesToPause && mailboxes.size() >= kSeveral &&
+           senders.size() >= senders_least && domains.size() >= domains_least;
+  }
+};
+
+}  // namespace
+
+LoggedRefusal RefusalLog::Add(LoggedRefusal refusal, absl::Time first_refused) {
+  if (hops_.size() >= kHopsMax && !hops_.contains(refusal.hop)) {
+    hops_.erase(std::min_element(hops_.begin(), hops_.end(), [](const auto& a, const auto& b) {
+      return a.second.refusals.back().started < b.second.refusals.back().started;
+    }));
+  }
+  Hop& hop = hops_[refusal.hop];
+  const auto works = [&](size_t scope) {
+    const auto found = hop.deliveries.find(scope);
+    return found != hop.deliveries.end() && found->second > first_refused;
+  };
+  const std::array<size_t, 3> scopes = ScopeHashes(refusal);
+  refusal.hop_works |= works(scopes[0]);
+  refusal.destination_works |= works(scopes[1]);
+  refusal.sender_works |= works(scopes[2]);
+  if (hop.refusals.size() >= kRefusalsPerHopMax) hop.refusals.pop_front();
+  hop.refusals.push_back(refusal);
+  return refusal;
+}
+
+std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery) {
+  using Blames = LoggedRefusal::Blames;
+  std::vector<LoggedRefusal> confirmed;
+  const auto found = hops_.find(delivery.hop);
+  if (found == hops_.end()) return confirmed;
+  Hop& hop = found->second;
+  if (hop.deliveries.size() >= kDeliveriesPerHopMax) hop.deliveries.clear();
+  for (const size_t scope : ScopeHashes(delivery)) {
+    hop.deliveries[scope] = std::max(hop.deliveries[scope], delivery.started);
+  }
+  for (LoggedRefusal& one : hop.refusals) {
+    if (one.started > delivery.started) continue;
+    const bool is_there = one.destination == delivery.destination;
+    if (one.source == delivery.source || one.blames > Blames::kAddress) {
+      one.hop_works = true;
+      one.destination_works |= is_there;
+      one.sender_works |= is_there && one.sender == delivery.sender;
+    } else if (is_there && one.queue_id == delivery.queue_id &&
+               one.cause != smtp::ReplyCause::kSpf) {  // Other senders may authorize the address.
+      one.blames = Blames::kAddress;
+      one.mailbox.clear();
+      confirmed.push_back(one);
+    }
+  }
+  return confirmed;
+}
+
+void RefusalLog::Expire(absl::Time now) {
+  std::erase_if(hops_, [now](const auto& one) {
+    return one.second.refusals.back().started < now - kLifetime;
+  });
+}
+
+std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last,
+                                                       absl::Time since) const {
+  using Blames = LoggedRefusal::Blames;
+  const auto hop = hops_.find(last.hop);
+  if (hop == hops_.end() || last.blames == Blames::kNothingYet) return std::nullopt;
+  const std::string source = last.blames == Blames::kAddress ? last.source : "";
+  RefusalTally at_hop, at_destination, of_sender;
+  for (const LoggedRefusal& one : hop->second.refusals) {
+    if (one.started <= std::max(since, last.started - kLifetime) || one.cause != last.cause ||
+        one.blames != last.blames || (one.is_weak && !last.is_weak) ||
+        (!source.empty() && one.source != source)) {
+      continue;
+    }
+    if (!one.hop_works) at_hop.Add(one);
+    if (one.destination != last.destination || last.is_weak) continue;
+    if (!one.destination_works) at_destination.Add(one);
+    if (!one.sender_works && one.sender == last.sender && one.stream == last.stream) {
+      of_sender.Add(one);
+    }
+  }
+  const size_t senders = last.blames == Blames::kSender ? kSendersToWiden : 1;
+  if (last.blames != Blames::kOnlySender) {
+    if (!last.hop.empty() &&
+        at_hop.Suffices(senders, last.is_weak ? kWeakDomainsToPause : kSeveral)) {
+      return Finding{{.kind = PausedKind::kNextHop, .place = last.hop, .source = source},
+                     at_hop.messages.size()};
+    }
+    if (at_destination.Suffices(senders, 1)) {
+      return Finding{{.place = last.destination, .source = source}, at_destination.messages.size()};
+    }
+  }
+  if (!source.empty() || !of_sender.Suffices(1, 1)) return std::nullopt;
+  return Finding{{.place = last.destination, .sender = last.sender, .stream = last.stream},
+                 of_sender.messages.size()};
+}
+
+void RefusalLog::AddKnown(std::string_view mailbox) {
+  const uint64_t hash = std::hash<std::string_view>()(mailbox);
+  known_.resize(kKnownMailboxesMax);
+  known_[hash % kKnownMailboxesMax] = static_cast<uint32_t>(hash >> 32);
+}
+
+bool RefusalLog::IsKnown(std::string_view mailbox) const {
+  const uint64_t hash = std::hash<std::string_view>()(mailbox);
+  return !known_.empty() && known_[hash % kKnownMailboxesMax] == hash >> 32;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,405 @@
+#include "node/outbound/reputation/wide_refusals.h"
+
+#include <algorithm>
+#include <climits>
+#include <memory>
+#include <vector>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/config/pool_settings.h"
+#include "node/outbound/delivery/repairable_refusals.h"
+#include "node/outbound/delivery/reply_rules.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/limits/route_selector.h"
+#include "node/outbound/pools/source.h"
+
+namespace holdfast::node {
+namespace {
+
+using smtp::OutcomeClass;
+using smtp::ReplyCause;
+
+constexpr int kNodesPerMessageMax = 2;
+constexpr int kPoolAddressesPerMessageMax = 4;
+// After that a pause needs new evidence, so that one odd mailbox cannot keep restoring it.
+constexpr uint32_t kRestorationsMax = 2;
+constexpr size_t kEvidenceReplyBytesMax = 300;
+
+bool IsAboutSender(ReplyCause cause) {
+  return cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
+}
+
+bool IsUnrecognized(const smtp::RecipientOutcome& one) {
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote && !meaning.certain &&
+         !meaning.rule && (one.phase == smtp::Phase::kMail || one.phase == smtp::Phase::kRcpt) &&
+         (meaning.cause == ReplyCause::kUnknown || meaning.cause == ReplyCause::kPolicy);
+}
+
+std::string EvidenceText(const smtp::Answer& answer) {
+  const smtp::ReplyExplanation* const known = answer.meaning.explanation;
+  const std::string reply = smtp::Printable(answer.ToString(), kEvidenceReplyBytesMax);
+  return known == nullptr || known->meaning.empty() ? reply
+                                                    : format("{}. {}", known->meaning, reply);
+}
+
+// Nodes that only failed to connect are in both lists. They get another turn once the host answers.
+void ForgetUnreached(command::SourceHistory* history) {
+  auto& blocked = *history->mutable_blocked();
+  for (const std::string& address : history->refused()) {
+    blocked.erase(std::remove(blocked.begin(), blocked.end(), address), blocked.end());
+  }
+  history->clear_refused();
+}
+
+void KeepQueued(ReplyCause cause, AttemptReport* report) {
+  for (smtp::RecipientOutcome& one : report->outcomes) {
+    if (one.outcome != OutcomeClass::kPermanent || one.answer.meaning.cause != cause) continue;
+    one.outcome = OutcomeClass::kTemporary;
+    one.answer.MakeTemporary();
+  }
+}
+
+}  // namespace
+
+bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) {
+  const smtp::ReplyMeaning& meaning = refusal.answer.meaning;
+  if (!refusal.answer.from_remote || refusal.answer.code < 400 ||
+      meaning.wait > absl::ZeroDuration()) {
+    return false;
+  }
+  if (meaning.IsCertainly(ReplyCause::kRelaying)) return configured;
+  if (meaning.IsCertainly(ReplyCause::kClientAddress))
+    return refusal.about == smtp::About::kAddress;
+  if (refusal.outcome != OutcomeClass::kPermanent) return false;
+  return IsAboutSender(meaning.cause) || meaning.cause == ReplyCause::kUnencrypted ||
+         (refusal.about == smtp::About::kAddress && refusal.phase == smtp::Phase::kMail);
+}
+
+struct WideRefusals::Case {
+  const AttemptTask& task;
+  const AttemptReport& report;
+  std::shared_ptr<const PolicySnapshot> policy;
+  MailPath path;
+  absl::Time now;
+  bool configured = false;
+  bool hosted = false;
+  std::vector<const Pause*> pauses = {};
+
+  LoggedAttempt Attempt() const {
+    return {path.hop,      task.destination, path.used, SenderDomainOf(task.mailer.sender),
+            task.queue_id, report.started};
+  }
+  Verdict Unchanged() const {
+    return {report, task.source ? task.source->history : command::SourceHistory()};
+  }
+  absl::Duration FirstInterval() const {
+    return std::min(PauseTest().interval, LimitsOf(*policy, task.destination).backoff.first);
+  }
+  // Earlier refusals have had their pause.
+  absl::Time LastEnd() const {
+    absl::Time end = absl::InfinitePast();
+    for (const Pause* pause : pauses) {
+      if (!pause->Holds(now) && !pause->mail.is_fault) end = std::max(end, pause->until);
+    }
+    return end;
+  }
+  template <typename Predicate>
+  bool HasPause(Predicate matches) const {
+    return std::any_of(pauses.begin(), pauses.end(),
+                       [&](const Pause* one) { return !one->mail.is_fault && matches(*one); });
+  }
+  // The policy's `block_pause`, if it has one and this mail is in a stream.
+  std::optional<absl::Duration> FixedPause() const {
+    const PoolSettings* const pools = policy->settings().pools.get();
+    if (pools == nullptr || !pools->shaping.has_block_pause || !task.stream) return std::nullopt;
+    return pools->shaping.block_pause;
+  }
+  bool IsWide(const smtp::RecipientOutcome& one) const {
+    const ReplyCause cause = one.answer.meaning.cause;
+    // The primary's list of allowed clients may lack this node.
+    if (hosted && IsUnrecognized(one)) return path.addresses.size() > 1;
+    if (!SuggestsWiderFault(one, configured)) return false;
+    if (hosted) return IsConfigurationFault(one.answer.meaning, /*passed_spf=*/false);
+    // Anybody can forge the sender of incoming mail.
+    if (IsAboutSender(cause)) return task.vouched != MailTrust::kNobody;
+    // SourceSelector backs off an address that is deferred.
+    return one.answer.code >= 500 || cause == ReplyCause::kRelaying || !task.stream;
+  }
+};
+
+WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
+                                        const AttemptReport& report) const {
+  Case of{task, report, parts_.policy.Current(), path_of_(task), parts_.clock.Now()};
+  of.configured = ReplyContextOf(*task.policy, task.destination, task.mailer.sender).configured;
+  of.hosted = task.policy->Hosted(task.destination) != nullptr;
+  of.pauses = PausesOnPath(*of.policy, of.path, task.mailer);
+  return of;
+}
+
+std::optional<WideRefusals::Verdict> WideRefusals::Judge(const AttemptTask& task,
+                                                         const AttemptReport& report) {
+  if (!parts_.level.Speaks(kTestedPausesLevel) || !task.policy->settings().pause_when_refused) {
+    return std::nullopt;
+  }
+  // A delivery also refutes the refusals of the attempt's other recipients.
+  if (report.HasOutcome(OutcomeClass::kDelivered)) {
+    OnDelivery(task, report);
+    return std::nullopt;
+  }
+  // Mail in doubt may have arrived, so it is not repeated early.
+  if (report.outcomes.empty() || !report.begun || report.HasOutcome(OutcomeClass::kInDoubt)) {
+    return std::nullopt;
+  }
+  const Case of = CaseOf(task, report);
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
+    if (of.IsWide(report.outcomes[i])) return JudgeRefusal(of, i);
+  }
+  for (size_t i = 0; i < report.outcomes.size() && !of.hosted; ++i) {
+    const smtp::RecipientOutcome& one = report.outcomes[i];
+    if (IsUnrecognized(one)) return JudgeRefusal(of, i);
+    const auto is_same = [&](const Pause& pause) {
+      return pause.Holds(of.now) && pause.mail.stops_mail() &&
+             one.answer.meaning.IsCertainly(pause.test->cause);
+    };
+    if (one.outcome != OutcomeClass::kPermanent || !of.HasPause(is_same)) continue;
+    Verdict verdict = of.Unchanged();
+    KeepQueued(one.answer.meaning.cause, &verdict.report);
+    verdict.report.wait = of.FirstInterval();
+    return verdict;
+  }
+  const bool is_moved = task.source && !task.source->is_local && !task.source->is_shaped();
+  if (!is_moved || !report.destination_failed || report.outcomes.front().answer.from_remote) {
+    return std::nullopt;
+  }
+  // The other node, or its network, has failed.
+  Verdict verdict = of.Unchanged();
+  if (!UntriedAddresses({of.path.used}, verdict.history).empty())
+    verdict.history.add_refused(of.path.used);
+  Move(of, INT_MAX, &verdict);
+  verdict.history.set_settled(task.source->history.settled());
+  return verdict;
+}
+
+void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& report) {
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
+    if (report.outcomes[i].outcome != OutcomeClass::kDelivered) continue;
+    log_.AddKnown(task.recipients[i].recipient.mailbox);
+  }
+  if (log_.empty() || !ShowsAcceptance(task, report)) return;
+  const Case of = CaseOf(task, report);
+  for (const LoggedRefusal& confirmed : log_.OnDelivery(of.Attempt()))
+    FollowEvidence(of, confirmed);
+  if (parts_.clock.SinceBoot() < next_expiry_) return;
+  next_expiry_ = parts_.clock.SinceBoot() + absl::Minutes(1);
+  log_.Expire(of.now);
+}
+
+void WideRefusals::Move(const Case& of, int addresses_max, Verdict* verdict) {
+  command::SourceHistory& history = verdict->history;
+  const auto block = [&history](const std::string& address) {
+    if (address.empty() || UntriedAddresses({address}, history).empty()) return false;
+    history.add_blocked(address);
+    return true;
+  };
+  const std::vector<std::string> open = OpenAddresses(of.path, of.pauses, of.now);
+  const bool is_trial = of.task.source && !of.task.source->trial.empty();
+  const bool is_new = block(of.path.used);
+  // Mail that has avoided this node's paused address has moved once already.
+  if (std::count(open.begin(), open.end(), of.path.own) == 0) block(of.path.own);
+  const bool has_next = !UntriedAddresses(open, history).empty();
+  history.set_settled(!has_next || (history.blocked_size() >= addresses_max && !is_trial));
+  verdict->moves = !history.settled() && (is_new || is_trial);
+  if (verdict->moves && verdict->report.wait == absl::ZeroDuration()) {
+    verdict->report.wait = absl::Microseconds(1);
+  }
+}
+
+std::optional<WideRefusals::Verdict> WideRefusals::JudgeRefusal(const Case& of, size_t position) {
+  const smtp::RecipientOutcome& one = of.report.outcomes[position];
+  const ReplyCause cause = one.answer.meaning.cause;
+  const bool is_wide = of.IsWide(one);
+  Verdict verdict = of.Unchanged();
+  command::SourceHistory& history = verdict.history;
+  const bool was_settled = history.settled();
+  if (of.task.source && !of.task.source->is_shaped()) ForgetUnreached(&history);
+  if (history.first_refused_us() == 0 && one.outcome == OutcomeClass::kPermanent) {
+    history.set_first_refused_us(absl::ToUnixMicros(of.now));
+  }
+  const bool is_about_address =
+      one.about == smtp::About::kAddress &&
+      (of.path.pooled || (cause != ReplyCause::kReputation && cause != ReplyCause::kContent));
+  if (is_wide && cause == ReplyCause::kRelaying) {
+    Move(of, of.path.pooled ? kPoolAddressesPerMessageMax : INT_MAX, &verdict);
+  } else if (is_wide && (is_about_address || of.hosted)) {
+    Move(of, of.path.pooled ? kPoolAddressesPerMessageMax : kNodesPerMessageMax, &verdict);
+  } else {
+    history.set_settled(true);
+  }
+  absl::Time first = was_settled ? of.task.accepted : of.now;
+  if (history.first_refused_us() != 0) first = absl::FromUnixMicros(history.first_refused_us());
+  const LoggedRefusal refusal = log_.Add(Describe(of, position, verdict), first);
+  const bool is_paused = FollowEvidence(of, refusal);
+  const bool on_probation = of.HasPause([&](const Pause& pause) {
+    return pause.test->cause == cause && pause.IsOnProbation(of.now);
+  });
+  if (!is_wide && !is_paused && !on_probation) return std::nullopt;
+  const bool is_final =
+      history.settled() && !is_paused && !on_probation &&
+      (refusal.sender_works || of.now >= std::max(first, of.LastEnd()) + kDeferralMax);
+  // RepairableRefusals logs and defers these.
+  const bool is_fault = of.configured && IsConfigurationFault(one.answer.meaning, false);
+  if (!history.settled() || (!is_final && !is_fault && !of.hosted))
+    KeepQueued(cause, &verdict.report);
+  // Only mail that is due can be a trial, or flow when the pause ends.
+  const bool is_early =
+      !was_settled && history.settled() && !of.hosted && one.outcome == OutcomeClass::kPermanent;
+  if ((is_paused || is_early) && verdict.report.wait == absl::ZeroDuration()) {
+    verdict.report.wait = of.FirstInterval();
+  }
+  return verdict;
+}
+
+LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
+                                     const Verdict& verdict) const {
+  using Blames = LoggedRefusal::Blames;
+  const smtp::RecipientOutcome& one = of.report.outcomes[position];
+  const queue::Originator& mailer = of.task.mailer;
+  LoggedRefusal refusal{of.Attempt()};
+  refusal.cause = one.answer.meaning.cause;
+  refusal.reply = EvidenceText(one.answer);
+  const std::string& mailbox = of.task.recipients[position].recipient.mailbox;
+  if (one.phase >= smtp::Phase::kRcpt) refusal.mailbox = mailbox;
+  refusal.is_weak = !of.IsWide(one) && !log_.IsKnown(mailbox);
+  const bool is_address = one.about == smtp::About::kAddress && !IsAboutSender(refusal.cause);
+  refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
+                      (refusal.is_weak && !of.configured);
+  // A domain's backup MX does not speak for its preferred host.
+  refusal.hop_works |=
+      !of.configured && of.report.host.remote.find(of.path.hop) == std::string::npos;
+  if (is_address || of.path.pooled) {
+    refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
+  }
+  const bool has_moved = verdict.history.blocked_size() > 1;
+  const PoolSettings* const pools = of.policy->settings().pools.get();
+  const bool has_pools = pools != nullptr && !pools->by_name.empty();
+  const auto accepts_others = [&](const Pause& pause) {
+    return pause.IsOnProbation(of.now) && pause.test->passed_sender != refusal.sender;
+  };
+  // Unrecognized words may be about this node's address.
+  const bool may_be_address = !of.IsWide(one) && of.path.used == of.path.own &&
+                              OpenAddresses(of.path, of.pauses, of.now).size() > 1;
+  if (may_be_address ||
+      (is_address && of.path.pooled && (of.FixedPause() || of.path.addresses.size() == 1))) {
+    refusal.blames = Blames::kAddress;
+  } else if (!verdict.history.settled() || of.hosted || one.phase < smtp::Phase::kMail) {
+    refusal.blames = Blames::kNothingYet;  // A host that refuses sessions gets a backoff.
+  } else if (of.path.pooled || (is_address && has_pools) ||
+             !of.policy->RouteFor(of.task.destination, mailer.sender).sender.empty()) {
+    refusal.blames = Blames::kOnlySender;  // Other mail has other addresses or credentials.
+  } else if (IsAboutSender(refusal.cause) || of.HasPause(accepts_others) ||
+             (is_address && (has_moved || of.path.addresses.size() > 1)) ||
+             (!one.answer.meaning.certain && !refusal.is_weak)) {
+    refusal.blames = Blames::kSender;
+  } else {
+    refusal.blames = Blames::kAllMail;
+  }
+  // Incoming mail must not pause a sender whose domain it may have forged.
+  if (of.task.vouched == MailTrust::kNobody &&
+      (refusal.blames == Blames::kSender || refusal.blames == Blames::kOnlySender)) {
+    refusal.sender_works = !of.IsWide(one);
+    if (of.IsWide(one)) refusal.blames = Blames::kNothingYet;
+  }
+  return refusal;
+}
+
+bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) {
+  using Blames = LoggedRefusal::Blames;
+  const bool blames_mail = refusal.blames > Blames::kAddress;
+  const Pause* restored = nullptr;
+  bool is_paused = false;
+  for (const Pause* pause : of.pauses) {
+    const PauseTest& test = *pause->test;
+    const bool stops_mail = pause->mail.stops_mail();
+    if (pause->mail.is_fault || test.cause != refusal.cause ||
+        (!stops_mail && pause->mail.source != refusal.source)) {
+      continue;
+    }
+    is_paused |= pause->Holds(of.now);
+    if (pause->Holds(of.now) && (stops_mail || !blames_mail)) return true;
+    // If the trial had another sender, this one may be the cause.
+    const bool is_same = !stops_mail || (blames_mail && test.passed_sender == refusal.sender);
+    if (is_same && pause->IsOnProbation(of.now) && refusal.started >= pause->until &&
+        test.restorations < kRestorationsMax) {
+      restored = pause;
+    }
+  }
+  if (restored != nullptr) {
+    Begin(of, restored->mail, restored->reason,
+          {.cause = refusal.cause, .restorations = restored->test->restorations + 1});
+    return true;
+  }
+  const std::optional<RefusalLog::Finding> found = log_.Explain(refusal, of.LastEnd());
+  if (!found) return is_paused;
+  const PausedMail& mail = found->mail;
+  const std::string whose = mail.source + mail.sender;
+  Begin(of, mail,
+        format("the {} rejects all mail from {}: {} ({} messages in a row)",
+               mail.kind == PausedKind::kNextHop ? "next hop" : "destination",
+               whose.empty() ? "this cluster" : whose, refusal.reply, found->messages),
+        {.cause = refusal.cause});
+  return true;
+}
+
+void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::string& reason,
+                         PauseTest test) {
+  const bool is_fixed = !mail.source.empty() && of.FixedPause();
+  const absl::Duration duration =
+      is_fixed ? of.policy->settings().pools->shaping.block_pause : kAutoPauseDuration;
+  test.interval = is_fixed || mail.is_fault ? absl::ZeroDuration() : of.FirstInterval();
+  test.destination = of.task.destination;
+  test.sender = of.task.mailer.sender;
+  test.route =
+      BackoffKey(of.task.policy->RouteFor(test.destination, test.sender), test.destination);
+  test.receiver = of.path.receiver;
+  if (!writer_.Begin(mail, duration, reason, test) || mail.is_fault) return;
+  if (mail.stops_mail()) {
+    Log(LogLevel::kError, "refused_everywhere",
+        {{"destination", mail.place},
+         {"sender", mail.is_everybodys() ? "*" : mail.sender},
+         {"reason", reason},
+         {"advice", "its mail stays queued until the cause is fixed; see: holdfast action list"}});
+    return;
+  }
+  Log(LogLevel::kError, "address_paused",
+      {{"address", mail.source},
+       {"receiver", test.receiver},
+       {"seconds", absl::ToInt64Seconds(is_fixed ? duration : test.interval)},
+       {"reason", reason}});
+}
+
+void WideRefusals::NoteFault(const AttemptTask& task, const AttemptReport& report,
+                             bool passed_spf) {
+  const auto fault = std::find_if(report.outcomes.begin(), report.outcomes.end(), [&](auto& one) {
+    return one.answer.from_remote && IsConfigurationFault(one.answer.meaning, passed_spf);
+  });
+  if (fault == report.outcomes.end() || !parts_.level.Speaks(kTestedPausesLevel)) return;
+  const Case of = CaseOf(task, report);
+  if (!of.configured || of.hosted) return;
+  for (const Pause* pause : of.pauses) {
+    if (!pause->mail.is_fault || report.started > pause->until) continue;
+    if (pause->Holds(of.now) && pause->until < of.now + kAutoPauseDuration / 2) {
+      Pause extended = *pause;
+      extended.until = of.now + kAutoPauseDuration;
+      writer_.Update(extended);
+    }
+    return;
+  }
+  Begin(of, {.kind = PausedKind::kNextHop, .place = of.path.hop, .is_fault = true},
+        format("mail for {} stays queued until the route or the next hop is corrected: {}",
+               task.destination, EvidenceText(fault->answer)),
+        {.cause = fault->answer.meaning.cause});
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,256 @@
+#include "node/outbound/reputation/wide_refusals.h"
+
+#include <gtest/gtest.h>
+
+#include "base/text.h"
+#include "node/config/config_reader.h"
+#include "node/outbound/limits/pause_lookup.h"
+#include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/pause_trials.h"
+#include "node/replication/groups/fake_groups.h"
+#include "smtp/client/answer.h"
+#include "smtp/client/refusal.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr char kListedReply[] = "Client host blocked using zen.spamhaus.org";
+constexpr char kForeignReply[] = "Zustellung nicht gestattet";
+
+class WideRefusalsTest : public ::testing::Test {
+ protected:
+  using Task = std::shared_ptr<AttemptTask>;
+
+  WideRefusalsTest() {
+    level_.Agree(4);
+    Commit();
+  }
+
+  // Applies the proposals as the control group would.
+  void Commit() {
+    while (!groups_.proposals.empty()) {
+      command::Command command;
+      ASSERT_TRUE(command.ParseFromString(groups_.proposals.front().proposal.command));
+      const command::RecordChange& change = command.set_records().changes(0);
+      RecordRow& row = rows_[change.name()];
+      const bool fits = row.version == change.expected_version();
+      if (fits) row = {"pause", change.name(), row.version + 1, 0, "holdfastd", change.value()};
+      groups_.Answer(fits ? absl::OkStatus() : absl::AbortedError("changed"));
+    }
+    std::vector<RecordRow> rows;
+    for (const auto& [name, row] : rows_) rows.push_back(row);
+    policy_.Publish(
+        std::make_shared<const PolicySnapshot>(1, settings_, ReadPauses(RecordSnapshot(rows))));
+    apply_.RunAll();
+  }
+  Task Mail(const std::string& domain = "a.test", const std::string& local = "") {
+    auto task = std::make_shared<AttemptTask>();
+    task->attempt_id = ++messages_;
+    task->queue_id = std::to_string(messages_);
+    task->destination = domain;
+    task->mailer.sender = "news@shop.test";
+    task->recipients.emplace_back().recipient.mailbox =
+        format("{}@{}", local.empty() ? task->queue_id : local, domain);
+    task->source = std::make_shared<Source>();
+    task->policy = policy_.Current();
+    return task;
+  }
+  // `text` is that of a 550 to RCPT; empty for a delivery.
+  std::string Attempt(const Task& task, const std::string& text) {
+    clock_.Advance(absl::Milliseconds(1));
+    AttemptReport report;
+    report.host.remote = remote_;
+    report.started = report.ended = clock_.Now();
+    smtp::RecipientOutcome& one = report.outcomes.emplace_back();
+    one.outcome = smtp::OutcomeClass::kDelivered;
+    if (!text.empty()) {
+      smtp::ReceivedReply reply;
+      reply.code = 550;
+      reply.lines = {text};
+      const smtp::Answer answer = smtp::RemoteRefusal(smtp::Phase::kRcpt, reply);
+      const smtp::Refusal refusal = smtp::JudgeRefusal(smtp::Phase::kRcpt, answer, {});
+      one = {refusal.outcome, smtp::Phase::kRcpt, answer, refusal.about, refusal.elsewhere};
+    }
+    trials_.OnDone(*task, report);
+    const std::optional<WideRefusals::Verdict> verdict = refusals_.Judge(*task, report);
+    Commit();
+    ++task->attempts_before;
+    if (!verdict || verdict->report.HasOutcome(smtp::OutcomeClass::kPermanent)) return "final";
+    task->source->history = verdict->history;
+    return verdict->moves ? "moves" : "deferred";
+  }
+  void Refuse(int messages, const std::string& domain = "a.test", const char* text = kListedReply) {
+    for (int i = 0; i < messages; ++i) Attempt(Mail(domain), text);
+  }
+  std::string InForce() const {
+    std::string names;
+    if (policy_.Current()->pauses() == nullptr) return names;
+    for (const Pause& pause : policy_.Current()->pauses()->records()) {
+      if (pause.Holds(clock_.Now())) names += format("[{}]", pause.TargetText());
+    }
+    return names;
+  }
+  const Pause& TheOnlyPause() const { return policy_.Current()->pauses()->records().at(0); }
+  bool BecomesTrial(const Task& task) {
+    trials_.Await(task, [] {});
+    clock_.Advance(absl::Seconds(3));
+    trials_.Tick();
+    Commit();
+    trials_.Tick();
+    return trials_.IsTrial(task->attempt_id);
+  }
+
+  FakeGroups groups_;
+  ManualContext apply_;
+  PolicyHolder policy_;
+  PolicySettings settings_ = ReadPolicy("").settings;
+  FeatureLevel level_{{1, 4}, [](const absl::Status&) {}};
+  ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
+  std::map<std::string, RecordRow> rows_;
+  std::string remote_ = "mx.test [192.0.2.25]:25";
+  uint64_t messages_ = 0;
+  NextHops next_hops_;
+  MailPath path_{"", "mx.test"};
+  const PathLookup path_of_ = [this](const AttemptTask& task) {
+    path_.destination = task.destination;
+    return path_;
+  };
+  const PauseParts parts_{groups_, apply_, policy_, level_, clock_};
+  WideRefusals refusals_{parts_, path_of_};
+  PauseTrials trials_{parts_, next_hops_, path_of_};
+};
+
+TEST_F(WideRefusalsTest, ARefusalIsFinalAfterAnHourOrASuccessOfTheSameSender) {
+  const Task idle = Mail("idle.test"), refuted = Mail(), other = Mail();
+  EXPECT_EQ(Attempt(idle, kListedReply), "deferred");
+  EXPECT_EQ(Attempt(refuted, kListedReply), "deferred");
+  other->mailer.sender = "ann@other.test";
+  Attempt(other, "");
+  EXPECT_EQ(Attempt(refuted, kListedReply), "deferred");
+  Attempt(Mail(), "");
+  EXPECT_EQ(Attempt(refuted, kListedReply), "final");
+  clock_.Advance(absl::Minutes(59));
+  EXPECT_EQ(Attempt(idle, kListedReply), "deferred");
+  clock_.Advance(absl::Minutes(1));
+  EXPECT_EQ(Attempt(idle, kListedReply), "final");
+  EXPECT_EQ(Attempt(Mail(), "Relay access denied"), "final") << "the host was found by MX";
+}
+
+TEST_F(WideRefusalsTest, EachWiderScopeNeedsIndependentEvidence) {
+  for (int i = 0; i < 30; ++i) Attempt(Mail("a.test", "ann"), kListedReply);
+  EXPECT_EQ(InForce(), "");
+  Attempt(Mail(), "");
+  Refuse(4);
+  EXPECT_EQ(InForce(), "");
+  Refuse(1);
+  Refuse(1, "b.test");
+  EXPECT_EQ(InForce(), "[a.test]");
+  Refuse(1, "c.test");
+  EXPECT_EQ(InForce(), "[a.test][next hop mx.test]");
+}
+
+TEST_F(WideRefusalsTest, UnrecognizedRefusalsCountOnlyForKnownRecipients) {
+  for (const char* local : {"a", "b", "c", "d", "e"}) Attempt(Mail("a.test", local), "");
+  Refuse(30, "a.test", kForeignReply);
+  for (const char* local : {"a", "b", "c", "d"}) {
+    EXPECT_EQ(Attempt(Mail("a.test", local), kForeignReply), "final");
+  }
+  EXPECT_EQ(Attempt(Mail("a.test", "e"), kForeignReply), "deferred");
+  EXPECT_EQ(InForce(), "[sender @shop.test at a.test]");
+}
+
+TEST_F(WideRefusalsTest, TheReplyAtTheSecondNodeDecidesBetweenAddressAndSender) {
+  path_.addresses = {"192.0.2.1", "192.0.2.2", "192.0.2.3"};
+  path_.own = "192.0.2.1";
+  for (int i = 0; i < 10; ++i) {
+    const Task task = Mail(i < 5 ? "a.test" : "b.test");
+    path_.used = path_.own;
+    EXPECT_EQ(Attempt(task, kListedReply), "moves");
+    path_.used = "192.0.2.2";
+    EXPECT_EQ(Attempt(task, i < 5 ? "" : kListedReply), i < 5 ? "final" : "deferred");
+  }
+  EXPECT_EQ(InForce(), "[sender @shop.test at b.test][address 192.0.2.1 at a.test]");
+}
+
+TEST_F(WideRefusalsTest, TrialsGoOnWithoutBouncesAndWithoutExtendingExpiry) {
+  Refuse(5);
+  const absl::Time begun = clock_.Now();
+  const Task task = Mail();
+  clock_.Advance(absl::Seconds(59));
+  EXPECT_FALSE(BecomesTrial(task));
+  for (int i = 0; i < 40; ++i) {
+    ASSERT_TRUE(BecomesTrial(task));
+    ASSERT_EQ(Attempt(task, kListedReply), "deferred");
+    ASSERT_FALSE(BecomesTrial(Mail()));
+    clock_.Advance(absl::Minutes(14));
+  }
+  const auto paused = PausedTimesOf(*policy_.Current(), next_hops_, "a.test", {});
+  EXPECT_EQ(paused->After(begun, absl::Hours(24)), begun + absl::Hours(28));
+  ASSERT_TRUE(BecomesTrial(task));
+  EXPECT_EQ(Attempt(task, "User unknown"), "final");
+  EXPECT_EQ(TheOnlyPause().Opens(), clock_.Now() + PauseTrials::kRepeatAfter);
+}
+
+TEST_F(WideRefusalsTest, TheClusterMakesOneTrialAndPrefersUntriedMail) {
+  Refuse(5);
+  clock_.Advance(absl::Minutes(1));
+  PauseTrials other_node(parts_, next_hops_, path_of_);
+  const Task tried = Mail(), untried = Mail(), elsewhere = Mail();
+  tried->attempts_before = 1;
+  int released = 0;
+  for (const Task& task : {tried, untried}) trials_.Await(task, [&] { ++released; });
+  other_node.Await(elsewhere, [&] { ++released; });
+  for (int i = 0; i < 2; ++i) {
+    clock_.Advance(absl::Seconds(1));
+    trials_.Tick();
+    other_node.Tick();
+    Commit();
+  }
+  EXPECT_EQ(released, 3);
+  EXPECT_TRUE(trials_.IsTrial(untried->attempt_id));
+  EXPECT_FALSE(trials_.IsTrial(tried->attempt_id) || other_node.IsTrial(elsewhere->attempt_id));
+}
+
+TEST_F(WideRefusalsTest, AfterASuccessDeliveryRampsUpAndTheSameRefusalRestoresThePause) {
+  const Task early = Mail(), first = Mail();
+  Attempt(early, kListedReply);
+  Refuse(4);
+  Attempt(Mail(), "");
+  EXPECT_EQ(InForce(), "");
+  int started = 0;
+  for (const Task& task : {first, early, Mail(), Mail()}) trials_.Await(task, [&] { ++started; });
+  EXPECT_EQ(started, 1);
+  Attempt(first, "");
+  EXPECT_EQ(started, 3);
+  EXPECT_EQ(Attempt(early, kListedReply), "deferred");
+  EXPECT_EQ(InForce(), "[a.test]");
+}
+
+TEST_F(WideRefusalsTest, ABackupMxPausesNoOtherHost) {
+  remote_ = "backup.test [192.0.2.26]:25";
+  for (const char* domain : {"a.test", "b.test", "c.test"}) Refuse(3, domain);
+  EXPECT_EQ(InForce(), "");
+}
+
+TEST_F(WideRefusalsTest, MailForThePostmasterEndsNoPause) {
+  Refuse(5);
+  clock_.Advance(absl::Minutes(1));
+  const Task task = Mail("a.test", "Postmaster");
+  ASSERT_TRUE(BecomesTrial(task));
+  Attempt(task, "");
+  EXPECT_EQ(TheOnlyPause().Opens(), clock_.Now() + PauseTrials::kRepeatAfter);
+}
+
+TEST_F(WideRefusalsTest, AResumedPauseNeedsNewEvidence) {
+  Refuse(9);
+  PauseWriter writer(parts_);
+  writer.End(TheOnlyPause(), "resumed");
+  Commit();
+  Refuse(4);
+  EXPECT_EQ(InForce(), "");
+  Refuse(1);
+  EXPECT_EQ(InForce(), "[a.test]");
+}
+
+}  // namespace
+}  // namespace holdfast::node

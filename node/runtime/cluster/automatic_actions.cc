@@ -1,0 +1,152 @@
+#include "node/runtime/cluster/automatic_actions.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/text.h"
+#include "node/backup_mx/outage/outage_status.h"
+#include "node/replication/groups/group_tables.h"
+#include "node/security/auth/users.h"
+#include "queue/state/mailings.h"
+#include "queue/state/queue_state.h"
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kActionEvidenceBytesMax = 700;
+constexpr size_t kActionMailingsPerRead = 100;
+
+// Names come from mail, and operators paste the commands into a shell.
+std::string ShellArgument(const std::string& text) {
+  const bool is_plain =
+      text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_@:") == std::string::npos;
+  return is_plain ? text : format("'{}'", absl::StrReplaceAll(text, {{"'", "'\\''"}}));
+}
+
+AutomaticAction NewAction(const char* kind, const std::string& subject, int64_t since_us,
+                          const std::string& evidence, const std::string& command) {
+  AutomaticAction action;
+  action.set_kind(kind);
+  action.set_subject(subject);
+  action.set_since_us(since_us);
+  action.set_evidence(smtp::Printable(evidence, kActionEvidenceBytesMax));
+  action.set_command(format("holdfast {}", command));
+  return action;
+}
+
+const char* ActionKindOf(const PausedMail& mail) {
+  if (mail.is_fault) return "route_fault";
+  if (!mail.source.empty()) return "address_pause";
+  if (!mail.is_everybodys()) return "sender_pause";
+  return mail.kind == PausedKind::kNextHop ? "next_hop_pause" : "destination_pause";
+}
+
+}  // namespace
+
+AutomaticAction ActionOfPause(const Pause& pause) {
+  const PausedMail& mail = pause.mail;
+  std::string command =
+      format("destination resume {}{}", mail.kind == PausedKind::kNextHop ? "--next-hop " : "",
+             ShellArgument(mail.place));
+  if (!mail.source.empty()) command += format(" --source {}", mail.source);
+  if (!mail.sender.empty()) command += format(" --sender {}", ShellArgument(mail.sender));
+  if (!mail.user.empty()) command += format(" --user {}", ShellArgument(mail.user));
+  AutomaticAction action = NewAction(ActionKindOf(mail), mail.Text(),
+                                     absl::ToUnixMicros(pause.from), pause.reason, command);
+  action.set_user(mail.user);
+  if (pause.is_tested()) action.set_next_trial_us(absl::ToUnixMicros(pause.Opens()));
+  return action;
+}
+
+void AutomaticActions::ReadUsers() {
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  if (std::exchange(records_, records) == records) return;
+  users_.clear();
+  for (const RecordRow& row : records->All(kUserKind)) {
+    const std::optional<record::User> user = FindUser(*records, row.name);
+    if (!user || !user->stopped() || !user->stopped_by_itself()) continue;
+    users_.push_back(NewAction("user_suspension", format("user {}", row.name), user->stopped_us(),
+                               user->stopped_reason(),
+                               format("user resume {}", ShellArgument(row.name))));
+    users_.back().set_user(row.name);
+  }
+}
+
+// After a read error, the next call tries again.
+void AutomaticActions::ReadMailings(GroupId group, GroupMailings* known) const {
+  const std::unique_ptr<raft::StateReader> rows = parts_.groups.Rows(group);
+  const GroupReader reader(*rows);
+  const auto changes = queue::ReadMailingChanges(reader);
+  if (!changes.ok()) return;
+  const auto read = [&](const std::optional<queue::QueueId>& id) {
+    if (!id || queue::HomeGroup(*id, parts_.queue_groups) != group) return;
+    known->paused.erase(*id);
+    const auto state = queue::ReadMailingState(reader, *id);
+    if (!state.ok() || state->phase() != command::MailingState::PAUSED ||
+        state->actor() != queue::kQueueActor || state->finished_us() != 0) {
+      return;
+    }
+    const auto mailing = queue::ReadMailing(reader, *id);
+    AutomaticAction& action = known->paused[*id];
+    action = NewAction("mailing_pause", format("mailing {}", id->text()), state->changed_us(),
+                       state->reason(), format("mailing resume {}", id->text()));
+    action.set_mailing(id->ToString());
+    if (!mailing.ok()) return;
+    const std::string& owner = mailing->definition().envelope().auth_user();
+    const std::optional<record::User> user = FindUser(*parts_.records.Current(), owner);
+    // A later user of the same name must not see it.
+    if (user && user->added_us() <= mailing->definition().created_us()) action.set_user(owner);
+  };
+  // The removal of an old mailing is not among the changes.
+  std::erase_if(known->paused, [&reader](const auto& one) {
+    return absl::IsNotFound(queue::ReadMailingState(reader, one.first).status());
+  });
+  if (known->changes == changes->count()) return;
+  for (const std::string& id : changes->mailings()) read(queue::QueueId::Parse(id));
+  const auto listed = static_cast<uint64_t>(changes->mailings_size());
+  std::optional<queue::QueueId> after;
+  for (bool more = changes->count() - known->changes.value_or(0) > listed; more;) {
+    const auto page = queue::ListMailings(reader, after, kActionMailingsPerRead);
+    if (!page.ok()) return;
+    for (const queue::rows::MailingRow& row : *page) {
+      after = queue::QueueId::Parse(row.definition().id());
+      read(after);
+    }
+    more = after && !page->empty();
+  }
+  known->changes = changes->count();
+}
+
+std::vector<AutomaticAction> AutomaticActions::List() {
+  MutexLock lock(mutex_);
+  ReadUsers();
+  std::vector<AutomaticAction> actions = users_;
+  for (uint32_t i = 0; i < parts_.queue_groups; ++i) {
+    ReadMailings(GroupId{i + 1}, &mailings_[i]);
+    for (const auto& [id, action] : mailings_[i].paused) actions.push_back(action);
+  }
+  if (const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses()) {
+    const absl::Time now = parts_.clock.Now();
+    for (const Pause& pause : pauses->records()) {
+      if (pause.actor == kPausedByNode && pause.Holds(now)) actions.push_back(ActionOfPause(pause));
+    }
+  }
+  for (const PrimaryProblem& one : parts_.outages.Problems()) {
+    // These end with a delivery, so the command is the one that causes attempts.
+    const bool is_whole = one.domain.empty();
+    actions.push_back(NewAction(
+        one.is_outage ? "outage" : "route_fault",
+        format("primary {}{}{}", one.primary, is_whole ? "" : " of ", one.domain),
+        absl::ToUnixMicros(one.since), one.reason,
+        is_whole ? "queue retry --all" : format("queue retry --destination {}", one.domain)));
+  }
+  std::stable_sort(actions.begin(), actions.end(),
+                   [](const auto& a, const auto& b) { return a.since_us() < b.since_us(); });
+  return actions;
+}
+
+}  // namespace holdfast::node

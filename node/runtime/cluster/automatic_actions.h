@@ -1,0 +1,63 @@
+// node/runtime/cluster/automatic_actions.h
+// AutomaticActions lists what the cluster has decided by itself and still applies: pauses, faults
+// of routes, outages, paused mailings and suspended users. It reads this node's replicas, so the
+// code that decides an action need not report it.
+// Threads:  thread-safe. List() may read the disk.
+// Lifetime: everything in Parts outlives it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/mutex.h"
+#include "node/replication/control/pauses.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/control/records.h"
+#include "node/replication/groups/groups.h"
+#include "proto/record.pb.h"
+#include "queue/state/queue_types.h"
+
+namespace holdfast::node {
+
+class OutageStatus;
+
+using AutomaticAction = record::Announcements::Action;
+
+AutomaticAction ActionOfPause(const Pause& pause);
+
+class AutomaticActions {
+ public:
+  struct Parts {
+    Groups& groups;
+    const PolicyHolder& policy;
+    const RecordHolder& records;
+    const OutageStatus& outages;
+    const Clock& clock;
+    uint32_t queue_groups = 0;
+  };
+  explicit AutomaticActions(const Parts& parts) : parts_(parts), mailings_(parts.queue_groups) {}
+
+  // Oldest first.
+  std::vector<AutomaticAction> List();
+
+ private:
+  struct GroupMailings {
+    std::optional<uint64_t> changes;  // The group's count when they were read.
+    std::map<queue::QueueId, AutomaticAction> paused;
+  };
+
+  void ReadUsers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ReadMailings(GroupId group, GroupMailings* known) const;
+
+  const Parts parts_;
+  Mutex mutex_;
+  std::shared_ptr<const RecordSnapshot> records_ ABSL_GUARDED_BY(mutex_);  // Those of `users_`.
+  std::vector<AutomaticAction> users_ ABSL_GUARDED_BY(mutex_);
+  std::vector<GroupMailings> mailings_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,64 @@
+// The part of GroupDuties that decides which failures of an attempt are recorded as temporary.
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "node/backup_mx/outage/outage_service.h"
+#include "node/outbound/bounce/expiry.h"
+#include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/reputation/wide_refusals.h"
+#include "node/runtime/dispatch/group_duties.h"
+#include "node/runtime/dispatch/source_entry.h"
+
+namespace holdfast::node {
+
+std::optional<AttemptReport> GroupDuties::JudgeSource(AttemptTask& task,
+                                                      const AttemptReport& heard) {
+  parts_.trials.OnDone(task, heard);
+  std::optional<WideRefusals::Verdict> wide = parts_.refusals.Judge(task, heard);
+  if (wide) {
+    task.refusals = std::make_shared<const command::SourceHistory>(std::move(wide->history));
+    task.moves = wide->moves;
+  }
+  auto pooled = task.source ? parts_.sources->Judge(task, heard) : std::nullopt;
+  if (wide) return std::move(wide->report);
+  return pooled;
+}
+
+std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
+                                                const AttemptReport& report,
+                                                const queue::MessageView& view) {
+  std::optional<AttemptReport> judged;
+  const auto current = [&]() -> const AttemptReport& { return judged ? *judged : report; };
+  const auto adopt = [&judged](std::optional<AttemptReport> changed) {
+    if (changed) judged = std::move(changed);
+  };
+  const auto defer = [&] { adopt(repairable_.Defer(task, view.row.envelope(), current())); };
+  const bool is_spared = task.moves || (task.source && task.source->spares_destination);
+  // For a primary this comes first, so that no pause outlasts the repair.
+  if (is_spared || task.policy->Hosted(task.destination) != nullptr) defer();
+  if (is_spared) return judged;
+  parts_.refusals.NoteFault(task, report, view.row.envelope().sender_spf() == "pass");
+  if (parts_.outages != nullptr) adopt(parts_.outages->Judge(task, view, current()));
+  adopt(parts_.self_pause.Judge(task.destination, task.mailer.sender, current()));
+  defer();
+  adopt(CheckOutbound(task, report, view));
+  return judged;
+}
+
+std::optional<AttemptReport> GroupDuties::CheckOutbound(const AttemptTask& task,
+                                                        const AttemptReport& report,
+                                                        const queue::MessageView& view) {
+  if (task.source && !task.source->is_local) return std::nullopt;
+  const absl::Duration delay = parts_.outbound.OnAttempt(task, report, [&] {
+    return report.ended >=
+           ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops);
+  });
+  if (delay == absl::ZeroDuration()) return std::nullopt;
+  AttemptReport kept = report;
+  kept.wait = delay;
+  kept.postpones_expiry = true;
+  return kept;
+}
+
+}  // namespace holdfast::node
