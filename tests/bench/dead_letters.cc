@@ -1,6 +1,7 @@
 // Makes unreported dead letters for 1,000 domains in one queue group on RocksDB, and measures the
 // memory of the process and the time of the first page of `holdfast kept list`. It writes the rows
-// as a replica does, but no content. Run manually, with a new directory:
+// as a replica does, but no content. Each message has five recipients. Run manually, with a new
+// directory:
 //
 //   build/bin/tests/bench/dead_letters DIRECTORY 1000000
 #include <absl/time/clock.h>
@@ -26,6 +27,7 @@ namespace {
 
 constexpr GroupId kLetterGroup{1};
 constexpr uint32_t kLettersPerEntry = 500;
+constexpr uint32_t kLettersPerMessage = 5;
 // Far below the defaults and the size of the rows, so that any growth shows.
 constexpr uint64_t kCacheMiB = 64;
 constexpr uint64_t kMemtableMiB = 16;
@@ -50,7 +52,7 @@ std::unique_ptr<raft::Store> NewLetterStore(const std::string& directory, const 
   return std::make_unique<raft::LateStore>(*std::move(store), late);
 }
 
-void AddLetter(uint64_t index, uint32_t number, queue::Tables& tables) {
+void AddLetters(uint64_t index, uint32_t number, queue::Tables& tables) {
   const int64_t now_us = (int64_t{1'800'000'000'000} + number) * 1000;
   command::Command command;
   command::Enqueue& enqueue = *command.mutable_enqueue();
@@ -58,20 +60,25 @@ void AddLetter(uint64_t index, uint32_t number, queue::Tables& tables) {
   enqueue.set_accepted_us(now_us);
   enqueue.set_body_count(1);
   enqueue.mutable_envelope()->set_sender(format("sender{}@outside.example", number));
-  command::Recipient& recipient = *enqueue.mutable_envelope()->add_recipients();
-  recipient.set_destination(format("d{}.example", number / 10 % 1000));
-  recipient.set_address(format("user{}@{}", number, recipient.destination()));
+  for (uint32_t i = 0; i < kLettersPerMessage; ++i) {
+    command::Recipient& recipient = *enqueue.mutable_envelope()->add_recipients();
+    recipient.set_destination(format("d{}.example", number / 10 % 1000));
+    recipient.set_address(format("user{}@{}", number + i, recipient.destination()));
+  }
   const queue::BodyRef bodies[] = {{index, 1, number % kLettersPerEntry, 1300, 0}};
   HOLDFAST_CHECK(queue::QueueState().Apply(index, 1, command, bodies, tables).verdict.ok());
   command::AttemptOutcome& outcome = *command.mutable_outcomes()->add_attempts();
   outcome.set_queue_id(LetterId(number).ToString());
   outcome.set_ended_us(now_us);
-  command::RecipientOutcome& said = *outcome.add_recipients();
-  said.set_result(command::RESULT_BOUNCED);
-  said.set_code(550);
-  said.set_text("5.1.1 Recipient address rejected: User unknown in virtual mailbox table");
-  said.set_dsn_withheld(true);
-  said.set_keep_seconds(7 * 86400);
+  for (uint32_t i = 0; i < kLettersPerMessage; ++i) {
+    command::RecipientOutcome& said = *outcome.add_recipients();
+    said.set_recipient(i);
+    said.set_result(command::RESULT_BOUNCED);
+    said.set_code(550);
+    said.set_text("5.1.1 Recipient address rejected: User unknown in virtual mailbox table");
+    said.set_dsn_withheld(true);
+    said.set_keep_seconds(7 * 86400);
+  }
   HOLDFAST_CHECK(queue::QueueState().Apply(index, 1, command, {}, tables).verdict.ok());
 }
 
@@ -89,7 +96,9 @@ void AddLetterEntry(raft::Store& store, uint32_t first) {
   command::Command raise;
   raise.mutable_raise_state_version()->set_version(queue::kDeadLetterStateVersion);
   if (first == 0) queue::QueueState().Apply(index, 1, raise, {}, tables);
-  for (uint32_t i = 0; i < kLettersPerEntry; ++i) AddLetter(index, first + i, tables);
+  for (uint32_t i = 0; i < kLettersPerEntry; i += kLettersPerMessage) {
+    AddLetters(index, first + i, tables);
+  }
   HOLDFAST_CHECK(store.CommitState(std::move(batch), {index, 1, std::nullopt}).ok());
 }
 
@@ -105,7 +114,11 @@ void TimeFirstPage(const queue::TablesReader& rows, const admin::KeptSelection& 
   admin::KeptListResponse response;
   for (MailPage page; !page.done && response.copies_size() < 100;) {
     page = *SelectMail(rows, selection, std::string(page.cursor));
-    for (const SelectedMail& mail : page.mail) *response.add_copies() = DescribeCopy(rows, mail, 0);
+    for (const SelectedMail& mail : page.mail) {
+      for (size_t i = 0; i < mail.copies.size(); ++i) {
+        *response.add_copies() = DescribeCopy(rows, mail, i);
+      }
+    }
   }
   fmt::print("first page of {}: {} copies in {:.1f} ms\n", SelectionText(asked),
              response.copies_size(), absl::ToDoubleMilliseconds(absl::Now() - begin));
@@ -129,7 +142,7 @@ void MeasureDeadLetters(const std::string& directory, uint32_t count) {
   asked.add_domains("d7.example");
   TimeFirstPage(rows, asked);
   asked.clear_domains();
-  asked.add_queue_ids(LetterId(count / 2).ToString());
+  asked.add_queue_ids(LetterId(count / 10 * kLettersPerMessage).ToString());
   TimeFirstPage(rows, asked);
   const absl::Time begin = absl::Now();
   MailSurvey survey({&rows}, {PolicyHolder().Current(), begin});

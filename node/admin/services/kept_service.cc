@@ -303,6 +303,26 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
                       to->mailbox());
   }
 
+  // Refuses a mistyped job or queue id, which would otherwise look like a success.
+  absl::Status CheckIds(const AdminCall& call, const MailSelection& selection) const {
+    if (const auto job = queue::QueueId::Parse(selection.failed_in_job)) {
+      HOLDFAST_RETURN_IF_ERROR(ReadJob(*job).status());
+    }
+    std::set<queue::QueueId> missing(selection.queue_ids.begin(), selection.queue_ids.end());
+    if (missing.empty()) return absl::OkStatus();
+    const auto find = [&missing](GroupId, const MailPage& page) {
+      for (const SelectedMail& mail : page.mail) missing.erase(mail.source.queue_id);
+      return absl::OkStatus();
+    };
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
+                              ForEachPage(selection, "", WorkUntil(call), find));
+    if (missing.empty() || !rest.empty()) return absl::OkStatus();
+    return MakeStatus(
+        absl::StatusCode::kNotFound,
+        "no dead letter {0} matches; see `holdfast kept list --failed --removed --quarantined {0}`",
+        missing.begin()->text());
+  }
+
   absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
                      admin::RedeliverBeginResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
@@ -312,6 +332,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     admin::RedeliveryJob job = JobOf(call, request);
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(job, *policy));
     HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
+    HOLDFAST_RETURN_IF_ERROR(CheckIds(call, plan.selection));
     HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, plan.selection));
     response->set_incomplete(WhyIncomplete(plan.selection, reach, *policy));
     if (!response->incomplete().empty() && !request.partial()) {

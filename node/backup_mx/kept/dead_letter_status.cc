@@ -86,7 +86,11 @@ std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
     warnings.push_back(
         format("mail for {} {}; see `holdfast {}`", RecipientCountText(count), what, command));
   };
-  add(totals.unreported, "has failed, and no sender was told", "kept list --unreported");
+  add(totals.unreported - totals.never_known, "has failed, and no sender was told",
+      "kept list --unreported");
+  add(totals.never_known,
+      "was refused as unknown, without a DSN; these addresses were never listed or verified",
+      "kept list --unreported --cause=unknown_recipient");
   add(totals.quarantined, "is quarantined", "queue list --state=held");
   add(totals.quarantine_expired, "was not released before its quarantine expired",
       "kept list --quarantined");

@@ -116,6 +116,11 @@ std::optional<DigestProposal> NextDigest(const DigestInput& input, const DigestA
   digest.set_queue_id(input.next_queue_id());
   digest.set_summary(audience.counts.ToString());
   proposal.body = AddDigestMail(input, audience, *last, &digest);
+  if (proposal.body.empty()) {
+    // Only the event is written, so the mail is still new once there is an address.
+    *state.mutable_sequences() = last->sequences();
+    state.set_quarantined_us(last->quarantined_us());
+  }
   return proposal;
 }
 

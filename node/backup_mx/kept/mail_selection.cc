@@ -402,10 +402,12 @@ absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked
   if (selection.domains.empty() != asked.all() && (asked.all() || !selects_letters)) {
     return absl::InvalidArgumentError(asked.all()
                                           ? "--all excludes --domain, --primary and --recipient"
-                                          : "select mail with --domain, --primary or --recipient");
+                                          : "select mail with --domain, --primary, --recipient, "
+                                            "--unreported, --removed or queue ids");
   }
   if ((asked.failed() || selects_letters) && asked.waiting()) {
-    return absl::InvalidArgumentError("--failed and --waiting exclude each other");
+    return absl::InvalidArgumentError(
+        "--waiting excludes the options that select undelivered copies, such as --failed");
   }
   if (asked.failed()) selection.kind = SelectedKind::kFailed;
   if (asked.waiting()) selection.kind = SelectedKind::kWaiting;

@@ -108,6 +108,8 @@ def removed_mail_is_restored():
         expect_equal((copies(node), len(copies(node, "--removed", "--limit", "2"))), ([], 2), "copies")
         expect("erased 0" in node.cli("kept", "purge", "--all", "--yes").stdout, "a purge without --removed")
         expect("erased 1" in node.cli("kept", "purge", "--removed", ids[3], "--yes").stdout, "a purge by id")
+        for option, error in (("--removed", "no dead letter"), ("--job", "there is no job")):
+            expect(error in node.cli("redeliver", option, ids[3], check=False).stderr, f"{option} with an unknown id")
         for queued in (2, 0):
             expect(f"queued {queued} messages" in node.cli("redeliver", "--removed", "--since", "1h").stdout, queued)
         node.apply_policy(policy_extra=node.options.policy_extra + 'suppressions { address: "b@far.test" }')
