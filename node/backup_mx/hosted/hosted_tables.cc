@@ -102,20 +102,23 @@ bool IsRoleAddress(std::string_view address) {
 
 std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_view domain,
                                          size_t count) {
-  constexpr size_t kRoleAddresses = 4;
+  constexpr size_t kRowsMax = 200;
   std::vector<std::string> found;
   // The second table is that of node/backup_mx/verify.
   for (const std::string_view table : {kRecipientsTable, std::string_view("verified")}) {
-    const absl::StatusOr<TablePage> page =
-        reader.Scan(table, domain, {.rows_max = count + kRoleAddresses});
+    const absl::StatusOr<TablePage> page = reader.Scan(table, domain, {.rows_max = kRowsMax});
     if (!page.ok()) continue;
     for (const TableRow& row : page->rows) {
       if (IsRoleAddress(row.key) || !smtp::IsAscii(row.key)) continue;
       found.push_back(LocalPartOfKey(row.key));
-      if (found.size() == count) return found;
     }
   }
-  return found;
+  if (found.size() <= count) return found;
+  // Spread out, so that a few stale entries do not speak for the whole list.
+  std::vector<std::string> chosen;
+  for (size_t i = 0; i < count; ++i)
+    chosen.push_back(found[(2 * i + 1) * found.size() / (2 * count)]);
+  return chosen;
 }
 
 TableWatch CacheHostedDomains(TableStore& tables, PolicyHolder& policy) {

@@ -54,14 +54,16 @@ MailboxProbe PlanMailboxProbe(const TableReader& reader, const PrimaryDomains& p
   // Neighbours in the alphabet often belong to one customer, so the choice is spread out.
   const size_t stride = (others.size() + kOtherDomainsMax - 1) / kOtherDomainsMax;
   for (size_t first = 0; first < others.size(); first += stride) {
-    ProbedMailbox chosen{format("postmaster@{}", others[first]->name), false, false};
+    const size_t before = probe.mailboxes.size();
     const size_t end = std::min(others.size(), first + std::min(stride, kDomainsSearchedMax));
-    for (size_t i = first; i < end && !chosen.known; ++i) {
-      for (const std::string& local : KnownLocalParts(reader, others[i]->name, 1)) {
-        chosen = {format("{}@{}", local, others[i]->name), false, true};
+    const size_t count = std::max<size_t>(kOtherDomainsMax / others.size(), 1);
+    for (size_t i = first; i < end && probe.mailboxes.size() == before; ++i) {
+      for (const std::string& local : KnownLocalParts(reader, others[i]->name, count)) {
+        probe.mailboxes.push_back({format("{}@{}", local, others[i]->name), false, true});
       }
     }
-    probe.mailboxes.push_back(chosen);
+    if (probe.mailboxes.size() > before) continue;
+    probe.mailboxes.push_back({format("postmaster@{}", others[first]->name), false, false});
   }
   return probe;
 }
@@ -75,9 +77,8 @@ ProbedMailbox::Verdict JudgeMailbox(const ProbedMailbox& mailbox,
   if (IsConfigurationFault(answer.meaning, /*passed_spf=*/false)) return kRelayRefused;
   if (IsOrdinaryRefusal(answer.meaning.cause)) return kNone;
   if (outcome.outcome == smtp::OutcomeClass::kTemporary) return kDeferred;
-  // Any other refusal may be about the probe's sender.
-  return mailbox.known && answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient ? kUnknown
-                                                                                     : kNone;
+  if (!mailbox.known || answer.meaning.cause == smtp::ReplyCause::kMailboxDisabled) return kNone;
+  return answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient ? kUnknown : kRefused;
 }
 
 }  // namespace holdfast::node

@@ -29,7 +29,8 @@ struct MailboxQuestion {
 
 struct ProbedMailbox {
   // kNone: it was not asked, or the reply says nothing about other mailboxes.
-  enum class Verdict { kNone, kAccepted, kUnknown, kRelayRefused, kDeferred };
+  // kRefused: a 5yz for a known address, in unrecognized words.
+  enum class Verdict { kNone, kAccepted, kUnknown, kRefused, kRelayRefused, kDeferred };
   std::string address;
   bool own = true;  // In the question's domain.
   bool known = true;

@@ -250,11 +250,13 @@ void OutageCoordinator::ProbeOffers(const PrimaryIndex& index) {
     const auto& [name, primary] = next == index.primaries.end() ? *index.primaries.begin() : *next;
     offers_after_ = name;
     if (!WatchedOf(name, primary).monitor.TakeOffersProbe(now)) continue;
-    if (PauseOf(*policy, NextHops(), primary.domains.front()->name, nullptr, now) != nullptr)
-      continue;
+    const auto is_paused = [&](const HostedDomain* domain) {
+      return PauseOf(*policy, NextHops(), domain->name, nullptr, now) != nullptr;
+    };
+    if (std::ranges::all_of(primary.domains, is_paused)) continue;
     Probe(primary, {},
           [](PrimaryMonitor& monitor, const PrimaryProbeReport& report, absl::Time at) {
-            if (!report.offers) return;
+            if (!report.offers) return monitor.OnOffersUnavailable(at);
             monitor.OnOffers({report.offers->size_bytes_max.value_or(0), report.offers->smtputf8},
                              at);
           });
@@ -306,7 +308,10 @@ void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
       const auto current = monitor.state().pauses.find(domain);
       if (current == monitor.state().pauses.end() || current->second != pause) continue;
       if (IsLifted(*primary, domain, pause, &set)) {
-        monitor.OnResumed(domain, StorableNow(parts_.clock));
+        const Pause* const ended =
+            pauses_ == nullptr ? nullptr : pauses_->Find({PausedKind::kDestination, domain});
+        monitor.OnResumed(domain, StorableNow(parts_.clock),
+                          ended != nullptr && ended->test && ended->test->passed);
       }
     }
   }

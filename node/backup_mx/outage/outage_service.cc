@@ -162,8 +162,10 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
       deferral == DeferralKind::kDoubted ||
       (deferral == DeferralKind::kRefused && reply.code != 0 &&
        found.cause != smtp::ReplyCause::kMailboxDisabled && IsKnown(domain, deferred.address));
-  coordinator_.OnOutcome(domain, {deferral, domain.name, deferred.address, started,
-                                  deferred.message.accepted, text, known, deferred.message.sender});
+  coordinator_.OnOutcome(
+      domain, {deferral, domain.name, deferred.address, started, deferred.message.accepted, text,
+               known, deferred.message.sender, found.cause == smtp::ReplyCause::kNoSuchRecipient,
+               domain.profile->recipient_delimiter});
 }
 
 bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address) const {

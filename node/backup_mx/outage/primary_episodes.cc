@@ -5,12 +5,14 @@
 #include "base/text.h"
 #include "node/backup_mx/outage/primary_monitor.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/address_extension.h"
 
 namespace holdfast::node {
 namespace {
 
 using MailboxVerdict = ProbedMailbox::Verdict;
 
+constexpr size_t kWideMailboxesMin = 3;
 constexpr int kFutileReturnsMax = 4;
 // An episode or fault ends if no attempt has failed for this long.
 constexpr absl::Duration kEpisodeLifetime = absl::Hours(24);
@@ -45,12 +47,21 @@ void PrimaryMonitor::AddEvidence(const PrimaryOutcome& outcome) {
   Evidence& evidence = episode.evidence;
   episode.untested = true;
   episode.last = std::max(episode.last, outcome.started);
-  if (!episode.relay) episode.address = outcome.address;
+  // The probe must repeat a refusal, if there is one.
+  const bool is_refusal = kind == DeferralKind::kRefused || kind == DeferralKind::kDoubted;
+  if (!episode.relay && (is_refusal || kind == DeferralKind::kRelay || evidence.refusal.empty()))
+    episode.address = outcome.address;
   if (evidence.first == kNotYet) evidence.first = outcome.started;
   if (kind == DeferralKind::kMailbox) return;
   const std::string reply = StoredReply(outcome.reply);
-  if (kind == DeferralKind::kRefused || kind == DeferralKind::kDoubted) {
-    CountMailbox(outcome.address, outcome.known ? &evidence.refused : &evidence.refused_unknown);
+  const std::string_view local = outcome.address.substr(0, outcome.address.rfind('@'));
+  const std::string mailbox =
+      format("{}@{}", smtp::WithoutExtension(local, outcome.delimiters), outcome.domain);
+  if (is_refusal) {
+    evidence.denied |= outcome.denied;
+    if (!outcome.denied && evidence.senders.size() < 2)
+      evidence.senders.insert(SenderDomainHash(outcome.sender));
+    CountMailbox(mailbox, outcome.known ? &evidence.refused : &evidence.refused_unknown);
     if (outcome.known) episode.doubted = episode.last;
     if (outcome.known || evidence.refusal.empty()) evidence.refusal = reply;
   } else if (kind == DeferralKind::kRelay && records_faults_) {
@@ -58,12 +69,12 @@ void PrimaryMonitor::AddEvidence(const PrimaryOutcome& outcome) {
     episode.relay = {outcome.started, format("the primary refuses mail from this relay: {}", reply),
                      SenderDomainHash(outcome.sender)};
   } else {
-    CountMailbox(outcome.address, &evidence.deferred);
+    CountMailbox(mailbox, &evidence.deferred);
     evidence.deferral = reply;
     // A message that is deferred while later mail is delivered has a problem of its own.
     if (kind != DeferralKind::kBroken || outcome.accepted < delivered_at_) return;
     evidence.broken_at = episode.last;
-    CountMailbox(outcome.address, &broken_);
+    CountMailbox(mailbox, &broken_);
   }
 }
 
@@ -89,13 +100,17 @@ void PrimaryMonitor::Refute(const std::string& domain, Episode& episode, absl::T
   episode.untested = episode.relay || episode.last > until;
   if (episode.doubted == kNotYet) return;
   if (episode.doubted <= until) episode.doubted = kNotYet;
+  RecordRefutation(domain, until, now);
+}
+
+void PrimaryMonitor::RecordRefutation(std::string_view name, absl::Time until, absl::Time now) {
   if (!records_faults_) return;
   std::erase_if(state_.refuted, [&](const auto& one) { return now > one.second + times_.guard; });
   if (state_.refuted.size() >= kRefutationsMax) {
     state_.refuted.erase(
         std::ranges::min_element(state_.refuted, {}, [](const auto& one) { return one.second; }));
   }
-  absl::Time& refuted = state_.refuted[NameHash(domain)];
+  absl::Time& refuted = state_.refuted[NameHash(name)];
   refuted = std::max(refuted, until);
 }
 
@@ -136,6 +151,7 @@ void PrimaryMonitor::OnMailboxProbe(const MailboxProbe& probe, absl::Time now) {
   Evidence& evidence = episode.evidence;
   // A probe only adds to the evidence of mail.
   for (const ProbedMailbox& one : probe.mailboxes) {
+    if (one.address == probe.question.failed) continue;
     if (one.own && one.verdict == MailboxVerdict::kUnknown && !evidence.refusal.empty()) {
       CountMailbox(one.address, &evidence.refused);
     } else if (one.own && one.verdict == MailboxVerdict::kDeferred && !evidence.deferral.empty()) {
@@ -144,11 +160,20 @@ void PrimaryMonitor::OnMailboxProbe(const MailboxProbe& probe, absl::Time now) {
   }
   const bool stalled = JudgeStall(probe, episode, now);
   const bool works = probe.Has(true, MailboxVerdict::kAccepted);
+  // The primary has just been repaired, or refuses after the content, or only that sender.
+  const bool unreproduced = !evidence.refusal.empty() && probe.AcceptsFailedAddress();
   if (!stalled) {
-    if (AcceptsAnyMailbox(probe)) Pass(works ? domain : "", now);
+    if (AcceptsAnyMailbox(probe) && !(unreproduced && evidence.denied))
+      Pass(works ? domain : "", now);
     JudgeFault(probe, episode, now);
   }
-  if (works) {
+  if (unreproduced) {
+    if (evidence.unreproduced_at == kNotYet) evidence.unreproduced_at = now;
+    if (evidence.denied && episode.last > evidence.unreproduced_at)
+      JudgeRefusals(probe, evidence, now);
+  } else if (works) {
+    if (!evidence.senders.empty())
+      RecordRefutation(probe.question.failed, episode.probed_last, now);
     Refute(domain, episode, episode.probed_last, now);
   } else {
     JudgeRefusals(probe, evidence, now);
@@ -168,10 +193,12 @@ bool PrimaryMonitor::JudgeStall(const MailboxProbe& probe, const Episode& episod
   const bool is_only_domain = std::ranges::all_of(probe.mailboxes, &ProbedMailbox::own);
   // Below kPrimaryFaultsLevel, a refusal of the relay counts as a deferral.
   const bool others_too = probe.Has(false, MailboxVerdict::kDeferred) ||
-                          probe.Has(false, MailboxVerdict::kRelayRefused);
-  const bool defers_all =
-      !probe.reached || (evidence.deferred.size() >= kFailedMailboxesMin &&
-                         !AcceptsAnyMailbox(probe) && (is_only_domain || others_too));
+                          (!records_faults_ && probe.Has(false, MailboxVerdict::kRelayRefused));
+  // The primary may refuse sessions of the probing node alone, and fail one lookup for another.
+  const bool is_one_lookup = evidence.broken_at != kNotYet && evidence.deferred.size() == 1;
+  const bool defers_all = (!probe.reached && !is_one_lookup) ||
+                          (evidence.deferred.size() >= kFailedMailboxesMin &&
+                           !AcceptsAnyMailbox(probe) && (is_only_domain || others_too));
   const bool fails_after_rcpt =
       probe.AcceptsFailedAddress() && broken_.size() >= kBrokenMailboxesMin;
   if (evidence.deferred.empty()) {
@@ -227,7 +254,10 @@ void PrimaryMonitor::JudgeFault(const MailboxProbe& probe, Episode& episode, abs
 }
 
 void PrimaryMonitor::AddFault(const std::string& domain, PrimaryFault fault, absl::Time now) {
-  if (!records_faults_ || state_.FaultFor(domain) != nullptr) return;
+  const PrimaryFault* const former = state_.FaultFor(domain);
+  // The fault of one sender must not hide a fault of all.
+  if (!records_faults_ || (former != nullptr && (former->sender == 0 || fault.sender != 0))) return;
+  if (former != nullptr) state_.told_paused.erase(NameHash(domain));
   if (!domain.empty() && state_.faults.size() >= kPrimaryFaultsMax) return;
   state_.faults[domain] = std::move(fault);
   recovered_.erase(NameHash(domain));
@@ -237,6 +267,14 @@ void PrimaryMonitor::AddFault(const std::string& domain, PrimaryFault fault, abs
 void PrimaryMonitor::JudgeRefusals(const MailboxProbe& probe, const Evidence& evidence,
                                    absl::Time now) {
   if (evidence.refusal.empty()) return;
+  // A probing node that is refused itself could not have found a mailbox.
+  const bool is_blind = !probe.reached || probe.Has(true, MailboxVerdict::kRelayRefused);
+  if (is_blind && evidence.refused.size() + evidence.refused_unknown.size() < kOwnMailboxesMax)
+    return;
+  // Unrecognized words for one sender may be about that sender.
+  if (!evidence.denied && evidence.senders.size() < 2 &&
+      !probe.Has(true, MailboxVerdict::kUnknown) && !probe.Has(true, MailboxVerdict::kRefused))
+    return;
   // A primary that has accepted nothing since its return may have no mailboxes at all.
   const bool counts_unknown = state_.phase == PrimaryPhase::kReturning && !state_.passed;
   const auto count = [counts_unknown](const Evidence& one) {
@@ -247,8 +285,14 @@ void PrimaryMonitor::JudgeRefusals(const MailboxProbe& probe, const Evidence& ev
   const bool is_wide = (total > count(evidence) || probe.Has(false, MailboxVerdict::kUnknown)) &&
                        !AcceptsAnyMailbox(probe) && delivered_at_ < evidence.first &&
                        now >= trial_passed_at_ + times_.guard;
-  const size_t refused = is_wide ? total : count(evidence);
-  if (evidence.refused.size() < kFailedMailboxesMin && refused < kUnknownMailboxesMin) return;
+  size_t known = evidence.refused.size();
+  for (const ProbedMailbox& one : probe.mailboxes) {
+    if (!one.own && one.verdict == MailboxVerdict::kUnknown) ++known;
+  }
+  const size_t refused = is_wide ? std::max(total, known) : count(evidence);
+  const bool are_several =
+      evidence.refused.size() >= kFailedMailboxesMin || (is_wide && known >= kWideMailboxesMin);
+  if (!are_several && refused < kUnknownMailboxesMin) return;
   Pause(is_wide ? "" : probe.question.domain, refused, evidence.refusal, now);
 }
 

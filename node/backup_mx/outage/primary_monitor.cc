@@ -203,7 +203,9 @@ void PrimaryMonitor::TellContacts(absl::Time now) {
   });
   for (auto& [kind, only] : news) {
     if (only.contains(NameHash(""))) only.clear();
-    Notify(kind, std::move(only), "", now);
+    // Otherwise each contact gets the reason for its own domain.
+    const bool has_one_reason = kind == kPaused && state_.pauses.size() == 1;
+    Notify(kind, std::move(only), has_one_reason ? state_.pauses.begin()->second.reason : "", now);
     notified_at_ = now;
   }
 }
@@ -245,18 +247,24 @@ void PrimaryMonitor::OnOffers(const PrimaryLimits& offers, absl::Time now) {
   // A reinstalled server has its default limits until it is configured.
   if (!records_faults_ || state_.Word() != "up") return;
   offers_due_ = now + kOffersProbeIntervals * times_.probe_interval;
+  if (state_.offers_at != kNotYet && now < silent_at_ + times_.guard) return;
   if (offers == state_.offers && now < state_.offers_at + kOffersRenewal) return;
   state_.offers = offers;
   state_.offers_at = now;
 }
 
-void PrimaryMonitor::OnResumed(const std::string& domain, absl::Time now) {
+void PrimaryMonitor::OnResumed(const std::string& domain, absl::Time now, bool passed) {
   if (state_.pauses.erase(domain) == 0 || state_.paused()) return;
   resumed_at_ = now;
   // A failing primary is tested when it answers.
   if (state_.phase == PrimaryPhase::kFailing) return;
   if (domain.empty()) state_.ramp_from = now;
   state_.retry_at = now;
+  // A guard would distrust the primary's other domains too.
+  if (passed && !domain.empty() && state_.phase == PrimaryPhase::kUp) {
+    state_.guard_until = now;
+    return;
+  }
   state_.guard_until = now + times_.guard;
   if (!domain.empty() && state_.phase == PrimaryPhase::kReturning) return;
   BeginGuard(now);

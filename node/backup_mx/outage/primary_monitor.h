@@ -60,6 +60,8 @@ struct PrimaryOutcome {
   std::string_view reply = {};  // Of a deferral.
   bool known = false;           // Of a refusal: the address is listed or verified.
   std::string_view sender = {};
+  bool denied = true;  // Of a refusal: it says that the address does not exist.
+  std::string_view delimiters = {};
 };
 
 // What Advance() needs to know about the rest of the cluster.
@@ -97,10 +99,11 @@ class PrimaryMonitor {
   // Whether to read the primary's reply to EHLO now.
   bool TakeOffersProbe(absl::Time now);
   void RequestOffersProbe() { offers_due_ = kNotYet; }
+  void OnOffersUnavailable(absl::Time now) { silent_at_ = now; }
   void OnOffers(const PrimaryLimits& offers, absl::Time now);
 
-  // The pause of `domain` ("" for the primary) was lifted or has run out. It is tested again.
-  void OnResumed(const std::string& domain, absl::Time now);
+  // The pause of `domain` ("" for the primary) has ended; if `passed`, by a delivery.
+  void OnResumed(const std::string& domain, absl::Time now, bool passed = false);
   // All contacts' messages for this notice are queued.
   void OnNoticeQueued(const OutageNotice& notice);
 
@@ -112,6 +115,9 @@ class PrimaryMonitor {
     std::set<uint64_t> refused;
     std::set<uint64_t> refused_unknown;
     std::set<uint64_t> deferred;
+    bool denied = false;                   // As in PrimaryOutcome, for any of the refusals.
+    std::set<uint64_t> senders;            // The domains of those in other words.
+    absl::Time unreproduced_at = kNotYet;  // A probe first found a refused address accepted.
     std::string refusal;
     std::string deferral;
     absl::Time broken_at = kNotYet;  // The last attempt with DeferralKind::kBroken.
@@ -148,6 +154,7 @@ class PrimaryMonitor {
   void RefuteByDelivery(const PrimaryOutcome& outcome, absl::Time now);
   // A success has followed the attempts that began up to `until`.
   void Refute(const std::string& domain, Episode& episode, absl::Time until, absl::Time now);
+  void RecordRefutation(std::string_view name, absl::Time until, absl::Time now);
   // Whether the primary defers all mail.
   bool JudgeStall(const MailboxProbe& probe, const Episode& episode, absl::Time now);
   void JudgeFault(const MailboxProbe& probe, Episode& episode, absl::Time now);
@@ -171,6 +178,7 @@ class PrimaryMonitor {
   absl::Time resumed_at_ = kNotYet;       // Attempts that began earlier are no evidence.
   absl::Time trial_passed_at_ = kNotYet;  // A delivery while the whole primary was paused.
   absl::Time offers_due_ = kNotYet;
+  absl::Time silent_at_ = kNotYet;
   absl::Time failing_since_ = kNotYet;
   absl::Time failed_at_ = kNotYet;  // Attempts that began earlier say nothing about the return.
   absl::Time delivered_at_ = kNotYet;

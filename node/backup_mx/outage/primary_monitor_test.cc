@@ -24,9 +24,9 @@ class PrimaryMonitorTest : public testing::Test {
                bool known = true) {
     now_ += absl::Milliseconds(1);
     const std::string domain = address.substr(address.find('@') + 1);
-    monitor_.OnOutcome(
-        {deferral, domain, address, now_, accepted_.value_or(now_), "550 unknown", known, sender_},
-        now_);
+    monitor_.OnOutcome({deferral, domain, address, now_, accepted_.value_or(now_), "550 unknown",
+                        known, sender_, denied_, "+"},
+                       now_);
   }
   void Unreachable() { Outcome(DeferralKind::kUnreachable, "u@a.test"); }
   void Deliver(int count, const std::string& domain = "a.test") {
@@ -87,6 +87,7 @@ class PrimaryMonitorTest : public testing::Test {
   std::optional<absl::Time> accepted_;
   std::map<std::string, uint64_t> waiting_ = {{"a.test", 500}};
   std::string sender_ = "s@one.test";
+  bool denied_ = true;
   PrimaryContext context_;
   PrimaryMonitor monitor_{{}, {}, now_};
 };
@@ -270,7 +271,7 @@ TEST_F(PrimaryMonitorTest, IfOnlySpamWaitsAMailboxProbeEndsTheOutage) {
   Answer();
   Refuse(500, "a.test", /*known=*/false);
   Pass();
-  ProbeMailboxes(kAccepted, kNone);
+  ProbeMailboxes(kNone, kAccepted);
   Pass();
   EXPECT_EQ(Notices(), (std::vector{Told::kDown, Told::kRecovered}));
 }
@@ -321,7 +322,7 @@ TEST_F(PrimaryMonitorTest, TheExpiryWarningIsSentWhileTheNetworkIsSuspected) {
 }
 
 TEST_F(PrimaryMonitorTest, OneRefusedMailboxPausesNothingAndIsRefutedOnlyInItsDomain) {
-  for (int i = 0; i < 100; ++i) Outcome(DeferralKind::kDoubted, "gone@a.test");
+  for (int i = 0; i < 100; ++i) Outcome(DeferralKind::kDoubted, format("gone+{}@a.test", i));
   const absl::Time refused = now_;
   ProbeMailboxes(kNone, kNone, kAccepted);
   Deliver(1, "b.test");
@@ -329,6 +330,44 @@ TEST_F(PrimaryMonitorTest, OneRefusedMailboxPausesNothingAndIsRefutedOnlyInItsDo
   EXPECT_EQ(state(), PrimaryState());
   Deliver(1);
   EXPECT_GE(state().refuted.at(NameHash("a.test")), refused);
+}
+
+TEST_F(PrimaryMonitorTest, AProbeDoesNotRefuteRefusalsAfterTheContent) {
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(state(), PrimaryState());
+    for (const char* to : {"ann@a.test", "bob@a.test"}) Outcome(DeferralKind::kDoubted, to);
+    ProbeMailboxes(kAccepted, kNone);
+  }
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+  monitor_.OnResumed("a.test", now_, /*passed=*/true);
+  EXPECT_TRUE(IsPrimaryTrusted(state(), "b.test", kNotYet));
+}
+
+TEST_F(PrimaryMonitorTest, UnrecognizedWordsPauseOnlyIfASecondSenderGetsThem) {
+  denied_ = false;
+  for (const Said neighbour : {kNone, kRefused}) {
+    EXPECT_EQ(state(), PrimaryState());
+    for (const char* to : {"ann@a.test", "bob@a.test"}) Outcome(DeferralKind::kDoubted, to);
+    ProbeMailboxes(kNone, neighbour);
+  }
+  EXPECT_THAT(Paused(), ElementsAre("a.test"));
+}
+
+TEST_F(PrimaryMonitorTest, DomainsWithOneMailboxEachPauseTheirPrimary) {
+  Outcome(DeferralKind::kDoubted, "info@a.test");
+  monitor_.OnMailboxProbe(
+      {*monitor_.TakeMailboxProbe(now_),
+       {{"info@b.test", false, true, kUnknown}, {"info@c.test", false, true, kUnknown}}},
+      now_);
+  EXPECT_THAT(Paused(), ElementsAre(""));
+}
+
+TEST_F(PrimaryMonitorTest, AProbeFromABlockedNodeIsNoEvidence) {
+  for (const char* to : {"ann@a.test", "bob@a.test"}) Outcome(DeferralKind::kDoubted, to);
+  ProbeMailboxes(kRelayRefused, kRelayRefused);
+  Outcome(DeferralKind::kBroken, "eve@b.test");
+  monitor_.OnMailboxProbe({*monitor_.TakeMailboxProbe(now_), {}, false}, now_);
+  EXPECT_EQ(state(), PrimaryState());
 }
 
 TEST_F(PrimaryMonitorTest, AProbeRefutesManyDeletedMailboxes) {

@@ -74,10 +74,13 @@ bool MayBeDoubted(const GuardView& view, const AttemptRecipient& recipient,
 
 // When the refusal of a known recipient becomes final; kNotYet if it is now.
 absl::Time DoubtEnd(const GuardView& view, const queue::rows::UnitRow& unit,
-                    const PrimaryDeferral& last, absl::Time now) {
+                    const std::string& address, const PrimaryDeferral& last, absl::Time now) {
   const absl::Time latest = now + view.times.guard;
   if (last.kind != DeferralKind::kRefused && last.kind != DeferralKind::kDoubted) return latest;
-  const auto refuted = view.state.refuted.find(NameHash(unit.destination()));
+  // Other words may be about the sender or this node, which a success of other mail does not test.
+  // They are refuted by address, when a probe gets them for that mailbox alone.
+  const bool denied = last.cause == smtp::ReplyCause::kNoSuchRecipient;
+  const auto refuted = view.state.refuted.find(NameHash(denied ? unit.destination() : address));
   if (refuted != view.state.refuted.end() &&
       refuted->second >= absl::FromUnixMicros(unit.last_started_us())) {
     return kNotYet;
@@ -114,7 +117,9 @@ std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::r
     const bool is_outage = report.outcomes[i].phase <= smtp::Phase::kGreeting;
     const bool doubts = is_final && !ShowsAMailbox(recipients, report) &&
                         MayBeDoubted(view, recipients[i], report.outcomes[i].answer);
-    const absl::Time until = doubts ? DoubtEnd(view, unit, last, report.ended) : kNotYet;
+    const absl::Time until =
+        doubts ? DoubtEnd(view, unit, recipients[i].recipient.mailbox, last, report.ended)
+               : kNotYet;
     if (is_final && view.current && !is_outage && until == kNotYet) continue;
     if (!guarded) guarded = report;
     smtp::RecipientOutcome& outcome = guarded->outcomes[i];

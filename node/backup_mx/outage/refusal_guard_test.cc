@@ -111,7 +111,7 @@ TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour)
   const std::optional<AttemptReport> first = Guard();
   ASSERT_TRUE(first);
   EXPECT_EQ(first->wait, kRefusalRecheck);
-  LastAttempt(550, first->outcomes[0].answer.ToString());
+  LastAttempt(550, "User unknown / " + first->outcomes[0].answer.lines.back());
   state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(6);
   report_.ended = now_ + absl::Minutes(59);
   EXPECT_TRUE(Guard());
@@ -120,6 +120,8 @@ TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour)
   report_.ended = now_;
   state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(5);
   EXPECT_FALSE(Guard());
+  LastAttempt(550, "Nein / " + first->outcomes[0].answer.lines.back());
+  EXPECT_TRUE(Guard()) << "these words may be about the sender or this node";
 }
 
 }  // namespace

@@ -181,11 +181,15 @@ def like_postfix(seed):
         for identity, (address, sender) in mail.items():
             send(world, address, identity, sender)
         host.wait_for(twin.ids, 120)
-        wait_logged(world, "attempt", len(mail))
         host.replies = faults
-        world.node.cli("queue", "retry", "--all")
-        host.wait_for([identity for identity, ends in mail.items()
-                       if "good" in identity and faults.keys().isdisjoint(ends)])
+        wanted = {identity for identity, ends in mail.items() if "good" in identity and faults.keys().isdisjoint(ends)}
+
+        def retried():
+            """A routed domain may be paused, and an attempt may still have had the old reply."""
+            world.node.cli("destination", "resume", misconfigured, check=False)
+            world.node.cli("queue", "retry", "--destination", misconfigured, check=False)
+            return host.ids >= wanted
+        cases.wait_until(retried, SECONDS, lambda: f"delivery of {sorted(wanted - host.ids)}", 1)
         return f"{len(twin.ids)} of {len(mail)} at once, {len(host.ids)} after the repair"
 
 

@@ -13,6 +13,7 @@ import time
 import cases
 import certs
 import cluster
+import dns_responder
 import dovecot_lmtp
 import emails
 import exim
@@ -20,9 +21,15 @@ import harness
 import hosted_world
 import postfix
 import scripted_smtp
+import verify_world
 from cases import expect, expect_equal
-from verify_world import (RATE_LIMITED, SECONDS, expect_reply, explanation, host, options, rcpt, state, transaction,
-                          wait_verified)
+from verify_world import RATE_LIMITED, SECONDS, expect_reply, explanation, host, rcpt, state, transaction, wait_verified
+
+DNS = dns_responder.Responder({})
+
+
+def options(*arguments, **more):
+    return verify_world.options(*arguments, node_extra=f'resolver {{ forwarders: "127.0.0.1:{DNS.port}" }}\n', **more)
 
 
 def wait_reply(node, address, start):
@@ -130,6 +137,7 @@ def dictionary_run():
         host([node], "one.test", primary.hop)
         expect_reply(node, "ann@one.test", "250")
         cases.wait_until(lambda: "SMTPUTF8" in node.cli("hosted", "show", "one.test").stdout, SECONDS, "EHLO", 0.2)
+        primary.peak = 0  # The connection that reads the reply to EHLO takes no permit.
         before, began = primary.connections, time.monotonic()
         replies = {}
         numbers = itertools.count()
@@ -281,4 +289,5 @@ CASES = [("Postfix: known addresses outlive the primary and a node", with_postfi
          ("learning from deliveries, and refreshing", learning_and_refresh)]
 
 if __name__ == "__main__":
-    sys.exit(cases.main(__doc__, CASES))
+    with DNS:
+        sys.exit(cases.main(__doc__, CASES))
