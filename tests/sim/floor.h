@@ -44,5 +44,6 @@ struct Floor {
 Floor CoreFloor();
 Floor HostFloor();
 Floor NodeFloor();
+Floor MixedFloor();
 
 }  // namespace holdfast::raft_test

@@ -2,6 +2,7 @@
 #include "tests/raft/core/group_sim.h"
 #include "tests/sim/floor.h"
 #include "tests/sim/host_sim.h"
+#include "tests/sim/mixed_sim.h"
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
@@ -125,6 +126,21 @@ Floor NodeFloor() {
     return format("--floor node --seed {} --seconds {} --nodes {} --mutation {}{}{}", options.seed,
                   options.seconds, options.nodes, static_cast<int>(options.mutation),
                   MembersArgument(arguments), partial);
+  };
+  return floor;
+}
+
+Floor MixedFloor() {
+  Floor floor;
+  floor.name = "mixed";
+  floor.run = [](const FloorArguments& arguments) {
+    const MixedSimResult result = RunMixedSim({.seed = arguments.seed, .trace = arguments.trace});
+    std::string tally = format("{:.0f} seconds", result.simulated_seconds);
+    for (const auto& [what, count] : result.counts) tally += format(", {} {}", count, what);
+    return FloorOutcome{result.error, result.hash, tally, result.simulated_seconds};
+  };
+  floor.replay = [](const FloorArguments& arguments) {
+    return format("--floor mixed --seed {}", arguments.seed);
   };
   return floor;
 }

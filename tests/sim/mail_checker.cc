@@ -45,12 +45,16 @@ uint64_t TokenOf(std::string_view address) {
   return token;
 }
 
+std::string RecipientKey(std::string_view sender, const std::string& address) {
+  return TokenOf(address) != 0 ? address : format("{} (message {})", address, TokenOf(sender));
+}
+
 // --- clients ---
 
 void MailChecker::OnSubmit(uint64_t token, std::vector<std::string> recipients,
                            std::string content) {
   for (const std::string& address : recipients) {
-    Recipient& recipient = recipients_[address];
+    Recipient& recipient = recipients_[RecipientKey(SenderOf(token), address)];
     recipient.token = token;
     recipient.destination = DomainOf(address);
   }
@@ -147,7 +151,8 @@ void MailChecker::OnEvents(Group& group, const std::vector<queue::Event>& events
       OnRecorded(group, *recorded);
       in_doubt = recorded->in_doubt;
     } else if (const auto* deferred = std::get_if<queue::RecipientDeferred>(&event)) {
-      const auto recipient = recipients_.find(deferred->address);
+      const auto recipient =
+          recipients_.find(RecipientKey(deferred->message.sender, deferred->address));
       if (in_doubt && recipient != recipients_.end()) ++recipient->second.doubts;
       if (deferred->reply.text.find("be read") == std::string::npos) continue;
       Fail(format("the body of {} can't be read", deferred->message.queue_id.text()));
@@ -215,9 +220,9 @@ void MailChecker::OnAccepted(const queue::MessageAccepted& accepted) {
 }
 
 void MailChecker::OnFinal(const queue::RecipientFinal& final) {
-  const auto found = recipients_.find(final.address);
+  const auto found = recipients_.find(RecipientKey(final.message.sender, final.address));
   if (final.message.is_notice) {
-    if (final.end != RecipientEnd::kDelivered) {
+    if (final.end != RecipientEnd::kDelivered && !without_dsn_.contains(TokenOf(final.address))) {
       Fail(format("the notice {} ends as {}", final.message.queue_id.text(),
                   queue::RecipientEndName(final.end)));
     }
@@ -260,7 +265,7 @@ void MailChecker::OnDot(NodeId node, uint64_t boot_id, const std::string& sender
                         const std::vector<std::string>& recipients) {
   if (sender.empty()) return;  // A notice: its queue id is not known here.
   for (const std::string& address : recipients) {
-    const auto recipient = recipients_.find(address);
+    const auto recipient = recipients_.find(RecipientKey(sender, address));
     if (recipient == recipients_.end()) return Fail("mail to a stranger: " + address);
     const Message& message = messages_.at(recipient->second.token);
     if (!message.queued) return Fail("mail that is not queued: " + address);
@@ -272,11 +277,11 @@ void MailChecker::OnDot(NodeId node, uint64_t boot_id, const std::string& sender
 
 void MailChecker::OnTaken(const std::string& sender, const std::vector<std::string>& recipients,
                           const std::string& content) {
-  if (sender.empty()) return OnNotice(content);
+  if (sender.empty()) return OnNotice(recipients.front(), content);
   std::string_view sent = content;
   if (sent.starts_with("Feedback-ID: ")) sent.remove_prefix(sent.find('\n') + 1);  // Bulk mail.
   for (const std::string& address : recipients) {
-    const auto found = recipients_.find(address);
+    const auto found = recipients_.find(RecipientKey(sender, address));
     if (found == recipients_.end()) return Fail("a remote got mail to a stranger: " + address);
     Recipient& recipient = found->second;
     if (messages_.at(recipient.token).content != sent) {
@@ -287,14 +292,15 @@ void MailChecker::OnTaken(const std::string& sender, const std::vector<std::stri
   }
 }
 
-void MailChecker::OnNotice(const std::string& content) {
+void MailChecker::OnNotice(const std::string& to, const std::string& content) {
+  if (TokenOf(to) == 0) return;  // Mail to the postmaster tells no sender.
   const std::string id = FieldOf(content, "Message-ID: ");
   size_t at = 0;
   constexpr std::string_view kField = "\r\nFinal-Recipient: rfc822; ";
   while ((at = content.find(kField, at)) != std::string::npos) {
     at += kField.size();
     const std::string address = content.substr(at, content.find("\r\n", at) - at);
-    const auto recipient = recipients_.find(address);
+    const auto recipient = recipients_.find(RecipientKey(to, address));
     if (recipient == recipients_.end()) return Fail("a notice about a stranger: " + address);
     if (!content.substr(at + address.size(), 100).starts_with("\r\nAction: failed")) continue;
     recipient->second.notices.insert(id);
@@ -302,6 +308,11 @@ void MailChecker::OnNotice(const std::string& content) {
 }
 
 // --- the end ---
+
+bool MailChecker::NeedsDsn(const Recipient& recipient) const {
+  return (recipient.end == RecipientEnd::kBounced || recipient.end == RecipientEnd::kExpired) &&
+         !without_dsn_.contains(recipient.token);
+}
 
 uint64_t MailChecker::Open() const {
   uint64_t open = 0;
@@ -319,11 +330,9 @@ std::string MailChecker::Unsettled() const {
   for (const auto& [address, recipient] : recipients_) {
     const Message& message = messages_.at(recipient.token);
     if (!message.queued) continue;
-    const bool failed =
-        recipient.end == RecipientEnd::kBounced || recipient.end == RecipientEnd::kExpired;
     if (recipient.end == RecipientEnd::kOpen) {
       ++open;
-    } else if (failed && recipient.notices.empty()) {
+    } else if (NeedsDsn(recipient) && recipient.notices.empty()) {
       ++untold;
     } else {
       continue;
@@ -340,9 +349,7 @@ void MailChecker::CheckEnd(const std::string& address, const Recipient& recipien
     Fail(format("a remote took {} {} times, with {} attempts in doubt", address, recipient.taken,
                 recipient.doubts));
   }
-  const bool failed =
-      recipient.end == RecipientEnd::kBounced || recipient.end == RecipientEnd::kExpired;
-  if (recipient.notices.size() != (failed ? 1u : 0u)) {
+  if (recipient.notices.size() != (NeedsDsn(recipient) ? 1u : 0u)) {
     Fail(format("{} ended as {}, and {} notices say that it failed", address,
                 RecipientEndName(recipient.end), recipient.notices.size()));
   }

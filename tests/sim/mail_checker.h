@@ -19,6 +19,7 @@
 //   replicas   all nodes apply the same commands with the same verdicts, and end with equal rows
 //
 // Addresses name their message: s7@senders.test sends to r7.0@d1.test, r7.1@d2.test, ...
+// Recipients of another form may occur in several messages.
 // Threads: one. Errors: the first violation sticks in error().
 #pragma once
 
@@ -50,6 +51,8 @@ std::string SenderOf(uint64_t token);
 std::string RecipientOf(uint64_t token, size_t number, size_t destination);
 // The number in SenderOf() and RecipientOf(); 0: another address.
 uint64_t TokenOf(std::string_view address);
+// Names one recipient of the message of `sender`.
+std::string RecipientKey(std::string_view sender, const std::string& address);
 
 class MailChecker {
  public:
@@ -71,6 +74,8 @@ class MailChecker {
   void OnAnswer(uint64_t token, const absl::StatusOr<std::string>& offered_as);
   // The client does not know what became of its offer.
   void OnNoAnswer(uint64_t token) { messages_.at(token).maybe = true; }
+  // No DSN may reach this message's sender: it is withheld, declined, or refused by the remote.
+  void ExpectNoDsn(uint64_t token) { without_dsn_.insert(token); }
 
   // --- Nodes ---
   void OnApplied(NodeId node, GroupId group, const raft::CommittedEntry& entry,
@@ -102,6 +107,7 @@ class MailChecker {
   void OnSettled(GroupId group, NodeId node, const raft::SimRows& rows);
   void OnSettled();
 
+  const queue::MemoryTables& rows(GroupId group) { return groups_[group].tables; }
   uint64_t acknowledged() const { return acknowledged_; }
   uint64_t delivered() const { return delivered_; }
   uint64_t failed() const { return failed_; }
@@ -154,9 +160,10 @@ class MailChecker {
   void CheckRecordedOnce(Group& group, const queue::AttemptRecorded& recorded);
   void OnAccepted(const queue::MessageAccepted& accepted);
   void OnFinal(const queue::RecipientFinal& final);
-  void OnNotice(const std::string& content);
+  void OnNotice(const std::string& to, const std::string& content);
   void CheckIntent(NodeId node, uint64_t boot_id, const std::string& recipient,
                    const queue::QueueId& queue_id);
+  bool NeedsDsn(const Recipient& recipient) const;
   void CheckEnd(const std::string& address, const Recipient& recipient);
 
   const Reports reports_;
@@ -165,7 +172,8 @@ class MailChecker {
   uint32_t level_ = 1;
   bool in_order_ = false;
   std::map<uint64_t, Message> messages_;         // By token.
-  std::map<std::string, Recipient> recipients_;  // By address.
+  std::map<std::string, Recipient> recipients_;  // By RecipientKey().
+  std::set<uint64_t> without_dsn_;
   std::map<GroupId, Group> groups_;
   uint64_t acknowledged_ = 0;
   uint64_t delivered_ = 0;

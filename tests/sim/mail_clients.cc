@@ -6,11 +6,10 @@
 #include "base/text.h"
 
 namespace holdfast::raft_test {
-namespace {
 
-std::shared_ptr<const smtp::Envelope> MakeEnvelope(uint64_t token,
-                                                   const std::vector<std::string>& recipients,
-                                                   absl::Time now) {
+std::shared_ptr<smtp::Envelope> MakeEnvelope(uint64_t token,
+                                             const std::vector<std::string>& recipients,
+                                             absl::Time now) {
   auto envelope = std::make_shared<smtp::Envelope>();
   envelope->client.address = smtp::IpAddress::V4({192, 0, 2, 1});
   envelope->client.ehlo_name = "client.test";
@@ -29,6 +28,8 @@ std::shared_ptr<const smtp::Envelope> MakeEnvelope(uint64_t token,
   }
   return envelope;
 }
+
+namespace {
 
 void FillIncompressibly(uint64_t seed, uint64_t bytes, std::string& content) {
   Random random(seed);

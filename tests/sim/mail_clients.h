@@ -42,6 +42,11 @@ struct ClientsWeather {
   absl::Duration patience_max = absl::Seconds(10);
 };
 
+// The envelope of message `token` from an untrusted client.
+std::shared_ptr<smtp::Envelope> MakeEnvelope(uint64_t token,
+                                             const std::vector<std::string>& recipients,
+                                             absl::Time now);
+
 class MailClients {
  public:
   MailClients(const SimShared& shared, MailChecker& checker, std::vector<HostNode*> nodes,

@@ -100,7 +100,9 @@ void MailHosted::AdvancePrimary(MailNode& node) {
       return Enter(Phase::kEmpty, 5, 20);
     case Phase::kEmpty:
       // In some runs it is repaired before the guard has decided.
-      if (!node.state().outages.StateOf(kSimPrimary)->paused() && !rng_.OneIn(400)) return;
+      if (node.state().outages.StateOf(kSimPrimary)->PauseFor(kSimHostedDomain) == nullptr &&
+          !rng_.OneIn(400))
+        return;
       return Enter(Phase::kRepaired, 0, 0);
     case Phase::kRepaired:
       return;
@@ -166,6 +168,9 @@ std::string MailHosted::Unsettled() const {
     MailNode* const node = WorkingNode(*host);
     if (node == nullptr) continue;
     const std::string_view word = node->state().outages.StateOf(kSimPrimary)->Word();
+    if (node->state().outages.StateOf(kSimPrimary)->PauseFor(kSimHostedDomain) != nullptr) {
+      all += format("\n  node {}: the hosted domain is paused", host->id().value());
+    }
     if (word != "up") all += format("\n  node {}: the primary is {}", host->id().value(), word);
   }
   return all;

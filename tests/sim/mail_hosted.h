@@ -5,7 +5,7 @@
 //
 //   guard         no existing recipient bounces as unknown
 //   verification  no node answers RCPT for an existing address with 5xx
-//   the end       an operator has lifted the guard's pauses, and every node sees the primary up
+//   the end       an operator or a trial has ended each pause, and all nodes see the primary up
 //
 // Threads: one. Lifetime: outlives the nodes' lives.
 #pragma once

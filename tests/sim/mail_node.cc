@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
+#include <cstdlib>
 #include <utility>
 
 #include "base/check.h"
@@ -52,6 +53,7 @@ class MailNode::Watched final : public raft::StateMachine {
   void OnSnapshotInstalled(raft::LogIndex last) override {
     node_.shared().trace.Note("installed", {node_.id().value(), group_.value(), last});
     machine_.OnSnapshotInstalled(last);
+    inside_.cluster_.on_snapshot(group_);
     if (group_ != kControlGroup && !inside_.meets_foreign_) CheckBuild(last);
   }
 
@@ -214,6 +216,33 @@ std::unique_ptr<node::AttemptNotes> OpenNotes(NodeId id, const MailCluster& clus
 
 }  // namespace
 
+std::string MakeNotesDirectory() {
+  const char* base = std::getenv("TEST_TMPDIR");
+  std::string pattern = format("{}/nodesim.XXXXXX", base == nullptr ? "/tmp" : base);
+  HOLDFAST_CHECK(mkdtemp(pattern.data()) != nullptr) << pattern;
+  return pattern;
+}
+
+HostNode::Links MailLinks(HostNetwork& network, MailRemotes& remotes) {
+  HostNode::Links links;
+  links.send = [&](HostNode& from, NodeId to, GroupId group, raft::Message message) {
+    network.Send(from, to, group, std::move(message));
+  };
+  links.fetch = [&](HostNode& from, NodeId peer, std::string request,
+                    std::shared_ptr<raft::FetchSink> sink) {
+    network.Fetch(from, peer, std::move(request), std::move(sink));
+  };
+  links.call = [&](HostNode& from, NodeId to, std::string request, absl::Duration timeout,
+                   raft::CallReply done) {
+    network.Call(from, to, std::move(request), timeout, std::move(done));
+  };
+  links.forget = [&](NodeId node) {
+    network.Forget(node);
+    remotes.Forget(node);
+  };
+  return links;
+}
+
 MailNode::MailNode(HostNode& node, const MailCluster& cluster, const std::vector<NodeId>& peers,
                    uint64_t seed)
     : node_(node),
@@ -280,8 +309,9 @@ node::RelayEdges MailNode::Edges(Random luck) {
   attempts.lanes.push_back({io_.get_executor(), cluster_.remotes.MakeResolver(node_.id())});
   attempts.connector = connector_.get();
   attempts.tls_opportunistic = cluster_.tls;
-  attempts.local_addresses = [id = static_cast<uint8_t>(node_.id().value())](const auto&) {
-    return node::LocalAddresses{{smtp::IpAddress::V4({192, 0, 2, id})}, {}};
+  attempts.local_addresses = [this, id = static_cast<uint8_t>(node_.id().value())](const auto&) {
+    const smtp::IpAddress address = smtp::IpAddress::V4({192, 0, 2, id});
+    return node::LocalAddresses{{address}, std::vector(cluster_.pools ? 1 : 0, address)};
   };
   own_hosts_ = std::make_unique<node::OwnHostRegistry>(node::NodeSettings{}, clock_,
                                                        [] { return std::vector<std::string>(); });
@@ -341,7 +371,11 @@ void MailNode::Begin() {
     };
   };
   relay_->Serve(gate_);
-  peers_->Open(gate_, [this] { return relay_->MakeBeat(); });
+  peers_->Open(gate_, [this] {
+    peer_call::Beat beat = relay_->MakeBeat();
+    if (cluster_.pools) beat.add_outgoing_addresses(format("192.0.2.{}", node_.id().value()));
+    return beat;
+  });
   gate_.Open(node_.host());
 }
 
@@ -370,6 +404,18 @@ void MailNode::ApplyPolicy(const std::string& text) {
   set.set_policy_text(text);
   set.set_actor("operator");
   set.set_stamped_us(absl::ToUnixMicros(clock_.Now()));
+  Decide(std::move(command), [](const absl::Status&) {});
+}
+
+void MailNode::RaiseLevel() {
+  uint64_t list_version = 0;
+  (void)members(&list_version);
+  command::Command command;
+  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
+  raise.set_expected_level(level().agreed());
+  raise.set_level(cluster_.raised_level);
+  raise.set_expected_list_version(1 + list_version);
+  raise.set_stamped_us(absl::ToUnixMicros(clock_.Now()));
   Decide(std::move(command), [](const absl::Status&) {});
 }
 

@@ -31,6 +31,7 @@
 #include "proto/command.pb.h"
 #include "smtp/stream/connector.h"
 #include "smtp/stream/tls_context.h"
+#include "tests/sim/host_network.h"
 #include "tests/sim/host_node.h"
 #include "tests/sim/mail_checker.h"
 #include "tests/sim/mail_remotes.h"
@@ -52,9 +53,11 @@ struct MailCluster {
   bool verifies = false;  // Nodes have a Verifier.
   uint64_t submission_memory_bytes = uint64_t{4} << 20;
   std::string policy_text;
-  // Node N holds 192.0.2.N, and mail is put into kPooledStream once the policy has it.
+  uint32_t raised_level = node::kBuildLevels.max;  // See MailNode::RaiseLevel().
+  // Node N offers 192.0.2.N to all, and mail is put into kPooledStream once the policy has it.
   bool pools = false;
   std::function<void()> on_tunnel = [] {};
+  std::function<void(GroupId)> on_snapshot = [](GroupId) {};  // A node has installed one.
   std::string notes_directory;
   // Not null: conversations go by their node's own clock, which may drift, and the rest by this.
   const Clock* timers = nullptr;
@@ -66,6 +69,11 @@ struct MailCluster {
   // An attempt wants its intent recorded.
   std::function<void(HostNode& node, GroupId group)> on_intent = [](HostNode&, GroupId) {};
 };
+
+// A new directory for MailCluster::notes_directory, which the caller removes.
+std::string MakeNotesDirectory();
+// For a HostNode with a MailNode inside. Both arguments outlive the node.
+HostNode::Links MailLinks(HostNetwork& network, MailRemotes& remotes);
 
 class MailNode final : public NodeInside {
  public:
@@ -107,6 +115,8 @@ class MailNode final : public NodeInside {
   void TakePartAgain() { relay_->cluster().TakePartAgain(); }
   // As an operator does it, whoever leads the control group.
   void ApplyPolicy(const std::string& text);
+  // Proposes MailCluster::raised_level, whatever the members' builds support.
+  void RaiseLevel();
   // 0: none of the cluster's yet.
   uint32_t connections_per_destination() const {
     return node::LimitsOf(*state_.policy.Current(), "any.test").concurrency_max;

@@ -137,7 +137,17 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
     Say("250 2.0.0 ok");
   }
 
+  bool ScriptRefuses(RemoteStep::Stage stage, const std::vector<std::string>& recipients,
+                     std::string_view content) {
+    if (remotes_.script_ == nullptr) return false;
+    const std::string refusal = remotes_.script_->Refusal(
+        {stage, destination_, client_.node, sender_, recipients, content});
+    if (!refusal.empty()) Say(refusal);
+    return !refusal.empty();
+  }
+
   void OnRecipient(const std::string& address) {
+    if (ScriptRefuses(RemoteStep::Stage::kRcpt, {address}, "")) return;
     const bool empty = remotes_.StateOf(destination_) == ServerState::kEmpty;
     remotes_.empty_refusals_ += empty;
     if (empty || IsBad(address)) return Say("550 5.1.1 no such user");
@@ -147,6 +157,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   }
 
   void OnContent(const std::string& content) {
+    if (ScriptRefuses(RemoteStep::Stage::kDot, accepted_, content)) return;
     if (remotes_.Chance(temper().hang_up)) return HangUp();
     if (remotes_.Chance(temper().defer_dot)) return Say("451 4.3.0 later");
     if (remotes_.Chance(temper().reject_dot)) return Say("554 5.7.1 not this one");
@@ -247,6 +258,9 @@ class MailRemotes::SimResolver final : public smtp::Resolver {
 
   asio::awaitable<smtp::MxAnswer> LookupMx(std::string name) override {
     smtp::MxAnswer answer;
+    if (remotes_.script_ != nullptr && name.starts_with('d')) {
+      name = format("d{}.test", remotes_.script_->ServerOf(NumberOf(name)));
+    }
     const size_t destination = NumberOf(name);
     if (Fails(destination)) co_return answer;
     answer.status = smtp::DnsStatus::kOk;
@@ -276,7 +290,7 @@ class MailRemotes::SimResolver final : public smtp::Resolver {
 
  private:
   size_t NumberOf(const std::string& domain) const {
-    if (domain == kSendersDomain) return remotes_.destinations();
+    if (!domain.starts_with('d')) return remotes_.destinations();
     size_t number = 0;
     std::from_chars(domain.data() + 1, domain.data() + domain.size(), number);
     return number;

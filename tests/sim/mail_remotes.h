@@ -60,14 +60,37 @@ struct RemoteClient {
   std::function<void()> wake;
 };
 
+// A step of a transaction, as the remote sees it.
+struct RemoteStep {
+  enum class Stage { kRcpt, kDot };
+  Stage stage = Stage::kRcpt;
+  size_t server = 0;
+  NodeId source;  // The node that has connected.
+  std::string sender;
+  std::vector<std::string> recipients;  // One at kRcpt.
+  std::string_view content;
+};
+
+// Makes servers serve several domains, and decides their replies.
+class RemoteScript {
+ public:
+  virtual ~RemoteScript() = default;
+  // The number of the server that is the MX host of dN.test.
+  virtual size_t ServerOf(size_t domain) const = 0;
+  // Returns a refusal, or "" to leave the reply to the server's temper.
+  virtual std::string Refusal(const RemoteStep& step) = 0;
+};
+
 class MailRemotes {
  public:
   MailRemotes(SimLoop& loop, SimTrace& trace, Random& luck, MailChecker& checker)
       : loop_(loop), trace_(trace), luck_(luck), checker_(checker) {}
 
-  // d0.test, d1.test, ... and senders.test, in this order.
+  // d0.test, d1.test, ... and senders.test, in this order. The last also serves the postmaster.
   void Add(const RemoteTemper& temper) { tempers_.push_back(temper); }
   size_t destinations() const { return tempers_.size() - 1; }
+  // `script` outlives all connections.
+  void Follow(RemoteScript& script) { script_ = &script; }
   // From now on all are reliable; but what is bad for good stays so: see IsBad().
   void Heal();
   // All take up to so long for a line.
@@ -119,6 +142,7 @@ class MailRemotes {
   Random& luck_;
   MailChecker& checker_;
   std::vector<RemoteTemper> tempers_;
+  RemoteScript* script_ = nullptr;
   std::map<NodeId, OutboundBlock> blocked_;
   uint64_t blocked_attempts_ = 0;
   ServerState first_server_ = ServerState::kNormal;

@@ -71,7 +71,7 @@ void MailTables::Act() {
   HostNode* const node = AnyRunning();
   if (node == nullptr) return;
   if (!static_cast<MailNode&>(node->inside()).level().Speaks(node::kTablesLevel)) {
-    if (rng_.OneIn(4)) RaiseLevel(*node);
+    if (rng_.OneIn(4)) static_cast<MailNode&>(node->inside()).RaiseLevel();
     return node->AfterCall();
   }
   CheckLists(*node);
@@ -90,18 +90,6 @@ void MailTables::Act() {
     Drive(std::next(loaders_.begin(), offset)->second, *node);
   }
   node->AfterCall();
-}
-
-void MailTables::RaiseLevel(HostNode& node) {
-  auto& mail = static_cast<MailNode&>(node.inside());
-  uint64_t list_version = 0;
-  (void)mail.members(&list_version);
-  command::Command command;
-  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
-  raise.set_expected_level(mail.level().agreed());
-  raise.set_level(node::kTablesLevel);
-  raise.set_expected_list_version(1 + list_version);
-  mail.Decide(std::move(command), [](const absl::Status&) {});
 }
 
 MailTables::Loader MailTables::PlanLoad() {

@@ -74,7 +74,6 @@ class MailTables {
   static node::TableStore& TablesOf(HostNode& node);
   HostNode* AnyRunning();
   void Act();
-  void RaiseLevel(HostNode& node);
   Loader PlanLoad();
   void Drive(Loader& loader, HostNode& node);
   void OnStep(uint64_t load, size_t step, const raft::ProposeResult& result);

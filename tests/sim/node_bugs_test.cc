@@ -32,6 +32,8 @@ TEST_P(NodeMutationTest, IsFoundBySeeds) {
   NodeSimOptions options;
   options.mutation = GetParam().mutation;
   options.partial = GetParam().partial;
+  options.light_load = GetParam().first_seed == kLevels;
+  options.heals = options.mutation != NodeMutation::kSkipForeign;
   std::string error;
   const uint64_t end = GetParam().first_seed + GetParam().seeds_max;
   for (options.seed = GetParam().first_seed; options.seed < end && error.empty(); ++options.seed) {

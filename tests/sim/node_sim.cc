@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdlib>
 #include <limits>
 
 #include "base/check.h"
@@ -27,13 +26,6 @@ constexpr uint64_t kNodeEventsMax = 20'000'000;
 constexpr absl::Duration kNodesToSettle = absl::Seconds(120);
 // Wall time at the beginning.
 constexpr absl::Time kBegan = absl::FromUnixSeconds(1'800'000'000);
-
-std::string NotesDirectory() {
-  const char* base = std::getenv("TEST_TMPDIR");
-  std::string pattern = format("{}/nodesim.XXXXXX", base == nullptr ? "/tmp" : base);
-  HOLDFAST_CHECK(mkdtemp(pattern.data()) != nullptr) << pattern;
-  return pattern;
-}
 
 // By the last digits of the seed, so that no seed of seeds.txt is affected.
 PartialKind PartialKindOf(const NodeSimOptions& options) {
@@ -81,7 +73,7 @@ NodeSim::NodeSim(const NodeSimOptions& options)
   cluster_->timing.election_min = host_options_.tick * host_options_.election_ticks;
   cluster_->timing.commit_timeout = host_options_.commit_timeout;
   cluster_->policy_text = DrawPolicy();
-  cluster_->notes_directory = NotesDirectory();
+  cluster_->notes_directory = MakeNotesDirectory();
   cluster_->mutation = options.mutation;
   if (luck_.OneIn(3))
     cluster_->submission_memory_bytes = uint64_t{64 * 1024} * luck_.Between(2, 40);
@@ -165,6 +157,11 @@ void NodeSim::MakeNodes(uint64_t count) {
                                            remotes_->destinations(), luck_.Next());
   clients_->weather().pause_max =
       absl::Milliseconds(static_cast<int64_t>(luck_.OneIn(4) ? 100 : luck_.Between(200, 1000)));
+  if (options_.light_load) {
+    clients_->weather().pause_max =
+        std::max(clients_->weather().pause_max, absl::Milliseconds(500));
+    clients_->weather().large_max = 0;
+  }
   Random size_luck(options_.seed ^ 0x73697A6573);
   if (options_.seed < NodeSimOptions::kLargeMailFromSeed || !size_luck.OneIn(10)) return;
   clients_->weather().large_in = 12;
@@ -179,7 +176,7 @@ HostNode& NodeSim::AddNode(const std::vector<NodeId>& voters, const std::vector<
   const auto number = static_cast<int64_t>(host_options.self.value());
   const absl::Time began = kBegan - absl::Seconds(number > 5 ? number - number % 5 : 0);
   nodes_.push_back(std::make_unique<HostNode>(
-      Shared(), host_options, voters, cluster_->queue_groups, NetworkLinks(),
+      Shared(), host_options, voters, cluster_->queue_groups, MailLinks(*network_, *remotes_),
       [this, peers](HostNode& node) {
         return std::make_unique<MailNode>(node, *cluster_, peers, luck_.Next() | 1);
       },
@@ -216,26 +213,6 @@ void NodeSim::BeginLevels() {
   levels_ = std::make_unique<MailLevels>(Shared(), levels_luck_.Next(), *mail_checker_, nodes_,
                                          cluster_->mutation);
   cluster_->speaks = [this](NodeId node) { return levels_->SpokenBy(node); };
-}
-
-HostNode::Links NodeSim::NetworkLinks() {
-  HostNode::Links links;
-  links.send = [this](HostNode& from, NodeId to, GroupId group, raft::Message message) {
-    network_->Send(from, to, group, std::move(message));
-  };
-  links.fetch = [this](HostNode& from, NodeId peer, std::string request,
-                       std::shared_ptr<raft::FetchSink> sink) {
-    network_->Fetch(from, peer, std::move(request), std::move(sink));
-  };
-  links.call = [this](HostNode& from, NodeId to, std::string request, absl::Duration timeout,
-                      raft::CallReply done) {
-    network_->Call(from, to, std::move(request), timeout, std::move(done));
-  };
-  links.forget = [this](NodeId node) {
-    network_->Forget(node);
-    remotes_->Forget(node);
-  };
-  return links;
 }
 
 void NodeSim::DrawHostOptions() {
@@ -652,7 +629,7 @@ NodeSimResult NodeSim::Run() {
     loop_.After(absl::Seconds(3), [this] { BeginFaults(); });
     RunUntil(absl::Seconds(options_.seconds));
   }
-  if (checker_->error().empty()) Heal();
+  if (checker_->error().empty() && options_.heals) Heal();
   NodeSimResult result = spoiled_;
   result.error = checker_->error();
   result.hash = trace_.hash();

@@ -63,6 +63,10 @@ struct NodeSimOptions {
   // that the checks must find.
   enum class Suppression { kNone, kUse, kWrongStream };
   Suppression suppression = Suppression::kNone;
+  // False ends the run with the faults, for a bug that shows at once.
+  bool heals = true;
+  // At most four messages a second, all small. A backlog makes a run several times as expensive.
+  bool light_load = false;
   bool trace = false;
   node::NodeMutation mutation = node::NodeMutation::kNone;
 };
@@ -165,7 +169,6 @@ class NodeSim {
   bool MayLose(const HostNode& node) const;
   // A node whose disk may be lost; null: there is none.
   HostNode* ToLose(Random& luck);
-  HostNode::Links NetworkLinks();
   HostNode& AnyNode() { return *nodes_[luck_.Below(nodes_.size())]; }
   absl::Duration UpTo(absl::Duration most);
   void Repeat(absl::Duration mean, std::function<void()> fault);

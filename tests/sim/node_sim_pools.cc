@@ -8,17 +8,6 @@ namespace {
 
 constexpr uint32_t kPoolsLevel = 3;
 
-void RaiseToPoolsLevel(MailNode& node) {
-  uint64_t list_version = 0;
-  (void)node.members(&list_version);
-  command::Command command;
-  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
-  raise.set_expected_level(node.level().agreed());
-  raise.set_level(kPoolsLevel);
-  raise.set_expected_list_version(1 + list_version);
-  node.Decide(std::move(command), [](const absl::Status&) {});
-}
-
 }  // namespace
 
 void NodeSim::BeginPools() {
@@ -29,7 +18,7 @@ void NodeSim::BeginPools() {
     if (!host.running() || host.stopping() || host.dying()) return BeginPools();
     auto& node = static_cast<MailNode&>(host.inside());
     if (!node.level().Speaks(kPoolsLevel)) {
-      RaiseToPoolsLevel(node);
+      node.RaiseLevel();
       host.AfterCall();
       return BeginPools();
     }

@@ -4,20 +4,6 @@
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
-namespace {
-
-void RaiseToStreamsLevel(MailNode& node) {
-  uint64_t list_version = 0;
-  (void)node.members(&list_version);
-  command::Command command;
-  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
-  raise.set_expected_level(node.level().agreed());
-  raise.set_level(node::kTablesLevel);
-  raise.set_expected_list_version(1 + list_version);
-  node.Decide(std::move(command), [](const absl::Status&) {});
-}
-
-}  // namespace
 
 void NodeSim::BeginSuppression() {
   if (suppression_ == nullptr) {
@@ -30,7 +16,7 @@ void NodeSim::BeginSuppression() {
     if (!host.running() || host.stopping() || host.dying()) return BeginSuppression();
     auto& node = static_cast<MailNode&>(host.inside());
     if (!node.level().Speaks(node::kTablesLevel)) {
-      RaiseToStreamsLevel(node);
+      node.RaiseLevel();
       host.AfterCall();
       return BeginSuppression();
     }

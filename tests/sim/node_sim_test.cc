@@ -2,6 +2,7 @@
 // seeds give equal runs.
 #include <gtest/gtest.h>
 
+#include <iostream>
 #include <string>
 
 #include "base/log.h"
@@ -57,6 +58,7 @@ TEST(NodeSimTest, KeepsItsPromisesUnderFaults) {
   };
   for (options.seed = 1; options.seed <= kSeeds || !missing().empty(); ++options.seed) {
     ASSERT_LE(options.seed, kSeedsMax) << "too seldom:" << missing();
+    std::cout << "seed " << options.seed << "; still too seldom:" << missing() << std::endl;
     const NodeSimResult result = RunNodeSim(options);
     ASSERT_EQ(result.error, "") << "ops/dev sim --floor node --seed " << options.seed;
     for (const Happens& one : kHappens) sum.*one.count += result.*one.count;
@@ -79,6 +81,7 @@ TEST(NodeSimTest, TablesStayWholeAndEqualUnderFaults) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
   options.tables = NodeSimOptions::Tables::kUse;
+  options.light_load = true;
   MailTables::Counts sum;
   // From 11 on members change, and disks may be bad.
   for (options.seed = 8; options.seed <= 15; ++options.seed) {
@@ -110,6 +113,7 @@ TEST(NodeSimTest, AnEmptyPrimaryCausesNoBounceAndNoRefusal) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
   options.tables = NodeSimOptions::Tables::kHost;
+  options.light_load = true;
   options.seconds = 60;
   MailHosted::Counts sum;
   for (options.seed = 8; options.seed <= 13; ++options.seed) {
@@ -142,6 +146,7 @@ TEST(NodeSimTest, TunnelsRepeatOnlyMailInDoubt) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
   options.pools = true;
+  options.light_load = true;
   NodeSimResult sum;
   for (options.seed = 1; options.seed <= 8; ++options.seed) {
     const NodeSimResult result = RunNodeSim(options);

@@ -5,6 +5,7 @@
 //   raft_sim --minutes N         fresh seeds for that long, shared by the floors
 //   --floor core|host|node|both  core: groups of cores; host: whole GroupHosts on simulated stores;
 //                                node: whole relay nodes; both: the first two
+//   --floor mixed                whole nodes, and servers that accept only some mail
 //   --from N                     the first seed of the latter two
 //   --jobs N                     processes that share the seeds
 //   --twice-in N                 one seed in N is run twice, and must be equal (default 10)
@@ -103,7 +104,8 @@ bool Parse(int argc, char** argv, Arguments& arguments) {
     if (end == argv[i] || *end != '\0' || !ParseNumber(name, value, arguments)) return false;
   }
   const bool known = arguments.floor == "core" || arguments.floor == "host" ||
-                     arguments.floor == "node" || arguments.floor == "both";
+                     arguments.floor == "node" || arguments.floor == "mixed" ||
+                     arguments.floor == "both";
   return known && arguments.jobs > 0 && arguments.twice_in > 0 &&
          arguments.run.partial <= static_cast<int>(kPartialKinds) &&
          (arguments.seed > 0) + (arguments.seeds > 0) + (arguments.minutes > 0) == 1;
@@ -220,7 +222,7 @@ int Main(int argc, char** argv) {
     std::fprintf(
         stderr,
         "usage: raft_sim --seed N [--trace] | --seeds N | --minutes N\n"
-        "  [--floor core|host|node|both] [--from N] [--jobs N] [--twice-in N] [--steps N]\n"
+        "  [--floor core|host|node|mixed|both] [--from N] [--jobs N] [--twice-in N] [--steps N]\n"
         "  [--nodes N] [--voters N] [--seconds N] [--members 0|1] [--aim 0|1]\n"
         "  [--leaves 0|1] [--partial 0..5] [--mutation N]\n");
     return 2;
@@ -232,6 +234,7 @@ int Main(int argc, char** argv) {
   if (chosen == "core" || chosen == "both") floors.push_back(CoreFloor());
   if (chosen == "host" || chosen == "both") floors.push_back(HostFloor());
   if (chosen == "node") floors.push_back(NodeFloor());
+  if (chosen == "mixed") floors.push_back(MixedFloor());
   // Whole minutes would round the share of each floor down, even to zero.
   const std::chrono::milliseconds all_of_it = std::chrono::minutes(arguments.minutes);
   Counts sum;

@@ -15,7 +15,7 @@ for floor_and_count in "$@"; do
   if [ "$seeds" != none ]; then
     for seed in $(awk -v floor="$floor" '$1 == floor { print $2 }' "$seeds"); do
       known=$((known + 1))
-      "$binary" --floor "$floor" --seed "$seed" || failed=1
+      "$binary" --floor "$floor" --from "$seed" --seeds 1 || failed=1
     done
   fi
   if [ "$count" -gt 0 ]; then "$binary" --floor "$floor" --seeds "$count" || failed=1; fi

@@ -4,7 +4,8 @@
 // old they are.
 //
 //   content   whoever delivers a message or a redelivery has the original bytes
-//   jobs      a job queues each copy at most once, and every copy that outlives the job
+//   jobs      a job queues each copy at most once, and every copy that outlives the job, unless
+//             another job has queued it (from state version 4)
 //   expiry    no copy expires early, and none stays beyond its time
 //   the end   all nodes have equal rows, the bytes of every copy, and no other body
 #include <gtest/gtest.h>
@@ -21,6 +22,7 @@
 #include "node/replication/groups/group_tables.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
+#include "queue/state/dead_letters.h"
 #include "queue/state/invariants.h"
 #include "queue/state/memory_tables.h"
 #include "queue/state/queue_state.h"
@@ -54,6 +56,7 @@ struct KeptCounts {
   uint64_t redelivered = 0;
   uint64_t repeated_steps = 0;
   uint64_t copies_left = 0;
+  uint64_t dead_letters = 0;  // Left, on each node.
   std::map<command::DropCopies::Cause, uint64_t> drops;
 };
 
@@ -120,7 +123,9 @@ class KeptAccount {
     }
     if (!redeliver.done()) return;
     for (const queue::CopyKey& copy : Copies()) {
-      if (job.due.contains(copy) && !job.queued.contains(copy)) checker_.Fail("a job skips a copy");
+      if (!job.due.contains(copy) || job.queued.contains(copy)) continue;
+      const queue::rows::CopyRow row = *queue::ReadCopy(rows_, copy);
+      if (row.redelivered_as().empty() && row.linked_us() == 0) checker_.Fail("a job skips a copy");
     }
   }
 
@@ -139,7 +144,7 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, private
         account_(account),
         counts_(counts),
         forgets_copies_(forgets_copies),
-        sweeper_({*this, node.apply_context(), health_, level_, node.clock(), 1}) {
+        sweeper_({*this, node.apply_context(), health_, level_, node.clock(), policy_, 1}) {
     level_.Agree(queue::kKeptStateVersion);
   }
 
@@ -195,6 +200,7 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, private
   node::LeaderTable led_{1};
   node::NodeHealth health_{led_, 0};
   node::FeatureLevel level_{node::kBuildLevels, nullptr};
+  node::PolicyHolder policy_;
   node::CopySweeper sweeper_;
 };
 
@@ -202,6 +208,7 @@ class KeptSim {
  public:
   KeptSim(uint64_t seed, KeptCounts& counts, bool forgets_copies = false)
       : rng_(seed),
+        upgrades_(seed % 2 == 0),
         counts_(counts),
         checker_(
             voters_, [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).durable(); },
@@ -282,8 +289,11 @@ class KeptSim {
     const std::unique_ptr<raft::StateReader> state = node.store().Reader(kKeptGroup);
     const node::GroupReader rows(*state);
     command::Command command;
-    if (*queue::ReadStateVersion(rows) < queue::kKeptStateVersion) {
-      command.mutable_raise_state_version()->set_version(queue::kKeptStateVersion);
+    const uint32_t version = upgrades_ && loop_.now() > absl::Seconds(10)
+                                 ? queue::kDeadLetterStateVersion
+                                 : queue::kKeptStateVersion;
+    if (*queue::ReadStateVersion(rows) < version) {
+      command.mutable_raise_state_version()->set_version(version);
       return Propose(command);
     }
     if (node.host().LeadershipOf(kKeptGroup).leading) Deliver(node, rows);
@@ -294,8 +304,10 @@ class KeptSim {
       Propose(command);
     }
     if (rng_.OneIn(50)) {
+      queue::rows::KeptTotalsRow::Period period;
+      period.set_keep_seconds(kLongSeconds);
       Propose(queue::DropCommand(command::DropCopies::PURGED,
-                                 queue::ListOldestCopies(rows, kLongSeconds, 0, INT64_MAX, 3)));
+                                 queue::ListOldestCopies(rows, period, 0, INT64_MAX, 3)));
     }
   }
 
@@ -370,6 +382,7 @@ class KeptSim {
     if (stored.current_rows() != rows.rows()) return checker_.Fail("the rows differ");
     for (const queue::CopyKey& key : account_.Copies()) {
       const queue::rows::CopyRow copy = *queue::ReadCopy(rows, key);
+      counts_.dead_letters += copy.has_letter() ? 1 : 0;
       if (copy.keep_seconds() == kBriefSeconds) checker_.Fail("a copy has not expired");
       CheckContent(node, *queue::ReadSharedContent(rows, copy.content()));
     }
@@ -382,6 +395,7 @@ class KeptSim {
 
   const std::vector<NodeId> voters_ = {NodeId(1), NodeId(2), NodeId(3)};
   Random rng_;
+  const bool upgrades_;  // After ten seconds, to the state version with dead letters.
   KeptCounts& counts_;
   SimLoop loop_;
   SimTrace trace_{loop_, false};
@@ -404,6 +418,7 @@ TEST(KeptSimTest, CopiesSurviveSnapshotsAndLeaderChanges) {
   EXPECT_GT(counts.redelivered, 1000u);
   EXPECT_GT(counts.repeated_steps, 10u);
   EXPECT_GT(counts.copies_left, 100u);
+  EXPECT_GT(counts.dead_letters, 10u);
   EXPECT_EQ(counts.drops.size(), 3u);
 }
 

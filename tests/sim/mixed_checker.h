@@ -1,0 +1,92 @@
+// tests/sim/mixed_checker.h
+// MixedChecker answers for MixedHosts, and checks what the relay makes of their replies:
+//
+//   reported   a recipient is delivered, or its sender gets or has declined a DSN, or it is a dead
+//              letter that a digest lists (or counts, if it is spam). The first digest arrives
+//              within an hour, and later ones at most once a day
+//   delay      mail for a working mailbox at a working domain is delivered within a minute, also if
+//              one node's address is blocked
+//   repair     waiting mail is delivered within 16 minutes of the repair, or at its next retry
+//
+// It reads digests as the postmaster receives them. MailChecker counts the DSNs.
+// Threads: one. Lifetime: everything in Parts outlives it. Errors: go to the HostChecker.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proto/queue_rows.pb.h"
+#include "tests/sim/host_node.h"
+#include "tests/sim/mixed_hosts.h"
+
+namespace holdfast::raft_test {
+
+struct MixedChecks {
+  bool reported = true;
+  bool delay = true;
+  bool repair = true;
+};
+
+// How often something has happened, by its description.
+using MixedCounts = std::map<std::string, uint64_t>;
+
+class MixedChecker final : public RemoteScript {
+ public:
+  struct Parts {
+    SimShared shared;
+    const MixedHosts& hosts;
+    MailChecker& mail;
+    MixedCounts& counts;
+    uint32_t queue_groups = 0;
+  };
+
+  MixedChecker(const Parts& parts, const MixedChecks& checks) : parts_(parts), checks_(checks) {}
+
+  size_t ServerOf(size_t domain) const override { return domain / kDomainsPerServer; }
+  std::string Refusal(const RemoteStep& step) override;
+
+  void OnSubmit(const MixedMessage& message) { messages_[message.token] = message; }
+  void OnEvent(const queue::Event& event);
+  void OnRepair();
+
+  // Whether mail that must be delivered is still queued.
+  bool AwaitsDelivery() const;
+  // Whether the hour for the first digest has begun, and none has arrived.
+  bool AwaitsFirstDigest() const { return digest_is_due_ && !digest_at_; }
+  // A recipient that has failed without anybody being told so far; empty if there is none.
+  std::string Unreported() const;
+
+ private:
+  struct Recipient {
+    const MixedMessage* message = nullptr;
+    MixedMailbox mailbox;
+    queue::QueueId queue_id;
+    MixedHosts::Delivery expected = MixedHosts::Delivery::kAtOnce;
+    bool was_blocked = false;
+    bool has_ended = false;
+    bool needs_digest = false;
+    std::string last_reply = "not attempted";
+    absl::Duration next_retry = absl::ZeroDuration();
+  };
+
+  void OnAccepted(const queue::MessageFacts& facts);
+  void OnEnded(const std::string& key, const queue::RecipientFinal& ended);
+  void OnDigest(std::string_view content);
+  std::optional<queue::rows::DeadLetter> DeadLetterOf(const Recipient& recipient) const;
+  void Fail(const std::string& key, std::string_view what) const;
+  absl::Duration now() const { return parts_.shared.loop.now(); }
+
+  const Parts parts_;
+  const MixedChecks checks_;
+  std::map<uint64_t, MixedMessage> messages_;    // By token.
+  std::map<std::string, Recipient> recipients_;  // Those that were queued, by RecipientKey().
+  bool repaired_ = false;
+  bool digest_is_due_ = false;
+  std::optional<absl::Duration> digest_at_;
+  std::string digest_;                             // The last one.
+  std::map<std::string, queue::QueueId> notices_;  // Mail that the relay wrote, by Message-ID.
+};
+
+}  // namespace holdfast::raft_test

@@ -1,0 +1,35 @@
+// tests/sim/mixed_sim.h
+// Runs three whole nodes with the default retry and pause settings against MixedHosts, while
+// MixedChecker, MailChecker and HostChecker watch. tests/sim/README.md describes a run.
+// Threads: one simulation at a time, because the timers' clock is the process's.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "node/replication/control/feature_level.h"
+#include "tests/sim/mixed_checker.h"
+
+namespace holdfast::raft_test {
+
+struct MixedSimOptions {
+  // Divided by four, a remainder of 0 gives a nearly idle run. A remainder of 2 adds crashes and
+  // leader changes, and then delays are not checked.
+  uint64_t seed = 1;
+  bool trace = false;
+  // These show that each check can fail.
+  uint32_t level = node::kBuildLevels.max;
+  std::string more_policy = {};
+  MixedChecks checks = {};
+};
+
+struct MixedSimResult {
+  std::string error;  // Empty if all checks held.
+  uint64_t hash = 0;
+  MixedCounts counts;
+  double simulated_seconds = 0;  // While the nodes ran.
+};
+
+MixedSimResult RunMixedSim(const MixedSimOptions& options);
+
+}  // namespace holdfast::raft_test
