@@ -28,7 +28,9 @@ admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now) {
                                                                             : pause.TargetText());
   const std::string mail = waiting == 0 ? "" : format("; {}", FormatQueued(waiting));
   concern.set_text(
-      format("paused until {}: {}{}", FormatShortTime(pause.until, now), pause.Because(), mail));
+      format("paused until {}: {}{}",
+             pause.is_tested() ? "a trial succeeds" : FormatShortTime(pause.until, now),
+             pause.Because(), mail));
   concern.set_command(ResumeCommand(pause.mail));
   SetTimestamp(pause.from, concern.mutable_since());
   return concern;

@@ -62,7 +62,8 @@ void AppendAnnouncements(const record::Announcements& state, std::string& out) {
                          0, out);
     if (began) {
       queue::AppendWrapped(clean(action.evidence()), 2, out);
-      out += format("  To end it after the repair:\r\n    {}\r\n", clean(action.command()));
+      out += format("  If it is still in force after the repair, run:\r\n    {}\r\n",
+                    clean(action.command()));
     }
     out += "\r\n";
   }

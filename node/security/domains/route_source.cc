@@ -1,12 +1,15 @@
 #include "node/security/domains/route_source.h"
 
+#include <ifaddrs.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <array>
 #include <cstring>
+#include <set>
 
 namespace holdfast::node {
 namespace {
@@ -42,9 +45,7 @@ std::optional<smtp::IpAddress> SourceIn(const nlmsghdr* message, bool v4) {
   return std::nullopt;
 }
 
-}  // namespace
-
-std::optional<smtp::IpAddress> RouteSource(bool v4) {
+std::optional<smtp::IpAddress> DefaultRouteSource(bool v4) {
   const size_t bytes = v4 ? 4 : 16;
   Question question{};
   question.header.nlmsg_len =
@@ -70,6 +71,30 @@ std::optional<smtp::IpAddress> RouteSource(bool v4) {
     return std::nullopt;
   }
   return SourceIn(message, v4);
+}
+
+std::optional<smtp::IpAddress> OnlyIpv4Address() {
+  ifaddrs* list = nullptr;
+  if (getifaddrs(&list) != 0) return std::nullopt;
+  std::set<smtp::IpAddress> found;
+  for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
+    std::array<uint8_t, 4> octets;
+    std::memcpy(octets.data(), &reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr, 4);
+    const smtp::IpAddress ip = smtp::IpAddress::V4(octets);
+    if (!ip.IsLoopback() && !ip.IsLinkLocal()) found.insert(ip);
+  }
+  freeifaddrs(list);
+  if (found.size() != 1) return std::nullopt;
+  return *found.begin();
+}
+
+}  // namespace
+
+std::optional<smtp::IpAddress> RouteSource(bool v4) {
+  const std::optional<smtp::IpAddress> routed = DefaultRouteSource(v4);
+  if (routed || !v4 || DefaultRouteSource(/*v4=*/false)) return routed;
+  return OnlyIpv4Address();
 }
 
 }  // namespace holdfast::node

@@ -10,7 +10,8 @@
 
 namespace holdfast::node {
 
-// nullopt if this address family has no route, or the query fails.
+// nullopt if this address family has no route, or the query fails. A machine without any default
+// route, such as an internal relay, gets its IPv4 address if it has exactly one.
 std::optional<smtp::IpAddress> RouteSource(bool v4);
 
 }  // namespace holdfast::node

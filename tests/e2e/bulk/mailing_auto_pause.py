@@ -25,7 +25,17 @@ def pauses_itself():
             return world.request("GET", path).json()["mailing"]
         wait_until(lambda: mailing()["state"] == "paused", 5 * SECONDS, mailing, poll=0.3)
         expect("do not exist, which is more than 5 %" in str(mailing()), f"the reason: {mailing()}")
+        action, = world.node.cli_json("action", "list")["actions"]
+        expect_equal(action["command"], f"holdfast mailing resume {mailing()['id']}", "the command")
+
+        def events(types):
+            found = world.request("GET", f"/v1/events?mailing={mailing()['id']}&types={types}").json()["events"]
+            return [(one["type"], one["metadata"]["kind"]) for one in found]
+        wait_until(lambda: events("action_began"), SECONDS, "the owner's event", poll=0.3)
         expect_equal(world.request("POST", f"{path}/cancel").status, 200, "cancel")
+        wait_until(lambda: events("action_ended"), SECONDS, "the end", poll=0.3)
+        expect_equal(events("action_began,action_ended"),
+                     [("action_began", "mailing_pause"), ("action_ended", "mailing_pause")], "events")
         summary, = world.wait_for(SENDER)
         counts = mailing()["counts"]
         delivered = sum(record.recipients[0].startswith("person") for record in world.sink.records())

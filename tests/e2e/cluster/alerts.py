@@ -138,6 +138,7 @@ def stopped_user(here):
             return False
     wait_until(refused, SECONDS, "the user is stopped")
     here.expected.add("HoldfastManyRefused")
+    wait_until(lambda: "holdfast user resume bought" in node.cli("action", "list").stdout, SECONDS, "it is listed")
     return here.fires("HoldfastUserStopped", user="bought")
 
 
