@@ -124,6 +124,9 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
   if (asked.has_until()) {
     HOLDFAST_ASSIGN_OR_RETURN(filter.until, ReadSuppressionTime(asked.until()));
   }
+  if (filter.until <= filter.since) {
+    return absl::InvalidArgumentError("the period is empty: `since` must be before `until`");
+  }
   filter.only_bounces = asked.only_bounces();
   return filter;
 }
