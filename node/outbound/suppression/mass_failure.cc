@@ -36,7 +36,7 @@ std::string EvidenceUser(const std::string& user, std::string_view sender) {
 
 RefusalEpisode LastEpisode(const UserEvidence& user, std::span<const absl::Time> all_deliveries,
                            absl::Time now) {
-  const std::span<const UnknownRecipient> refusals = user.refusals;
+  const std::span<const RefusedRecipient> refusals = user.refusals;
   if (refusals.empty() || now - refusals.back().at > kEpisodeIdleMax) return {};
   const auto episode_from = [&](size_t index) -> RefusalEpisode {
     if (index == refusals.size()) return {};
@@ -82,7 +82,7 @@ void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch) {
       row.SerializeAsString());
 }
 
-void DeleteRefusal(std::string_view domain, std::string_view user, const UnknownRecipient& refusal,
+void DeleteRefusal(std::string_view domain, std::string_view user, const RefusedRecipient& refusal,
                    TableBatch& batch) {
   batch.Delete(kEvidenceTable, domain, EvidenceKey('r', user, refusal.address_hash));
 }
@@ -132,7 +132,7 @@ absl::StatusOr<DomainEvidence> ReadEvidence(const TableReader& tables, std::stri
     return absl::OkStatus();
   };
   HOLDFAST_RETURN_IF_ERROR(tables.ForEachRow(kEvidenceTable, domain, take));
-  const auto sort = [](std::vector<UnknownRecipient>& list) {
+  const auto sort = [](std::vector<RefusedRecipient>& list) {
     std::sort(list.begin(), list.end(), [](const auto& a, const auto& b) { return a.at < b.at; });
   };
   for (auto& [name, user] : evidence.by_user) {

@@ -46,16 +46,16 @@ inline constexpr absl::Duration kEpisodeIdleMax = absl::Hours(1);
 inline constexpr char kNoUserMark = '/';
 std::string EvidenceUser(const std::string& user, std::string_view sender);
 
-struct UnknownRecipient {
+struct RefusedRecipient {
   absl::Time at;
   std::string address_hash = {};
 };
 
 // About one user's mail to one domain. All lists are ascending in time.
 struct UserEvidence {
-  std::vector<UnknownRecipient> refusals;
+  std::vector<RefusedRecipient> refusals;
   // Those that a DSN reported after delivery, by mailing.
-  std::map<std::string, std::vector<UnknownRecipient>> late_refusals;
+  std::map<std::string, std::vector<RefusedRecipient>> late_refusals;
   std::vector<absl::Time> deliveries;
   absl::Time complete_from = absl::InfinitePast();  // Earlier deliveries may be missing.
 };
@@ -68,7 +68,7 @@ struct DomainEvidence {
 
 // The last refusals of a user that belong together.
 struct RefusalEpisode {
-  std::span<const UnknownRecipient> refusals;
+  std::span<const RefusedRecipient> refusals;
   size_t delivered = 0;         // The user's recipients that the domain has accepted meanwhile.
   bool accepts_others = false;  // It has accepted anybody's recipient meanwhile.
 
@@ -83,7 +83,7 @@ RefusalEpisode LastEpisode(const UserEvidence& user, std::span<const absl::Time>
                            absl::Time now);
 
 void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch);
-void DeleteRefusal(std::string_view domain, std::string_view user, const UnknownRecipient& refusal,
+void DeleteRefusal(std::string_view domain, std::string_view user, const RefusedRecipient& refusal,
                    TableBatch& batch);
 // Adds the times that the node's row lacks, if any.
 absl::Status PutDeliveries(const TableReader& tables, std::string_view domain,
