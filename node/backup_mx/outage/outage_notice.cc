@@ -52,10 +52,10 @@ std::string NoticeParagraph(const OutageNotice& notice, const NoticeAddressing& 
           addressing.primary, addressing.mail_name);
     case NoticeKind::kRefusing:
       return format(
-          "The mail server {0} answers, but does not accept mail that {1} relays for the domains "
-          "below. Check that it is configured for these domains, and exempt {1} from its SPF and "
-          "blocklist checks. The mail stays queued, and will be delivered automatically after the "
-          "repair.",
+          "The mail server {0} answers, but does not accept mail that {1} relays for the "
+          "domains below. Check that it is configured for these domains, and exempt all "
+          "servers of the relay from its SPF and blocklist checks; the relay's operator can "
+          "name them. The mail stays queued, and will be delivered after the repair.",
           addressing.primary, addressing.mail_name);
     case NoticeKind::kRecovered:
       break;

@@ -139,7 +139,9 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     if (state->down()) summary.down_since = state->down_since;
     if (state->stalled_since != kNotYet) summary.last_error = state->last_error;
     if (summary.last_error.empty() && !state->faults.empty()) {
-      summary.last_error = state->faults.begin()->second.reason;
+      const auto& [domain, fault] = *state->faults.begin();
+      summary.last_error =
+          domain.empty() ? fault.reason : format("for {}, {}", domain, fault.reason);
     }
     if (state->paused()) {
       summary.paused_reason = state->PauseFor("")->reason;
