@@ -293,7 +293,7 @@ void MailNode::MakeVerifier() {
   verifier_ = std::make_unique<node::Verifier>(
       node::Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
                             relay_->queues().runner(), relay_->queues().shares(), *rates_,
-                            node_.apply_context(), clock_, state_.registry});
+                            node_.apply_context(), clock_, state_.registry, state_.level});
   gate_.Serve(peer_call::Request::kSendAsks,
               [this](NodeId, const peer_call::Request& request, const auto& reply) {
                 rates_->Answer(request.send_asks(), reply);

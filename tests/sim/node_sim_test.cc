@@ -2,7 +2,6 @@
 // seeds give equal runs.
 #include <gtest/gtest.h>
 
-#include <iostream>
 #include <string>
 
 #include "base/log.h"
@@ -58,9 +57,11 @@ TEST(NodeSimTest, KeepsItsPromisesUnderFaults) {
   };
   for (options.seed = 1; options.seed <= kSeeds || !missing().empty(); ++options.seed) {
     ASSERT_LE(options.seed, kSeedsMax) << "too seldom:" << missing();
-    std::cout << "seed " << options.seed << "; still too seldom:" << missing() << std::endl;
+    // Lost disks are the rarest faults, and five nodes can lose more of them.
+    if (options.seed > kSeeds) options.nodes = 5;
     const NodeSimResult result = RunNodeSim(options);
-    ASSERT_EQ(result.error, "") << "ops/dev sim --floor node --seed " << options.seed;
+    ASSERT_EQ(result.error, "") << "ops/dev sim --floor node --seed " << options.seed << " --nodes "
+                                << options.nodes;
     for (const Happens& one : kHappens) sum.*one.count += result.*one.count;
   }
 }
