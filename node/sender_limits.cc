@@ -18,7 +18,7 @@ void SenderLimits::Start(const Parts& parts) {
   verifier_ = std::make_unique<Verifier>(Verifier::Parts{
       parts.state.hosted_hooks, parts.state.outages, parts.state.policy, parts.relay.tables(),
       parts.relay.queues().runner(), parts.relay.queues().shares(), *rates_, parts.apply,
-      parts.clock, parts.state.registry});
+      parts.clock, parts.state.registry, parts.state.level});
   quota_gossip_ = std::make_unique<QuotaGossip>(
       QuotaGossip::Parts{parts.peers, *rates_, parts.logins.guard(), parts.clock});
   parts.peers.gate().Serve(peer_call::Request::kSendAsks,

@@ -5,6 +5,7 @@
 //   table              key                                value
 //   verified           local part, unquoted, lower case   "SECONDS" or "SECONDS SPELLING"
 //   runtime/catch_all  "check"                            "SECONDS 0|1 PRIMARY"
+//   runtime/catch_all  "deleted/SLOT", from level 4 on    "SECONDS LOCAL_PART"
 //
 // Threads: values and pure functions; UnwrittenRows is thread-compatible.
 // Errors:  a value that cannot be decoded counts as absent.

@@ -16,6 +16,25 @@ constexpr size_t kProbeRefusalBytesMax = 300;
 constexpr char kProbeRefusalAdvice[] =
     "unconfirmed recipients get 451; permit this relay at the primary, or change verify_sender";
 
+// Mail that was accepted for a mailbox before its deletion is not mail for a guessed address. So
+// deleted mailboxes are remembered, in a fixed number of rows for each domain.
+constexpr absl::Duration kDeletedMailboxLifetime = absl::Hours(30 * 24);
+constexpr uint64_t kDeletedMailboxSlots = 4096;
+
+VerifiedRowKey DeletedMailboxKey(const std::string& domain, const std::string& local_part) {
+  return {kCatchAllTable, domain,
+          format("deleted/{}", NameHash(local_part) % kDeletedMailboxSlots)};
+}
+
+void AddDeletedMailboxes(absl::Time now, VerifiedRowChanges* rows) {
+  VerifiedRowChanges deleted;
+  for (const auto& [row, value] : *rows) {
+    if (row.table != kVerifiedTable || value) continue;
+    deleted[DeletedMailboxKey(row.domain, row.key)] = ConfirmedAddress{now, row.key}.Encode("");
+  }
+  rows->merge(deleted);
+}
+
 ProbeQueue::Parts ProbeQueuePartsOf(const Verifier::Parts& parts) {
   auto run = [&runner = parts.runner](const std::string& place, uint32_t slot,
                                       PrimaryProbeTask task, ProbeQueue::Report done) {
@@ -66,7 +85,14 @@ Verifier::Verifier(Parts parts, const VerificationOptions& options)
       [this](const AttemptTask& task, const AttemptReport& report) { OnAttempt(task, report); });
   parts_.outages.SetVerifiedLookup([this](const HostedDomain& domain, std::string_view address) {
     const AddressQuery query = ReadAddress(domain, address.substr(0, address.rfind('@')));
-    return query.confirmed || (query.base_counts && query.base_confirmed);
+    const auto was_deleted = [&](const LocalPart& mailbox) {
+      const auto deleted = ConfirmedAddress::Decode(
+          "", ReadRow(DeletedMailboxKey(domain.name, mailbox.key)).value_or(""));
+      return deleted && deleted->spelling == mailbox.key &&
+             parts_.clock.Now() < deleted->at + kDeletedMailboxLifetime;
+    };
+    return query.confirmed || was_deleted(query.address) ||
+           (query.base && query.base_counts && (query.base_confirmed || was_deleted(*query.base)));
   });
   parts_.hooks.SetVerifier(this);
   parts_.hooks.AddStateSource(this);
@@ -198,13 +224,14 @@ void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
     VerifiedRowChanges rows = core_.Learn(*facts, plan, result, Now());
     const auto check = rows.find({kCatchAllTable, facts->name, std::string(kCatchAllCheckKey)});
     if (check != rows.end()) facts->check = CatchAllCheck::Decode(*check->second);
+    if (parts_.level.Speaks(kPrimaryFaultsLevel)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
     unwritten_.Add(std::move(rows));
   }
   if (accepted_all || !VerificationCore::AcceptsAll(*facts)) return;
   Log(LogLevel::kWarn, "primary_accepts_all",
       {{"domain", facts->name},
        {"primary", facts->primary},
-       {"advice", "load a recipient list with `holdfast recipients load`"}});
+       {"advice", "load a recipient list with `holdfast recipients import`"}});
 }
 
 void Verifier::NoteProbeRefusal(const VerificationFacts& facts, const AddressResult& first) {

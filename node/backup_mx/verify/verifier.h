@@ -57,6 +57,7 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
     Context& apply;
     const Clock& clock;
     MetricRegistry& registry;
+    const FeatureLevel& level;
   };
 
   explicit Verifier(Parts parts, const VerificationOptions& options = {});

@@ -112,7 +112,7 @@ def unclear_refusals():
         expect_reply(node, "anything@all.test", "250")
         cases.wait_until(lambda: state(node, "all.test").get("primary_accepts_all"), SECONDS, "the catch-all", 0.3)
         expect_reply(node, "more@all.test", "250")
-        expect("recipients load" in node.cli("hosted", "show", "all.test").stdout, "no advice")
+        expect("recipients import" in node.cli("hosted", "show", "all.test").stdout, "no advice")
         expect("event=primary_accepts_all" in node.log_text(), "no warning")
         wait_verified([node], 0, "all.test")
 
@@ -230,6 +230,8 @@ def changing_primary():
         emails.send(node.smtp_port, ["bob@one.test"], b"Subject: x\r\n\r\nx\r\n", sender="")
         wait_verified([node], 1)
         expect_reply(node, "bob@one.test", "550")
+        cases.wait_until(lambda: 'holdfast_unreported_recipients{kind="failed"} 1' in node.http("/metrics")[1],
+                         2 * SECONDS, "the mail for the deleted mailbox is reported as that of a known recipient", 0.3)
 
         primary.answers["RCPT"] = lambda session: "550 Wer?" if "+" in session.last["RCPT"] else scripted_smtp.SILENCE
         expect_reply(node, "nobody+x@one.test", "550")
