@@ -1,5 +1,6 @@
 #include "node/bulk/expansion/user_mailings.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/text.h"
@@ -11,11 +12,16 @@ namespace holdfast::node {
 namespace {
 
 constexpr std::string_view kHeldWithUser = "held with its user's mail: ";
+// A lower age comes from the command line's confirmation, which spares mail that arrives meanwhile.
+constexpr absl::Duration kCleanUpAgeMin = absl::Minutes(5);
 
 bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& mailing,
                   absl::Time now) {
   const command::MailingState& state = mailing.state;
-  const absl::Duration age = now - absl::FromUnixMicros(mailing.definition.created_us());
+  // A clean-up of old mail must not cancel a mailing that was scheduled long ago for later.
+  const int64_t start_us = action.age_min >= kCleanUpAgeMin ? state.start_us() : 0;
+  const absl::Duration age =
+      now - absl::FromUnixMicros(std::max(mailing.definition.created_us(), start_us));
   if (action.age_min > absl::ZeroDuration() && age < action.age_min) return false;
   if (state.phase() == command::MailingState::PAUSED && state.reason().starts_with(kHeldWithUser) &&
       !state.actor().starts_with("user:")) {
