@@ -33,6 +33,7 @@ nav:
       - Rate limits and throttling: guides/rate-limits.md
       - Bounces and DSNs: guides/bounces.md
       - Reply classification: guides/replies.md
+      - Automatic actions: guides/automatic-actions.md
       - SMTP AUTH and users: guides/users.md
       - Nodemailer: guides/nodemailer.md
       - sendmail: guides/sendmail.md
@@ -94,6 +95,7 @@ nav:
       - Stuck destination: runbooks/stuck-destination.md
       - Rejected mail: runbooks/refused-mail.md
       - Stolen password: runbooks/stolen-password.md
+      - Recover failed or removed mail: runbooks/recover-mail.md
       - Quarantine: runbooks/poison-message.md
       - Damaged message: runbooks/damaged-body.md
   - Reference:

@@ -231,6 +231,9 @@ void AddSuppressionRemove(CLI::App* group, Session& session) {
       throw CLI::ValidationError("ADDRESS",
                                  "give an address, --domain, --mailing, --since, --until or --all");
     }
+    if (scope->has_until() && scope->since().seconds() >= scope->until().seconds()) {
+      throw CLI::ValidationError("--since", "it must be before --until");
+    }
     *request->mutable_selection() = *scope;
     if (const bool dry_run = verb->count("--dry-run") > 0; dry_run || scope->address().empty()) {
       return RemoveSelectedSuppressions(session, *request, dry_run);

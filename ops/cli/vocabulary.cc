@@ -16,8 +16,10 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--accept-loss --again --aliases --all --allow-raw-html --any-network --any-sender --body "
      "--by-sender --checksums --configured --csv --down --dry-run --ed25519 --everybody --failed "
      "--follow --force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline "
-     "--partial --password-stdin --problems --secret-stdin --skip-invalid --skip-unhosted "
-     "--store-only --test-mail --test-route --trusted-clients --undo --unreleased --version "
+     "--partial --password-stdin --problems --purge --quarantined --removed --secret-stdin "
+     "--skip-invalid --skip-unhosted "
+     "--store-only --test-mail --test-route --trusted-clients --undo --unreleased --unreported "
+     "--version "
      "--waiting --watch --yes"},
     {"ADDRESS",
      "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
@@ -33,10 +35,12 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--list --master --node-file --signing-table --template --text"},
     {"HOST", "--host --hostname --next-hop --peers --primary --slot"},
     {"HOST:PORT", "--address --admin-address --listen --peer-address"},
-    {"ID", "--message-id --remote-id --resume"},
+    {"ID", "--mailing --job --message-id --remote-id --resume"},
     {"ID=HOST", "--new-node"},
+    {"IP", "--source"},
     {"NAME",
-     "--actor --cause --column --context --format --name --output --profile --role --scopes "
+     "--actor --cause --column --context --format --include --name --output --profile --role "
+     "--scopes "
      "--selector --service --sort --stage --state --stream --tag --types --user"},
     {"NETWORK", "--client --networks --trust"},
     {"NODE_ID", "--node --replaces --store-only-node"},

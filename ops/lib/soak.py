@@ -66,7 +66,7 @@ def page(results: list[Result]) -> str:
 def steps(minutes: int, rounds: int) -> list[Step]:
     fresh = str(int(time.time()))
     simulation = ["ops/dev", "sim", "--minutes", str(minutes), "--from", fresh, "--floor"]
-    floors = [Step(f"simulation {floor}", [*simulation, floor]) for floor in ("core", "host", "node")]
+    floors = [Step(f"simulation {floor}", [*simulation, floor]) for floor in ("core", "host", "node", "mixed")]
     return [
         Step("kill -9 under load", ["ops/dev", "crash", str(rounds)]),
         Step("fail-over", ["ops/dev", "soak", "failover", "--minutes", str(minutes)]),

@@ -211,6 +211,51 @@ groups:
             Receivers rejected {{ $value | humanizePercentage }} of the mail of {{ $labels.job }} in the last hour. A bounce rate over 5 % harms your reputation.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/refused-mail.md
 
+      - alert: HoldfastMailUnreported
+        expr: max by (job) (holdfast_unreported_recipients{kind="failed"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Mail has failed, and its sender was not told. See `holdfast kept list --unreported`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
+      - alert: HoldfastMailQuarantined
+        expr: max by (job) (holdfast_quarantined_recipients) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Mail is quarantined. See `holdfast queue list --state held`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
+      - alert: HoldfastHostedMailExpiring
+        expr: max by (job) (holdfast_expiring_recipients) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Mail for a hosted domain expires soon. See `holdfast status`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
+      - alert: HoldfastUnreportedEvicted
+        expr: time() - max by (job) (holdfast_unreported_evicted_timestamp_seconds > 0) < 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Failed mail was evicted from a full disk, and its sender was not told.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
+      - alert: HoldfastRelayRefused
+        expr: max by (job) (holdfast_automatic_actions{kind=~"address_pause|route_fault"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A next hop refuses this relay or one of its addresses. See `holdfast action list`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/automatic-actions.md
+
       - alert: HoldfastReceiverRefusesUs
         expr: max by (job, mail) (holdfast_pause_seconds_left{by="node"}) > 0
         labels:
@@ -251,8 +296,17 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The primary {{ $labels.primary }} refuses known recipients after an outage. Paused domains: {{ $value }}.
+            The primary {{ $labels.primary }} refuses known recipients. Paused domains: {{ $value }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-returns-without-its-mailboxes
+
+      - alert: HoldfastPrimaryRefusesMail
+        expr: max by (job, primary) (holdfast_primary_refused_domains) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The primary {{ $labels.primary }} answers, but refuses queued mail. Domains: {{ $value }}.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-refuses-the-relay
 
       - alert: HoldfastPoolWithoutAddress
         expr: min by (job) (holdfast_pools_without_address) > 0

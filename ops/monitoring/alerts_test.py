@@ -216,6 +216,19 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
               "harms your reputation.")]),
     "a small relay's only message is refused": (
         fresh().put("holdfast_bounces_total", "0x70 1+0x200", 1), []),
+    "mail fails unreported": (World().put("holdfast_unreported_recipients", 2, kind="failed"), [
+        Alert("HoldfastMailUnreported", WARNING,
+              "Mail has failed, and its sender was not told. See `holdfast kept list --unreported`.")]),
+    "mail is quarantined": (World().put("holdfast_quarantined_recipients", 1), [
+        Alert("HoldfastMailQuarantined", WARNING,
+              "Mail is quarantined. See `holdfast queue list --state held`.")]),
+    "hosted mail is about to expire": (World().put("holdfast_expiring_recipients", 1), [
+        Alert("HoldfastHostedMailExpiring", WARNING,
+              "Mail for a hosted domain expires soon. See `holdfast status`.")]),
+    "unreported mail is evicted": (World().put("holdfast_unreported_evicted_timestamp_seconds", 60), [
+        Alert("HoldfastUnreportedEvicted", WARNING,
+              "Failed mail was evicted from a full disk, and its sender was not told.")]),
+    "a primary refuses spam": (World().put("holdfast_unreported_recipients", 900, kind="spam"), []),
     "a receiver refuses us": (World().put("holdfast_pause_seconds_left", 7000, mail="big.example", by="node"), [
         Alert("HoldfastReceiverRefusesUs", WARNING,
               "Delivery is paused because a receiver rejects all mail: big.example. See `holdfast status`.",
@@ -231,7 +244,13 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
               "Most primaries of holdfast fail at once. Check its network and DNS; the contacts were not told.")]),
     "a primary has returned empty": (primary_down(20).put("holdfast_primary_paused_domains", 7, None, **PRIMARY), [
         Alert("HoldfastPrimaryPaused", CRITICAL,
-              "The primary [mail.example] refuses known recipients after an outage. Paused domains: 7.", PRIMARY)]),
+              "The primary [mail.example] refuses known recipients. Paused domains: 7.", PRIMARY)]),
+    "a primary denies relaying": (World().put("holdfast_primary_refused_domains", 2, None, **PRIMARY), [
+        Alert("HoldfastPrimaryRefusesMail", CRITICAL,
+              "The primary [mail.example] answers, but refuses queued mail. Domains: 2.", PRIMARY)]),
+    "one node is blocklisted": (World().put("holdfast_automatic_actions", 1, kind="address_pause"), [
+        Alert("HoldfastRelayRefused", WARNING,
+              "A next hop refuses this relay or one of its addresses. See `holdfast action list`.")]),
     "a pool has lost its only address": (
         World().put("holdfast_pools_without_address", 1).put("holdfast_pool_addresses_unusable", 1), [
             Alert("HoldfastPoolWithoutAddress", CRITICAL,

@@ -50,7 +50,7 @@ std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedD
   if (!state.has_recipient_list() && state.aliases() == 0 &&
       domain.profile->verify == RecipientVerification::kListOnly) {
     notes.push_back(
-        "Every address is accepted. Run `holdfast recipients load`, or use a profile with "
+        "Every address is accepted. Run `holdfast recipients import`, or use a profile with "
         "verify: ASK_PRIMARY.");
   }
   if (domain.profile->name != domain.profile_name) {

@@ -354,7 +354,7 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
                             bool add, admin::RecipientsChangeResponse* response) {
   if (request.addresses().empty() || request.addresses_size() > kEditedAddressesMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "expected 1 to {} addresses; use `holdfast recipients load` for more",
+                      "expected 1 to {} addresses; use `holdfast recipients import` for more",
                       kEditedAddressesMax);
   }
   TableBatch batch;

@@ -110,9 +110,11 @@ class DigestText {
                word));
     add(
         domain.counts.unreported, "Unreported", [&] { AddLetters(name, domain); },
-        format(
-            "Repair the cause, and run:\r\n  holdfast redeliver --failed --unreported --domain {}",
-            word));
+        format("Repair the cause, and run:\r\n  holdfast redeliver --failed --unreported --domain "
+               "{0}\r\n"
+               "To erase this mail instead, which also ends the warning:\r\n  holdfast kept purge "
+               "--unreported --domain {0}",
+               word));
     add(
         domain.counts.quarantined, "In quarantine",
         [&] {

@@ -14,9 +14,10 @@ absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   // ASCII only, because the messages may lack SMTPUTF8.
   const smtp::PathResult parsed = smtp::ParseMailbox(address, smtp::PathRules());
   if (!parsed.path || parsed.path->domain_key.empty()) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "invalid --to `{}`: expected one ASCII address, such as anna@example.com",
-                      std::string_view(address).substr(0, 255));
+    return MakeStatus(
+        absl::StatusCode::kInvalidArgument,
+        "invalid --deliver-to `{}`: expected one ASCII address, such as anna@example.com",
+        std::string_view(address).substr(0, 255));
   }
   command::Recipient recipient;
   recipient.set_address(address);

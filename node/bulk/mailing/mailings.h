@@ -59,7 +59,7 @@ class Mailings {
   absl::Status Start(const MailingCaller& caller, const admin::StartMailingRequest& request,
                      admin::MailingResponse* response);
   // When it returns, the change holds in all groups but the response's late ones, whose leaders
-  // apply it as soon as they can. The id of a campaign's part stands for the campaign.
+  // apply it as soon as they can. Pausing or resuming a campaign's part acts on the campaign.
   absl::Status Change(const MailingCaller& caller, const admin::ChangeMailingRequest& request,
                       admin::MailingResponse* response);
 

@@ -80,7 +80,7 @@ struct Suppression {
 
   // These are stored from kOptOutLevel on.
   bool only_stream = false;  // An opt-out that was explicitly limited to `stream`.
-  bool bounced = false;      // The address also does not exist, whatever `reason` says.
+  bool bounced = false;      // This opt-out also stands for a hard bounce or a manual row.
   bool automatic = false;    // Only events have asked for this row, and no person.
   std::string mailing;       // Of the message that caused it.
   std::string campaign;      // Of which that mailing is a part.

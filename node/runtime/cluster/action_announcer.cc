@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/runtime/cluster/announcements.h"
+#include "node/security/auth/users.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/queue_state.h"
 #include "queue/state/rows.h"
@@ -112,7 +113,12 @@ void ActionAnnouncer::Publish(const record::Announcements& state, uint64_t versi
           });
         });
   };
-  for (const AutomaticAction& action : state.unrecorded()) propose(AnnouncementEvent(action), "");
+  for (AutomaticAction action : state.unrecorded()) {
+    // A later user of the same name must not see the end of the former one's action.
+    const auto user = FindUser(*parts_.records.Current(), action.user());
+    if (user && user->added_us() > action.since_us()) action.clear_user();
+    propose(AnnouncementEvent(action), "");
+  }
   if (auto mail = WriteAnnouncementMail(state, *parts_.policy.Current(), parts_.hostname)) {
     propose(std::move(mail->command), mail->content);
   }

@@ -7,9 +7,13 @@
 
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/kept/dead_letter_duties.h"
 #include "node/bulk/expansion/mailing_duties.h"
 #include "node/inbound/replay/find_replay.h"
+#include "node/outbound/feedback/mass_failure_watch.h"
+#include "node/outbound/suppression/send_check.h"
 #include "node/replication/groups/group_service.h"
+#include "node/runtime/cluster/action_announcer.h"
 #include "node/runtime/relay/node_options.h"
 
 namespace holdfast::node {
@@ -68,6 +72,16 @@ std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const Rel
   return guard;
 }
 
+std::unique_ptr<ActionAnnouncer> MakeAnnouncer(const NodeSettings& settings, RelayState& state,
+                                               const RelayEdges& edges, const RelayOptions& relay,
+                                               Groups& groups, TableStore& tables) {
+  const AutomaticActions::Parts actions{groups,        state.policy, state.records,
+                                        state.outages, edges.clock,  relay.queue_groups};
+  return std::make_unique<ActionAnnouncer>(
+      ActionAnnouncer::Parts{actions, tables, edges.apply, state.level, settings.hostname},
+      state.registry);
+}
+
 QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdges& edges,
                                     const RelayOptions& relay) {
   QueueGroups::Options options;
@@ -98,7 +112,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
       replays_(MakeReplays(settings, state, edges, options, groups_)),
       submit_({groups_, state.leaders, state.policy, edges.clock, state.metrics, state.health,
                replays_.get(), settings.timing.commit_timeout, options.mutation, &state.level,
-               settings.storage.compress_bodies},
+               settings.storage.compress_bodies, &state.records},
               settings.node_id, settings.sessions.memory_bytes_max, edges.rng.Next()),
       control_(std::make_unique<ControlMachine>(
           edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
@@ -111,12 +125,21 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
            state.level, state.leaders, edges.clock, state.metrics, edges.notes, edges.own_hosts,
            [this] { return submit_.NextQueueId(); }, edges.applied, &tables_, &state.outages},
           QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
-      copies_(std::make_unique<CopySweeper>(CopySweeper::Parts{
-          groups_, edges.apply, state.health, state.level, edges.clock, options.queue_groups})),
+      copies_(std::make_unique<CopySweeper>(
+          CopySweeper::Parts{groups_, edges.apply, state.health, state.level, edges.clock,
+                             state.policy, options.queue_groups})),
+      dead_letters_(std::make_unique<DeadLetterDuties>(DeadLetterDuties::Parts{
+          groups_, edges.apply, state.health, state.level, state.policy, state.outages,
+          state.dead_letters, edges.clock, [this] { return submit_.NextQueueId(); },
+          settings.hostname, options.queue_groups})),
+      mass_failures_(std::make_unique<MassFailureWatch>(MassFailureWatch::Parts{
+          groups_, tables_, queues_.send_check()->outcomes(), state.policy, state.level,
+          state.health, edges.clock, settings.node_id, options.queue_groups})),
       mailings_(std::make_unique<MailingDuties>(MailingDuties::Parts{
           groups_, edges.host, edges.store, edges.apply, state.health, state.level, state.policy,
           edges.clock, [this] { return submit_.NextQueueId(); }, settings.hostname,
-          options.queue_groups})),
+          options.queue_groups, &state.records})),
+      announcer_(MakeAnnouncer(settings, state, edges, options, groups_, tables_)),
       cluster_(std::make_unique<ClusterDuties>(
           ClusterDuties::Parts{edges.host, groups_, edges.peers, state.leaders, state.health,
                                edges.load, state.metrics, state.policy, state.level, queues_,
@@ -129,6 +152,8 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
                                  }})) {}
 
 Relay::~Relay() = default;
+
+AutomaticActions& Relay::actions() { return announcer_->actions(); }
 
 raft::StateMachine& Relay::Machine(GroupId group) {
   if (group == kControlGroup) return *control_;
@@ -176,7 +201,10 @@ void Relay::Tick() {
   cluster_->Tick();
   queues_.Tick();
   copies_->Tick();
+  dead_letters_->Tick();
+  mass_failures_->Tick();
   mailings_->Tick();
+  announcer_->Tick();
 }
 
 peer_call::Beat Relay::MakeBeat() const {
@@ -197,7 +225,9 @@ void Relay::End() { groups_.End(); }
 void Relay::Close() {
   groups_.End();
   cluster_.reset();
+  announcer_.reset();
   mailings_.reset();
+  dead_letters_.reset();
   copies_.reset();
   queues_.Close();
   groups_.Forget();

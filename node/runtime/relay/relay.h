@@ -49,7 +49,11 @@
 
 namespace holdfast::node {
 
+class ActionAnnouncer;
+class AutomaticActions;
+class DeadLetterDuties;
 class MailingDuties;
+class MassFailureWatch;
 
 struct RelayEdges {
   raft::GroupHost& host;
@@ -114,6 +118,7 @@ class Relay {
   ReplayGuard& replays() { return *replays_; }
   QueueGroups& queues() { return queues_; }
   const QueueGroups& queues() const { return queues_; }
+  AutomaticActions& actions();
   ControlMachine& control() { return *control_; }
   ClusterDuties& cluster() { return *cluster_; }
   const ClusterDuties& cluster() const { return *cluster_; }
@@ -128,7 +133,10 @@ class Relay {
   std::unique_ptr<ControlMachine> control_;
   QueueGroups queues_;
   std::unique_ptr<CopySweeper> copies_;
+  std::unique_ptr<DeadLetterDuties> dead_letters_;
+  std::unique_ptr<MassFailureWatch> mass_failures_;
   std::unique_ptr<MailingDuties> mailings_;
+  std::unique_ptr<ActionAnnouncer> announcer_;
   std::unique_ptr<ClusterDuties> cluster_;
 };
 

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "node/backup_mx/hosted/hosted_hooks.h"
+#include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/backup_mx/outage/etrn.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/common/metrics.h"
@@ -49,6 +50,7 @@ struct RelayState {
   Admission admission;
   HostedHooks hosted_hooks;
   OutageStatus outages{policy, registry};
+  DeadLetterStatus dead_letters{registry};
   EtrnChecks etrn{policy, outages};
 };
 

@@ -189,7 +189,7 @@ def bad_selections_are_refused():
                 (["--domain", DOMAIN, "--recipient", CAROL, "--since", "1h"], "in none of the selected domains"),
                 (["--domain", DOMAIN, "--since", "2099-01-01T00:00Z"], "must be in the past"),
                 (["--domain", DOMAIN, "--waiting"], "--waiting needs --to"),
-                (["--domain", DOMAIN, "--waiting", "--to", "a@b.test>\r\nDATA"], "invalid --to"),
+                (["--domain", DOMAIN, "--waiting", "--to", "a@b.test>\r\nDATA"], "invalid --deliver-to"),
                 (["--resume", "0" * 16], "there is no job")):
             expect_refused(node, ["redeliver", *arguments], text)
         expect_refused(node, ["redeliver", "--resume", "0" * 16, "--failed"], "excludes", code=2)

@@ -80,10 +80,16 @@ class Primary(postfix.Postfix):
 
     def set_users(self, users):
         """Replaces the user table. A running primary is restarted; a stopped one stays stopped."""
+        self._replace_map("users", users)
+
+    def set_domains(self, domains):
+        self._replace_map("domains", domains)
+
+    def _replace_map(self, name, keys):
         was_running = self.running
         if was_running:
             self.stop()
-        self._write_map("users", users)
+        self._write_map(name, keys)
         if was_running:
             self.start()
 

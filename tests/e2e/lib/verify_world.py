@@ -13,10 +13,10 @@ POLICY = 'postmaster_address: "admin@relay.test"\ntrusted_networks: "192.0.2.0/2
 RATE_LIMITED = "451 4.4.3"
 
 
-def options(profile="", policy="", **more):
+def options(profile="", policy="", probe_interval="1s", **more):
     return harness.NodeOptions(
-        policy_extra=f'{POLICY}{policy}\ndomain_profiles {{ name: "asks" verify: ASK_PRIMARY probe_interval: "1s" '
-                     f'{profile} }}\n', **more)
+        policy_extra=f'{POLICY}{policy}\ndomain_profiles {{ name: "asks" verify: ASK_PRIMARY '
+                     f'probe_interval: "{probe_interval}" {profile} }}\n', **more)
 
 
 def host(nodes, domain, primary):
