@@ -98,10 +98,10 @@ def second_run(world):
     world.add_user("slow", "--limit", "260/1h")
     people = addresses("twice", 300)
     command = (world, list_of(people), "twice", "--user", "slow")
-    expect("repeat the command" in refusal(*command), "the second batch is over the limit")
+    expect("repeat the command" in refusal(*command), "the list is over the limit")
     draft, = world.node.cli_json("mailing", "list", "--user", "slow")["mailings"]
-    expect_equal((draft["state"], draft["counts"]["accepted"], copies(world, "twice")), ("draft", 250, {}), "so far")
-    # Enough only if the first batch is not counted again.
+    expect_equal((draft["state"], draft["counts"]["accepted"], copies(world, "twice")), ("draft", 0, {}), "so far")
+    # Enough only if the refused run has used none of the limit.
     world.node.cli("user", "change", "slow", "--limit", "310/1h")
     for _ in range(2):
         mailing = send(*command)["mailing"]
