@@ -11,10 +11,14 @@ namespace {
 constexpr uint64_t kEntriesBehindMax = 1000;
 
 bool IsCurrent(const admin::ClusterMember& member) {
-  return member.active() && member.entries_behind() <= kEntriesBehindMax;
+  return Replicates(member) && member.entries_behind() <= kEntriesBehindMax;
 }
 
 std::string NodeProblem(const admin::ClusterNode& node) {
+  if (!node.diverged_node_ids().empty()) {
+    return format("and node {} have different histories", node.diverged_node_ids(0));
+  }
+  if (node.stalled()) return "has stalled replication";
   if (node.state() == admin::UP) return "";
   if (node.state() == admin::SILENT) return "is unreachable";
   if (node.state() == admin::DRAINING) return "is drained";
@@ -24,6 +28,19 @@ std::string NodeProblem(const admin::ClusterNode& node) {
 }
 
 }  // namespace
+
+bool Replicates(const admin::ClusterMember& member) { return member.active() && !member.stalled(); }
+
+int SpareVoters(const admin::ClusterGroup& group) {
+  int voters = 0;
+  int working = 0;
+  for (const admin::ClusterMember& member : group.members()) {
+    if (member.learner()) continue;
+    ++voters;
+    working += Replicates(member) ? 1 : 0;
+  }
+  return working - (voters / 2 + 1);
+}
 
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared) {
   for (const admin::ClusterNode& node : cluster.nodes()) {

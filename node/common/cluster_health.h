@@ -1,5 +1,5 @@
 // node/common/cluster_health.h
-// Whether a cluster can do without a node for a restart, by one node's view of it. The node and
+// Whether a cluster can do without a node, by one node's view of it. The node and
 // the command line apply the same rules.
 // Threads: pure.
 #pragma once
@@ -13,6 +13,12 @@ namespace holdfast::node {
 
 // The feature level from which a replicated lock allows only one restart at a time.
 inline constexpr uint32_t kRestartLockLevel = 3;
+
+// Whether the member counts towards fault tolerance: it responds and makes progress.
+bool Replicates(const admin::ClusterMember& member);
+
+// Further failures that leave the group a quorum; negative if it has none, or no reachable leader.
+int SpareVoters(const admin::ClusterGroup& group);
 
 // Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
 // none.

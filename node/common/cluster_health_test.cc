@@ -41,6 +41,16 @@ TEST(ClusterHealth, AStoreOnlyNodeIsHealthyButNoSubstitute) {
   EXPECT_EQ(WhyIndispensable(cluster, 1), "node 1 is the only one that accepts mail");
 }
 
+TEST(ClusterHealth, AStalledReplicaPreventsTheRestartOfOtherNodes) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  EXPECT_EQ(SpareVoters(cluster.groups(0)), 1);
+  cluster.mutable_groups(0)->mutable_members(1)->set_stalled(true);
+  EXPECT_EQ(SpareVoters(cluster.groups(0)), 0);
+  EXPECT_FALSE(HasCaughtUp(cluster, 2));
+  EXPECT_EQ(ClusterProblem(cluster, 1), "node 2 is behind in group 0");
+  EXPECT_EQ(ClusterProblem(cluster, 2), "");
+}
+
 TEST(ClusterHealth, ALaggingNodeHasNotCaughtUp) {
   admin::ClusterStatusResponse cluster = HealthyCluster(3);
   EXPECT_TRUE(HasCaughtUp(cluster, 2));

@@ -35,10 +35,24 @@ std::string LagText(const admin::ClusterGroup& group) {
   std::string text;
   for (const admin::ClusterMember& member : group.members()) {
     if (!text.empty()) text += "  ";
-    text += format("{}{}:{}", member.node_id(), member.learner() ? " learner" : "",
-                   member.active() ? CountText(member.entries_behind()) : "away");
+    text += format("{}{}:{}{}", member.node_id(), member.learner() ? " learner" : "",
+                   member.active() ? CountText(member.entries_behind()) : "away",
+                   member.active() && member.stalled() ? " stalled" : "");
   }
   return text.empty() ? "-" : text;
+}
+
+void PrintReplicationFaults(const admin::ClusterNode& node, std::ostream& out) {
+  for (const uint64_t other : node.diverged_node_ids()) {
+    if (other < node.node_id()) continue;
+    out << format(
+        "nodes {} and {} have different histories; see docs/runbooks/divergent-replicas.md\n",
+        node.node_id(), other);
+  }
+  if (node.stalled() && node.diverged_node_ids().empty()) {
+    out << format("node {} has stalled replication; see docs/runbooks/stalled-replication.md\n",
+                  node.node_id());
+  }
 }
 
 void PrintNodes(const admin::ClusterStatusResponse& status, std::ostream& out) {
@@ -74,6 +88,7 @@ void PrintNodes(const admin::ClusterStatusResponse& status, std::ostream& out) {
     if (!node.not_ready_reason().empty() && !node.store_only()) {
       out << format("node {} refuses mail: {}\n", node.node_id(), Shown(node.not_ready_reason()));
     }
+    PrintReplicationFaults(node, out);
     if (node.program_replaced()) {
       out << format(
           "node {} runs {}, but another version is installed there: run `holdfast node restart` on "
@@ -399,6 +414,7 @@ void AddCluster(CLI::App& app, Session& session) {
   AddJoin(*cluster, session);
   AddRemove(*cluster, session);
   AddRaiseLevel(*cluster, session);
+  AddScrub(*cluster, session);
   AddRecover(*cluster, session);
 }
 

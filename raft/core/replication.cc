@@ -12,6 +12,17 @@ namespace {
 // With more bytes than this, it goes without its entries, and these follow its answer.
 constexpr uint64_t kProbeBytesMax = 16 * 1024;
 
+// Whether an append disagrees with entries that are committed here. Its sender was deposed, or has
+// another history.
+bool ContradictsCommitted(const RaftLog& log, const Message& append) {
+  const auto differs = [&log](LogIndex index, Term term) {
+    return index <= log.committed() && log.TermAt(index).value_or(term) != term;
+  };
+  return differs(append.index, append.log_term) ||
+         std::ranges::any_of(append.entries,
+                             [&](const Entry& entry) { return differs(entry.index, entry.term); });
+}
+
 }  // namespace
 
 absl::Status RaftCore::Impl::AppendProposal(std::vector<Entry> entries) {
@@ -178,8 +189,14 @@ bool RaftCore::Impl::CommittedInOwnTerm() const {
 
 void RaftCore::Impl::HandleAppend(Message message) {
   if (message.index < log.committed()) {
-    // An old message: what is committed matches the leader's log anyway.
-    Send({.type = MessageType::kAppendResponse, .to = message.from, .index = log.committed()});
+    if (ContradictsCommitted(log, message)) return Drop();
+    // An old message. If the response could commit anything, the leader compares its term.
+    const bool ahead =
+        log.committed() > std::max(message.commit, message.index + message.entries.size());
+    Send({.type = MessageType::kAppendResponse,
+          .to = message.from,
+          .log_term = ahead ? log.TermAt(log.committed()).value_or(0) : 0,
+          .index = log.committed()});
     return;
   }
   const EntryId previous{message.index, message.log_term};
@@ -206,8 +223,10 @@ void RaftCore::Impl::HandleHeartbeat(const Message& message) {
 
 void RaftCore::Impl::HandleAppendResponse(Progress& peer, const Message& message) {
   peer.set_recent_active(true);
-  // Nobody can have more than we sent; such an answer is of another log.
-  if (message.index > log.last()) {
+  // Such a response is about another log. The host reports it (raft/host/history_check.h).
+  const bool other_term = !message.reject && message.log_term != 0 &&
+                          log.TermAt(message.index).value_or(message.log_term) != message.log_term;
+  if (message.index > log.last() || other_term) {
     Drop();
     return;
   }

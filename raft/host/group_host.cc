@@ -9,20 +9,11 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/mutex.h"
 #include "base/random.h"
-#include "raft/host/body_mender.h"
 #include "raft/host/fill_bodies.h"
 #include "raft/host/garbage_run.h"
 #include "raft/host/group_log.h"
-#include "raft/host/inbox.h"
-#include "raft/host/offer_room.h"
-#include "raft/host/outbox.h"
-#include "raft/host/replica.h"
-#include "raft/host/snapshot_intake.h"
-#include "raft/host/snapshot_source.h"
-#include "raft/host/status_board.h"
-#include "raft/storage/group_commit.h"
+#include "raft/host/host_impl.h"
 
 namespace holdfast::raft {
 namespace {
@@ -50,111 +41,6 @@ std::vector<GroupSeed> SeedsOfCluster(const std::vector<NodeId>& voters, uint32_
   }
   return seeds;
 }
-
-// Tasks in the contexts hold the Impl, so it outlives the last of them. `closed_` ends their work.
-class GroupHost::Impl final : public ReplicaEffects,
-                              public IntakeEffects,
-                              public std::enable_shared_from_this<GroupHost::Impl> {
- public:
-  Impl(const GroupHostOptions& options, GroupHostContexts contexts, raft::Store& store,
-       Transport& transport, const Clock& clock, StateMachineSource machine_of);
-
-  absl::Status Start();
-  void Stop();
-  void Abandon();
-  bool manual() const { return contexts_.raft.InContext(); }
-  bool stopped() const;
-
-  void Propose(GroupId group, Proposal proposal, ProposeCallback done);
-  void ProposeConfChange(GroupId group, const ConfChange& change, ProposeCallback done);
-  void Tick();
-  void Read(GroupId group, AskedRead read);
-  void ReceiveAll(std::vector<GroupMessage> messages);
-  std::vector<Acknowledgement> AcknowledgedBy(NodeId peer) const { return promises_.Of(peer); }
-  absl::Status Greeted(NodeId peer, const std::vector<Acknowledgement>& promised);
-  absl::Status FillBodies(GroupId group, Message& message);
-  absl::StatusOr<std::unique_ptr<FetchSource>> OpenFetch(NodeId peer, std::string_view request);
-  // Runs `act` for the group's replica in the raft context.
-  void WithReplica(GroupId group, std::function<void(Replica&)> act);
-  void WithReplicas(std::function<void(Replica&)> act);
-  const StatusBoard& statuses() const { return statuses_; }
-  BodyMender& mender() { return *mender_; }
-
-  void Send(GroupId group, Message message) override;
-  void Store(StorageTask task) override;
-  void Apply(GroupId group, std::shared_ptr<ApplyJob> job) override;
-  void TellLeader(GroupId group, bool leader, Term term) override;
-  void WantSnapshot(GroupId group, NodeId from, Term term) override {
-    intake_.Want(group, from, term);
-  }
-  void SnapshotInstalled(GroupId group, LogIndex index) override;
-  void SnapshotDropped(GroupId group) override { intake_.Over(group, /*installed=*/false); }
-  absl::Duration LastAsked(NodeId peer, GroupId group) const override {
-    return sources_->LastAsked(peer, group);
-  }
-
-  const StateMachine& MachineOf(GroupId group) override { return Find(group)->machine(); }
-  void Later(std::function<void()> act) override { PostToRaft(std::move(act)); }
-  void GivePulled(PulledSnapshot pulled) override;
-  void Collect(GroupId group) override;
-
- private:
-  void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(inbox_mutex_);
-  void PostToRaft(std::function<void()> act);
-
-  // In the raft context.
-  void ReadInbox();
-  void TickReplicas();
-  void TakeStored(std::vector<StorageTask>& tasks);
-  // After each task.
-  void EndTask();
-  void Publish(Replica& replica);
-  void StopIfIdle(bool force);
-  void SendOutbox();
-  Replica* Find(GroupId group);
-  // Members but this node, the leader first.
-  std::vector<NodeId> OthersOf(GroupId group) const;
-
-  const GroupHostOptions options_;
-  const GroupHostContexts contexts_;
-  raft::Store& store_;
-  Transport& transport_;
-  const Clock& clock_;
-  const StateMachineSource machine_of_;
-
-  OfferRoom room_;
-
-  // Filled by Start(), which sets started_; not changed afterwards.
-  std::map<GroupId, std::unique_ptr<Replica>> replicas_;
-  // In the raft context: what goes out soon, and the groups whose status changes with this task.
-  Outbox outbox_;
-  bool sending_ = false;
-  std::set<GroupId> changed_;
-  std::shared_ptr<GroupCommit> commits_;
-  const std::shared_ptr<BodyMender> mender_;
-  const std::shared_ptr<SnapshotSources> sources_;
-  std::atomic<bool> started_{false};
-  AckMemory promises_;                 // Of others, to this node.
-  std::atomic<bool> amnesiac_{false};  // The store forgot a promise: nothing may be said any more.
-
-  Mutex inbox_mutex_;
-  Inbox inbox_ ABSL_GUARDED_BY(inbox_mutex_);
-  bool inbox_awake_ ABSL_GUARDED_BY(inbox_mutex_) = false;
-  bool refusing_ ABSL_GUARDED_BY(inbox_mutex_) = false;  // Stop() began.
-
-  // Owned by the raft context.
-  SnapshotIntake intake_;
-  bool stopping_ = false;
-  int ticks_since_witness_ = 0;
-  int heartbeat_phase_ = 0;
-  std::atomic<bool> closed_{false};
-  std::atomic<bool> tick_waiting_{false};
-
-  StatusBoard statuses_;
-  mutable Mutex stopped_mutex_;
-  CondVar stopped_changed_;
-  bool stopped_ ABSL_GUARDED_BY(stopped_mutex_) = false;
-};
 
 GroupHost::Impl::Impl(const GroupHostOptions& options, GroupHostContexts contexts,
                       raft::Store& store, Transport& transport, const Clock& clock,
@@ -190,11 +76,13 @@ absl::Status GroupHost::Impl::Start() {
     absl::StatusOr<std::unique_ptr<GroupLog>> log =
         GroupLog::Open(store_, group, options_.log_cache_bytes_max);
     if (!log.ok()) return Annotate(log.status(), holdfast::format("group {}", group.value()));
+    history_.Open((*log)->opened(), **log);
     auto replica = std::make_unique<Replica>(options_, random.Next(), *std::move(log), store_,
                                              machine_of_(group), *this);
     Publish(*replica);
     replicas_.emplace(group, std::move(replica));
   }
+  PublishHealth();
   // The storage context reports whole batches: one task for the raft context per sync.
   commits_ = std::make_shared<GroupCommit>(
       store_, contexts_.storage, options_.storage_batch_bytes_max,
@@ -366,7 +254,7 @@ void GroupHost::Impl::ReadInbox() {
   }
   for (auto& [group, message] : inbox.messages) {
     Replica* replica = Find(group);
-    if (replica == nullptr) continue;
+    if (replica == nullptr || !Admit(group, message)) continue;
     replica->Receive(std::move(message));
     changed_.insert(group);
   }
@@ -401,12 +289,48 @@ void GroupHost::Impl::TickReplicas() {
     if (replica->Tick(now, heartbeat_phase_) || heartbeat_phase_ == 0) changed_.insert(group);
   }
   outbox_.ReleaseHeld();
+  if (progress_.Tick()) WatchProgress();
   if (++ticks_since_witness_ * options_.tick < absl::Seconds(1)) return;
   ticks_since_witness_ = 0;
   commits_->AskForWitness();
   contexts_.apply.Post([self = shared_from_this()] {
     if (!self->closed_) (void)self->store_.WriteOldRows();  // A store that fails ends the process.
   });
+}
+
+void GroupHost::Impl::WatchProgress() {
+  ProgressWatch::Actions actions = progress_.Sample(
+      statuses_.All(), [this](NodeId peer) { return transport_.BulkProgress(peer); });
+  for (const GroupId group : actions.resign) {
+    Log(LogLevel::kWarn, "resigns",
+        {{"group", group.value()},
+         {"term", Find(group)->Status().term},
+         {"reason", actions.reason},
+         {"advice", "see docs/runbooks/stalled-replication.md"}});
+    Find(group)->Resign();
+    changed_.insert(group);
+  }
+  // Not through the outbox, which keeps only one append without entries.
+  for (GroupMessage& probe : actions.probes) {
+    const NodeId to = probe.message.to;
+    if (amnesiac_ || history_.diverged().contains(to)) continue;
+    transport_.Send(to, probe.group, std::move(probe.message));
+  }
+  PublishHealth();
+}
+
+bool GroupHost::Impl::Admit(GroupId group, Message& message) {
+  if (history_.diverged().contains(message.from)) return false;
+  if (history_.Check(group, message, clock_.SinceBoot())) return progress_.Admit(group, message);
+  if (options_.on_divergence) options_.on_divergence(history_.diverged());
+  PublishHealth();
+  return false;
+}
+
+void GroupHost::Impl::PublishHealth() {
+  ReplicationHealth health = progress_.health();
+  health.diverged = history_.diverged();
+  statuses_.PutHealth(std::move(health));
 }
 
 absl::Status GroupHost::Impl::Greeted(NodeId peer, const std::vector<Acknowledgement>& promised) {
@@ -426,7 +350,8 @@ void GroupHost::Impl::ReceiveAll(std::vector<GroupMessage> messages) {
   if (amnesiac_) return;
   // Votes and heartbeats must go on when the disk can't keep up with bodies. The leader sends again
   // what is dropped here.
-  const bool no_bodies = store_.BodiesWait();
+  const bool no_bodies =
+      store_.BodiesWait() || (started_ && commits_->queued_bytes() > options_.inbox_bytes_max);
   MutexLock lock(inbox_mutex_);
   if (refusing_ || !started_) return;
   for (GroupMessage& one : messages) {
@@ -487,6 +412,8 @@ void GroupHost::Impl::WithReplicas(std::function<void(Replica&)> act) {
 }
 
 void GroupHost::Impl::Send(GroupId group, Message message) {
+  if (history_.diverged().contains(message.to) || !progress_.MaySend(group, message)) return;
+  history_.Stamp(group, message);
   outbox_.Add(group, std::move(message));
 }
 
@@ -509,6 +436,7 @@ void GroupHost::Impl::TakeStored(std::vector<StorageTask>& tasks) {
 
 void GroupHost::Impl::Apply(GroupId group, std::shared_ptr<ApplyJob> job) {
   Replica* replica = Find(group);
+  history_.OnCommitted(group, job->entries);
   contexts_.apply.Post([self = shared_from_this(), replica, job = std::move(job)] {
     if (self->closed_ || !replica->RunApplyJob(*job)) return;
     self->PostToRaft([self, replica, job] {
@@ -542,6 +470,9 @@ absl::StatusOr<std::unique_ptr<FetchSource>> GroupHost::Impl::OpenFetch(NodeId p
   if (!started_.load(std::memory_order_acquire)) {
     return absl::UnavailableError("the node is starting");
   }
+  if (statuses_.Health().diverged.contains(peer)) {
+    return absl::FailedPreconditionError("the histories of the two nodes differ");
+  }
   return sources_->Open(peer, request);
 }
 
@@ -557,8 +488,7 @@ void GroupHost::Impl::Collect(GroupId group) {
   };
   const GarbageRun::Parts parts{store_, contexts_.apply, contexts_.storage, Find(group)->machine(),
                                 [self = shared_from_this()] { return self->closed_.load(); }};
-  std::make_shared<GarbageRun>(parts, group, options_.snapshots.garbage_steps, std::move(done))
-      ->Start();
+  std::make_shared<GarbageRun>(parts, group, options_.snapshots, std::move(done))->Start();
 }
 
 std::vector<NodeId> GroupHost::Impl::OthersOf(GroupId group) const {
@@ -570,6 +500,7 @@ std::vector<NodeId> GroupHost::Impl::OthersOf(GroupId group) const {
     others.insert(others.end(), nodes->begin(), nodes->end());
   }
   std::set<NodeId> seen{options_.self};
+  for (const auto& [node, evidence] : statuses_.Health().diverged) seen.insert(node);
   std::erase_if(others, [&seen](NodeId node) { return !seen.insert(node).second; });
   return others;
 }
@@ -577,7 +508,8 @@ std::vector<NodeId> GroupHost::Impl::OthersOf(GroupId group) const {
 void GroupHost::Impl::Publish(Replica& replica) {
   GroupStatus& status = replica.Status();
   status.receiving_snapshot = intake_.Receives(status.group);
-  for (const auto& [node, member] : status.members) {
+  for (auto& [node, member] : status.members) {
+    member.stalled = member.active && progress_.IsStalled(status, node);
     if (node != options_.self) promises_.Note(status.group, node, status.term, member.match);
   }
   statuses_.Put(status);
@@ -678,5 +610,6 @@ Leadership GroupHost::LeadershipOf(GroupId group) const {
   return impl_->statuses().LeadershipOf(group);
 }
 std::vector<GroupStatus> GroupHost::Statuses() const { return impl_->statuses().All(); }
+ReplicationHealth GroupHost::Health() const { return impl_->statuses().Health(); }
 
 }  // namespace holdfast::raft

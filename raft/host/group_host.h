@@ -41,6 +41,7 @@
 #include "raft/core/raft_types.h"
 #include "raft/host/ack_memory.h"
 #include "raft/host/body_mender.h"
+#include "raft/host/group_status.h"
 #include "raft/host/host_mutation.h"
 #include "raft/host/left_term.h"
 #include "raft/host/snapshot_options.h"
@@ -63,6 +64,14 @@ struct GroupHostOptions {
 
   // Proposals not decided by then are answered kDeadlineExceeded, checked at each tick.
   absl::Duration commit_timeout = absl::Seconds(5);
+  // Pending work without progress for this long is a stall (progress_watch.h). It is raised to
+  // `commit_timeout` and to two election timeouts if these are longer.
+  absl::Duration stall_timeout = absl::Seconds(8);
+
+  // What earlier runs found (history_check.h). `on_divergence` gets all findings whenever there is
+  // a new one, on the raft context, and should store them for the next run.
+  Divergences diverged;
+  std::function<void(const Divergences&)> on_divergence;
 
   // Commands and bodies offered and not yet decided: kResourceExhausted beyond.
   uint64_t undecided_bytes_max = uint64_t{512} << 20;
@@ -165,49 +174,6 @@ std::vector<GroupSeed> SeedsOfCluster(const std::vector<NodeId>& voters, uint32_
 // elsewhere. Propose() may be called from inside.
 using ProposeCallback = std::function<void(const ProposeResult&)>;
 
-// One group as seen from this node; copied, a moment old.
-struct GroupStatus {
-  GroupId group;
-  Role role = Role::kFollower;
-  // This node leads, and its state machine has been told so.
-  bool leading = false;
-  NodeId leader;  // 0: unknown.
-  // This node leads and is handing over, or has asked another to take over in this term: no read
-  // point of it may be relied on. Or nobody is known to lead the term after that one yet.
-  bool handing_over = false;
-  // This replica votes and has lost the leader: see LeaderWatch. `left_term`: it has left its term.
-  bool lost_leader = false;
-  bool left_term = false;
-  // The newest configuration applied here; `voters_outgoing` is not empty while it is joint.
-  std::vector<NodeId> voters;
-  std::vector<NodeId> learners;
-  std::vector<NodeId> voters_outgoing;
-  // This replica lags behind its leader's log: a snapshot is being pulled or installed, or waits.
-  bool receiving_snapshot = false;
-  // Of a leader: how far each other member's log is known to match, and whether it was heard from
-  // within an election timeout.
-  struct Member {
-    LogIndex match{};
-    bool active = false;
-    bool learner = false;
-  };
-  std::map<NodeId, Member> members;
-  Term term{};
-  LogIndex commit{};
-  LogIndex applied{};
-  LogIndex first{};  // First header still in the log; last + 1 when none is.
-  LogIndex last{};
-  uint64_t undecided_proposals = 0;
-  uint64_t undecided_bytes = 0;
-};
-
-// The part of a GroupStatus that is asked for with each message.
-struct Leadership {
-  NodeId leader;
-  bool leading = false;
-  bool handing_over = false;
-};
-
 class GroupHost {
  public:
   // Asked once for each group of the store, during Start().
@@ -289,6 +255,7 @@ class GroupHost {
   std::optional<GroupStatus> Status(GroupId group) const;
   Leadership LeadershipOf(GroupId group) const;
   std::vector<GroupStatus> Statuses() const;
+  ReplicationHealth Health() const;
 
  private:
   class Impl;

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -38,10 +39,19 @@ class StatusBoard {
     for (const auto& [group, status] : statuses_) all.push_back(status);
     return all;
   }
+  void PutHealth(ReplicationHealth health) {
+    MutexLock lock(mutex_);
+    health_ = std::move(health);
+  }
+  ReplicationHealth Health() const {
+    MutexLock lock(mutex_);
+    return health_;
+  }
 
  private:
   mutable Mutex mutex_;
   std::map<GroupId, GroupStatus> statuses_ ABSL_GUARDED_BY(mutex_);
+  ReplicationHealth health_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::raft

@@ -1,5 +1,7 @@
 #include "node/admin/core/warnings.h"
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
@@ -70,9 +72,17 @@ std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time 
   return warnings;
 }
 
-std::vector<std::string> SilentNodeWarnings(const admin::ClusterStatusResponse& cluster) {
+std::vector<std::string> MemberWarnings(const admin::ClusterStatusResponse& cluster) {
   std::vector<std::string> warnings;
   for (const admin::ClusterNode& node : cluster.nodes()) {
+    if (std::ranges::count(node.diverged_node_ids(), cluster.node_id()) > 0) {
+      warnings.push_back(
+          format("the history of node {} differs from this node's; see `holdfast cluster status`",
+                 node.node_id()));
+    } else if (node.stalled() && node.diverged_node_ids().empty()) {
+      warnings.push_back(
+          format("node {} has stalled replication; see `holdfast cluster status`", node.node_id()));
+    }
     if (node.state() != admin::SILENT || node.awaited()) continue;
     warnings.push_back(
         format("node {} does not answer; see `holdfast cluster status`", node.node_id()));

@@ -25,7 +25,7 @@ std::vector<std::string> SecretWarnings(const RecordSnapshot& records, absl::Tim
 std::vector<std::string> UserWarnings(const RecordSnapshot& records);
 // Pauses that are in effect at `now`.
 std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time now);
-// Members that send no status heartbeat.
-std::vector<std::string> SilentNodeWarnings(const admin::ClusterStatusResponse& cluster);
+// Members that send no status heartbeat, are stalled, or have another history.
+std::vector<std::string> MemberWarnings(const admin::ClusterStatusResponse& cluster);
 
 }  // namespace holdfast::node

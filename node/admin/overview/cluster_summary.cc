@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/overview_text.h"
+#include "node/common/cluster_health.h"
 
 namespace holdfast::node {
 namespace {
@@ -63,9 +64,19 @@ std::string RefusalOf(const admin::ClusterNode& node) {
   return reason.substr(0, std::min(reason.find("; use another"), reason.find("; try another")));
 }
 
+bool ReplicatesInAllGroups(const admin::ClusterNode& node, const Cluster& cluster) {
+  for (const admin::ClusterGroup& group : cluster.groups()) {
+    for (const admin::ClusterMember& member : group.members()) {
+      if (member.node_id() == node.node_id() && !Replicates(member)) return false;
+    }
+  }
+  return true;
+}
+
 struct Votes {
   size_t all = 0;
   size_t heard = 0;
+  size_t replicating = 0;  // Of those that are heard.
   size_t take_mail = 0;
   size_t store_only = 0;             // Of those that are heard.
   std::vector<absl::Time> heard_at;  // The latest first.
@@ -82,6 +93,8 @@ Votes Count(const Cluster& cluster, absl::Time now) {
     const bool indirect = IsBehindBrokenLink(node, cluster);
     ++votes.all;
     votes.heard += indirect || node.state() != admin::SILENT;
+    votes.replicating += (indirect || node.state() != admin::SILENT) && !node.stalled() &&
+                         ReplicatesInAllGroups(node, cluster);
     votes.take_mail += indirect ? node.not_ready_reason().empty() : node.state() == admin::UP;
     votes.heard_at.push_back(HeardAt(node, cluster, now));
     if (node.store_only() && node.state() == admin::NOT_READY) {
@@ -109,8 +122,8 @@ std::string AcceptingNodes(const Votes& votes) {
 
 std::string Tolerance(const Votes& votes) {
   if (votes.all == 1) return "It is the only node.";
-  const size_t spare = votes.heard - votes.majority();
-  const bool whole = votes.heard == votes.all;
+  const size_t spare = std::max(votes.replicating, votes.majority()) - votes.majority();
+  const bool whole = votes.replicating == votes.all;
   if (spare > 0) {
     return format("The cluster tolerates {}.",
                   FormatCount(spare, whole ? "failure" : "more failure"));
@@ -156,6 +169,14 @@ NodeState Refusing(const admin::ClusterNode& node) {
 }
 
 NodeState StateOf(const admin::ClusterNode& node, absl::Time heard, absl::Time now) {
+  if (node.stalled() && node.diverged_node_ids().empty()) {
+    return {node.state() == admin::UP ? "replication is stalled"
+                                      : "refuses mail; replication is stalled",
+            admin::ATTENTION,
+            "Unless it is loading a snapshot, check its disk, and that large packets pass between "
+            "the nodes (docs/runbooks/stalled-replication.md).",
+            "holdfast cluster status"};
+  }
   switch (node.state()) {
     case admin::SILENT: {
       const std::string text = node.has_heard_ms_ago()
@@ -219,6 +240,20 @@ void InspectLinks(const Cluster& cluster, admin::OverviewResponse* response) {
   }
 }
 
+void InspectHistories(const Cluster& cluster, admin::OverviewResponse* response) {
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    for (const uint64_t other : node.diverged_node_ids()) {
+      if (other < node.node_id()) continue;
+      AddConcern(format("nodes {} and {}", node.node_id(), other),
+                 {"their histories differ; each may have accepted mail that the other lacks",
+                  admin::TROUBLE,
+                  "Keep both data directories, and follow docs/runbooks/divergent-replicas.md.",
+                  "holdfast cluster status"},
+                 response);
+    }
+  }
+}
+
 }  // namespace
 
 Headline RemovedHeadline() {
@@ -240,7 +275,8 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
   if (votes.take_mail == 0) {
     return {format("All mail is refused: {}.", votes.why_not), admin::TROUBLE, std::nullopt};
   }
-  const bool all_well = votes.take_mail + votes.store_only == votes.all;
+  const bool all_well =
+      votes.take_mail + votes.store_only == votes.all && votes.replicating == votes.all;
   return {format("{} {}", AcceptingNodes(votes), Tolerance(votes)),
           all_well ? admin::WELL : admin::ATTENTION, std::nullopt};
 }
@@ -277,6 +313,7 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
     LookAtDisk(node, response);
   }
   InspectLinks(cluster, response);
+  InspectHistories(cluster, response);
 }
 
 uint64_t GroupsWithoutLeader(const Cluster& cluster) {

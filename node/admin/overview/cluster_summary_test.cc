@@ -21,7 +21,9 @@ admin::ClusterStatusResponse Cluster(const std::vector<admin::NodeState>& states
     node.set_state(states[i]);
     node.set_heard_ms_ago(states[i] == admin::SILENT ? 60'000 * i : 0);
     if (states[i] == admin::NOT_READY) node.set_not_ready_reason("no room");
-    control.add_members()->set_node_id(i + 1);
+    admin::ClusterMember& member = *control.add_members();
+    member.set_node_id(i + 1);
+    member.set_active(states[i] != admin::SILENT);
   }
   return cluster;
 }
@@ -43,6 +45,14 @@ TEST(ClusterSummaryTest, SaysHowManyMayFail) {
             "All 5 nodes accept mail. The cluster tolerates 2 failures.");
   EXPECT_EQ(Says({kUp, kUp, kUp, kUp, kSilent}),
             "4 of 5 nodes accept mail. The cluster tolerates 1 more failure.");
+}
+
+TEST(ClusterSummaryTest, AStalledReplicaDoesNotCount) {
+  admin::ClusterStatusResponse cluster = Cluster({kUp, kUp, kUp});
+  cluster.mutable_groups(0)->mutable_members(1)->set_stalled(true);
+  const Headline headline = HeadlineOf(cluster, kNow);
+  EXPECT_EQ(headline.text, "All 3 nodes accept mail. Another failure would lose quorum.");
+  EXPECT_EQ(headline.mood, admin::ATTENTION);
 }
 
 TEST(ClusterSummaryTest, ADrainedNodeStillVotes) {

@@ -46,6 +46,26 @@ std::string NodeHealth::cannot_lead() const {
   return no_secrets_.empty() ? no_outbound_path_ : no_secrets_;
 }
 
+void NodeHealth::SetCannotReplicate(std::string why) {
+  MutexLock lock(mutex_);
+  cannot_replicate_ = std::move(why);
+}
+
+std::string NodeHealth::cannot_replicate() const {
+  MutexLock lock(mutex_);
+  return cannot_replicate_;
+}
+
+void NodeHealth::SetDuplicateNode(std::string why) {
+  MutexLock lock(mutex_);
+  duplicate_node_ = std::move(why);
+}
+
+std::string NodeHealth::duplicate_node() const {
+  MutexLock lock(mutex_);
+  return duplicate_node_;
+}
+
 void NodeHealth::SetSlowLink(std::string why) {
   MutexLock lock(mutex_);
   slow_link_ = std::move(why);
@@ -54,6 +74,16 @@ void NodeHealth::SetSlowLink(std::string why) {
 std::string NodeHealth::slow_link() const {
   MutexLock lock(mutex_);
   return slow_link_;
+}
+
+void NodeHealth::SetStoreDamage(std::string what) {
+  MutexLock lock(mutex_);
+  store_damage_ = std::move(what);
+}
+
+std::string NodeHealth::store_damage() const {
+  MutexLock lock(mutex_);
+  return store_damage_;
 }
 
 void NodeHealth::SetFilterDown(std::string why) {
@@ -66,6 +96,9 @@ absl::Status NodeHealth::Ready() const {
   {
     MutexLock lock(mutex_);
     if (!filter_down_.empty()) return absl::UnavailableError(ToAbsl(filter_down_));
+  }
+  if (commits_stuck_.load(std::memory_order_relaxed)) {
+    return absl::UnavailableError("this node cannot commit mail: replication is stalled");
   }
   if (!sessions_full_.load(std::memory_order_relaxed)) return absl::OkStatus();
   return absl::AbortedError("all SMTP sessions are in use (sessions.sessions_max)");
@@ -113,6 +146,9 @@ absl::Status NodeHealth::MayAccept(uint64_t message_bytes) const {
   }
   if (disk_behind_.load(std::memory_order_relaxed)) {
     return absl::ResourceExhaustedError("the disk cannot keep up with incoming mail");
+  }
+  if (const std::string why = cannot_replicate(); !why.empty()) {
+    return absl::UnavailableError(ToAbsl(why));
   }
   if (policy_pending_.load(std::memory_order_relaxed)) {
     return absl::UnavailableError("this node has not received the cluster's policy yet");

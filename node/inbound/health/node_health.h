@@ -57,9 +57,21 @@ class NodeHealth {
   void SetNoOutboundPath(std::string why);
   // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
   std::string cannot_lead() const;
+  // Replication to or from this node does not work, so it refuses mail.
+  void SetCannotReplicate(std::string why);
+  std::string cannot_replicate() const;
+  // This node commits nothing, and no other can take over. Only Ready() reports it, because mail
+  // for another group may still commit.
+  void SetCommitsStuck(bool stuck) { commits_stuck_.store(stuck, std::memory_order_relaxed); }
   // The round trip to another node is too long for the election timeout. Only a warning.
   void SetSlowLink(std::string why);
   std::string slow_link() const;
+  // The scrub has found damage that is not repaired. Only a warning.
+  void SetStoreDamage(std::string what);
+  std::string store_damage() const;
+  // Two processes have one node ID. Only a warning.
+  void SetDuplicateNode(std::string why);
+  std::string duplicate_node() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
   // that the milter does not filter, and still leads its groups.
   void SetFilterDown(std::string why);
@@ -91,6 +103,7 @@ class NodeHealth {
   std::atomic<bool> starting_{false};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> sessions_full_{false};
+  std::atomic<bool> commits_stuck_{false};
   mutable Mutex mutex_;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);
@@ -99,7 +112,10 @@ class NodeHealth {
   std::string clock_off_ ABSL_GUARDED_BY(mutex_);
   std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
   std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
+  std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
   std::string slow_link_ ABSL_GUARDED_BY(mutex_);
+  std::string store_damage_ ABSL_GUARDED_BY(mutex_);
+  std::string duplicate_node_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 

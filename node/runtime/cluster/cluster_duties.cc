@@ -10,6 +10,7 @@
 #include "node/config/config_reader.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/level_choice.h"
+#include "node/runtime/cluster/replication_faults.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 
@@ -71,6 +72,7 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
   } else if (!could_lead && cannot_lead_.empty()) {
     Log(LogLevel::kInfo, "can_lead");
   }
+  faults.cannot_replicate = FollowReplication(groups, now);
   const std::set<NodeId> unreachable = FindUnreachable(groups, now);
   for (const NodeId node : unreachable) {
     // A node that several others cannot reach is at fault itself.
@@ -85,6 +87,35 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
   unreachable_ = unreachable;
   own_link_fault_ = !faults.unreachable.empty();
   return faults;
+}
+
+bool ClusterDuties::FollowReplication(const std::vector<raft::GroupStatus>& groups,
+                                      absl::Duration now) {
+  const std::vector<NodeId> peers = parts_.room.peers();
+  const std::map<NodeId, HeardBeat> heard = parts_.room.beats().All();
+  const CurrentBeats beats = BeatsSince(heard, peers, now - kBeatLifetime);
+  const raft::ReplicationHealth own = parts_.host.Health();
+  const ReplicationFaults faults = FindReplicationFaults(options_.self, peers, own, groups, beats);
+  for (const auto& [node, evidence] : faults.diverged) {
+    if (std::exchange(diverged_[node], evidence) == evidence) continue;
+    Log(LogLevel::kError, "replicas_diverged",
+        {{"peer", node.value()},
+         {"reason", evidence},
+         {"advice", "keep both data directories; see docs/runbooks/divergent-replicas.md"}});
+  }
+  parts_.health.SetCommitsStuck(own.stuck);
+  if (faults.refusal != parts_.health.cannot_replicate()) {
+    parts_.health.SetCannotReplicate(faults.refusal);
+    parts_.room.BeatSoon();
+    if (faults.refusal.empty()) {
+      Log(LogLevel::kInfo, "can_replicate");
+    } else {
+      Log(LogLevel::kWarn, "cannot_replicate", {{"reason", faults.refusal}});
+    }
+  }
+  MutexLock lock(mutex_);
+  stalled_ = StalledNodes(groups, beats);
+  return !faults.refusal.empty();
 }
 
 std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupStatus>& groups,
@@ -413,8 +444,8 @@ bool ClusterDuties::IsStoreOnly(NodeId node) const {
 
 bool ClusterDuties::Refuses(NodeId node) const {
   const std::optional<HeardBeat> heard = HeardLately(node);
-  return heard &&
-         (heard->beat.draining() || heard->beat.fitness().clock_off() || heard->beat.store_only());
+  return heard && (heard->beat.draining() || heard->beat.fitness().clock_off() ||
+                   heard->beat.store_only() || heard->beat.fitness().cannot_replicate());
 }
 
 bool ClusterDuties::MayTake(NodeId node) const {
@@ -423,6 +454,7 @@ bool ClusterDuties::MayTake(NodeId node) const {
   }
   const std::optional<HeardBeat> heard = HeardLately(node);
   if (!heard || heard->beat.draining()) return false;
+  if (MutexLock lock(mutex_); stalled_.contains(node)) return false;
   // It has not heard of the policy, so it attempts nothing.
   const bool expects_one = parts_.policy.Current()->version() > 0 || !parts_.policy.known();
   if (heard->beat.policy_version() == 0 && expects_one) return false;
@@ -480,6 +512,7 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
     const auto member = group.members.find(voter);
     if (voter == options_.self || member == group.members.end()) continue;
     if (!member->second.active || member->second.match + kEntriesBehindMax < best) continue;
+    if (member->second.stalled) continue;
     if (Refuses(voter) || (!among.empty() && !among.contains(voter))) continue;
     fit.push_back(voter);
     if (MayTake(voter)) willing.push_back(voter);
@@ -588,6 +621,11 @@ void ClusterDuties::FillMoves(peer_call::Beat* beat) const {
 
 void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
   fitness->set_cannot_lead(parts_.health.cannot_lead().substr(0, kBeatTextBytesMax));
+  const raft::ReplicationHealth replication = parts_.host.Health();
+  for (const auto& [node, evidence] : replication.diverged) fitness->add_diverged(node.value());
+  fitness->set_cannot_replicate(!parts_.health.cannot_replicate().empty());
+  fitness->set_stall_backoff(replication.backing_off);
+  if (fitness->cannot_replicate() || replication.backing_off) fitness->set_recovering(true);
   AddLastHeartbeats(parts_.room.beats().All(), parts_.clock.SinceBoot(), fitness);
   MutexLock lock(mutex_);
   for (const NodeId node : unreachable_) fitness->add_unreachable(node.value());
@@ -639,6 +677,7 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
       one.set_match(member.match);
       one.set_active(member.active);
       one.set_learner(member.learner);
+      one.set_stalled(member.stalled);
     }
   }
   return beat;

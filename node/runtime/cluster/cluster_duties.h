@@ -120,6 +120,8 @@ class ClusterDuties {
   void FollowClock(bool off);
   // Logs and publishes what has changed.
   LeaderFaults FindFaults(const std::vector<raft::GroupStatus>& groups, absl::Duration now);
+  // The same for stalls and divergence. True: this node cannot replicate.
+  bool FollowReplication(const std::vector<raft::GroupStatus>& groups, absl::Duration now);
   // The voters whose link with this node is broken.
   std::set<NodeId> FindUnreachable(const std::vector<raft::GroupStatus>& groups,
                                    absl::Duration now);
@@ -152,7 +154,7 @@ class ClusterDuties {
   NodeId BestFollower(const raft::GroupStatus& group, bool willing_only,
                       const std::set<NodeId>& among = {}) const;
   // It was heard from lately, stays, trusts its clock, knows a policy, can deliver, has no broken
-  // link, and neither is overloaded nor was lately.
+  // link or stalled replica, and neither is overloaded nor was lately.
   bool MayTake(NodeId node) const;
   // By its last heartbeat, however old.
   bool IsStoreOnly(NodeId node) const;
@@ -175,9 +177,11 @@ class ClusterDuties {
   const absl::Duration started_since_boot_ = parts_.clock.SinceBoot();
   TransferGrace grace_;
   std::string cannot_lead_;
+  raft::Divergences diverged_;                 // Already logged.
   std::map<NodeId, BrokenLink> broken_links_;  // At the last look.
   mutable Mutex mutex_;
   std::set<NodeId> unreachable_ ABSL_GUARDED_BY(mutex_);
+  std::set<NodeId> stalled_ ABSL_GUARDED_BY(mutex_);
   bool own_link_fault_ ABSL_GUARDED_BY(mutex_) = false;
   PartialFailover failover_ ABSL_GUARDED_BY(mutex_);
   LeaderPlacement placement_ ABSL_GUARDED_BY(mutex_);

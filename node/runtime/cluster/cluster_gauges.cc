@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "node/common/cluster_health.h"
 #include "proto/admin.pb.h"
 
 namespace holdfast::node {
@@ -42,19 +43,6 @@ class Looker {
   ClusterCounts counts_ ABSL_GUARDED_BY(mutex_);
 };
 
-// How many more failures the group tolerates. Its members are known only while its leader is
-// reachable.
-uint32_t MayFail(const admin::ClusterGroup& group) {
-  int voters = 0;
-  int active = 0;
-  for (const admin::ClusterMember& member : group.members()) {
-    if (member.learner()) continue;
-    ++voters;
-    active += member.active() ? 1 : 0;
-  }
-  return static_cast<uint32_t>(std::max(active - (voters / 2 + 1), 0));
-}
-
 // Nodes that are not yet a voter of any group.
 std::set<uint64_t> Learners(const admin::ClusterStatusResponse& status) {
   std::set<uint64_t> learners;
@@ -68,13 +56,26 @@ std::set<uint64_t> Learners(const admin::ClusterStatusResponse& status) {
   return learners;
 }
 
+// Also a node whose status heartbeats arrive while its Raft messages do not.
+bool IsOutOfStep(const admin::ClusterStatusResponse& status, const admin::ClusterNode& node) {
+  for (const admin::ClusterGroup& group : status.groups()) {
+    for (const admin::ClusterMember& member : group.members()) {
+      if (member.node_id() != node.node_id()) continue;
+      if (member.stalled() || (!member.active() && node.state() != admin::SILENT)) return true;
+    }
+  }
+  return node.stalled();
+}
+
 }  // namespace
 
 ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
   ClusterCounts counts;
   const std::set<uint64_t> learners = Learners(status);
   for (const admin::ClusterNode& node : status.nodes()) {
+    if (node.node_id() == status.node_id()) counts.diverged = node.diverged_node_ids_size();
     if (learners.contains(node.node_id())) continue;
+    counts.stalled[node.node_id()] = IsOutOfStep(status, node);
     const bool heard = node.state() != admin::SILENT;
     ++counts.nodes;
     counts.heard += heard ? 1 : 0;
@@ -83,7 +84,11 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
   std::optional<uint32_t> may_fail;
   for (const admin::ClusterGroup& group : status.groups()) {
     if (group.members().empty()) ++counts.groups_without_leader;
-    may_fail = std::min(may_fail.value_or(counts.nodes), MayFail(group));
+    may_fail = std::min(may_fail.value_or(counts.nodes),
+                        static_cast<uint32_t>(std::max(SpareVoters(group), 0)));
+    for (const admin::ClusterMember& member : group.members()) {
+      counts.lag_entries[member.node_id()] += member.entries_behind();
+    }
   }
   counts.may_fail = may_fail.value_or(0);
   return counts;
@@ -109,17 +114,32 @@ void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
       "Raft groups for which this node knows no leader; their mail is not delivered. Take the "
       "minimum over the nodes.",
       &ClusterCounts::groups_without_leader);
-  registry.AddSeriesFunction(
+  add("holdfast_peers_diverged",
+      "Nodes whose committed log entries contradict this node's. Take the maximum over the nodes.",
+      &ClusterCounts::diverged);
+  const auto add_by_node = [&](std::string_view name, std::string_view help, auto of) {
+    registry.AddSeriesFunction(name, help, MetricKind::kGauge, [looker, of] {
+      const ClusterCounts counts = looker->Counts();
+      std::vector<MetricSample> samples;
+      for (const auto& [node, value] : counts.*of) {
+        samples.push_back({{{"node", std::to_string(node)}}, static_cast<double>(value)});
+      }
+      return samples;
+    });
+  };
+  add_by_node(
       "holdfast_peer_heard",
       "For each other node, 1 while this node receives its heartbeats. Take the average over the "
       "nodes: below 0.5, the cluster has lost that node.",
-      MetricKind::kGauge, [looker] {
-        std::vector<MetricSample> samples;
-        for (const auto& [node, heard] : looker->Counts().others) {
-          samples.push_back({{{"node", std::to_string(node)}}, heard ? 1.0 : 0.0});
-        }
-        return samples;
-      });
+      &ClusterCounts::others);
+  add_by_node("holdfast_replication_lag_entries",
+              "For each node, the log entries that it lacks, summed over all groups. Take the "
+              "maximum over the nodes.",
+              &ClusterCounts::lag_entries);
+  add_by_node("holdfast_replication_stalled",
+              "For each node, 1 while it is running but its replication makes no progress. Take "
+              "the maximum over the nodes.",
+              &ClusterCounts::stalled);
 }
 
 }  // namespace holdfast::node

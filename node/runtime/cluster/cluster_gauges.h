@@ -29,6 +29,13 @@ struct ClusterCounts {
   uint32_t groups_without_leader = 0;
   // Further failures that all groups tolerate without losing their quorum.
   uint32_t may_fail = 0;
+  // For each member, the log entries that it lacks, summed over the groups that have a leader.
+  std::map<uint64_t, uint64_t> lag_entries = {};
+  // For each node, whether it is running although a replica of it does not count towards
+  // `may_fail`.
+  std::map<uint64_t, bool> stalled = {};
+  // Nodes whose history differs from this node's.
+  uint32_t diverged = 0;
 };
 
 ClusterCounts CountCluster(const admin::ClusterStatusResponse& status);

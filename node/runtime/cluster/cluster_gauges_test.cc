@@ -33,6 +33,18 @@ TEST(ClusterGaugesTest, ANodeAloneMayNotFail) {
   EXPECT_TRUE(counts.others.empty());
 }
 
+TEST(ClusterGaugesTest, AStalledReplicaDoesNotCountAndItsLagIsSummed) {
+  admin::ClusterStatusResponse status = StatusOf(3, 4);
+  status.mutable_groups(0)->mutable_members(1)->set_entries_behind(3);
+  *status.add_groups() = status.groups(0);
+  EXPECT_EQ(CountCluster(status).may_fail, 1u);
+  status.mutable_groups(1)->mutable_members(1)->set_stalled(true);
+  const ClusterCounts counts = CountCluster(status);
+  EXPECT_EQ(counts.may_fail, 0u);
+  EXPECT_EQ(counts.lag_entries.at(2), 6u);
+  EXPECT_EQ(counts.stalled, (std::map<uint64_t, bool>{{1, false}, {2, true}, {3, false}}));
+}
+
 TEST(ClusterGaugesTest, TheWeakestGroupSaysHowManyMayFail) {
   EXPECT_EQ(CountCluster(StatusOf(5, 6)).may_fail, 2u);
   EXPECT_EQ(CountCluster(StatusOf(5, 5)).may_fail, 1u);

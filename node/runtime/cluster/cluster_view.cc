@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/runtime/cluster/leader_balance.h"
+#include "node/runtime/cluster/replication_faults.h"
 
 namespace holdfast::node {
 namespace {
@@ -31,7 +32,8 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   node->set_overloaded(beat.fitness().overloaded());
   // With the others, a node also sets `recovering`, for builds that do not know them.
   node->set_recovering(beat.fitness().recovering() && beat.fitness().cannot_lead().empty() &&
-                       beat.fitness().unreachable().empty() && !beat.store_only());
+                       beat.fitness().unreachable().empty() && !beat.store_only() &&
+                       !beat.fitness().cannot_replicate() && !beat.fitness().stall_backoff());
   node->set_store_only(beat.store_only());
   node->set_admin_port(beat.admin_port());
   node->set_load_reason(beat.fitness().load_reason());
@@ -124,7 +126,17 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
   response->set_node_id(facts.self.value());
   response->set_feature_level(facts.level);
   response->set_feature_level_possible(facts.level_possible);
-  for (const NodeId node : facts.nodes) FillNode(facts, node, response->add_nodes());
+  CurrentBeats beats = BeatsSince(facts.heard, facts.nodes, facts.now - kSilentAfter);
+  beats[facts.self] = &facts.own;
+  const std::set<NodeId> stalled = StalledNodes(facts.groups, beats);
+  for (const NodeId id : facts.nodes) {
+    admin::ClusterNode& node = *response->add_nodes();
+    FillNode(facts, id, &node);
+    node.set_stalled(stalled.contains(id));
+    for (const NodeId other : DivergedFrom(id, facts.nodes, beats)) {
+      node.add_diverged_node_ids(other.value());
+    }
+  }
   for (const raft::GroupStatus& status : facts.groups) {
     admin::ClusterGroup& group = *response->add_groups();
     group.set_group(status.group.value());
@@ -150,6 +162,9 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
       one.set_entries_behind(led->last() > match ? led->last() - match : 0);
       one.set_active(member.active() || member.node_id() == status.leader.value());
       one.set_learner(member.learner());
+      const auto own = beats.find(NodeId{member.node_id()});
+      one.set_stalled(member.stalled() ||
+                      (own != beats.end() && own->second->fitness().cannot_replicate()));
     }
   }
 }

@@ -108,7 +108,9 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   }
   const std::vector<NodeId> members = parts_.room.nodes();
   if (std::find(members.begin(), members.end(), node) != members.end()) {
-    return MakeStatus(absl::StatusCode::kAlreadyExists, "node {} is a member already",
+    return MakeStatus(absl::StatusCode::kAlreadyExists,
+                      "node {} is a member already; to change its address, see "
+                      "docs/guides/cluster.md#change-the-address-of-a-node",
                       node.value());
   }
   // Whoever takes another's place makes one too many only for a while.
@@ -154,6 +156,7 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
                         group.group());
     }
     std::vector<NodeId> voters;
+    std::set<NodeId> stalled;
     for (const admin::ClusterMember& member : group.members()) {
       const NodeId one{member.node_id()};
       const auto row = row_of(one);
@@ -163,11 +166,12 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
                           one.value(), group.group());
       }
       if (!member.learner()) voters.push_back(one);
+      if (member.stalled()) stalled.insert(one);
     }
     if (std::find(voters.begin(), voters.end(), node) == voters.end()) continue;
     votes = true;
-    HOLDFAST_RETURN_IF_ERROR(
-        MayRemove(node, voters, [this](NodeId other) { return IsAlive(other); }));
+    const auto works = [&](NodeId other) { return IsAlive(other) && !stalled.contains(other); };
+    HOLDFAST_RETURN_IF_ERROR(MayRemove(node, voters, works));
   }
   if (votes && std::ranges::all_of(status.nodes(), [node](const admin::ClusterNode& other) {
         return other.node_id() == node.value() || other.store_only();

@@ -26,7 +26,7 @@ bool OthersAreMajority(const raft::GroupStatus& group, NodeId leaving) {
     if (voter == leaving) continue;
     ++stay;
     const auto member = group.members.find(voter);
-    active += member != group.members.end() && member->second.active;
+    active += member != group.members.end() && member->second.active && !member->second.stalled;
   }
   return stay > 0 && active * 2 > stay;
 }
@@ -37,8 +37,8 @@ bool MayVoteNow(NodeId node, const raft::GroupStatus& group, const MemberRules& 
   // Who has acknowledged nothing may not have begun: it asks the control group for that, which must
   // not wait for its vote. A new member counts as active, and a short log as caught up with.
   return Has(group.learners, node) && member != group.members.end() && member->second.active &&
-         member->second.match != 0 && member->second.match + kPromoteWithinEntries >= group.last &&
-         rules.may_vote(node);
+         !member->second.stalled && member->second.match != 0 &&
+         member->second.match + kPromoteWithinEntries >= group.last && rules.may_vote(node);
 }
 
 // As many of those who wait for an odd number as make one.

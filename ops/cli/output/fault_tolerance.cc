@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "node/common/cluster_health.h"
 #include "proto/admin.pb.h"
 
 namespace holdfast::cli {
@@ -12,10 +13,7 @@ namespace {
 
 struct Votes {
   int all = 0;
-  int up = 0;
-
-  // Further failures that leave a quorum; negative if it is lost.
-  int Spare() const { return up - (all / 2 + 1); }
+  int spare = 0;
 };
 
 std::string NodesText(const std::set<uint64_t>& nodes) {
@@ -45,24 +43,26 @@ std::string DescribeFaultTolerance(const admin::ClusterStatusResponse& status) {
   std::set<uint64_t> away;
   std::set<uint64_t> learners;
   for (const admin::ClusterGroup& group : status.groups()) {
-    Votes votes;
+    Votes votes{.spare = node::SpareVoters(group)};
     for (const admin::ClusterMember& member : group.members()) {
       if (member.learner()) {
         learners.insert(member.node_id());
         continue;
       }
       ++votes.all;
-      votes.up += member.active();
-      if (!member.active()) away.insert(member.node_id());
+      if (!node::Replicates(member)) away.insert(member.node_id());
     }
     // Members are reported by the leader.
     if (votes.all == 0) return LeaderlessText(status, group.group());
-    if (!least || votes.Spare() < least->Spare()) least = votes;
+    if (!least || votes.spare < least->spare) least = votes;
   }
   if (!least) return "this node has not joined a cluster yet";
   std::string text;
-  if (least->Spare() > 0) {
-    text = format("tolerates the failure of {} of {} nodes", least->Spare(), least->all);
+  if (least->spare > 0) {
+    text = format("tolerates the failure of {} of {} nodes", least->spare, least->all);
+  } else if (least->spare < 0) {
+    text = format("a group cannot commit mail until {} {} back", NodesText(away),
+                  away.size() == 1 ? "is" : "are");
   } else if (least->all == 1) {
     text = "single node: no mail is accepted while it is down";
   } else if (away.empty()) {

@@ -47,7 +47,7 @@ bool AllGroupsHaveQuorum(const admin::ClusterStatusResponse& cluster) {
   return std::ranges::all_of(cluster.groups(), [](const admin::ClusterGroup& group) {
     int margin = 0;
     for (const admin::ClusterMember& member : group.members()) {
-      if (!member.learner()) margin += member.active() ? 1 : -1;
+      if (!member.learner()) margin += member.active() && !member.stalled() ? 1 : -1;
     }
     return margin > 0;
   });

@@ -59,6 +59,8 @@ def a_duplicate_is_not_stored_while_the_first_copy_may_commit(cluster):
     cases.wait_until(lambda: stored() - before, 20, "the message is listed")
     copies = stored() - before
     cases.expect(len(copies) == 1 and min(copies) in replies[-1], f"stored {copies}, and replied {replies}")
+    for node in cluster.nodes:
+        cases.expect("event=resigns" not in node.log_text(), f"a narrow link moved groups:\n{node.log_tail()}")
     return f"{len(replies) - 1} times 451 before the 250"
 
 
