@@ -10,6 +10,8 @@ its children: nothing of the machine changes, and nothing stays when they have e
         links.block(1, 2)           # 2 no longer hears 1
         links.refuse_port(1, 25)    # 1 gets a TCP reset for whatever it sends to port 25
         links.loss(3, 20)           # percent of what others send to 3
+        links.drop_large(2, [1, 3]) # packets over 1,400 bytes between 2 and these vanish
+        links.tarpit(2, 25)         # 2's connections to port 25 are accepted and never answered
         links.heal()
 
 Linux can lose packets here (nft) and limit a link's speed (tbf); it has no `netem` in many small machines, so a plain
@@ -19,6 +21,7 @@ delay comes from delay_line.py.
 import dataclasses
 import os
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -28,6 +31,7 @@ INSIDE = "HOLDFAST_INSIDE"
 HUB = "10.231.0.254"
 TOOLS = ("unshare", "nsenter", "ip", "nft", "tc", "mount")
 HOSTS_MAX = 200
+SMALL_PACKET_BYTES_MAX = 1400
 TBF = ("tbf", "burst", "16k", "latency", "800ms", "rate")
 
 
@@ -100,6 +104,9 @@ class Links:
         self._refused = {}  # From -> TCP port.
         self._loss = {}  # To -> percent.
         self._slow = set()
+        self._small_only = set()  # (from, to).
+        self._small_only_ports = set()  # (from, TCP port of the hub).
+        self._tarpits = {}  # (from, TCP port) -> listening socket.
 
     def __enter__(self):
         _must("ip", "link", "set", "lo", "up")
@@ -109,6 +116,7 @@ class Links:
         return self
 
     def __exit__(self, *_):
+        self._close_tarpits()
         for host in self._hosts.values():
             host.holder.kill()
             host.holder.wait()
@@ -145,6 +153,31 @@ class Links:
         self._refused[number] = port
         self._write(number)
 
+    def drop_large(self, number, others):
+        """Large packets between the node and `others` vanish in both directions, as in a tunnel without ICMP."""
+        for other in others:
+            self._small_only |= {(number, other), (other, number)}
+            self._write(other)
+        self._write(number)
+
+    def drop_large_to_port(self, number, port):
+        """Large packets from the node to that TCP port vanish, on all addresses of the hub."""
+        self._small_only_ports.add((number, port))
+        self._write_hub()
+
+    def tarpit(self, number, port):
+        """The node's new connections to that TCP port are accepted and never answered. Open ones are reset."""
+        self._tarpits[number, port] = socket.create_server((HUB, 0), backlog=4096)
+        self._write(number)
+
+    def renumber(self, number, last_octet):
+        """Replaces the host's address, and returns the changed Host."""
+        host, address = self.host(number), f"10.231.0.{last_octet}"
+        _must(*host.enter, "ip", "addr", "del", f"{host.address}/24", "dev", "eth0")
+        _must(*host.enter, "ip", "addr", "add", f"{address}/24", "dev", "eth0")
+        self._hosts[number] = dataclasses.replace(host, address=address)
+        return self._hosts[number]
+
     def loss(self, number, percent):
         """Of what other nodes and the world send to it."""
         self._loss[number] = percent
@@ -157,6 +190,12 @@ class Links:
 
     def heal(self):
         touched = {end for pair in self._blocked for end in pair} | set(self._loss) | set(self._refused)
+        touched |= {sender for sender, _ in (*self._small_only, *self._tarpits)}
+        self._close_tarpits()  # Before their rules are removed, so that the resets reach the node.
+        self._small_only.clear()
+        if self._small_only_ports:
+            self._small_only_ports.clear()
+            self._write_hub()
         self._blocked.clear()
         self._refused.clear()
         self._loss.clear()
@@ -165,6 +204,21 @@ class Links:
         for number in self._slow:
             _must(*self.host(number).enter, "tc", "qdisc", "del", "dev", "eth0", "root")
         self._slow.clear()
+
+    def _close_tarpits(self):
+        while self._tarpits:
+            self._tarpits.popitem()[1].close()
+
+    def _large_from(self, sender):
+        """For an input chain: a sender's kernel would notice a drop in its output chain."""
+        return f"ip saddr {self._address(sender)} meta length > {SMALL_PACKET_BYTES_MAX}"
+
+    def _write_hub(self):
+        cases.expect(inside(), "the hub's firewall can only be changed after netns.enter()")
+        rules = [f"{self._large_from(sender)} tcp dport {port} drop" for sender, port in sorted(self._small_only_ports)]
+        _must("nft", "-f", "-", text="\n".join([
+            "add table inet faults", "delete table inet faults", "table inet faults {",
+            "chain in { type filter hook input priority 0;", *rules, "}", "}", ""]))
 
     def _write(self, number):
         lines = ["flush ruleset", "table inet faults {", "chain in { type filter hook input priority 0;"]
@@ -178,7 +232,14 @@ class Links:
             out.append(f"tcp dport {self._refused[number]} reject with tcp reset")
         if number in self._loss:
             lines.append(f"numgen random mod 100 < {self._loss[number]} drop")
-        _must(*self.host(number).enter, "nft", "-f", "-", text="\n".join([*lines, "}", *out, "}", "}", ""]))
+        lines += [f"{self._large_from(sender)} drop" for sender, to in sorted(self._small_only) if to == number]
+        nat = []
+        for (sender, port), listener in self._tarpits.items():
+            if sender == number:
+                nat += ["table ip tarpit {", "chain out { type nat hook output priority -100;",
+                        f"tcp dport {port} dnat to {HUB}:{listener.getsockname()[1]}", "}", "}"]
+                out.append(f"tcp dport {port} reject with tcp reset")
+        _must(*self.host(number).enter, "nft", "-f", "-", text="\n".join([*lines, "}", *out, "}", "}", *nat, ""]))
 
     def _address(self, number):
         return HUB if number == 0 else self.host(number).address
