@@ -67,14 +67,14 @@ class LogTails:
         return texts
 
 
-async def submit(port, prefix):
-    """MESSAGES messages over one connection; their account.Acknowledged in that order."""
+async def submit(port, prefix, messages=MESSAGES, local_part="user"):
+    """Messages over one connection; their account.Acknowledged in that order."""
     acknowledged = []
     connection = await smtp_client.Connection.open(port)
     try:
-        for number in range(MESSAGES):
+        for number in range(messages):
             identity, sender = f"{prefix}-{number}", f"sender{number}@back.test"
-            recipient = f"user.{prefix}.{number}@{DOMAINS[number % len(DOMAINS)]}"
+            recipient = f"{local_part}.{prefix}.{number}@{DOMAINS[number % len(DOMAINS)]}"
             content = smtp_client.make_message(identity, sender, recipient, 2000)
             await connection.send(sender, [recipient], content)
             acknowledged.append(account.Acknowledged(identity, sender, recipient, smtp_client.digest(content)))

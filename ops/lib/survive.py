@@ -1,9 +1,12 @@
 """What the others notice when one of three nodes is killed with kill -9: the longest gap between two accepts.
 
-Two nodes are offered mail at a steady rate, the third one only a few messages. Runs take turns: in every other one the
-third node is killed in the middle. A run's gap is the longest time on either of the two, from the middle on, between
+Two nodes are offered mail at a steady rate, the third one only a few messages. It is killed in the middle of each
+run; for comparison, a run without a kill precedes every fourth one.
+A run's gap is the longest time on either of the two, from the middle on, between
 one 250 to a final dot and the next. `its mail` is the time from the kill until another node delivers something of a
 group that the dead node led, as `ops/dev soak failover` measures it. Nothing may be lost.
+
+Afterwards, a node that is delivering a backlog is killed --crashes times, and the duplicates are counted.
 """
 
 import argparse
@@ -17,6 +20,7 @@ from typing import Any
 
 import cases
 import cluster as cluster_module
+import crash_cost
 import failover
 import harness
 import holdfast_bench
@@ -92,15 +96,18 @@ def run(options: argparse.Namespace, machine: str) -> int:
             cluster.start()
             trials = Trials(failover.Room(cluster, sink), bulk, options)
             for number in range(options.runs):
-                calm.append(trials.run(kill=False)[0])
+                if number % 4 == 0:
+                    calm.append(trials.run(kill=False)[0])
                 gap, first = trials.run(kill=True)
                 killed.append(gap)
                 late.append(first)
                 print(f"run {number + 1}: longest gap {calm[-1] * 1000:.0f} ms, with kill -9 {gap * 1000:.0f} ms; its "
-                      f"mail after {first:.2f} s", flush=True)
+                      f"mail after {first * 1000:.0f} ms", flush=True)
             print(trials.account())
     print(f"medians of {options.runs} runs: longest gap {statistics.median(calm) * 1000:.0f} ms, with kill -9 "
-          f"{statistics.median(killed) * 1000:.0f} ms; its mail after {statistics.median(late):.2f} s")
+          f"{statistics.median(killed) * 1000:.0f} ms; its mail after {statistics.median(late) * 1000:.0f} ms "
+          f"(slowest {max(late) * 1000:.0f} ms)", flush=True)
+    crash_cost.run(options.crashes)
     return 0
 
 

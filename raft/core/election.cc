@@ -132,7 +132,7 @@ absl::Status RaftCore::Impl::Resign() {
 }
 
 absl::Status RaftCore::Impl::LeaveTerm() {
-  if (role != Role::kFollower) {
+  if (role == Role::kLeader || role == Role::kCandidate) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition, "leads, or stands for election");
   }
   const int elapsed = election_elapsed_;

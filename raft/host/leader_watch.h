@@ -16,7 +16,8 @@ namespace holdfast::raft {
 class LeaderWatch {
  public:
   LeaderWatch(int election_ticks, int heartbeat_ticks)
-      : silence_max_(std::max(election_ticks / 2, 3 * heartbeat_ticks)) {}
+      : election_ticks_(election_ticks),
+        silence_max_(std::max(election_ticks / 2, 3 * heartbeat_ticks)) {}
 
   // Call after each step of the core.
   void Follow(Role role, NodeId leader, Term term) {
@@ -48,11 +49,17 @@ class LeaderWatch {
   bool has_left() const { return leader_ == kNoNode && own_term_ == term_ && own_term_ != 0; }
   bool has_lost() const {
     if (has_left()) return true;
+    if (role_ == Role::kPreCandidate) return closed_;
     return role_ == Role::kFollower && (closed_ || silent_ticks_ >= silence_max_);
   }
-  int silent_ticks() const { return silent_ticks_; }
+  // For how long the leader, which may be this replica, can still count on it to elect no other.
+  int lease_ticks() const {
+    if (leader_ == kNoNode) return 0;
+    return role_ == Role::kLeader ? election_ticks_ : std::max(0, election_ticks_ - silent_ticks_);
+  }
 
  private:
+  const int election_ticks_;
   const int silence_max_;
   Role role_ = Role::kFollower;
   NodeId leader_;

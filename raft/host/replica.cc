@@ -30,6 +30,11 @@ RaftOptions CoreOptions(const GroupHostOptions& options, uint64_t seed, const Gr
 
 bool IsConfChange(const Entry& entry) { return entry.type != EntryType::kNormal; }
 
+bool IsLeaderMessage(MessageType type) {
+  return type == MessageType::kAppend || type == MessageType::kHeartbeat ||
+         type == MessageType::kSnapshot;
+}
+
 bool OnlyVoter(const ConfState& conf, NodeId self) {
   return conf.voters == std::vector<NodeId>{self} && conf.voters_outgoing.empty();
 }
@@ -150,6 +155,8 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
   ShrinkCache();
   core_.SetHeartbeatPhase(heartbeat_phase);
   core_.Tick();
+  if (early_ && early_->Tick() >= options_.election_ticks) early_.reset();
+  CampaignEarly();
   // Refused while the next try to hand over lasts, or a configuration waits to be applied: to find
   // that out may take reading the log.
   if (HandedOver() && handed_over_ticks_ == 0 && !core_.RenewTerm().ok()) {
@@ -182,9 +189,10 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
          handing_over || leader_watch_.has_lost() != had_lost;
 }
 
-bool Replica::Withheld(const Message& message) const {
+bool Replica::Withheld(const Message& message) {
   if (message.type != MessageType::kVote && message.type != MessageType::kPreVote) return false;
   if (message.from == left_behind_) return true;
+  if (early_) return !early_->Admit(message, core_.role(), core_.Status().last);
   return votes_withheld_ticks_ > 0 && message.context != kTransferContext;
 }
 
@@ -195,15 +203,11 @@ void Replica::Receive(Message message) {
   }
   const bool arrived = message.type == MessageType::kAppendResponse && !message.reject;
   const NodeId from = message.from;
-  const bool is_answer = IsResponseMessage(message.type);
+  const bool of_leader = IsLeaderMessage(message.type);
   const bool asks_vote = message.type == MessageType::kVote;
-  const bool led = core_.role() == Role::kLeader;
   (void)core_.Step(std::move(message));  // The core counts what it drops.
-  if (from == core_.leader()) leader_watch_.Heard();
+  if (of_leader && from == core_.leader()) leader_watch_.Heard();
   if (asks_vote) leader_watch_.Asked(core_.term());
-  if (led && is_answer && core_.role() != Role::kLeader) {
-    votes_withheld_ticks_ = std::max(votes_withheld_ticks_, options_.election_ticks);
-  }
   if (arrived && offered_since_.contains(from)) OfferAgain(from);
   PayDebts();
 }
@@ -217,6 +221,19 @@ void Replica::PeerUnreachable(NodeId peer) {
     offered_since_.erase(offered);
   }
   PayDebts();
+}
+
+void Replica::PeerClosed(NodeId peer, bool elect_early) {
+  leader_watch_.Closed(peer);
+  if (!elect_early || peer != core_.leader() || !HasLostLeader()) return;
+  if (!core_.ForgetLeader().ok()) return;
+  early_.emplace(options_.self, group_, conf_state_.voters, peer);
+  CampaignEarly();
+  PayDebts();
+}
+
+void Replica::CampaignEarly() {
+  if (early_ && early_->IsDue(core_.role())) (void)core_.Campaign();  // A drained node refuses.
 }
 
 absl::Status Replica::TransferLeadership(NodeId target) {
@@ -239,19 +256,16 @@ void Replica::LeaveTerm(LeaveCallback done) {
                            "group {}: the leader is not lost", group_.value()));
   }
   leaving_.push_back(std::move(done));
-  const NodeId leader = core_.leader();
+  if (last_leader_ != kNoNode) {
+    left_behind_ = std::exchange(last_leader_, kNoNode);
+    left_behind_ticks_ = kStandBackElections * options_.election_ticks;
+  }
   if (leader_watch_.has_left() || options_.mutation == HostMutation::kStayInTerm ||
       !core_.LeaveTerm().ok()) {
     return AnswerLeaving();
   }
   leader_watch_.Left(core_.term());
-  if (leader != kNoNode) {
-    // As if it still followed: the leader may rely on that.
-    votes_withheld_ticks_ =
-        std::max(votes_withheld_ticks_, options_.election_ticks - leader_watch_.silent_ticks());
-    left_behind_ = leader;
-    left_behind_ticks_ = kStandBackElections * options_.election_ticks;
-  }
+  CampaignEarly();
   PayDebts();
 }
 
@@ -283,9 +297,12 @@ void Replica::BodyLost(const BodyKey& key, const absl::Status& why) {
        {"index", key.index},
        {"reason", holdfast::Message(why)},
        {"advice", "check this node's disk; if it repeats, bring back the unreachable nodes"}});
-  (void)core_.Resign();
+  Resign();
+}
+
+void Replica::Resign() {
+  if (!core_.Resign().ok()) return;
   handed_over_term_ = 0;  // It can't lead that term again.
-  votes_withheld_ticks_ = std::max(votes_withheld_ticks_, options_.election_ticks);
   StandBack(kStandBackElections * options_.election_ticks);
   PayDebts();
 }
@@ -385,9 +402,15 @@ void Replica::Stored(StorageTask task) {
 void Replica::FollowLeadership() {
   const bool leads = core_.role() == Role::kLeader;
   const Term term = core_.term();
+  if (core_.leader() == kNoNode) {
+    votes_withheld_ticks_ = std::max(votes_withheld_ticks_, leader_watch_.lease_ticks());
+  } else {
+    if (stands_back_ticks_ > 0) StandBack(0);
+    last_leader_ = core_.leader();
+    left_behind_ = kNoNode;
+    early_.reset();
+  }
   leader_watch_.Follow(core_.role(), core_.leader(), term);
-  if (stands_back_ticks_ > 0 && core_.leader() != kNoNode) StandBack(0);
-  if (core_.leader() != kNoNode) left_behind_ = kNoNode;
   if (announced_term_ != 0 && (!leads || term != announced_term_)) {
     effects_.TellLeader(group_, false, announced_term_);
     announced_term_ = 0;

@@ -25,6 +25,7 @@
 
 #include "base/byte_budget.h"
 #include "raft/core/raft_core.h"
+#include "raft/host/early_election.h"
 #include "raft/host/group_host.h"
 #include "raft/host/group_log.h"
 #include "raft/host/leader_watch.h"
@@ -101,7 +102,7 @@ class Replica {
   // Installs it if it is still of use and its source leads; otherwise waits for that, a while.
   void TakePulled(PulledSnapshot pulled);
   void PeerUnreachable(NodeId peer);
-  void PeerClosed(NodeId peer) { leader_watch_.Closed(peer); }
+  void PeerClosed(NodeId peer, bool elect_early);
   // `peer` said what it remembers of this replica's promises, and the store has kept them.
   void Greeted(NodeId peer) { ungreeted_.erase(peer); }
   absl::Status TransferLeadership(NodeId target);
@@ -115,6 +116,8 @@ class Replica {
   // followers lack it can't send them the entry, and has nothing behind it committed: unless that
   // entry is, it makes way for those who have less.
   void BodyLost(const BodyKey& key, const absl::Status& why);
+  // A leader steps down, and leaves the next elections to the others.
+  void Resign();
 
   // GroupHost::Read().
   void Read(AskedRead read, absl::Duration now);
@@ -157,8 +160,9 @@ class Replica {
            core_.term() == handed_over_term_ + 1;
   }
   // True for a request for a vote that must not be heard yet; see votes_withheld_ticks_.
-  bool Withheld(const Message& message) const;
+  bool Withheld(const Message& message);
   bool HasLostLeader() const;
+  void CampaignEarly();
   // Those who asked for it, once the new term is on disk.
   void AnswerLeaving();
   bool AwaitsGreetings() const { return ungreeted_ticks_ > 0 && !ungreeted_.empty(); }
@@ -220,9 +224,9 @@ class Replica {
   Term reads_term_ = 0;  // Of the leadership that they rest on.
   // A process that died may have told a leader, a moment before, that it would not vote for others
   // (a read point rests on that). So it hears no request for its vote for one election timeout
-  // after its start, unless the leader itself asked for the election. The same after a leader made
-  // way, or was deposed by a follower that had lost it: its own reads rest on its vote too. And for
-  // what is left of an election timeout after a replica has left the term of a leader.
+  // after its start, unless the leader itself asked for the election. The core protects a lease
+  // only while it knows the leader. Whenever it ceases to, votes are withheld for the rest of the
+  // lease, except in an early election.
   int votes_withheld_ticks_ = 0;
   bool may_campaign_ = true;  // As the host wishes.
   int stands_back_ticks_ = 0;
@@ -242,6 +246,8 @@ class Replica {
   std::map<NodeId, int> silent_ticks_;  // Of a leader: since each member was heard from.
 
   LeaderWatch leader_watch_;
+  std::optional<EarlyElection> early_;  // Until there is a leader, or for one election timeout.
+  NodeId last_leader_;                  // Until its term is left.
   Term durable_term_ = 0;
   std::vector<LeaveCallback> leaving_;
   // The leader whose term was left gets no vote, until another node leads or the time is up: its

@@ -18,6 +18,7 @@ FOLDER = pathlib.Path(__file__).absolute().parent
 
 MODEL = FOLDER / "elision.pml"
 TUNNEL = FOLDER / "tunnel.pml"
+LEASE = FOLDER / "lease.pml"
 SECONDS_MAX = 300  # For one search.
 DEPTH_MAX = 10_000
 
@@ -41,6 +42,8 @@ MUST_BE_CAUGHT = (
     ("READ_AT_ONCE", ("MAILS=1",)),
 )
 TUNNEL_MUTATIONS = ("CONTENT_WITH_DOT", "SENT_WHEN_TAKEN", "NO_INTENT", "LOST_IS_NOT_SENT", "LATE_WRITE")
+LEASE_MUTATIONS = (("SETTLE_AT_ONCE",), ("LEASE_FROM_ANSWER",), ("READ_BY_LEASE",), ("EARLY_AT_LEVEL_3", "LEVEL_3"),
+                   ("TERM_ENDS_PROMISE", "LEVEL_3"))
 
 
 def run(command, folder):
@@ -51,10 +54,11 @@ def run(command, folder):
 def search(defines, model=MODEL):
     """(number of states, violated assertion or None, seconds); CaseFailed when the search is not complete."""
     flags = [f"-D{define}" for define in defines]
+    optimize = "-O1" if model == MODEL else "-O0"  # The others take longer to compile than to search.
     start = time.monotonic()
     with tempfile.TemporaryDirectory() as folder:
         for command in (["spin", "-a", *flags, str(model)],
-                        ["gcc", "-O1", "-w", "-DSAFETY", "-DSFH", "-o", "pan", "pan.c"]):
+                        ["gcc", optimize, "-w", "-DSAFETY", "-DSFH", "-o", "pan", "pan.c"]):
             code, said = run(command, folder)
             cases.expect(code == 0, f"{' '.join(command)} ended with {code}:\n{said}")
         _, said = run(["./pan", f"-m{DEPTH_MAX}", "-w24"], folder)
@@ -90,6 +94,8 @@ def main():
         caught = [(name, defines, pool.submit(search, defines)) for name, defines in caught]
         tunnel = [((), pool.submit(search, (), TUNNEL))]
         tunnel_caught = [(name, pool.submit(search, (name,), TUNNEL)) for name in TUNNEL_MUTATIONS]
+        lease = [(defines, pool.submit(search, defines, LEASE)) for defines in ((), ("LEVEL_3",))]
+        lease_caught = [(defines, pool.submit(search, defines, LEASE)) for defines in LEASE_MUTATIONS]
         counter.run("elision: no live body is missed", expect_clean, clean)
         for name, results in holds:
             counter.run(f"elision: {name} holds too", expect_clean, results)
@@ -98,6 +104,9 @@ def main():
         counter.run("tunnel: only mail in doubt is repeated", expect_clean, tunnel, TUNNEL)
         for name, future in tunnel_caught:
             counter.run(f"tunnel: {name} is caught", expect_caught, (name,), future)
+        counter.run("lease: no dot without an open intent, and no stale read", expect_clean, lease, LEASE)
+        for defines, future in lease_caught:
+            counter.run(f"lease: {defines[0]} is caught", expect_caught, defines, future)
     return counter.finish()
 
 

@@ -21,6 +21,7 @@ struct FloorArguments {
   int members = -1;  // host, node: 1 change, 0 stay; the seed decides otherwise
   int aim = -1;      // host: 1 faults that aim at one rule, 0 none; the seed decides otherwise
   int leaves = -1;   // host: 1 voters leave the terms of lost leaders, 0 don't; the same
+  int resets = -1;   // host, node: 1 resets of connections, 0 none; node: 2 no other faults
   int partial = -1;  // node: a PartialKind, 0 for none; the seed decides otherwise
   int mutation = 0;
   bool trace = false;  // host, node

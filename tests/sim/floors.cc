@@ -33,6 +33,7 @@ HostSimOptions HostOptions(const FloorArguments& arguments) {
   if (arguments.leaves >= 0) {
     options.leaves = arguments.leaves > 0 ? Leaves::kAlways : Leaves::kNever;
   }
+  if (arguments.resets >= 0) options.resets = arguments.resets > 0;
   options.mutation = static_cast<raft::HostMutation>(arguments.mutation);
   return options;
 }
@@ -47,12 +48,15 @@ NodeSimOptions NodeOptions(const FloorArguments& arguments) {
   if (arguments.members > 0) options.members = Members::kChange;
   if (arguments.members == 0) options.members = Members::kStay;
   if (arguments.partial >= 0) options.partial = static_cast<PartialKind>(arguments.partial);
+  if (arguments.resets >= 0) options.resets = arguments.resets > 0;
+  options.only_resets = arguments.resets == 2;
   options.mutation = static_cast<node::NodeMutation>(arguments.mutation);
   return options;
 }
 
-std::string MembersArgument(const FloorArguments& arguments) {
-  return arguments.members < 0 ? "" : format(" --members {}", arguments.members);
+std::string SharedArguments(const FloorArguments& arguments) {
+  return (arguments.members < 0 ? "" : format(" --members {}", arguments.members)) +
+         (arguments.resets < 0 ? "" : format(" --resets {}", arguments.resets));
 }
 
 }  // namespace
@@ -85,10 +89,10 @@ Floor HostFloor() {
         result.error, result.hash,
         format("{} events, {} committed, {} answered, {} reads, {} elections, {} crashes, {} "
                "bodies elided, {} snapshots installed, {} disks lost ({} found out by others), {} "
-               "changes of members, {} aimed faults, {} terms left",
+               "changes of members, {} aimed faults, {} terms left, {} leases beside a new leader",
                result.events, result.committed, result.acknowledged, result.reads, result.elected,
                result.crashes, result.elided, result.installed, result.lost_disks, result.found_out,
-               result.changes, result.aimed, result.left)};
+               result.changes, result.aimed, result.left, result.overlaps)};
   };
   floor.replay = [](const FloorArguments& arguments) {
     const HostSimOptions options = HostOptions(arguments);
@@ -96,7 +100,7 @@ Floor HostFloor() {
     const std::string leaves = arguments.leaves < 0 ? "" : format(" --leaves {}", arguments.leaves);
     return format("--floor host --seed {} --seconds {} --nodes {} --mutation {}{}{}{}",
                   options.seed, options.seconds, options.nodes, static_cast<int>(options.mutation),
-                  MembersArgument(arguments), aim, leaves);
+                  SharedArguments(arguments), aim, leaves);
   };
   return floor;
 }
@@ -112,11 +116,13 @@ Floor NodeFloor() {
                "({} empty, {} of 25 MB), {} recipients delivered, {} failed, {} taken by remotes, "
                "{} attempts in doubt, {} "
                "recipients twice, {} messages offered again, {} changes of members, {} disks lost "
-               "({} emptied, {} of these put back), {} builds installed, the level raised {} times",
+               "({} emptied, {} of these put back), {} builds installed, the level raised {} "
+               "times, {} dots beside a new leader",
                result.events, result.elected, result.crashes, result.sent, result.acknowledged,
                result.empty, result.largest, result.delivered, result.failed, result.taken,
                result.doubts, result.repeats, result.offered_again, result.changes,
-               result.lost_disks, result.wiped, result.put_back, result.installs, result.raises),
+               result.lost_disks, result.wiped, result.put_back, result.installs, result.raises,
+               result.overlaps),
         result.simulated_seconds};
   };
   floor.replay = [](const FloorArguments& arguments) {
@@ -125,7 +131,7 @@ Floor NodeFloor() {
         arguments.partial < 0 ? "" : format(" --partial {}", arguments.partial);
     return format("--floor node --seed {} --seconds {} --nodes {} --mutation {}{}{}", options.seed,
                   options.seconds, options.nodes, static_cast<int>(options.mutation),
-                  MembersArgument(arguments), partial);
+                  SharedArguments(arguments), partial);
   };
   return floor;
 }

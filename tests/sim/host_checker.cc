@@ -96,10 +96,11 @@ void HostChecker::OnLeader(NodeId node, const GroupStatus& status, Facts& facts)
                        leader->second.value(), node.value(), status.term));
   }
   ++elected_;
+  facts.elected_at[status.term] = now_;
   CheckVotes(node, status, facts);
   std::erase_if(facts.leases, [this](const Lease& lease) { return lease.until <= now_; });
   for (const Lease& lease : facts.leases) {
-    if (lease.node == node || lease.term >= status.term) continue;
+    if (lease.node == node || lease.term >= status.term || ExcuseOverlap(lease, now_)) continue;
     Fail(
         format("group {}: node {} leads term {}, yet node {} may rely on term {} for {:.3f} s "
                "more",
@@ -115,6 +116,14 @@ void HostChecker::OnLeader(NodeId node, const GroupStatus& status, Facts& facts)
                "committed by term {}",
                status.group.value(), node.value(), status.term, index, known.term, known.by_term));
   }
+}
+
+// A voter that confirmed the lease must have seen connections close since. The overlap is then
+// safe if the lease ends before the new leader's wait does (docs/design/fast-failover.md).
+bool HostChecker::ExcuseOverlap(const Lease& lease, absl::Duration elected_at) {
+  if (last_early_voter_ < lease.until - election_timeout_) return false;
+  ++overlaps_;
+  return lease.until <= elected_at + election_timeout_;
 }
 
 void HostChecker::OnCommit(NodeId node, const GroupStatus& status, Facts& facts) {
@@ -439,7 +448,8 @@ void HostChecker::OnLease(NodeId node, const GroupStatus& status, absl::Duration
   Facts& facts = FactsOf(status.group);
   std::erase_if(facts.leases, [now](const Lease& lease) { return lease.until <= now; });
   facts.leases.push_back(Lease{node, status.term, until});
-  if (facts.leaders.rbegin()->first <= status.term) return;
+  const auto next = facts.elected_at.upper_bound(status.term);
+  if (next == facts.elected_at.end() || ExcuseOverlap(facts.leases.back(), next->second)) return;
   Fail(format("group {}: node {} may rely on term {}, but node {} leads term {}",
               status.group.value(), node.value(), status.term,
               facts.leaders.rbegin()->second.value(), facts.leaders.rbegin()->first));

@@ -13,7 +13,8 @@
 //               visible where it was answered; one that was ruled out is never applied
 //   lost terms  once enough voters have left a term, its leader has nothing more committed
 //   reads       none is older than what had been answered when it was asked; while a read point may
-//               be relied on, nobody else leads
+//               be relied on, nobody else leads; or, if connections have closed and early elections
+//               are allowed, nobody else has led for an election timeout
 //   rows        applied in order, and equal at equal indexes, on all nodes and across restarts
 //   bodies      a body is called ended only by an index that ended it; a replica that may lead has
 //               all that its rows and its log keep alive, byte for byte
@@ -23,6 +24,7 @@
 
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <set>
@@ -90,6 +92,9 @@ class HostChecker {
   // Until then nobody else may lead, if `node` leads now and does not hand over.
   void OnLease(NodeId node, const raft::GroupStatus& status, absl::Duration now,
                absl::Duration until);
+  // A node learns at that time that a peer's connections have closed, and may vote early.
+  void OnEarlyVoter(absl::Duration at) { last_early_voter_ = std::max(last_early_voter_, at); }
+  void SetElectionTimeout(absl::Duration least) { election_timeout_ = least; }
   // Leases are looked at with this clock.
   void SetNow(absl::Duration now) { now_ = now; }
 
@@ -105,6 +110,8 @@ class HostChecker {
   // Changes of members, in all groups.
   uint64_t changes() const;
   uint64_t elected() const { return elected_; }
+  // Leases during which an early election produced another leader.
+  uint64_t overlaps() const { return overlaps_; }
   uint64_t elided() const { return elided_; }
   uint64_t installed() const { return installed_; }
   uint64_t acknowledged() const { return acknowledged_; }
@@ -138,6 +145,7 @@ class HostChecker {
     explicit Facts(const std::vector<NodeId>& voters) : configs(voters) {}
     ConfigHistory configs;
     std::map<raft::Term, NodeId> leaders;
+    std::map<raft::Term, absl::Duration> elected_at;
     std::map<std::pair<raft::LogIndex, raft::Term>, Known> stored;
     std::map<raft::LogIndex, Committed> committed;
     std::map<raft::LogIndex, Applied> applied;
@@ -151,6 +159,7 @@ class HostChecker {
   };
 
   void OnLeader(NodeId node, const raft::GroupStatus& status, Facts& facts);
+  bool ExcuseOverlap(const Lease& lease, absl::Duration elected_at);
   void OnCommit(NodeId node, const raft::GroupStatus& status, Facts& facts);
   void CheckLeft(GroupId group, raft::LogIndex index, raft::Term by_term, const Left& left);
   Facts& FactsOf(GroupId group) { return facts_.try_emplace(group, voters_).first->second; }
@@ -180,6 +189,9 @@ class HostChecker {
   std::map<GroupId, Facts> facts_;
   std::map<std::pair<NodeId, GroupId>, raft::LogIndex> last_applied_;  // Of this life.
   absl::Duration now_;
+  absl::Duration election_timeout_;
+  absl::Duration last_early_voter_ = -absl::InfiniteDuration();
+  uint64_t overlaps_ = 0;
   uint64_t elected_ = 0;
   uint64_t elided_ = 0;
   uint64_t installed_ = 0;

@@ -1,5 +1,6 @@
 #include "tests/sim/host_network.h"
 
+#include <algorithm>
 #include <iterator>
 #include <vector>
 
@@ -87,7 +88,7 @@ void HostNetwork::Lost(const Sent& sent, bool surely) {
 }
 
 bool HostNetwork::IsCut(NodeId from, NodeId to) const {
-  return cut_.contains({from, to}) || (apart_ && apart_(from, to));
+  return cut_.contains({from, to}) || IsRefused(from, to) || (apart_ && apart_(from, to));
 }
 
 bool HostNetwork::Passes(NodeId from, NodeId to) {
@@ -169,7 +170,8 @@ void HostNetwork::EndFetch(uint64_t number, const absl::Status& status) {
 void HostNetwork::Call(HostNode& from, NodeId to, std::string request, absl::Duration timeout,
                        raft::CallReply done) {
   const bool known = nodes_.contains(to);
-  if (!known || to == from.id() || (!nodes_.at(to)->running() && shared_.luck.OneIn(2))) {
+  if (!known || to == from.id() || IsRefused(from.id(), to) ||
+      (!nodes_.at(to)->running() && shared_.luck.OneIn(2))) {
     return done(absl::UnavailableError("no connection"));
   }
   const uint64_t number = next_call_++;
@@ -235,11 +237,28 @@ void HostNetwork::Close(NodeId gone) {
     if (id == gone || !node->running()) continue;
     shared_.loop.After(weather_.delay_max, [this, gone, node = node, life = node->life()] {
       if (!node->running() || node->life() != life || IsCut(gone, node->id())) return;
-      node->host().PeerClosed(gone);
-      node->inside().OnClosed(gone);
-      node->AfterCall();
+      CloseAt(*node, gone);
     });
   }
+}
+
+void HostNetwork::CloseAt(HostNode& node, NodeId peer) {
+  if (elect_early_) shared_.checker.OnEarlyVoter(std::max(shared_.loop.now(), node.paused_until()));
+  node.host().PeerClosed(peer, elect_early_);
+  node.inside().OnClosed(peer);
+  node.AfterCall();
+}
+
+void HostNetwork::Reset(NodeId a, NodeId b, absl::Duration refused_for) {
+  for (const auto& [here, peer] : {std::pair(a, b), std::pair(b, a)}) {
+    refused_until_[{here, peer}] = shared_.loop.now() + refused_for;
+    if (nodes_.at(here)->running()) CloseAt(*nodes_.at(here), peer);
+  }
+}
+
+bool HostNetwork::IsRefused(NodeId a, NodeId b) const {
+  const auto until = refused_until_.find({a, b});
+  return until != refused_until_.end() && shared_.loop.now() < until->second;
 }
 
 void HostNetwork::Forget(NodeId node) {

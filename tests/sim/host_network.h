@@ -67,7 +67,14 @@ class HostNetwork {
   void Cut(NodeId from, NodeId to) { cut_.insert({from, to}); }
   // Some kind of cut, or the end of all of them.
   void CutOrMend();
-  void Mend() { cut_.clear(); }
+  void Mend() {
+    cut_.clear();
+    refused_until_.clear();
+  }
+  // Both nodes see the connections between them close. New ones are refused for `refused_for`.
+  void Reset(NodeId a, NodeId b, absl::Duration refused_for);
+  // For hosts without a node around them, whose feature level would decide that.
+  void AllowEarlyElections() { elect_early_ = true; }
   // Both directions are open.
   bool Connects(NodeId a, NodeId b) const { return !IsCut(a, b) && !IsCut(b, a); }
 
@@ -106,6 +113,8 @@ class HostNetwork {
   void CutBridge(NodeId bridge);
   // The others see the end of its connections, while some of what it had sent is still on its way.
   void Close(NodeId gone);
+  void CloseAt(HostNode& node, NodeId peer);
+  bool IsRefused(NodeId a, NodeId b) const;
   void Leave(Sent sent);
   void LeaveByUplink(Sent sent);
   // After Limit(): runs `arrive` when the last byte has reached the other end.
@@ -133,6 +142,8 @@ class HostNetwork {
   Apart apart_;
   std::map<NodeId, HostNode*> nodes_;
   std::set<std::pair<NodeId, NodeId>> cut_;
+  std::map<std::pair<NodeId, NodeId>, absl::Duration> refused_until_;
+  bool elect_early_ = false;
   std::map<uint64_t, Fetching> fetches_;
   uint64_t next_fetch_ = 1;
   std::map<uint64_t, Calling> calls_;

@@ -135,6 +135,10 @@ bool HostNode::Start() {
   wire_ = std::make_unique<Wire>(*this);
   raft::GroupHostOptions options = options_;
   options.seed = luck_.Next() | 1;
+  options.on_divergence = [this](const raft::Divergences& found) {
+    shared_.checker.Fail(
+        format("node {} reports a divergence: {}", id().value(), found.begin()->second));
+  };
   host_ = std::make_unique<raft::GroupHost>(
       options, raft::GroupHostContexts{contexts_[kRaft], contexts_[kStorage], contexts_[kApply]},
       *store_, *wire_, clock_,

@@ -114,6 +114,15 @@ void HostSim::BeginLeaves() {
       HostLeaves::Cluster{nodes_, queue_groups_, [this] { return healing_; }});
 }
 
+void HostSim::BeginResets() {
+  if (!options_.resets.value_or(HasResetsBySeed(options_.seed))) return;
+  network_->AllowEarlyElections();
+  checker_->SetElectionTimeout(host_options_.tick * host_options_.election_ticks);
+  resets_ = std::make_unique<HostResets>(
+      Shared(), options_.seed, HostResets::Cluster{nodes_, *network_, [this] { return healing_; }});
+  resets_->Begin();
+}
+
 // Nodes first: they let go of their fetches.
 HostSim::~HostSim() {
   // Who ends looks whether the others run: all must be there still.
@@ -164,6 +173,10 @@ raft::GroupHostOptions HostSim::DrawHostOptions() {
   }
   options.mutation = options_.mutation;
   options.greetings = true;
+  // As short as possible, so that slow disks and lost messages make leaders resign.
+  if (options_.seed >= 1000 && options_.seed % 3 == 0) {
+    options.stall_timeout = options.commit_timeout = absl::Milliseconds(300);
+  }
   return options;
 }
 
@@ -220,6 +233,7 @@ void HostSim::BeginFaults() {
   Repeat(weather_.calm, [this] { Calm(); });
   if (aim_ != nullptr) aim_->Begin();
   if (leaves_ != nullptr) leaves_->Begin();
+  BeginResets();
   if (members_ == nullptr) return;
   members_->Begin();
   Repeat(weather_.wish, [this] { members_->Act(); });
@@ -339,6 +353,7 @@ HostSimResult HostSim::Run() {
   result.changes = checker_->changes();
   if (aim_ != nullptr) result.aimed = aim_->made();
   if (leaves_ != nullptr) result.left = leaves_->left();
+  result.overlaps = checker_->overlaps();
   return result;
 }
 

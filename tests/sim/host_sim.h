@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "tests/sim/host_leaves.h"
 #include "tests/sim/host_members.h"
 #include "tests/sim/host_network.h"
+#include "tests/sim/host_resets.h"
 #include "tests/sim/host_workload.h"
 
 namespace holdfast::raft_test {
@@ -38,6 +40,8 @@ struct HostSimOptions {
   // Whether voters leave the terms of lost leaders (host_leaves.h); kBySeed: in half of the same.
   enum class Leaves { kBySeed, kNever, kAlways };
   Leaves leaves = Leaves::kBySeed;
+  // Whether elections may be early, and connections are reset. nullopt: HasResetsBySeed().
+  std::optional<bool> resets;
   bool trace = false;
   raft::HostMutation mutation = raft::HostMutation::kNone;
 };
@@ -58,6 +62,7 @@ struct HostSimResult {
   uint64_t changes = 0;    // Of members, in all groups.
   uint64_t aimed = 0;      // Faults that aim at one rule.
   uint64_t left = 0;       // Terms that enough voters have left.
+  uint64_t overlaps = 0;   // HostChecker::overlaps().
 };
 
 class HostSim {
@@ -88,6 +93,7 @@ class HostSim {
   void BeginMembers();
   void BeginAim();
   void BeginLeaves();
+  void BeginResets();
   // Whether the others can spare the node for ever.
   bool MayLoseDisk(const HostNode& node) const;
   HostNode& AnyNode() { return *nodes_[luck_.Below(nodes_.size())]; }
@@ -131,6 +137,7 @@ class HostSim {
   std::unique_ptr<HostMembers> members_;  // Null: they stay.
   std::unique_ptr<HostAim> aim_;          // Null: no such faults.
   std::unique_ptr<HostLeaves> leaves_;    // Null: nobody does.
+  std::unique_ptr<HostResets> resets_;    // Null: no resets.
   bool healing_ = false;
 };
 

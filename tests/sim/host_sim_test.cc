@@ -96,6 +96,21 @@ TEST(HostSimTest, KeepsItsPromisesWhenLostLeadersAreLeft) {
   EXPECT_GT(left, 100u);
 }
 
+TEST(HostSimTest, LeasesAndReadsAreSafeWhenALiveLeadersConnectionsAreReset) {
+  SetLogLevel(LogLevel::kError);
+  HostSimOptions options;
+  options.resets = true;
+  options.leaves = HostSimOptions::Leaves::kAlways;
+  uint64_t overlaps = 0;
+  for (options.seed = 1; options.seed <= 15; ++options.seed) {
+    const HostSimResult result = RunHostSim(options);
+    EXPECT_EQ(result.error, "") << "ops/dev sim --floor host --resets 1 --leaves 1 --seed "
+                                << options.seed;
+    overlaps += result.overlaps;
+  }
+  EXPECT_GT(overlaps, 5u);
+}
+
 TEST(HostSimTest, KeepsItsPromisesWhileMembersChange) {
   SetLogLevel(LogLevel::kError);
   HostSimOptions options;

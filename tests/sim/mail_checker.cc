@@ -157,6 +157,7 @@ void MailChecker::OnEvents(Group& group, const std::vector<queue::Event>& events
       if (deferred->reply.text.find("be read") == std::string::npos) continue;
       Fail(format("the body of {} can't be read", deferred->message.queue_id.text()));
     } else if (const auto* held = std::get_if<queue::MessageHeld>(&event)) {
+      if (held->reason == kMilterHoldReason) continue;
       Fail(format("{} is held: {}", held->message.queue_id.text(), held->reason));
     } else if (const auto* final = std::get_if<queue::RecipientFinal>(&event)) {
       OnFinal(*final);
@@ -191,16 +192,24 @@ void MailChecker::CheckRecordedOnce(Group& group, const queue::AttemptRecorded& 
   known->second = false;
 }
 
-void MailChecker::OnLeading(NodeId node, GroupId group, raft::Term term) {
+void MailChecker::OnLeading(NodeId node, GroupId group, raft::Term term,
+                            absl::Duration settles_from) {
   Group& led = groups_[group];
+  led.settles_from[term] = settles_from;
   if (term <= led.term) return;
   led.term = term;
   led.leader = node;
 }
 
-void MailChecker::OnFenceOpens(NodeId node, GroupId group, raft::Term term) {
+void MailChecker::OnFenceOpens(NodeId node, GroupId group, raft::Term term, absl::Duration now) {
   const Group& led = groups_[group];
   if (led.leader == node || term > led.term) return;
+  const auto has_waited = [now](const auto& later) { return later.second <= now; };
+  if (level_ >= 4 && term != 0 &&
+      std::none_of(led.settles_from.upper_bound(term), led.settles_from.end(), has_waited)) {
+    ++overlaps_;
+    return;
+  }
   Fail(format("group {}: the fence lets a dot of node {} pass, and node {} leads (term {})",
               group.value(), node.value(), led.leader.value(), led.term));
 }

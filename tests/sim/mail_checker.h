@@ -10,7 +10,8 @@
 //   account    a recipient ends once; "delivered" is said only of what a remote took; at the end
 //              all have ended
 //   repeats    a remote takes a recipient's message again only after an attempt in doubt
-//   lease      the fence lets no dot pass while another node leads that was elected later
+//   lease      the fence lets no dot pass while another node leads that was elected later;
+//              at feature level 4, once that node has led for an election timeout
 //   hand-over  while groups are handed over in order and nothing else happens, no attempt ends in
 //              doubt
 //   notices    a failure is told to the sender by exactly one notice, anything else by none
@@ -47,6 +48,8 @@ namespace holdfast::raft_test {
 
 // "senders.test": where notices go.
 inline constexpr std::string_view kSendersDomain = "senders.test";
+// The only reason for which a message may be held.
+inline constexpr std::string_view kMilterHoldReason = "quarantined by a milter";
 std::string SenderOf(uint64_t token);
 std::string RecipientOf(uint64_t token, size_t number, size_t destination);
 // The number in SenderOf() and RecipientOf(); 0: another address.
@@ -80,10 +83,11 @@ class MailChecker {
   // --- Nodes ---
   void OnApplied(NodeId node, GroupId group, const raft::CommittedEntry& entry,
                  const absl::Status& verdict);
-  void OnLeading(NodeId node, GroupId group, raft::Term term);
+  // `settles_from`: when the leases of earlier terms must have ended.
+  void OnLeading(NodeId node, GroupId group, raft::Term term, absl::Duration settles_from);
   // A final dot of the group's mail may leave the node now, which leads in `term`; 0: it does not.
   // Its machine may hear of that later.
-  void OnFenceOpens(NodeId node, GroupId group, raft::Term term);
+  void OnFenceOpens(NodeId node, GroupId group, raft::Term term, absl::Duration now);
   // The control group raised the cluster to that feature level.
   void OnLevel(uint32_t level) { level_ = std::max(level_, level); }
   // The group's state version when the entry at `index` is applied; nullopt: as far as anybody has.
@@ -113,6 +117,8 @@ class MailChecker {
   uint64_t failed() const { return failed_; }
   uint64_t repeats() const { return repeats_; }
   uint64_t doubts() const { return doubts_; }
+  // Dots that a leader was allowed after an early election had replaced it.
+  uint64_t overlaps() const { return overlaps_; }
 
  private:
   enum class Answer { kNone, kAcknowledged, kRefused };
@@ -150,6 +156,7 @@ class MailChecker {
     std::map<queue::AttemptKey, bool> recorded;
     NodeId leader;  // Of the newest term that was told.
     raft::Term term = 0;
+    std::map<raft::Term, absl::Duration> settles_from;
     // Messages and notices, while they are alive.
     std::map<std::pair<queue::QueueId, std::string>, queue::UnitKey> units;
   };
@@ -180,6 +187,7 @@ class MailChecker {
   uint64_t failed_ = 0;
   uint64_t repeats_ = 0;
   uint64_t doubts_ = 0;
+  uint64_t overlaps_ = 0;
 };
 
 }  // namespace holdfast::raft_test

@@ -14,6 +14,7 @@
 #include "node/replication/peers/peer_book.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/replication/peers/peers.h"
+#include "node/runtime/dispatch/dot_notes.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "smtp/stream/timer.h"
@@ -44,7 +45,11 @@ class MailNode::Watched final : public raft::StateMachine {
   void OnCommitted(raft::LogIndex last) override { machine_.OnCommitted(last); }
   void OnLeaderChange(bool leader, raft::Term term) override {
     node_.shared().trace.Note(leader ? "leads" : "led", {node_.id().value(), group_.value(), term});
-    if (leader && !node_.dying()) checker_.OnLeading(node_.id(), group_, term);
+    if (leader && !node_.dying()) {
+      // The leader's clock may be 5 percent fast.
+      const absl::Duration wait = inside_.cluster_.timing.election_min * 0.95;
+      checker_.OnLeading(node_.id(), group_, term, node_.shared().loop.now() + wait);
+    }
     machine_.OnLeaderChange(leader, term);
   }
   absl::Status LiveBodies(const raft::StateReader& rows, const BodyVisitor& visit) const override {
@@ -110,7 +115,8 @@ class MailNode::WatchedFence final : public node::IntentRecorder {
       if (status.ok() && node_.life() == life && !node_.dying()) {
         const std::optional<raft::GroupStatus> now = node_.host().Status(group);
         cluster_.checker.OnFenceOpens(node_.id(), group,
-                                      now && now->leading ? now->term : raft::Term{});
+                                      now && now->leading ? now->term : raft::Term{},
+                                      node_.shared().loop.now());
       }
       done(status);
     };
@@ -214,6 +220,14 @@ std::unique_ptr<node::AttemptNotes> OpenNotes(NodeId id, const MailCluster& clus
   return *std::move(opened);
 }
 
+// Most starts find the notes of the previous process, as after kill -9.
+std::shared_ptr<node::DotNotes> OpenDotNotes(NodeId id, const MailCluster& cluster, uint64_t seed) {
+  return node::DotNotes::Open(
+      format("{}/{}.dots", cluster.notes_directory, id.value()),
+      {2 * cluster.attempts.connections_max, seed % 7 == 0 ? "other" : "same",
+       [] { return absl::InfiniteFuture(); }});
+}
+
 }  // namespace
 
 std::string MakeNotesDirectory() {
@@ -268,6 +282,8 @@ MailNode::MailNode(HostNode& node, const MailCluster& cluster, const std::vector
   options.seed_policy_text = has_file ? cluster.policy_text : "";
   options.mutation = cluster.mutation;
   options.tables = cluster.tables;
+  if (!joined) options.first_level = cluster.first_level;
+  if (cluster.has_dot_notes) options.dot_notes = OpenDotNotes(node.id(), cluster, seed);
   options.table_reads = &node.io_context();
   options.watch_intents = [this](node::IntentRecorder& intents) {
     return std::make_unique<WatchedFence>(node_, *this, cluster_, intents);

@@ -59,6 +59,8 @@ struct MailCluster {
   std::function<void()> on_tunnel = [] {};
   std::function<void(GroupId)> on_snapshot = [](GroupId) {};  // A node has installed one.
   std::string notes_directory;
+  bool has_dot_notes = false;  // Their files stay in that directory.
+  uint32_t first_level = node::kFirstFeatureLevel;
   // Not null: conversations go by their node's own clock, which may drift, and the rest by this.
   const Clock* timers = nullptr;
   // For a node that acts by the default policy, before it has heard of the cluster's.

@@ -33,7 +33,8 @@ TEST_P(NodeMutationTest, IsFoundBySeeds) {
   options.mutation = GetParam().mutation;
   options.partial = GetParam().partial;
   options.light_load = GetParam().first_seed == kLevels;
-  options.heals = options.mutation != NodeMutation::kSkipForeign;
+  options.only_resets = options.mutation == NodeMutation::kSettleWithinLease;
+  options.heals = options.mutation != NodeMutation::kSkipForeign && !options.only_resets;
   std::string error;
   const uint64_t end = GetParam().first_seed + GetParam().seeds_max;
   for (options.seed = GetParam().first_seed; options.seed < end && error.empty(); ++options.seed) {
@@ -54,6 +55,7 @@ INSTANTIATE_TEST_SUITE_P(
         NodeBug{NodeMutation::kSettleAtOnce, "SettleAtOnce", 10},
         NodeBug{NodeMutation::kForgetOutcomes, "ForgetOutcomes", 10},
         NodeBug{NodeMutation::kNoLease, "NoLease", 10},
+        NodeBug{NodeMutation::kSettleWithinLease, "SettleWithinLease", 50},
         NodeBug{NodeMutation::kRaiseUnasked, "RaiseUnasked", 50, kLevels},
         NodeBug{NodeMutation::kSkipForeign, "SkipForeign", 300, kLevels},
         NodeBug{NodeMutation::kRaiseEarly, "RaiseEarly", 30, kLevels},

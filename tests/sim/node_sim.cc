@@ -1,9 +1,8 @@
 #include "tests/sim/node_sim.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cmath>
+#include <filesystem>
 #include <limits>
 
 #include "base/check.h"
@@ -92,6 +91,7 @@ NodeSim::NodeSim(const NodeSimOptions& options)
     return (members_ != nullptr && members_->Apart(a, b)) ||
            (levels_ != nullptr && levels_->Apart(a, b));
   });
+  DrawResets();
   DrawWipes();
   DrawBadDisks();
   clocks_drift_ = options.seed >= NodeSimOptions::kDriftFromSeed && clock_luck_.OneIn(3);
@@ -122,7 +122,7 @@ void NodeSim::UsePartialSettings(uint64_t nodes) {
 }
 
 void NodeSim::DrawMembers() {
-  if (partial_kind_ != PartialKind::kNone) return;
+  if (partial_kind_ != PartialKind::kNone || options_.only_resets) return;
   using Members = NodeSimOptions::Members;
   const bool drawn = options_.seed >= NodeSimOptions::kMembersFromSeed && members_luck_.OneIn(2);
   members_change_ =
@@ -143,7 +143,7 @@ NodeSim::~NodeSim() {
     if (node->running()) node->Crash();
   }
   nodes_.clear();
-  rmdir(cluster_->notes_directory.c_str());
+  std::filesystem::remove_all(cluster_->notes_directory);
   smtp::TimerClock::Simulate(nullptr);
 }
 
@@ -208,7 +208,7 @@ void NodeSim::BeginLevels() {
     return;
   const bool is_about_levels = options_.mutation >= node::NodeMutation::kRaiseUnasked &&
                                options_.mutation <= node::NodeMutation::kRaiseEarly;
-  if (!levels_luck_.OneIn(2) && !is_about_levels) return;
+  if ((!levels_luck_.OneIn(2) && !is_about_levels) || options_.only_resets) return;
   weather_.level = absl::Milliseconds(static_cast<int64_t>(levels_luck_.Between(100, 1000)));
   levels_ = std::make_unique<MailLevels>(Shared(), levels_luck_.Next(), *mail_checker_, nodes_,
                                          cluster_->mutation);
@@ -219,7 +219,7 @@ void NodeSim::DrawHostOptions() {
   raft::GroupHostOptions& options = host_options_;
   options.tick = absl::Milliseconds(50);
   options.heartbeat_ticks = static_cast<int>(luck_.Between(2, 4));
-  options.election_ticks = static_cast<int>(luck_.Between(12, 24));
+  options.election_ticks = options_.only_resets ? 40 : static_cast<int>(luck_.Between(12, 24));
   options.commit_timeout = absl::Milliseconds(static_cast<int64_t>(luck_.Between(500, 5000)));
   options.apply_batch_entries_max =
       static_cast<uint32_t>(luck_.OneIn(2) ? luck_.Between(1, 8) : 512);
@@ -278,7 +278,8 @@ std::string NodeSim::DrawPolicy() {
       "in_doubt {{ wait: \"{}s\" }}\n"
       "replays {{ remember_for: \"15m\" }}\n"
       "limits {{ connections_per_destination_max: {} }}\n",
-      luck_.Between(1, 2), luck_.Between(2, 6), luck_.Between(15, 60), luck_.Between(4, 8), limit);
+      luck_.Between(1, 2), luck_.Between(2, 6), luck_.Between(15, 60),
+      options_.only_resets ? 0 : luck_.Between(4, 8), limit);
 }
 
 // Where fewer connections are allowed than there are nodes, each uses one when it is cut off
@@ -367,6 +368,8 @@ void NodeSim::RepeatBy(Random& luck, absl::Duration mean, std::function<void()> 
 }
 
 void NodeSim::BeginFaults() {
+  if (resets_ != nullptr) resets_->Begin();
+  if (options_.only_resets) return;
   NetworkWeather& network = network_->weather();
   network.lose_permille = luck_.OneIn(3) ? 0 : luck_.Below(100);
   network.repeat_permille = luck_.OneIn(3) ? 0 : luck_.Below(100);
@@ -643,6 +646,7 @@ NodeSimResult NodeSim::Run() {
   result.taken = remotes_->taken();
   result.repeats = mail_checker_->repeats();
   result.doubts = mail_checker_->doubts();
+  result.overlaps = mail_checker_->overlaps();
   result.offered_again = clients_->offered_again();
   result.empty = clients_->empty();
   result.largest = clients_->largest();

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "tests/sim/host_network.h"
+#include "tests/sim/host_resets.h"
 #include "tests/sim/mail_clients.h"
 #include "tests/sim/mail_faults.h"
 #include "tests/sim/mail_hosted.h"
@@ -63,6 +64,11 @@ struct NodeSimOptions {
   // that the checks must find.
   enum class Suppression { kNone, kUse, kWrongStream };
   Suppression suppression = Suppression::kNone;
+  // Whether live leaders' connections are reset, at the newest feature level unless the seed
+  // upgrades. nullopt: HasResetsBySeed().
+  std::optional<bool> resets;
+  // No other faults, long leases, and an `in_doubt.wait` of zero.
+  bool only_resets = false;
   // False ends the run with the faults, for a bug that shows at once.
   bool heals = true;
   // At most four messages a second, all small. A backlog makes a run several times as expensive.
@@ -100,6 +106,7 @@ struct NodeSimResult {
   uint64_t raises = 0;    // Of the feature level.
   uint64_t raises_refused = 0;
   uint64_t tunnels = 0;
+  uint64_t overlaps = 0;  // MailChecker::overlaps().
   MailTables::Counts tables;
   MailHosted::Counts hosted;
   MailSuppression::Counts suppression;
@@ -160,6 +167,7 @@ class NodeSim {
   void BeginLevels();
   void DrawTables();
   void BeginPools();
+  void DrawResets();
   void DrawWipes();
   void WipeOne();
   void DriftClocks();
@@ -204,6 +212,7 @@ class NodeSim {
   std::vector<std::unique_ptr<HostNode>> nodes_;
   std::unique_ptr<MailClients> clients_;
   std::unique_ptr<MailFaults> faults_;
+  std::unique_ptr<HostResets> resets_;  // Null: no resets.
   Random members_luck_;
   bool members_change_ = false;
   Random levels_luck_;

@@ -187,6 +187,29 @@ TEST(NodeSimTest, FindsMailToASuppressedRecipient) {
   EXPECT_NE(RunNodeSim(options).error.find("despite its row"), std::string::npos);
 }
 
+TEST(NodeSimTest, AReplacedLeaderSendsDotsOnlyWhileTheirIntentsAreOpen) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.only_resets = true;
+  uint64_t overlaps = 0;
+  for (options.seed = 1; options.seed <= 20 && overlaps < 5; ++options.seed) {
+    const NodeSimResult result = RunNodeSim(options);
+    EXPECT_EQ(result.error, "") << "ops/dev sim --floor node --resets 2 --seed " << options.seed;
+    overlaps += result.overlaps;
+  }
+  EXPECT_GE(overlaps, 5u);
+}
+
+TEST(NodeSimTest, EarlyElectionsAndNotesAreSafeUnderAllFaults) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.resets = true;
+  for (options.seed = 1; options.seed <= 3; ++options.seed) {
+    EXPECT_EQ(RunNodeSim(options).error, "")
+        << "ops/dev sim --floor node --resets 1 --seed " << options.seed;
+  }
+}
+
 TEST(NodeSimTest, EqualSeedsGiveEqualRuns) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;

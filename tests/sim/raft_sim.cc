@@ -11,6 +11,8 @@
 //   --twice-in N                 one seed in N is run twice, and must be equal (default 10)
 //   --members 0|1, --aim 0|1     host: members change, faults that aim at one rule; or not
 //   --leaves 0|1                 host: voters leave the terms of lost leaders, or not
+//   --resets 0|1|2               host, node: early elections and resets of live leaders'
+//                                connections, or not; node: 2 for no other faults
 //   --partial N                  node: one partial failure instead of random faults: 1 bandwidth,
 //                                2 link cut, 3 no outbound, 4 clock jump, 5 receiver down; 0 none
 //   --steps N, --nodes N, --voters N, --seconds N, --mutation N
@@ -77,6 +79,7 @@ bool ParseNumber(const std::string& name, uint64_t value, Arguments& arguments) 
                             {"--members", nullptr, &run.members},
                             {"--aim", nullptr, &run.aim},
                             {"--leaves", nullptr, &run.leaves},
+                            {"--resets", nullptr, &run.resets},
                             {"--partial", nullptr, &run.partial}};
   for (const Number& number : numbers) {
     if (name != number.name) continue;
@@ -224,7 +227,7 @@ int Main(int argc, char** argv) {
         "usage: raft_sim --seed N [--trace] | --seeds N | --minutes N\n"
         "  [--floor core|host|node|mixed|both] [--from N] [--jobs N] [--twice-in N] [--steps N]\n"
         "  [--nodes N] [--voters N] [--seconds N] [--members 0|1] [--aim 0|1]\n"
-        "  [--leaves 0|1] [--partial 0..5] [--mutation N]\n");
+        "  [--leaves 0|1] [--resets 0|1|2] [--partial 0..5] [--mutation N]\n");
     return 2;
   }
   // What nodes say belongs to a trace, on standard error. Else only simulated trouble would speak.

@@ -21,10 +21,12 @@ constexpr absl::Duration kClaimLifetime = absl::Seconds(10);
 
 }  // namespace
 
-InDoubt::InDoubt(GroupId group, const AttemptMaker& self, const Parts& parts, NodeMutation mutation)
+InDoubt::InDoubt(GroupId group, const AttemptMaker& self, const Parts& parts,
+                 absl::Duration election_min, NodeMutation mutation)
     : group_(group),
       self_(self),
       parts_(parts),
+      election_min_(election_min),
       mutation_(mutation),
       claims_(NodeId{self.node_id}, kClaimLifetime) {}
 
@@ -83,6 +85,8 @@ bool InDoubt::Waits(const queue::InDoubtUnit& unit, absl::Duration now) const {
   if (ours && parts_.under_way.Contains(unit.attempt.attempt_id)) return true;
   if (settling_.contains(unit.attempt)) return true;
   if (mutation_ == NodeMutation::kSettleAtOnce) return false;
+  const bool lease_may_hold = now < leading_since_ + election_min_;
+  if (lease_may_hold && mutation_ != NodeMutation::kSettleWithinLease) return true;
   // Intents of this term are younger than the leadership; only their timestamps give their age.
   const absl::Duration age = parts_.clock.Now() - unit.since;
   const absl::Duration known_since = std::max(leading_since_, now - age);

@@ -2,7 +2,8 @@
 // InDoubt resolves the open intents that a group's leader finds: attempts that may have sent their
 // final dot and whose outcome is unknown here. It queries the nodes that made them, and leaves a
 // unit alone while its attempt is still running. An unclaimed intent waits for the policy's
-// in_doubt_wait, and is then retried, held or bounced as the policy says.
+// in_doubt_wait, and is then retried, held or bounced as the policy says. No intent is settled
+// within `election_min` of the election, because the previous leader may still have its lease.
 //
 // Threads:  owned by the apply context. Lifetime: everything in Parts outlives it; the apply
 //           context is stopped before it is destroyed.
@@ -50,7 +51,7 @@ class InDoubt {
   };
 
   // `self`: this node and its incarnation.
-  InDoubt(GroupId group, const AttemptMaker& self, const Parts& parts,
+  InDoubt(GroupId group, const AttemptMaker& self, const Parts& parts, absl::Duration election_min,
           NodeMutation mutation = NodeMutation::kNone);
 
   // Discards all state, because leadership began or ended.
@@ -67,6 +68,7 @@ class InDoubt {
   const GroupId group_;
   const AttemptMaker self_;
   const Parts parts_;
+  const absl::Duration election_min_;
   const NodeMutation mutation_;
   IntentClaims claims_;
   // Unknown outcomes that are being proposed.

@@ -21,6 +21,7 @@ using queue::testing::AttemptSpec;
 using queue::testing::MessageSpec;
 
 constexpr uint64_t kBoot = 70;
+constexpr absl::Duration kElectionMin = absl::Seconds(3);
 constexpr absl::Duration kWait = absl::Seconds(30);  // The policy's in_doubt_wait.
 
 // Node 1 leads a group in which node 2 has recorded an intent, for attempt 5 of its incarnation 9.
@@ -35,7 +36,8 @@ class InDoubtTest : public testing::Test {
         holds_(kGroup, NodeId{1}, *notes_, *recorder_, clock_),
         in_doubt_(
             kGroup, {1, kBoot},
-            {peers_, apply_, clock_, policy_, *recorder_, outcomes_, *notes_, holds_, under_way_}) {
+            {peers_, apply_, clock_, policy_, *recorder_, outcomes_, *notes_, holds_, under_way_},
+            kElectionMin) {
     SetPolicy("");
     EXPECT_TRUE(queue_.Enqueue(MessageSpec()).verdict.ok());
     recorder_->OnLeaderChange(true);
@@ -123,6 +125,15 @@ TEST_F(InDoubtTest, WhatItsMakerAnswersForIsLeftAlone) {
   EXPECT_TRUE(outcome.in_doubt());
   EXPECT_EQ(outcome.attempt_id(), 5u);
   EXPECT_EQ(outcome.recipients(0).result(), command::RESULT_DEFERRED);
+}
+
+TEST_F(InDoubtTest, NothingIsSettledWhileThePreviousLeaseMayHold) {
+  SetPolicy("in_doubt { wait: \"0s\" }");
+  MakeIntent(2, 9);
+  Pass(kElectionMin - absl::Milliseconds(500), false);
+  EXPECT_TRUE(groups_.proposals.empty());
+  Pass(absl::Milliseconds(500), false);
+  EXPECT_EQ(groups_.proposals.size(), 1u);
 }
 
 TEST_F(InDoubtTest, AQuestionNamesTheAttemptsAndTheLifeOfTheirMaker) {

@@ -1,8 +1,9 @@
 // node/runtime/dispatch/leader_lease.h
-// LeaderLease says whether this node may still be sure that it leads a group: the fence before a
-// final dot. A majority that acknowledged something sent at time T will elect nobody else before T
-// plus the least election timeout (they withhold votes for so long: pre-vote and check-quorum), so
-// until then, less a margin, no other leader attempts this unit. (Raft thesis, 6.4.1.)
+// LeaderLease says whether this node's committed intents are certainly still open: the fence before
+// a final dot. If a quorum acknowledged something sent at time T, any other leader is elected after
+// T, and settles no intent for the least election timeout (InDoubt). So until then, less a margin,
+// no other leader attempts this unit. Below feature level 4 the voters also withhold their votes
+// for that time (Raft thesis, 6.4.1). From then on a lease does not prove that this node leads.
 //
 // The committing of an entry is such an acknowledgement: it was proposed after T. When that is too
 // long ago, a read point is asked for, which is another. A leader that handed over, or asked

@@ -1,6 +1,7 @@
 """A node dies, and the others go on taking mail although none of its groups has a leader yet.
 
-Elections take so long here that no message can wait for one: a client is put off after five seconds.
+Elections take so long here that no message can wait for one: a client is put off after five seconds. The nodes
+run at feature level 3, which has no early elections.
 
   ops/dev run tests/e2e/cluster/survivors.py [--only NAME]
 """
@@ -9,12 +10,21 @@ import sys
 import time
 
 import cases
+import cluster as cluster_module
 import cluster_world
 import resend
 import smtp_client
+import upgrades
 
 TIMERS = {"election_min": "8s", "election_max": "16s"}
 MESSAGES = 5
+
+
+class Level3Cluster(cluster_module.Cluster):
+    def make_node(self, options):
+        node = super().make_node(options)
+        node.program = upgrades.RELEASED
+        return node
 
 
 def the_others_take_mail(world):
@@ -48,7 +58,8 @@ def the_others_take_mail(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, timers=TIMERS, retry_waits=("4s",), in_doubt_wait="2s") as world:
+    with cluster_world.started(counter, make=Level3Cluster, timers=TIMERS, retry_waits=("4s",),
+                               in_doubt_wait="2s") as world:
         # Each leads something, whatever else has gone home by now.
         for number in (1, 2, 3):
             world.cluster.transfer(number, number)

@@ -166,6 +166,34 @@ TEST_F(LeaveTermTest, ALeaderThatIsDeposedByThatKeepsItsVoteForAnElectionTimeout
   EXPECT_EQ(granted, 1);
 }
 
+// The other voter has left the term, and answers something that this one sent long ago.
+TEST_F(LeaveTermTest, AFollowerThatLearnsOfAHigherTermKeepsItsVoteForTheLease) {
+  for (const NodeId node : cluster_.nodes()) cluster_.host(node).SetMayCampaign(false);
+  const NodeId voter = others_[0];
+  int granted = 0;
+  cluster_.lose = [&](NodeId from, NodeId, const Message& message) {
+    granted += from == voter && message.type == MessageType::kVoteResponse && !message.reject;
+    return true;
+  };
+  const auto receive = [&](MessageType type) {
+    const Term term = TermOf(voter);
+    cluster_.host(voter).Receive(kGroup, {.type = type,
+                                          .to = voter,
+                                          .from = others_[1],
+                                          .term = term + 1,
+                                          .log_term = term,
+                                          .index = 1000});
+    cluster_.Settle();
+  };
+  receive(MessageType::kAppendResponse);
+  ASSERT_EQ(cluster_.host(voter).Status(kGroup)->leader, kNoNode);
+  receive(MessageType::kVote);
+  ASSERT_EQ(granted, 0);
+  for (int tick = 0; tick < GroupHostOptions().election_ticks; ++tick) cluster_.Tick();
+  receive(MessageType::kVote);
+  EXPECT_EQ(granted, 1);
+}
+
 // The voters have already reported that the entries only the lost leader has do not exist.
 TEST_F(LeaveTermTest, TheLostLeaderIsNotElectedForALongerLog) {
   cluster_.lose = [this](NodeId from, NodeId, const Message&) { return from == leader_; };
