@@ -364,6 +364,23 @@ bool FrameSocket::HasSentAll() const {
   return ioctl(fd_, SIOCOUTQNSD, &unsent) == 0 && unsent == 0;
 }
 
+std::optional<uint64_t> FrameSocket::BacklogProgress() const {
+  // More than the appends without entries that are in flight on a long link.
+  constexpr int kBacklogBytesMin = 8 << 10;
+  int outstanding = 0;
+  if (ioctl(fd_, SIOCOUTQ, &outstanding) != 0 || outstanding < kBacklogBytesMin) {
+    return std::nullopt;
+  }
+  // The kernel's tcp_info up to tcpi_bytes_acked, which glibc's lacks.
+  struct {
+    char earlier_fields[120];
+    uint64_t bytes_acked;
+  } tcp{};
+  socklen_t size = sizeof tcp;
+  if (getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &tcp, &size) != 0) return std::nullopt;
+  return tcp.bytes_acked;
+}
+
 bool FrameSocket::IsQuiet() const {
   pollfd one{fd_, POLLIN | POLLRDHUP, 0};
   return taken_ == filled_ && poll(&one, 1, 0) == 0;

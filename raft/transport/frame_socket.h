@@ -68,6 +68,9 @@ class FrameSocket {
   absl::Status SendUnsent();
   // Whether the kernel has sent everything that it accepted.
   bool HasSentAll() const;
+  // The bytes that the peer's kernel has acknowledged, if several packets are still outstanding.
+  // From any thread, once connected.
+  std::optional<uint64_t> BacklogProgress() const;
   // The next frame, valid until the next call.
   absl::StatusOr<std::string_view> Receive();
   // Whether there is no unread input and no end of stream.

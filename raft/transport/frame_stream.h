@@ -36,6 +36,7 @@ class FrameStream final : public OutgoingStream {
   bool WriteAtOnce(const peer::Packet& packet) override;
   bool Finish() override;
   bool HasSentAll() const override { return socket_.HasSentAll(); }
+  std::optional<uint64_t> BacklogProgress() const override { return socket_.BacklogProgress(); }
   void Cancel() override { socket_.Cancel(); }
   bool IsCancelled() const override { return socket_.IsCancelled(); }
   absl::StatusOr<std::optional<PeerIdentity>> Certified() const override;

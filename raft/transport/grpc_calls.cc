@@ -11,13 +11,6 @@ namespace {
 
 using absl::StatusCode;
 
-// On the monotonic clock. Whoever waits for longer than a day waits for a day.
-gpr_timespec DeadlineIn(absl::Duration timeout) {
-  const absl::Duration bounded = std::clamp(timeout, absl::ZeroDuration(), absl::Hours(24));
-  return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
-                      gpr_time_from_micros(absl::ToInt64Microseconds(bounded), GPR_TIMESPAN));
-}
-
 absl::Status Stopped() {
   return absl::CancelledError("the transport is stopping, or the peer left");
 }

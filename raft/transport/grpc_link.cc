@@ -138,6 +138,11 @@ bool GrpcLink::SendAtOnce(const std::vector<GroupMessage>& messages) {
   return encoded;
 }
 
+std::optional<uint64_t> GrpcLink::BacklogProgress() const {
+  MutexLock lock(mutex_);
+  return state_ == State::kUp && open_ != nullptr ? open_->BacklogProgress() : std::nullopt;
+}
+
 bool GrpcLink::IsLight() const {
   MutexLock lock(mutex_);
   return light_;

@@ -52,6 +52,8 @@ class GrpcLink {
   bool SendAtOnce(const std::vector<GroupMessage>& messages);
   // Only such frames were written since the kernel last had nothing to send.
   bool IsLight() const;
+  // See Transport::BulkProgress().
+  std::optional<uint64_t> BacklogProgress() const;
   // The peer has connected to this node: if the last try to reach it failed, or hangs, the next is
   // made now, though no two tries begin within kHurriedAfter. A stream that broke keeps to its
   // pause.

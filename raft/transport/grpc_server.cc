@@ -78,6 +78,7 @@ absl::StatusOr<NodeId> GrpcServer::Service::Admit(const grpc::ServerContext& con
                                                   const peer::Hello& hello) {
   HOLDFAST_ASSIGN_OR_RETURN(NodeId peer,
                             CheckHelloOf(hello, *context.auth_context(), options_, std::nullopt));
+  HOLDFAST_RETURN_IF_ERROR(options_.admit({peer, hello.process_id()}));
   HOLDFAST_RETURN_IF_ERROR(handler_.OnHello(peer, hello.host()));
   return peer;
 }
@@ -142,6 +143,7 @@ absl::StatusOr<NodeId> GrpcServer::Service::AdmitCall(const grpc::CallbackServer
   }
   HOLDFAST_ASSIGN_OR_RETURN(NodeId peer, CheckHelloOf(request.hello(), *context.auth_context(),
                                                       options_, /*expected=*/std::nullopt));
+  HOLDFAST_RETURN_IF_ERROR(options_.admit({peer, request.hello().process_id()}));
   if (request.greeting()) {
     HOLDFAST_RETURN_IF_ERROR(handler_.OnHello(peer, request.hello().host()));
   }

@@ -31,6 +31,7 @@ class GrpcServer {
 
   // Cancels all calls and waits for their threads. Idempotent.
   void Stop();
+  void Disconnect(NodeId peer, uint64_t process_id) { streams_.Disconnect(peer, process_id); }
   uint16_t bound_port() const;
 
  private:

@@ -13,6 +13,7 @@
 #include "raft/transport/grpc_calls.h"
 #include "raft/transport/grpc_fetches.h"
 #include "raft/transport/grpc_link.h"
+#include "raft/transport/grpc_probe.h"
 #include "raft/transport/grpc_server.h"
 #include "raft/transport/grpc_wire.h"
 #include "raft/transport/watchdog.h"
@@ -53,7 +54,15 @@ class GrpcTransport::Impl {
   void SendAll(NodeId to, std::vector<GroupMessage> messages);
   void Fetch(NodeId peer, std::string request, std::shared_ptr<FetchSink> sink);
   void Call(NodeId to, std::string request, absl::Duration timeout, CallReply done);
+  std::optional<uint64_t> BulkProgress(NodeId node) {
+    const std::shared_ptr<Peer> peer = Find(node);
+    return peer == nullptr ? std::nullopt : peer->bulk.BacklogProgress();
+  }
   absl::Status UpdatePeers(const std::vector<PeerAddress>& peers);
+  std::unique_ptr<PeerProbe> Probe(const PeerAddress& peer) {
+    return std::make_unique<GrpcProbe>(options_, credentials_, peer, handler_.Hello(peer.node));
+  }
+  void Disconnect(NodeId peer, uint64_t process_id) { server_->Disconnect(peer, process_id); }
   void Stop();
   uint16_t bound_port() const { return port_; }
   std::vector<PeerCounts> Counts() const;
@@ -285,6 +294,10 @@ void GrpcTransport::SendAll(NodeId to, std::vector<GroupMessage> messages) {
   impl_->SendAll(to, std::move(messages));
 }
 
+std::optional<uint64_t> GrpcTransport::BulkProgress(NodeId peer) {
+  return impl_->BulkProgress(peer);
+}
+
 void GrpcTransport::Fetch(NodeId peer, std::string request, std::shared_ptr<FetchSink> sink) {
   impl_->Fetch(peer, std::move(request), std::move(sink));
 }
@@ -295,6 +308,14 @@ void GrpcTransport::Call(NodeId to, std::string request, absl::Duration timeout,
 
 absl::Status GrpcTransport::UpdatePeers(const std::vector<PeerAddress>& peers) {
   return impl_->UpdatePeers(peers);
+}
+
+std::unique_ptr<PeerProbe> GrpcTransport::Probe(const PeerAddress& peer) {
+  return impl_->Probe(peer);
+}
+
+void GrpcTransport::Disconnect(NodeId peer, uint64_t process_id) {
+  impl_->Disconnect(peer, process_id);
 }
 
 void GrpcTransport::Stop() { impl_->Stop(); }

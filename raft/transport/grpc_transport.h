@@ -41,6 +41,7 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -49,6 +50,7 @@
 #include "base/strong_id.h"
 #include "raft/core/raft_types.h"
 #include "raft/transport/peer_identity.h"
+#include "raft/transport/peer_process.h"
 #include "raft/transport/transport.h"
 
 namespace holdfast::raft {
@@ -74,6 +76,13 @@ absl::StatusOr<PeerIdentity> IdentityOfCertificateFile(const std::string& file);
 struct GrpcTransportOptions {
   NodeId self;
   std::string cluster_id;  // See IsClusterId().
+  // Distinguishes this process from others with the same node ID.
+  uint64_t process_id = 0;
+  // Called for each incoming stream, call and fetch before the handler sees it; an error refuses
+  // it. On any thread; must not block.
+  std::function<absl::Status(const PeerProcess&)> admit = [](const PeerProcess&) {
+    return absl::OkStatus();
+  };
 
   // host:port to take connections on; port 0: the kernel chooses.
   std::string listen;
@@ -165,6 +174,7 @@ class GrpcTransport final : public Transport {
   // Messages to a node that is no peer are dropped and count nowhere.
   void Send(NodeId to, GroupId group, Message message) override;
   void SendAll(NodeId to, std::vector<GroupMessage> messages) override;
+  std::optional<uint64_t> BulkProgress(NodeId peer) override;
   // OnDone says: kNotFound: no such peer. kResourceExhausted: too many fetches. kCancelled:
   // stopped. kDeadlineExceeded: no piece in time. Any other: what the peer or the sink said.
   void Fetch(NodeId peer, std::string request, std::shared_ptr<FetchSink> sink) override;
@@ -177,6 +187,11 @@ class GrpcTransport final : public Transport {
   // calls end with kCancelled; others stay.
   // Doesn't wait. kInvalidArgument, and nothing changed: an address that Start() would refuse.
   absl::Status UpdatePeers(const std::vector<PeerAddress>& peers);
+
+  // Asks which process of the node answers at that address. Does not wait.
+  std::unique_ptr<PeerProbe> Probe(const PeerAddress& peer);
+  // Ends the incoming streams of one process.
+  void Disconnect(NodeId peer, uint64_t process_id);
 
   // Breaks all streams, ends all fetches and calls, and returns when no callback runs any more.
   // Idempotent; from one thread, which isn't one of the transport's.

@@ -122,6 +122,12 @@ absl::Status CheckOptions(const GrpcTransportOptions& options) {
   return CheckPeers(options, options.peers);
 }
 
+gpr_timespec DeadlineIn(absl::Duration timeout) {
+  const absl::Duration bounded = std::clamp(timeout, absl::ZeroDuration(), absl::Hours(24));
+  return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
+                      gpr_time_from_micros(absl::ToInt64Microseconds(bounded), GPR_TIMESPAN));
+}
+
 int ReceiveBytesMax(const GrpcTransportOptions& options) {
   constexpr uint64_t kFramingBytes = uint64_t{1} << 20;
   const uint64_t frame = options.frame_bytes_max + options.message_bytes_max;
@@ -192,6 +198,8 @@ peer::Hello MakeHello(const GrpcTransportOptions& options, NodeId to, peer::Stre
   hello.set_node_id(options.self.value());
   hello.set_to_node_id(to.value());
   hello.set_kind(kind);
+  hello.set_process_id(options.process_id);
+  if (kind == peer::STREAM_CONTROL || kind == peer::STREAM_BULK) hello.set_listen(options.listen);
   hello.set_host(std::move(host));
   return hello;
 }

@@ -41,6 +41,9 @@ class GrpcCredentials {
   std::shared_ptr<grpc::ServerCredentials> server_;
 };
 
+// On the monotonic clock, and at most a day from now.
+gpr_timespec DeadlineIn(absl::Duration timeout);
+
 // Bytes of the largest packet that may come.
 int ReceiveBytesMax(const GrpcTransportOptions& options);
 

@@ -30,10 +30,18 @@ bool IncomingStreams::Unregister(const StreamKey& key, PeerStream& stream) {
   if (found == streams_.end() || found->second != &stream) return false;
   streams_.erase(found);
   return std::none_of(streams_.begin(), streams_.end(),
-                      [&key](const auto& other) { return other.first.first == key.first; });
+                      [&key](const auto& other) { return other.first.node == key.node; });
 }
 
-absl::StatusOr<NodeId> IncomingStreams::Greet(PeerStream& stream, peer::StreamKind* kind) {
+void IncomingStreams::Disconnect(NodeId peer, uint64_t process_id) {
+  MutexLock lock(mutex_);
+  for (const auto& [key, stream] : streams_) {
+    if (key.node == peer && key.process_id == process_id) stream->Cancel();
+  }
+}
+
+absl::StatusOr<NodeId> IncomingStreams::Greet(PeerStream& stream, peer::StreamKind* kind,
+                                              uint64_t* process_id) {
   peer::Packet packet;
   Watchdog::Guard guard = watchdog_.Arm(options_.hello_timeout, [&stream] { stream.Cancel(); });
   const bool read = stream.Read(&packet);
@@ -50,6 +58,9 @@ absl::StatusOr<NodeId> IncomingStreams::Greet(PeerStream& stream, peer::StreamKi
   HOLDFAST_ASSIGN_OR_RETURN(
       const NodeId peer, CheckHello(packet.hello(), {options_.cluster_id, options_.self}, certified,
                                     /*expected=*/std::nullopt));
+  *process_id = packet.hello().process_id();
+  HOLDFAST_RETURN_IF_ERROR(options_.admit(
+      {peer, *process_id, AnnouncedAddress(packet.hello().listen(), stream.address())}));
   HOLDFAST_RETURN_IF_ERROR(handler_.OnHello(peer, packet.hello().host()));
   return peer;
 }
@@ -73,11 +84,14 @@ absl::Status IncomingStreams::ReadFrames(PeerStream& stream, NodeId peer) {
 
 absl::Status IncomingStreams::Serve(PeerStream& stream) {
   peer::StreamKind kind = peer::STREAM_UNSET;
-  const absl::StatusOr<NodeId> peer = Greet(stream, &kind);
+  uint64_t process_id = 0;
+  const absl::StatusOr<NodeId> peer = Greet(stream, &kind, &process_id);
   const std::string address = stream.address();
   if (!peer.ok()) return RefusePeer(options_, address, StreamKindName(kind), peer.status());
-  const StreamKey key(*peer, kind);
+  const StreamKey key{*peer, process_id, kind};
   Register(key, stream);
+  // Disconnect() may have run since the greeting.
+  if (!options_.admit({*peer, process_id}).ok()) stream.Cancel();
   Log(LogLevel::kInfo, "peer_accepted",
       {{"peer", peer->value()}, {"address", address}, {"stream", StreamKindName(kind)}});
   came_(*peer);

@@ -29,14 +29,22 @@ class IncomingStreams {
 
   // Serves a stream from the peer's hello to its end. Returns the status to send to the peer.
   absl::Status Serve(PeerStream& stream);
+  // Ends the streams of one process.
+  void Disconnect(NodeId peer, uint64_t process_id);
 
  private:
-  using StreamKey = std::pair<NodeId, peer::StreamKind>;
+  struct StreamKey {
+    NodeId node;
+    uint64_t process_id = 0;
+    peer::StreamKind kind = peer::STREAM_UNSET;
+    auto operator<=>(const StreamKey&) const = default;
+  };
 
   // Returns the peer's id, if the handler also accepts the peer.
-  absl::StatusOr<NodeId> Greet(PeerStream& stream, peer::StreamKind* kind);
+  absl::StatusOr<NodeId> Greet(PeerStream& stream, peer::StreamKind* kind, uint64_t* process_id);
   absl::Status ReadFrames(PeerStream& stream, NodeId peer);
-  // A peer has one stream of each kind, so a new one replaces the old one.
+  // A process has one stream of each kind, so a new one replaces the old one. A copy of a node
+  // cannot replace the streams of the original.
   void Register(const StreamKey& key, PeerStream& stream);
   // True if that was the peer's last stream.
   bool Unregister(const StreamKey& key, PeerStream& stream);

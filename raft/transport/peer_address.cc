@@ -30,6 +30,11 @@ std::string HostAndPort::ToString() const {
   return bracketed ? format("[{}]:{}", host, port) : format("{}:{}", host, port);
 }
 
+bool HostAndPort::IsName() const {
+  in_addr four{};
+  return inet_pton(AF_INET, host.c_str(), &four) != 1 && !IsIpv6(host);
+}
+
 bool HostAndPort::IsLoopback() const {
   if (host == "::1") return true;
   in_addr four{};
@@ -66,6 +71,21 @@ std::optional<HostAndPort> ReadHostAndPort(std::string_view text,
   if (!port) return std::nullopt;
   address.port = *port;
   return address;
+}
+
+std::string AnnouncedAddress(std::string_view listen, std::string_view source) {
+  std::optional<HostAndPort> address = ReadHostAndPort(listen);
+  if (!address || address->port == 0) return "";
+  if (address->host == "0.0.0.0" || address->host == "::") {
+    std::string remote(source.substr(source.find(':') + 1));
+    if (remote.starts_with("%5B")) remote.replace(0, 3, 1, '[');
+    if (const size_t at = remote.find("%5D"); at != std::string::npos)
+      remote.replace(at, 3, 1, ']');
+    const std::optional<HostAndPort> from = ReadHostAndPort(remote);
+    if (!from) return "";
+    address->host = from->host;
+  }
+  return address->IsName() || address->IsLoopback() ? "" : address->ToString();
 }
 
 }  // namespace holdfast::raft

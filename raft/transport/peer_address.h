@@ -22,6 +22,7 @@ struct HostAndPort {
   uint16_t port = 0;
 
   std::string ToString() const;
+  bool IsName() const;
   // 127.0.0.0/8 or ::1: numbers, for names may resolve to anything.
   bool IsLoopback() const;
   bool operator==(const HostAndPort&) const = default;
@@ -31,5 +32,10 @@ struct HostAndPort {
 // address needs no brackets. Port 0 is read too: who listens there gets one from the kernel.
 std::optional<HostAndPort> ReadHostAndPort(std::string_view text,
                                            std::optional<uint16_t> default_port = std::nullopt);
+
+// The address of a peer that says it listens on `listen`. A wildcard host is replaced by that of
+// `source`, its connection's remote end in gRPC's notation ("ipv4:192.0.2.1:40000"). Empty if
+// either is malformed, or for loopback, where the source may be a local proxy.
+std::string AnnouncedAddress(std::string_view listen, std::string_view source);
 
 }  // namespace holdfast::raft

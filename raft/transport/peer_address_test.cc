@@ -60,5 +60,19 @@ TEST(PeerAddressTest, OnlyNumbersAreLoopback) {
   EXPECT_FALSE(ReadHostAndPort("128.0.0.1:1")->IsLoopback());
 }
 
+TEST(AnnouncedAddressTest, AWildcardIsReplacedByTheSource) {
+  EXPECT_EQ(AnnouncedAddress("192.0.2.1:7026", "ipv4:192.0.2.9:4000"), "192.0.2.1:7026");
+  EXPECT_EQ(AnnouncedAddress("0.0.0.0:7026", "ipv4:192.0.2.9:4000"), "192.0.2.9:7026");
+  EXPECT_EQ(AnnouncedAddress("[::]:7026", "ipv6:%5B2001:db8::1%5D:4000"), "[2001:db8::1]:7026");
+}
+
+TEST(AnnouncedAddressTest, LoopbackNamesAndMalformedTextAreIgnored) {
+  EXPECT_EQ(AnnouncedAddress("0.0.0.0:7026", "ipv4:127.0.0.6:4000"), "");
+  EXPECT_EQ(AnnouncedAddress("0.0.0.0:7026", "unknown"), "");
+  for (const char* listen : {"", "127.0.0.1:7026", "192.0.2.1:0", "a.test:7026", "unix:/a"}) {
+    EXPECT_EQ(AnnouncedAddress(listen, "ipv4:192.0.2.9:4000"), "") << listen;
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::raft

@@ -46,6 +46,8 @@ class OutgoingStream : public PeerStream {
   virtual bool Finish() { return false; }
   // Whether the kernel has sent everything that was written.
   virtual bool HasSentAll() const { return false; }
+  // See Transport::BulkProgress(). From any thread, once the stream is open.
+  virtual std::optional<uint64_t> BacklogProgress() const { return std::nullopt; }
   // False if the connection is lost. Detects this without a write.
   virtual bool Stands() = 0;
   // After a failure: the peer's reason for ending the stream, or `otherwise` if it gave none.

@@ -14,6 +14,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -106,6 +107,10 @@ class Transport {
   virtual void SendAll(NodeId to, std::vector<GroupMessage> messages) {
     for (GroupMessage& one : messages) Send(to, one.group, std::move(one.message));
   }
+
+  // While the connection that carries entries to `peer` has a backlog: the bytes that it has
+  // delivered so far. A number that rises tells a narrow link from a dead one. Must not wait.
+  virtual std::optional<uint64_t> BulkProgress(NodeId /*peer*/) { return std::nullopt; }
 
   // Pulls an answer from `peer`; gives up when no piece comes for the transport's fetch timeout.
   virtual void Fetch(NodeId peer, std::string request, std::shared_ptr<FetchSink> sink) = 0;

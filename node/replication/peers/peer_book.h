@@ -1,11 +1,14 @@
 // node/replication/peers/peer_book.h
-// PeerBook knows to which other nodes this one connects, and where: those of its node file, as the
-// control group's list has changed them, and such as speak to it without being in either. The
-// latter came while this node was away: if it did not answer them it could never apply what would
-// tell it who they are, once all that it knows are gone or don't lead.
+// PeerBook lists the other nodes that this one connects to, and their addresses. In order of
+// precedence, an address comes from:
+//   1. Move(), until the node file's entry for that peer changes;
+//   2. the node file;
+//   3. the control group's list of added nodes;
+//   4. the heartbeat of a node that is in neither. It was added while this node was down, and may
+//      be the only one that can send this node the list.
 //
 // Threads: thread-compatible. Pure.
-// Limits:  kToldMax nodes that only they themselves told of.
+// Limits:  kToldMax nodes of the fourth kind.
 #pragma once
 
 #include <cstddef>
@@ -27,38 +30,32 @@ class PeerBook {
 
   PeerBook(NodeId self, Addresses file) : self_(self), file_(std::move(file)), peers_(file_) {}
 
-  // As Peers::SetNodes(). What nodes told of themselves counts until the list has them.
-  void SetNodes(const std::vector<PeerChange>& changes) {
-    peers_ = file_;
-    removed_.clear();
-    for (const PeerChange& change : changes) {
-      told_.erase(change.node);
-      if (change.removed) {
-        removed_.insert(change.node);
-        peers_.erase(change.node);
-      } else if (change.node != self_) {
-        peers_[change.node] = change.address;
-      }
-    }
-    peers_.insert(told_.begin(), told_.end());
-  }
-
+  // As Peers::SetNodes().
+  void SetNodes(const std::vector<PeerChange>& changes);
   // A node of this cluster says where it is. True: it was not known.
-  bool OnTold(NodeId peer, const std::string& address) {
-    const bool known = peer == self_ || peers_.contains(peer) || removed_.contains(peer);
-    if (known || address.empty() || told_.size() >= kToldMax) return false;
-    told_[peer] = address;
-    peers_[peer] = address;
-    return true;
-  }
+  bool OnTold(NodeId peer, const std::string& address);
+
+  // The peer was found at this address; see PeerLocator.
+  void Move(NodeId peer, const std::string& address);
+  // The moves as text, to keep them across restarts. Loading skips malformed lines, and with
+  // `loopback_only` all other addresses.
+  std::string SaveMoves() const;
+  void LoadMoves(const std::string& text, bool loopback_only);
 
   // All others.
   const Addresses& peers() const { return peers_; }
+  // The peer's addresses of kinds 2 to 4, in that order.
+  std::vector<std::string> Configured(NodeId peer) const;
   const std::set<NodeId>& removed() const { return removed_; }
 
  private:
+  void Rebuild();
+  std::string FileEntry(NodeId peer) const;
+
   const NodeId self_;
   const Addresses file_;
+  Addresses moved_;
+  Addresses listed_;
   Addresses told_;
   Addresses peers_;
   std::set<NodeId> removed_;

@@ -45,5 +45,30 @@ TEST_F(PeerBookTest, NobodyMakesItForgetOrGrow) {
   EXPECT_EQ(book_.peers().at(NodeId{1}), "one:1");
 }
 
+TEST_F(PeerBookTest, TheFileOverridesTheAddressOfAnAddedNode) {
+  book_.SetNodes({{NodeId{3}, false, "old:1"}});
+  EXPECT_EQ(book_.peers().at(NodeId{3}), "three:1");
+  EXPECT_EQ(book_.Configured(NodeId{3}), (std::vector<std::string>{"three:1", "old:1"}));
+}
+
+TEST_F(PeerBookTest, AMoveSurvivesARestartUnlessTheFileEntryChanged) {
+  const std::vector<PeerChange> list = {{NodeId{4}, false, "four:1"}};
+  book_.SetNodes(list);
+  for (const uint64_t node : {1, 3, 4}) book_.Move(NodeId{node}, "moved:1");
+  PeerBook next{kSelf, {{NodeId{1}, "one:1"}, {NodeId{3}, "edited:1"}}};
+  next.LoadMoves(book_.SaveMoves(), /*loopback_only=*/false);
+  next.SetNodes(list);
+  const PeerBook::Addresses expected{
+      {NodeId{1}, "moved:1"}, {NodeId{3}, "edited:1"}, {NodeId{4}, "moved:1"}};
+  EXPECT_EQ(next.peers(), expected);
+}
+
+TEST_F(PeerBookTest, UnusableSavedMovesAreSkipped) {
+  book_.LoadMoves("x\n1 a one:1\n1 a:1 one:1\n9 127.0.0.1:9 -\n3 127.0.0.1:3 three:1\n",
+                  /*loopback_only=*/true);
+  const PeerBook::Addresses expected{{NodeId{1}, "one:1"}, {NodeId{3}, "127.0.0.1:3"}};
+  EXPECT_EQ(book_.peers(), expected);
+}
+
 }  // namespace
 }  // namespace holdfast::node

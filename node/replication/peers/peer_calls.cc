@@ -177,6 +177,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kReadPoint:
     case peer_call::Request::kTunnel:
     case peer_call::Request::kDialogues:
+    case peer_call::Request::kScrub:
     case peer_call::Request::kExplain:
     case peer_call::Request::kHistoryPart:
       return request;
@@ -244,6 +245,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kTunnel:
     case peer_call::Answer::kTrustNews:
     case peer_call::Answer::kDialogues:
+    case peer_call::Answer::kScrub:
     case peer_call::Answer::kExplain:
     case peer_call::Answer::kHistoryPart:
       return answer;

@@ -43,7 +43,9 @@ void PeerGate::Open(raft::GroupHost& host) {
     host_.store(&host, std::memory_order_release);
     greeted.swap(greeted_);
   }
-  for (const NodeId peer : greeted) (void)Greet(host, peer, told_.Of(peer));
+  bool intact = true;
+  for (const NodeId peer : greeted) intact &= Greet(host, peer, told_.Of(peer)).ok();
+  store_checked_ = intact;
 }
 
 std::string PeerGate::Hello(NodeId peer) {
@@ -64,6 +66,7 @@ std::string PeerGate::Hello(NodeId peer) {
     }
   }
   MutexLock lock(mutex_);
+  hello.set_unverified(!store_checked_ || duplicate_);
   hello.set_begun(begun_);
   hello.set_incarnation(incarnation_);
   return EncodeHello(std::move(hello));
@@ -209,7 +212,8 @@ void PeerGate::OnUnreachable(NodeId peer) {
 
 void PeerGate::OnClosed(NodeId peer) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
-  if (host != nullptr) host->PeerClosed(peer);
+  // Older builds, once elected, do not wait for the previous leader's lease to end.
+  if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.Speaks(4));
   // Our own streams to it are gone too, or soon will be: only the next write tells.
   if (listener() != nullptr) listener()->OnUnreachable(peer);
 }

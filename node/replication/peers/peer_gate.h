@@ -58,6 +58,9 @@ class PeerGate final : public raft::PeerHandler {
   void SetLife(bool begun, std::string incarnation);
   // Nodes that were removed from the cluster: they are refused.
   void SetRemoved(std::set<NodeId> removed);
+  // A member has refused this process as a duplicate, so no other may adopt its address. Returns
+  // whether that was known.
+  bool SetDuplicate() { return duplicate_.exchange(true); }
   // Who is told, on a thread of the transport, that a peer remembers what this node's store has
   // forgotten. Before Open().
   void OnAmnesia(std::function<void(const absl::Status&)> act) { on_amnesia_ = std::move(act); }
@@ -105,6 +108,8 @@ class PeerGate final : public raft::PeerHandler {
   std::function<void(const absl::Status&)> on_amnesia_;
   std::atomic<raft::GroupHost*> host_{nullptr};
   std::atomic<PeerListener*> listener_{nullptr};
+  std::atomic<bool> store_checked_{false};  // Against all hellos so far.
+  std::atomic<bool> duplicate_{false};
   Mutex mutex_;
   std::map<peer_call::Request::KindCase, std::shared_ptr<const CallServer>> servers_
       ABSL_GUARDED_BY(mutex_);

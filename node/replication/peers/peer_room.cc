@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "node/config/memory_budgets.h"
+#include "node/config/small_file.h"
 #include "node/replication/peers/forming_file.h"
 #include "raft/transport/peer_address.h"
 
@@ -22,6 +24,10 @@ constexpr absl::Duration kFormingTimeout = absl::Seconds(2);
 constexpr absl::Duration kJoiningTimeout = absl::Seconds(6);  // It is a proposal.
 constexpr absl::Duration kFormingPause = absl::Milliseconds(200);
 constexpr absl::Duration kFormingNotice = absl::Seconds(10);
+constexpr char kMovesFile[] = "/peer_addresses";
+constexpr char kOwnDuplicateText[] =
+    "this process is refused because another one has the same node ID: stop it, or stop the other "
+    "one and restart this one (docs/guides/cluster.md#cloned-nodes)";
 
 std::string NewToken() {
   Random random = Random::FromKernel();
@@ -142,13 +148,63 @@ void PeerRoom::OnTold(NodeId peer, const std::string& address) {
   if (book_.OnTold(peer, address)) told_.store(true, std::memory_order_release);
 }
 
-void PeerRoom::UpdatePeers() {
-  std::vector<raft::PeerAddress> addresses;
+void PeerRoom::LoadMoves() {
+  // Without the file, peers that have moved are found again when they connect.
+  const std::string path = settings_.data_dir + kMovesFile;
+  const absl::StatusOr<std::optional<std::string>> text = ReadSmallFile(path);
+  if (!text.ok() || !text->has_value()) return;
+  MutexLock lock(mutex_);
+  book_.LoadMoves(**text, /*loopback_only=*/!settings_.cluster->tls);
+  // A move that the node file has overridden must not return if the file is changed back.
+  if (const std::string kept = book_.SaveMoves(); kept != **text) (void)WriteDurably(path, kept);
+}
+
+void PeerRoom::FollowMoves() {
+  std::map<NodeId, PeerLocator::View> views;
   {
     MutexLock lock(mutex_);
-    for (const auto& [node, address] : book_.peers()) addresses.push_back({node, address});
+    for (const auto& [node, address] : book_.peers())
+      views[node] = {address, book_.Configured(node)};
   }
-  if (absl::Status status = transport_->UpdatePeers(addresses); !status.ok()) {
+  const std::vector<raft::PeerAddress> moved = addresses_.Tick(*transport_, std::move(views));
+  if (moved.empty()) return;
+  std::string text;
+  {
+    MutexLock lock(mutex_);
+    for (const raft::PeerAddress& peer : moved) book_.Move(peer.node, peer.address);
+    text = book_.SaveMoves();
+  }
+  if (absl::Status saved = WriteDurably(settings_.data_dir + kMovesFile, text); !saved.ok()) {
+    Log(LogLevel::kWarn, "peer_addresses_not_saved", {{"reason", Message(saved)}});
+  }
+  UpdatePeers();
+}
+
+void PeerRoom::OnRefusedAsDuplicate(NodeId by) {
+  if (!gate_.SetDuplicate()) {
+    Log(LogLevel::kError, "duplicate_node", {{"peer", by.value()}, {"reason", kOwnDuplicateText}});
+  }
+  MutexLock lock(mutex_);
+  refused_as_duplicate_ = clock_.SinceBoot();
+}
+
+std::string PeerRoom::DuplicateWarning() const {
+  {
+    MutexLock lock(mutex_);
+    if (clock_.SinceBoot() - refused_as_duplicate_ < 2 * kBeatTimeout) return kOwnDuplicateText;
+  }
+  return addresses_.Warning();
+}
+
+std::vector<raft::PeerAddress> PeerRoom::PeerAddresses() const {
+  std::vector<raft::PeerAddress> addresses;
+  MutexLock lock(mutex_);
+  for (const auto& [node, address] : book_.peers()) addresses.push_back({node, address});
+  return addresses;
+}
+
+void PeerRoom::UpdatePeers() {
+  if (absl::Status status = transport_->UpdatePeers(PeerAddresses()); !status.ok()) {
     // It was checked before it was proposed, or when it was told.
     Log(LogLevel::kError, "peers_not_changed", {{"reason", Message(status)}});
   }
@@ -210,8 +266,16 @@ absl::Status PeerRoom::Start(bool formed) {
                               raft::IdentityOfCertificateFile(options.tls.certificate_file));
     options.cluster_id = identity.cluster_id;
   }
-  for (const PeerSettings& peer : cluster.peers) {
-    options.peers.push_back({peer.node_id, PeerText(peer)});
+  LoadMoves();
+  options.peers = PeerAddresses();
+  options.process_id = Random::FromKernel().Next() | 1;
+  options.admit = [this](raft::PeerProcess process) {
+    if (process.announced && !CheckAddress(*process.announced).ok()) process.announced->clear();
+    return addresses_.Admit(process);
+  };
+  for (uint64_t* bytes : {&options.bulk_queue_bytes_max, &options.call_bytes_in_flight_max,
+                          &options.call_bytes_served_per_peer_max}) {
+    *bytes = ScaledBudget(settings_, *bytes, 2 * options.message_bytes_max);
   }
   cluster_id_ = options.cluster_id;
   HOLDFAST_RETURN_IF_ERROR(LoadRecord(formed));
@@ -382,6 +446,7 @@ void PeerRoom::Open(raft::GroupHost& host, std::function<peer_call::Beat()> make
 void PeerRoom::Tick() {
   if (transport_ == nullptr || make_beat_ == nullptr) return;
   if (told_.exchange(false, std::memory_order_acq_rel)) UpdatePeers();
+  FollowMoves();
   const bool soon = beat_soon_.exchange(false, std::memory_order_acq_rel);
   if (!soon && clock_.SinceBoot() < next_beat_) return;
   next_beat_ = clock_.SinceBoot() + kBeatInterval;
@@ -396,6 +461,7 @@ void PeerRoom::Tick() {
         peer, bytes, kBeatTimeout, [this, peer, sent](const absl::StatusOr<std::string>& answer) {
           beats_.OnSent(peer, answer.ok(), sent);
           if (answer.ok()) beats_.OnRoundTrip(peer, clock_.SinceBoot() - sent);
+          if (AddressWatch::SaysDuplicate(answer.status())) OnRefusedAsDuplicate(peer);
           const bool removed = !answer.ok() && SaysRemoved(answer.status(), settings_.node_id);
           if (removed && !told_removed_.exchange(true)) tell_removed_();
         });
@@ -437,6 +503,7 @@ void PeerRoom::AddCounters(MetricRegistry& registry) const {
 }
 
 void PeerRoom::Stop() {
+  addresses_.Stop();
   if (transport_ != nullptr) transport_->Stop();
 }
 

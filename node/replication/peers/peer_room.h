@@ -27,6 +27,7 @@
 #include "base/status.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
+#include "node/replication/peers/address_watch.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/replication/peers/forming.h"
 #include "node/replication/peers/peer_book.h"
@@ -96,6 +97,8 @@ class PeerRoom final : public Peers {
   std::string AddressOf(NodeId node) const;
   // Names and IP addresses of the other nodes; "" for a name that is not known yet.
   std::vector<std::string> HostsOfOthers() const;
+  // A sentence for operators if two processes have one node ID; otherwise empty.
+  std::string DuplicateWarning() const;
   // See FormingRecord. After Start().
   std::string incarnation() const;
 
@@ -111,6 +114,10 @@ class PeerRoom final : public Peers {
   void OnTold(NodeId peer, const std::string& address);
   // Has the transport connect to those of the book.
   void UpdatePeers();
+  std::vector<raft::PeerAddress> PeerAddresses() const;
+  void LoadMoves();
+  void FollowMoves();
+  void OnRefusedAsDuplicate(NodeId by);
   peer_call::Forming SayForming();
 
   const NodeSettings& settings_;
@@ -119,10 +126,12 @@ class PeerRoom final : public Peers {
   std::string cluster_id_;
   PeerGate gate_;
   BeatTable beats_;
+  AddressWatch addresses_{clock_};
   raft::NullTransport nobody_;
   std::unique_ptr<raft::GrpcTransport> transport_;
   mutable Mutex mutex_;
   PeerBook book_ ABSL_GUARDED_BY(mutex_);
+  absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::atomic<bool> opened_{false};
   std::atomic<bool> told_{false};  // The book has somebody more: Tick() connects to it.
   std::unique_ptr<Forming> forming_ ABSL_GUARDED_BY(mutex_);
