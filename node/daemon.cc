@@ -66,6 +66,17 @@ void LogWarnings(const ConfigResult<NodeSettings>& config, const std::string& co
   }
 }
 
+void LogMemoryBudgets(const NodeSettings& settings) {
+  if (settings.memory_scale_permille == 1000) return;
+  Log(LogLevel::kInfo, "memory_budgets",
+      {{"limit_bytes", settings.memory_limit_bytes},
+       {"body_memtable_bytes", settings.storage.body_memtable_bytes},
+       {"state_memtable_bytes", settings.storage.state_memtable_bytes},
+       {"cache_bytes", settings.storage.cache_bytes},
+       {"sessions_bytes", settings.sessions.memory_bytes_max},
+       {"attempts_bytes", settings.attempts.memory_bytes_max}});
+}
+
 // What a running node can take over from a changed file; the rest is named.
 void Reload(Node& node, const NodeSettings& running, const std::string& config_file) {
   if (absl::Status status = node.ReloadCertificates(); !status.ok()) {
@@ -73,7 +84,8 @@ void Reload(Node& node, const NodeSettings& running, const std::string& config_f
   }
   if (config_file.empty()) return;
   const FileText file = ReadConfigFile(config_file);
-  const ConfigResult<NodeSettings> config = ReadNodeConfig(file.text, {.to_run = true});
+  const ConfigResult<NodeSettings> config =
+      ReadNodeConfig(file.text, {.to_run = true, .memory_limit_bytes = running.memory_limit_bytes});
   if (!file.problems.empty() || !config.ok()) {
     const std::string why = !file.problems.empty() ? file.problems.front().ToString(config_file)
                                                    : config.problems.front().ToString(config_file);
@@ -100,6 +112,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
                 .format = settings.log_format,
                 .node = std::to_string(settings.node_id.value())});
   LogWarnings(config, config_file);
+  LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
   std::atomic<int> exit_code{0};
   const auto restart = [&exit_code] {

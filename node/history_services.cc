@@ -1,6 +1,7 @@
 #include "node/history_services.h"
 
 #include "node/common/guarded_clock.h"
+#include "node/config/memory_budgets.h"
 #include "node/runtime/store/node_store.h"
 
 namespace holdfast::node {
@@ -11,6 +12,8 @@ absl::Status HistoryServices::Start(const NodeSettings& settings, raft::Store& s
   History::Options options;
   options.store.directory = settings.data_dir + "/history";
   options.store.bytes_max = settings.history.bytes_max;
+  options.store.cache_bytes = ScaledBudget(settings, options.store.cache_bytes, 2 << 20);
+  options.store.journal_bytes = ScaledBudget(settings, options.store.journal_bytes, 32 << 20);
   options.store.clock = &ProcessClock();
   options.store.keep_for = settings.history.keep_for;
   options.disk_reserve_bytes = settings.storage.disk_reserve_bytes;

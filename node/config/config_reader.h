@@ -64,6 +64,8 @@ struct NodeReadOptions {
   bool check_files = true;
   // The node is to run with it now, or does. It is in force if the data directory has a store.
   bool to_run = false;
+  // ReadMemoryLimit(), to which the default budgets are fitted. 0: no limit.
+  uint64_t memory_limit_bytes = 0;
 };
 
 // The node file's meaning. An empty text is valid: all defaults.

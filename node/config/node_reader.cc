@@ -19,6 +19,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
 #include "node/config/listener_reader.h"
+#include "node/config/memory_budgets.h"
 #include "node/config/process.h"
 #include "node/config/tls_files.h"
 #include "proto/config.pb.h"
@@ -89,13 +90,12 @@ class NodeReader {
     ReadOverload();
     root_.ReadText("secrets_key_file", &settings_.secrets_key_file);
     CheckTilde(root_, "secrets_key_file", settings_.secrets_key_file);
+    FitMemoryBudgets(root_, options_.memory_limit_bytes, &settings_);
     CheckSeedPolicy();
     return std::move(settings_);
   }
 
  private:
-  // ---- Files ----
-
   void CheckReadable(const ConfigScope& scope, std::string_view field, const std::string& path) {
     if (!options_.check_files) return;
     struct stat entry {};
@@ -220,8 +220,6 @@ class NodeReader {
     CheckTlsContent(scope, tls);
     return tls;
   }
-
-  // ---- Names and addresses ----
 
   std::optional<SocketAddress> ReadAddress(const ConfigScope& scope, std::string_view field,
                                            std::optional<uint16_t> default_port = std::nullopt) {
@@ -469,6 +467,8 @@ class NodeReader {
     scope.ReadNumber("open_files_max", &storage.open_files_max, 32, 1000000);
     scope.ReadNumber("young_mail_bytes", &storage.young_mail_bytes, 0, kBytesMax);
     scope.ReadFlag("compress_bodies", &storage.compress_bodies);
+    scope.ReadDuration("scrub_interval", &storage.scrub_interval);
+    scope.ReadNumber("scrub_bytes_per_second", &storage.scrub_bytes_per_second, 65536, kBytesMax);
   }
 
   void ReadSessions() {

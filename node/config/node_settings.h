@@ -87,6 +87,8 @@ struct StorageSettings {
   uint32_t open_files_max = 512;
   uint64_t young_mail_bytes = 32 << 20;
   bool compress_bodies = true;
+  absl::Duration scrub_interval = absl::Hours(7 * 24);
+  uint64_t scrub_bytes_per_second = 16 << 20;
 };
 
 struct HistorySettings {
@@ -189,6 +191,9 @@ struct NodeSettings {
   HistorySettings history;
   std::optional<ApiSettings> api;  // Empty: off.
   bool store_only = false;
+  // Not in the file; see memory_budgets.h.
+  uint64_t memory_limit_bytes = 0;
+  uint32_t memory_scale_permille = 1000;
 
   // Any SMTP listener can be reached from another machine, be it by way of a load balancer here.
   bool BeyondLoopback() const;

@@ -14,6 +14,7 @@ void GroupCommit::Enqueue(StorageTask task) {
   {
     MutexLock lock(mutex_);
     if (failed_) return;
+    queued_bytes_ += PayloadBytes(task.write.entries);
     queue_.push_back(std::move(task));
     if (awake_) return;
     awake_ = true;
@@ -39,6 +40,11 @@ void GroupCommit::Abandon() {
   queue_.clear();
 }
 
+uint64_t GroupCommit::queued_bytes() const {
+  MutexLock lock(mutex_);
+  return queued_bytes_;
+}
+
 void GroupCommit::Wake() {
   storage_.Post([self = shared_from_this()] { self->Drain(); });
 }
@@ -48,8 +54,10 @@ std::vector<StorageTask> GroupCommit::TakeBatch() {
   std::vector<StorageTask> batch;
   uint64_t bytes = 0;
   while (!queue_.empty()) {
-    bytes += PayloadBytes(queue_.front().write.entries);
+    const uint64_t task_bytes = PayloadBytes(queue_.front().write.entries);
+    bytes += task_bytes;
     if (!batch.empty() && bytes > batch_bytes_max_) break;
+    queued_bytes_ -= task_bytes;
     batch.push_back(std::move(queue_.front()));
     queue_.pop_front();
   }

@@ -43,6 +43,8 @@ class GroupCommit : public std::enable_shared_from_this<GroupCommit> {
   void AskForWitness();
   // Drops what is queued; nothing is written any more. For a host that goes away like in a crash.
   void Abandon();
+  // The commands and bodies that wait for their write to begin.
+  uint64_t queued_bytes() const;
 
  private:
   void Wake();
@@ -56,6 +58,7 @@ class GroupCommit : public std::enable_shared_from_this<GroupCommit> {
 
   mutable Mutex mutex_;
   std::deque<StorageTask> queue_ ABSL_GUARDED_BY(mutex_);
+  uint64_t queued_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   bool awake_ ABSL_GUARDED_BY(mutex_) = false;    // A Drain() is posted or running.
   bool witness_ ABSL_GUARDED_BY(mutex_) = false;  // Asked for.
   bool failed_ ABSL_GUARDED_BY(mutex_) = false;
