@@ -24,6 +24,11 @@ constexpr size_t kBytesAlwaysWithDot = 4 * 1024;
 constexpr size_t kBytesWithDotMax = 14 * 1024;
 constexpr size_t kDotAndFrameBytes = 128;
 
+// Content up to the first size fits the minimum MTU of IPv6; the second fills an Ethernet frame.
+constexpr uint64_t kSmallPacketBytes = 1100;
+constexpr uint64_t kFullPacketBytes = 1500;
+constexpr std::chrono::seconds kPacketSizeTrusted(1);
+
 // A malformed reply often still says why the server refuses, so this much of it is reported.
 constexpr size_t kUnparsedBytesMax = 300;
 
@@ -108,6 +113,7 @@ struct Connection::Impl {
   asio::awaitable<ClientStep> SendContent(BodySource& body, Fence& fence);
   // Whether the last bytes of the content can wait for the dot, and won't hold it up then.
   bool GoesWithDot(size_t bytes) const;
+  bool NeedsAcknowledgement(uint64_t content_bytes);
   asio::awaitable<absl::Status> WriteBlock(std::string block, TimerClock::time_point until);
   asio::awaitable<ClientStep> OnContentFailed(absl::Status why);
   asio::awaitable<std::optional<ReceivedReply>> LastWords();
@@ -136,6 +142,9 @@ struct Connection::Impl {
   bool aborting = false;  // AbortBeforeDot() was called.
   uint64_t content_bytes_sent = 0;
   uint64_t bytes_with_dot = 0;
+  // The largest packet that recent messages needed, and when the last of them ended.
+  uint64_t packet_bytes = kSmallPacketBytes;
+  TimerClock::time_point packet_carried;
 };
 
 absl::Duration Connection::Impl::ReplyTimeout() const {
@@ -296,8 +305,15 @@ asio::awaitable<ClientStep> Connection::Impl::OnContentFailed(absl::Status why) 
   co_return OnFailure(why);
 }
 
+bool Connection::Impl::NeedsAcknowledgement(uint64_t content_bytes) {
+  if (options.dot_waits_for_acknowledgement) return true;
+  if (!options.tests_packet_size) return false;
+  const uint64_t needed = std::min(content_bytes, kFullPacketBytes);
+  return std::exchange(packet_bytes, std::max(packet_bytes, needed)) < needed;
+}
+
 bool Connection::Impl::GoesWithDot(size_t bytes) const {
-  if (content_bytes_sent > 0 || options.dot_waits_for_acknowledgement) return false;
+  if (content_bytes_sent > 0) return false;
   // All that was written before has been answered, so the kernel sends a little at once.
   if (bytes <= kBytesAlwaysWithDot) return true;
   return bytes <= kBytesWithDotMax && bytes + kDotAndFrameBytes <= stream->RoomOnWire();
@@ -325,10 +341,11 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
     }
   }
   encoder.Finish(block);
-  if (!GoesWithDot(block.size())) {
+  const bool acknowledged = NeedsAcknowledgement(content_bytes_sent + block.size());
+  if (acknowledged || !GoesWithDot(block.size())) {
     absl::Status written = co_await WriteBlock(std::exchange(block, std::string()), until);
     if (written.ok()) {
-      written = co_await stream->WaitUntilSent(options.dot_waits_for_acknowledgement);
+      written = co_await stream->WaitUntilSent(acknowledged);
     }
     if (!written.ok()) {
       ClientStep failed = co_await OnContentFailed(std::move(written));
@@ -347,6 +364,11 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
 
 // --- opening ---
 
+ClientProgress OpenStop::progress() const {
+  if (stream_ == nullptr) return {};
+  return {core_->phase(), stream_->TakenBytes()};
+}
+
 Connection::Connection(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Connection::~Connection() = default;
 
@@ -355,7 +377,7 @@ asio::awaitable<Connection::Opened> Connection::OpenOver(std::unique_ptr<Stream>
   const std::shared_ptr<OpenStop> stop = options.stop;
   if (hop.demand != nullptr) options = UnderDemand(std::move(options));
   auto impl = std::make_unique<Impl>(std::move(stream), std::move(hop), std::move(options));
-  if (stop != nullptr) stop->Follow(impl->stream.get());
+  if (stop != nullptr) stop->Follow(impl->stream.get(), &impl->core);
   ClientStep step = co_await impl->Converse(impl->core.Begin());
   Opened opened;
   if (step.next == ClientStep::Next::kReady) {
@@ -367,7 +389,7 @@ asio::awaitable<Connection::Opened> Connection::OpenOver(std::unique_ptr<Stream>
     // Whoever took minutes over EHLO would take them again.
     if (impl->silent) opened.failures.back().failure.retry_with_helo = false;
   }
-  if (stop != nullptr) stop->Follow(nullptr);
+  if (stop != nullptr) stop->Follow(nullptr, nullptr);
   co_return opened;
 }
 
@@ -426,6 +448,7 @@ asio::awaitable<Connection::Opened> Connection::Open(asio::any_io_executor execu
 void Connection::Impl::BeginTransaction() {
   HOLDFAST_CHECK(ready && !sending);
   sending = true;
+  if (TimerClock::now() - packet_carried > kPacketSizeTrusted) packet_bytes = kSmallPacketBytes;
   content_bytes_sent = bytes_with_dot = 0;
 }
 
@@ -434,6 +457,7 @@ TransactionResult Connection::Impl::EndTransaction(const ClientStep& last) {
   TransactionResult result = core.TakeResult();
   result.remote = remote;
   result.bytes_sent = content_bytes_sent + (broken ? 0 : bytes_with_dot);
+  if (result.bytes_sent > kSmallPacketBytes) packet_carried = TimerClock::now();
   sending = false;
   if (aborting || broken) result.reusable = false;
   ready = result.reusable;
@@ -491,6 +515,22 @@ asio::awaitable<void> Connection::Quit() {
 void Connection::Close() {
   impl_->ready = false;
   impl_->stream->Close();
+}
+
+std::optional<ClientProgress> Connection::progress() const {
+  if (!impl_->sending) return std::nullopt;
+  const Stream& stream = *impl_->stream;
+  const bool dot_sent = impl_->core.dot_sent();
+  return ClientProgress{dot_sent && !stream.AllTaken() ? Phase::kContent : impl_->core.phase(),
+                        stream.TakenBytes(), dot_sent};
+}
+
+NextHop Connection::hop() const {
+  NextHop hop;
+  hop.host = impl_->remote.host;
+  hop.endpoint = impl_->remote.endpoint;
+  hop.demand = impl_->demand;
+  return hop;
 }
 
 bool Connection::reusable() const { return impl_->ready && !impl_->sending; }

@@ -68,6 +68,15 @@ struct ClientTimeouts {
   absl::Duration quit = absl::Seconds(5);
 };
 
+// What a connection is waiting for. It has stalled while this does not change.
+struct ClientProgress {
+  // kContent also after the final dot, until the remote's kernel has acknowledged everything.
+  Phase phase = Phase::kConnect;
+  uint64_t taken_bytes = 0;  // Stream::TakenBytes().
+  bool dot_sent = false;
+  friend bool operator==(const ClientProgress&, const ClientProgress&) = default;
+};
+
 // Ends an Open() under way: what it has connected is closed, and it connects to nobody more. Only a
 // TCP connect that waits for its answer still has its time.
 // Threads: the io context of the connection.
@@ -78,17 +87,20 @@ class OpenStop {
     if (stream_ != nullptr) stream_->Close();
   }
   bool stopped() const { return stopped_; }
+  ClientProgress progress() const;
 
  private:
   friend class Connection;
   // nullptr: none is being opened any more.
-  void Follow(Stream* stream) {
+  void Follow(Stream* stream, const ClientCore* core) {
+    core_ = core;
     stream_ = stream;
     if (stopped_ && stream_ != nullptr) stream_->Close();
   }
 
   bool stopped_ = false;
   Stream* stream_ = nullptr;
+  const ClientCore* core_ = nullptr;
 };
 
 struct ConnectionOptions {
@@ -107,6 +119,9 @@ struct ConnectionOptions {
   // sent it. That narrows the window in which a cut network can delay a dot, and costs up to the
   // remote's delayed-acknowledgement time (40 ms) for each message.
   bool dot_waits_for_acknowledgement = false;
+  // The same, but only for content that needs larger packets than the connection has carried in the
+  // last second. If the path drops them, the attempt stalls before its dot and can be cancelled.
+  bool tests_packet_size = false;
   // A host that breaks the connection at the TLS handshake (under kMay) or at EHLO is tried once
   // more in the same way, for it may have had a bad moment. With this set, what follows then is
   // clear text or HELO: for mail that has waited already, and for hosts that are known for it.
@@ -165,6 +180,9 @@ class Connection {
   // Nothing has arrived unasked, such as the remote's 421 or its close. For idle connections.
   bool quiet() const;
   size_t messages() const;
+  // Of the Send() in progress, if any.
+  std::optional<ClientProgress> progress() const;
+  NextHop hop() const;
   const RemoteFacts& remote() const;
   const HostDemand* demand() const;  // What it has met; null: nothing was demanded.
   const Capabilities& capabilities() const;

@@ -89,6 +89,7 @@ class Stream {
   asio::awaitable<absl::Status> WaitUntilSent(bool acknowledged);
   // Written bytes that the peer's kernel has acknowledged, under TLS with its frame.
   uint64_t TakenBytes() const { return transport_->TakenBytes(); }
+  bool AllTaken() const { return transport_->UnacknowledgedBytes().value_or(0) == 0; }
   // So many bytes, under TLS with its frame, would leave now without waiting for the peer.
   size_t RoomOnWire() const { return transport_->RoomOnWire(); }
 

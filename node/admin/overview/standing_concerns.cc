@@ -1,8 +1,10 @@
 #include "node/admin/overview/standing_concerns.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/overview_text.h"
@@ -14,8 +16,8 @@ std::string ResumeCommand(const PausedMail& mail) {
   std::string command = "holdfast destination resume";
   if (mail.kind == PausedKind::kNextHop) return format("{} --next-hop {}", command, mail.place);
   if (mail.place != "*") command += " " + mail.place;
-  if (!mail.sender.empty()) return format("{} --sender '{}'", command, mail.sender);
-  if (!mail.user.empty()) return format("{} --user '{}'", command, mail.user);
+  if (!mail.sender.empty()) return format("{} --sender {}", command, ShellWord(mail.sender));
+  if (!mail.user.empty()) return format("{} --user {}", command, ShellWord(mail.user));
   return mail.place == "*" ? command + " --all" : command;
 }
 
@@ -60,6 +62,27 @@ admin::Concern ConcernOf(std::string_view warning, std::string_view subject, adm
     }
   }
   return concern;
+}
+
+void SummarizePathFaults(const Pauses& pauses, absl::Time now, admin::OverviewResponse* response) {
+  std::map<uint64_t, const Pause*> oldest;
+  for (const Pause& pause : pauses.records()) {
+    if (!pause.is_path_fault() || !pause.Holds(now)) continue;
+    const Pause*& first = oldest[pause.test->failing_node];
+    if (first == nullptr || pause.from < first->from) first = &pause;
+  }
+  for (const auto& [node, pause] : oldest) {
+    admin::Concern& concern = *response->add_concerns();
+    concern.set_mood(admin::ATTENTION);
+    concern.set_subject(format("node {}", node));
+    concern.set_text(pause->reason);
+    concern.set_advice(
+        format("Check its firewall, its path MTU, and whether receivers block {}. That mail leaves "
+               "through other nodes until a trial succeeds.",
+               pause->mail.source));
+    concern.set_command("holdfast action list");
+    SetTimestamp(pause->from, concern.mutable_since());
+  }
 }
 
 void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response) {

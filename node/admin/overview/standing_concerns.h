@@ -23,6 +23,9 @@ admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now);
 // last argument becomes the subject; without one, `subject` does.
 admin::Concern ConcernOf(std::string_view warning, std::string_view subject, admin::Mood mood);
 
+// One concern for each node whose deliveries stall or break.
+void SummarizePathFaults(const Pauses& pauses, absl::Time now, admin::OverviewResponse* response);
+
 // Messages that are held, and recipients in doubt.
 void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response);
 

@@ -230,6 +230,13 @@ void OutboundCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* order
   survey_due_ = now + options_.backoff_local_max;
 }
 
+bool OutboundCheck::IsIsolatedFault(const std::string& name) const {
+  const auto found = failing_.find(name);
+  if (found == failing_.end() || found->second.finding != Finding::kLocal) return false;
+  const bool is_surveyed = !survey_ && survey_due_ > found->second.found_at + options_.backoff_min;
+  return is_surveyed && !lost_path_;
+}
+
 OutboundState OutboundCheck::State() const {
   OutboundState state;
   for (const auto& [name, entry] : failing_) {

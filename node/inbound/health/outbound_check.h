@@ -98,6 +98,8 @@ class OutboundCheck {
   void OnProbe(const ProbeOrder& order, ProbeResult result, absl::Duration now);
 
   OutboundState State() const;
+  // Whether only this node fails to reach that next hop, while it reaches most others.
+  bool IsIsolatedFault(const std::string& name) const;
 
  private:
   enum class Finding : uint8_t {

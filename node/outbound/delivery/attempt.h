@@ -23,6 +23,7 @@
 #include "queue/schedule/route_lookup.h"
 #include "raft/storage/body_key.h"
 #include "smtp/client/transaction.h"
+#include "smtp/dns/next_hop.h"
 
 namespace holdfast::command {
 class SourceHistory;
@@ -47,6 +48,21 @@ enum class MailTrust : uint8_t {
   kUnknown,  // It was accepted below state version 2.
   kNobody,   // A stranger brought it for a relay domain.
   kUs,       // A trusted or authenticated client did, or it is a notice of ours.
+};
+
+struct AttemptHost;
+struct AttemptTask;
+
+// Records an attempt's progress where it survives a crash. Called on the attempt's io thread.
+class DotWitness {
+ public:
+  virtual ~DotWitness() = default;
+  // Before each write that can carry a final dot.
+  virtual void BeforeDot() = 0;
+  // `result` is that of the task's recipients at `positions`.
+  virtual void AfterTransaction(const AttemptTask& task, const std::vector<size_t>& positions,
+                                const smtp::TransactionResult& result, const AttemptHost& host,
+                                absl::Time now) = 0;
 };
 
 // One unit (the recipients of one message at one destination) to be attempted once.
@@ -81,6 +97,7 @@ struct AttemptTask {
   ByteBudget::Reservation memory;
   // Null: the intent is made when the attempt asks for it, before its dot.
   std::shared_ptr<EarlyIntent> early_intent;
+  std::shared_ptr<DotWitness> witness;  // May be null.
 };
 
 struct AttemptHost {
@@ -88,6 +105,23 @@ struct AttemptHost {
   std::string tls;     // "TLSv1.3 TLS_AES_256_GCM_SHA384"
   std::string local;   // Our own address there.
   friend bool operator==(const AttemptHost&, const AttemptHost&) = default;
+};
+
+// Where an attempt is waiting, or where it timed out or lost its connection.
+struct AttemptStage {
+  smtp::NextHop hop;
+  std::string remote;  // As in AttemptHost.
+  smtp::Phase phase = smtp::Phase::kConnect;
+  bool is_only_host = false;
+  absl::Time started = {};
+  std::optional<absl::Time> dot_sent = std::nullopt;
+};
+
+// An attempt that has been in one stage for some seconds.
+struct SlowAttempt {
+  std::shared_ptr<const AttemptTask> task;
+  AttemptStage stage;
+  absl::Duration silent;  // Since its last progress.
 };
 
 struct AttemptReport {
@@ -99,6 +133,8 @@ struct AttemptReport {
   std::vector<AttemptHost> hosts;
   // The one that got furthest.
   AttemptHost host;
+  // Set if FindUnanswered() finds an outcome, and its host is known.
+  std::shared_ptr<const AttemptStage> broken_at;
   // The name in DNS of the key that signed it; empty: none did.
   std::string dkim;
   // No host of the destination could be talked to: the destination is to blame, not the message.

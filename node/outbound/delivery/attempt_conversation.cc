@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/common/await_callback.h"
+#include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/prefixed_content.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
@@ -24,6 +25,8 @@ namespace {
 // One transaction may leave recipients for the next (RCPTMAX, 452 after some), or for another host:
 // a bound on how often.
 constexpr int kTransactionsMax = 40;
+constexpr absl::Duration kSlowNote = absl::Milliseconds(10);
+constexpr absl::Duration kSlowStage = absl::Seconds(2);
 
 std::string RemoteText(const smtp::RemoteFacts& remote) {
   if (remote.host.empty()) return remote.endpoint.ToString();
@@ -123,8 +126,55 @@ AttemptReport AttemptConversation::ReportNow() {
     report.not_sent = true;
     if (report.not_sent_reason.empty()) report.not_sent_reason = std::string(kAttemptsStopped);
   }
+  report.broken_at = BrokenAt(report);
   report.ended = runner_.clock_.Now();
   return report;
+}
+
+AttemptStage AttemptConversation::StageAt(const smtp::NextHop& hop, smtp::Phase phase,
+                                          bool dot_sent) const {
+  AttemptStage stage{hop, RemoteText({hop.host, hop.endpoint, {}, {}}), phase, hops_.size() == 1,
+                     report_.started};
+  if (dot_sent) stage.dot_sent = last_dot_;
+  return stage;
+}
+
+std::shared_ptr<const AttemptStage> AttemptConversation::BrokenAt(
+    const AttemptReport& report) const {
+  const smtp::RecipientOutcome* const lost = FindUnanswered(report);
+  if (lost == nullptr) return nullptr;
+  const AttemptHost& host = report.hosts[static_cast<size_t>(lost - report.outcomes.data())];
+  std::vector<smtp::NextHop> hops = hops_;
+  if (kept_hop_) hops.push_back(*kept_hop_);
+  const bool dot_sent = lost->outcome == smtp::OutcomeClass::kInDoubt;
+  const smtp::Phase phase = dot_sent ? lost->phase : std::min(lost->phase, smtp::Phase::kContent);
+  for (const smtp::NextHop& hop : hops) {
+    AttemptStage stage = StageAt(hop, phase, dot_sent);
+    if (stage.remote == host.remote) return std::make_shared<const AttemptStage>(std::move(stage));
+  }
+  return nullptr;
+}
+
+bool AttemptConversation::AwaitsReplyToDot() const {
+  return connection_ != nullptr &&
+         connection_->progress().value_or(smtp::ClientProgress()).dot_sent;
+}
+
+std::optional<SlowAttempt> AttemptConversation::Inspect() {
+  std::optional<smtp::ClientProgress> progress;
+  if (opening_) {
+    progress = stop_->progress();
+  } else if (connection_ != nullptr && !at_fence_) {
+    progress = connection_->progress();
+  }
+  if (!progress) return std::nullopt;
+  const absl::Duration now = runner_.clock_.SinceBoot();
+  if (!seen_ || seen_->progress.phase != progress->phase) seen_ = Seen{*progress, now, now};
+  if (std::exchange(seen_->progress, *progress) != *progress) seen_->advanced = now;
+  if (now - seen_->entered < kSlowStage) return std::nullopt;
+  const smtp::NextHop hop = opening_ ? *opening_ : connection_->hop();
+  return SlowAttempt{task_, StageAt(hop, progress->phase, progress->dot_sent),
+                     now - seen_->advanced};
 }
 
 boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
@@ -149,17 +199,11 @@ boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
 }
 
 absl::StatusOr<smtp::ConnectionOptions> AttemptConversation::MakeConnectionOptions() const {
-  HOLDFAST_ASSIGN_OR_RETURN(smtp::ConnectionOptions options, runner_.OptionsFor(route_));
+  HOLDFAST_ASSIGN_OR_RETURN(smtp::ConnectionOptions options,
+                            runner_.OptionsFor(route_, task_->source.get()));
   options.core.recipients_max =
       task_->policy->DestinationFor(task_->destination).recipients_per_transaction_max;
   options.core.messages_max = task_->slot.messages_max;
-  if (const Source* const source = task_->source.get(); source != nullptr && source->IsBound()) {
-    (source->ip->is_v4() ? options.source_ipv4 : options.source_ipv6) = source->ip;
-    if (source->tunnel != nullptr) options.connector = source->tunnel;
-    if (!source->request.pool.empty() || route_.ehlo_name.empty()) {
-      options.core.ehlo_name = source->ehlo_name;
-    }
-  }
   options.stop = stop_;
   options.transcript = transcript_;
   return options;
@@ -230,7 +274,8 @@ std::string AttemptConversation::Identity() const {
 bool AttemptConversation::KeepHostsOfSourceFamily() {
   if (task_->source == nullptr || !task_->source->IsBound()) return true;
   const bool v4 = task_->source->ip->is_v4();
-  std::erase_if(hops_, [v4](const auto& hop) { return hop.endpoint.address.is_v4() != v4; });
+  std::erase_if(hops_,
+                [this](const auto& hop) { return !task_->source->For(hop.endpoint.address); });
   if (!hops_.empty()) return true;
   smtp::RecipientOutcome outcome;
   outcome.outcome = smtp::OutcomeClass::kTemporary;
@@ -267,7 +312,10 @@ boost::asio::awaitable<bool> AttemptConversation::FindConnection() {
       co_return false;
     }
     if (asked_.empty()) co_await TakeKept(*route);
-    if (connection_ != nullptr) co_return true;
+    if (connection_ != nullptr) {
+      kept_hop_ = connection_->hop();
+      co_return true;
+    }
     const bool planned = co_await PlanHosts(*route);
     if (!planned) co_return false;
   }
@@ -324,9 +372,13 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
     transcript_->Add(smtp::Transcript::Kind::kNote,
                      format("connecting to {}", RemoteText({hop.host, hop.endpoint, {}, {}})));
   }
+  options->tests_packet_size = !hop.endpoint.address.IsLoopback();
   std::vector<smtp::NextHop> hops(1, hop);
+  opening_ = hop;
+  seen_.reset();
   smtp::Connection::Opened opened =
       co_await smtp::Connection::Open(place_.executor, std::move(hops), *std::move(options));
+  opening_.reset();
   for (smtp::HopFailure& one : opened.failures) {
     ApplyReplyRules(ReplyContextFor(*task_), one.remote.host, &one.failure);
   }
@@ -459,6 +511,10 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
   const std::string remote = RemoteText(result.remote);
   NoteHost(result.remote);
+  if (task_->witness != nullptr) {
+    const AttemptHost& at = hosts_.try_emplace(remote, AttemptHost{remote, "", ""}).first->second;
+    task_->witness->AfterTransaction(*task_, positions, result, at, runner_.clock_.Now());
+  }
   if (!leaving.signed_by().empty()) report_.dkim = leaving.signed_by();
   report_.dsn_passed_on |= result.dsn_passed_on;
   ExtendHostFailure(host_failover_, &positions, &result);
@@ -507,12 +563,22 @@ boost::asio::awaitable<absl::Status> AttemptConversation::BeforeFinalDot() {
   };
   absl::Status status;
   if (!first || !runner->intents_.HasIntent(*task)) {
+    at_fence_ = true;
     status = co_await AwaitCallback<absl::Status>(start);
+    at_fence_ = false;
   }
+  last_dot_ = runner_.clock_.Now();
+  seen_.reset();
   if (first) intent_ = status;
   // Committed, committed but the lease is lost, or perhaps committed.
   report_.intent_made |= status.ok() || absl::IsAborted(status) || absl::IsDeadlineExceeded(status);
   if (status.ok() && aborted_) co_return absl::CancelledError(std::string(kAttemptsStopped));
+  if (!status.ok() || task->witness == nullptr) co_return status;
+  const absl::Duration confirmed = runner_.clock_.SinceBoot();
+  task->witness->BeforeDot();
+  if (runner_.clock_.SinceBoot() - confirmed < kSlowNote) co_return status;
+  // The write blocked, so the lease may have ended. The note is written only once.
+  status = co_await BeforeFinalDot();
   co_return status;
 }
 

@@ -43,6 +43,9 @@ class AttemptConversation final : public smtp::Fence {
   // more, but DNS or a TCP connect may still take long; what it will report is ReportNow().
   bool AbortBeforeDot();
   AttemptReport ReportNow();
+  // Call about once a second. nullopt unless it has waited for a host in one stage for a while.
+  std::optional<SlowAttempt> Inspect();
+  bool AwaitsReplyToDot() const;
 
   boost::asio::awaitable<absl::Status> BeforeFinalDot() override;
 
@@ -79,6 +82,8 @@ class AttemptConversation final : public smtp::Fence {
   void TakeOwnFailure(const absl::Status& failure, const StoredContent& stored);
   // The mail waits until its key can be read; nothing was said to the host.
   void AwaitKey(const std::vector<size_t>& positions, const std::string& why);
+  AttemptStage StageAt(const smtp::NextHop& hop, smtp::Phase phase, bool dot_sent) const;
+  std::shared_ptr<const AttemptStage> BrokenAt(const AttemptReport& report) const;
   void NoteHost(const smtp::RemoteFacts& remote);
   void NoRoute(bool permanent, int code, smtp::EnhancedCode enhanced, const std::string& text);
 
@@ -97,6 +102,17 @@ class AttemptConversation final : public smtp::Fence {
   std::vector<smtp::NextHop> hops_;
   std::set<smtp::Endpoint> asked_;
   std::map<std::string, AttemptHost> hosts_;  // By remote, where there was a connection.
+  std::optional<smtp::NextHop> opening_;
+  std::optional<smtp::NextHop> kept_hop_;  // Of a reused connection.
+  bool at_fence_ = false;
+  absl::Time last_dot_;
+  // What Inspect() saw last. Times are Clock::SinceBoot().
+  struct Seen {
+    smtp::ClientProgress progress;
+    absl::Duration entered;
+    absl::Duration advanced;
+  };
+  std::optional<Seen> seen_;
   std::optional<absl::Status> intent_;
   bool aborted_ = false;
   const std::shared_ptr<smtp::OpenStop> stop_ = std::make_shared<smtp::OpenStop>();

@@ -49,6 +49,21 @@ AttemptReport ReportWithoutAttempt(size_t recipients, const std::string& why, ab
   return report;
 }
 
+const smtp::RecipientOutcome* FindUnanswered(const AttemptReport& report) {
+  using Code = smtp::EnhancedCode;
+  for (const smtp::RecipientOutcome& one : report.outcomes) {
+    if (one.outcome == smtp::OutcomeClass::kInDoubt) return &one;
+    if (one.outcome != smtp::OutcomeClass::kTemporary || one.answer.from_remote ||
+        one.phase == smtp::Phase::kRoute) {
+      continue;
+    }
+    const Code& code = one.answer.enhanced;
+    const bool is_handshake = one.phase == smtp::Phase::kStartTls && code == Code{4, 7, 5};
+    if (is_handshake || code == Code{4, 4, 1} || code == Code{4, 4, 2}) return &one;
+  }
+  return nullptr;
+}
+
 bool MayBeFollowedAtOnce(const AttemptReport& report) {
   using Kind = queue::AttemptEnded::Kind;
   const Kind found = FindingOf({}, 0, report).kind;

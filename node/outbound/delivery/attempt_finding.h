@@ -27,4 +27,7 @@ bool MayBeFollowedAtOnce(const AttemptReport& report);
 // last error seen there.
 AttemptReport ReportWithoutAttempt(size_t recipients, const std::string& why, absl::Time now);
 
+// The first outcome that is a timeout, or a failed connection or TLS handshake; or nullptr.
+const smtp::RecipientOutcome* FindUnanswered(const AttemptReport& report);
+
 }  // namespace holdfast::node

@@ -13,6 +13,7 @@
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/route_options.h"
+#include "node/outbound/pools/source.h"
 #include "smtp/client/connection_pool.h"
 #include "smtp/dns/resolver.h"
 
@@ -26,6 +27,7 @@ struct AttemptRunner::Lane {
     AttemptConversation* conversation;
     std::shared_ptr<AttemptTask> task;
     std::function<void(AttemptReport)> tell;  // nullptr: told already.
+    bool has_slot = true;
   };
   struct Waiting {
     std::shared_ptr<AttemptTask> task;
@@ -85,7 +87,8 @@ AttemptRunner::Lane& AttemptRunner::LaneFor(const std::string& slot) const {
   return *lanes_[std::hash<std::string>()(slot) % lanes_.size()];
 }
 
-absl::StatusOr<smtp::ConnectionOptions> AttemptRunner::OptionsFor(const RouteSettings& route) {
+absl::StatusOr<smtp::ConnectionOptions> AttemptRunner::OptionsFor(const RouteSettings& route,
+                                                                  const Source* source) {
   const AttemptSettings& attempts = options_.attempts;
   smtp::ConnectionOptions options;
   options.core.ehlo_name = route.ehlo_name.empty() ? options_.hostname : route.ehlo_name;
@@ -104,6 +107,14 @@ absl::StatusOr<smtp::ConnectionOptions> AttemptRunner::OptionsFor(const RouteSet
   options.tls_opportunistic = tls_opportunistic_;
   options.tls_verify = tls_verify_;
   options.connector = connector_;
+  if (source != nullptr && source->IsBound()) {
+    options.source_ipv6 = source->ipv6;
+    (source->ip->is_v4() ? options.source_ipv4 : options.source_ipv6) = source->ip;
+    if (source->tunnel != nullptr) options.connector = source->tunnel;
+    if (!source->request.pool.empty() || route.ehlo_name.empty()) {
+      options.core.ehlo_name = source->ehlo_name;
+    }
+  }
   if (!route.client_certificate.empty()) {
     const bool verify = route.tls == TlsPolicy::kVerify;
     HOLDFAST_ASSIGN_OR_RETURN((verify ? options.tls_verify : options.tls_opportunistic),
@@ -147,6 +158,32 @@ void AttemptRunner::ProbeConnection(RouteProbeTask task, std::function<void(bool
                           HOLDFAST_CHECK(error == nullptr) << "a probe threw an exception";
                           done(reached);
                         });
+}
+
+void AttemptRunner::ProbeStage(const RouteSettings& route, const Source& source,
+                               const StageProbe& probe,
+                               const std::function<void(StageResult)>& done) {
+  absl::StatusOr<smtp::ConnectionOptions> made = OptionsFor(route, &source);
+  if (!made.ok()) return done(StageResult::kInconclusive);
+  made->settle_for_less = troubles_.IsLasting(probe.hop.endpoint, clock_.Now());
+  const auto start = [this, probe, done](smtp::ConnectionOptions options) {
+    const boost::asio::any_io_executor& executor = lanes_.front()->executor;
+    boost::asio::co_spawn(executor, RunStageProbe(executor, std::move(options), probe),
+                          [done](const std::exception_ptr& error, StageResult result) {
+                            HOLDFAST_CHECK(error == nullptr) << "a probe threw an exception";
+                            done(result);
+                          });
+  };
+  if (!route.login || probe.phase < smtp::Phase::kAuth) return start(*std::move(made));
+  auto with_pass = [alive = std::weak_ptr<bool>(alive_), start, done, login = *route.login,
+                    options = *std::move(made)](const LoginPass& pass) mutable {
+    if (alive.expired()) return;
+    if (!pass.status.ok()) return done(StageResult::kInconclusive);
+    options.core.credentials = CredentialsOf(login, pass.secret.value);
+    start(std::move(options));
+  };
+  // Enter() would wait for the stalled attempt, if that is the first with these credentials.
+  options_.logins->PassOf(route, std::move(with_pass), /*new_token=*/false);
 }
 
 void AttemptRunner::ProbePrimary(PrimaryProbeTask task,
@@ -212,6 +249,7 @@ void AttemptRunner::Run(Lane& lane, const std::string& slot,
     const auto ended = lane.under_way.extract(number);
     if (observer_) observer_(*ended.mapped().task, report);
     running_.fetch_sub(1, std::memory_order_relaxed);
+    if (!ended.mapped().has_slot) return ended.mapped().tell(std::move(report));
     Lane::Slot& used = lane.slots.at(slot);
     --used.running;
     const bool may_follow = used.waiting.empty() || MayBeFollowedAtOnce(report);
@@ -275,6 +313,33 @@ void AttemptRunner::Tick() {
   }
 }
 
+void AttemptRunner::Inspect(const std::function<void(std::vector<SlowAttempt>)>& found) {
+  if (running() == 0) return;
+  for (auto& lane : lanes_) {
+    boost::asio::post(lane->executor, [&lane = *lane, found] {
+      std::vector<SlowAttempt> slow;
+      for (auto& [number, one] : lane.under_way) {
+        if (!one.tell || !one.has_slot) continue;
+        if (auto seen = one.conversation->Inspect()) slow.push_back(*std::move(seen));
+      }
+      if (!slow.empty()) found(std::move(slow));
+    });
+  }
+}
+
+void AttemptRunner::GiveUpOn(std::shared_ptr<const AttemptTask> task) {
+  const std::string slot = task->slot.Name();
+  Lane& lane = LaneFor(slot);
+  boost::asio::post(lane.executor, [this, &lane, slot, task = std::move(task)] {
+    for (auto& [number, one] : lane.under_way) {
+      if (one.task != task || !one.conversation->AwaitsReplyToDot()) continue;
+      if (std::exchange(one.has_slot, false)) --lane.slots.at(slot).running;
+      return BeginWaiting(lane, slot);
+    }
+    AbortIn(lane, [&task](const AttemptTask& one) { return &one == task.get(); });
+  });
+}
+
 void AttemptRunner::AbortBehind(GroupId group) {
   for (auto& lane : lanes_) {
     boost::asio::post(lane->executor, [this, &lane = *lane, group] {
@@ -289,7 +354,7 @@ void AttemptRunner::AbortIn(Lane& lane, const Whom& whom) {
   AbortWaiting(lane, whom);
   for (auto& [number, one] : lane.under_way) {
     if (!whom(*one.task)) continue;
-    if (!one.conversation->AbortBeforeDot() || !one.tell) continue;
+    if (!one.conversation->AbortBeforeDot() || !one.tell || !one.has_slot) continue;
     // It may wait long for a host that does not answer; a stop must not.
     ++lane.slots.at(one.task->slot.Name()).lingering;
     std::exchange(one.tell, nullptr)(one.conversation->ReportNow());

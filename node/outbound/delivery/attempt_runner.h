@@ -29,6 +29,7 @@
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/outbound/delivery/primary_probe.h"
 #include "node/outbound/delivery/route_probe.h"
+#include "node/outbound/delivery/stage_probe.h"
 #include "node/outbound/render/template_cache.h"
 #include "node/security/outbound_auth/provider_auth_gate.h"
 #include "node/security/tls/client_certificates.h"
@@ -92,6 +93,10 @@ class AttemptRunner {
   void AbortIntended(GroupId group, std::string queue_id);
   // Those that wait behind others end as not sent: they are to be granted anew, by a new policy.
   void AbortBehind(GroupId group);
+  // Ends the attempt as not sent. Past its dot it goes on, but others no longer wait for it.
+  void GiveUpOn(std::shared_ptr<const AttemptTask> task);
+  // Call about once a second. `found` is called on each io thread that has slow attempts.
+  void Inspect(const std::function<void(std::vector<SlowAttempt>)>& found);
   // Ends what attempts in this slot of this place left open (AttemptSlot). `done` follows on any
   // thread, when nothing is open there any more.
   void CloseSlot(const std::string& place, uint32_t slot, std::function<void()> done);
@@ -99,6 +104,9 @@ class AttemptRunner {
   void Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done);
   // RunConnectProbe(); `done` as for Probe().
   void ProbeConnection(RouteProbeTask task, std::function<void(bool)> done);
+  // RunStageProbe(); `done` as for Probe().
+  void ProbeStage(const RouteSettings& route, const Source& source, const StageProbe& probe,
+                  const std::function<void(StageResult)>& done);
   // StartPrimaryProbe(), from any thread; `done` as for Probe().
   void ProbePrimary(PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done);
   // The same for a caller that holds the permit of this slot: its idle connection is closed first.
@@ -115,7 +123,8 @@ class AttemptRunner {
   struct Lane;  // What one io thread has: resolver, idle connections.
 
   // As every connection by this route is made. Errors: its certificate can't be had.
-  absl::StatusOr<smtp::ConnectionOptions> OptionsFor(const RouteSettings& route);
+  absl::StatusOr<smtp::ConnectionOptions> OptionsFor(const RouteSettings& route,
+                                                     const Source* source = nullptr);
   // Errors: as OptionsFor().
   absl::StatusOr<ProbeTarget> ProbeTargetFor(const RouteProbeTask& task);
   // Each slot finds its connections again.

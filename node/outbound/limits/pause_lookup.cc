@@ -21,6 +21,14 @@ const Pause* PauseOfRoute(const Pauses& pauses, const RouteSettings& route) {
   return pauses.Find({PausedKind::kNextHop, HostPortName(route.host, route.port)});
 }
 
+// The automatic pause of an MX host, if the route gives it another port than 25.
+const Pause* PauseOfMxPort(const Pauses& pauses, const RouteSettings& route,
+                           const NextHopSite& site) {
+  if (route.kind == NextHopKind::kHost || site.port == 25) return nullptr;
+  const Pause* const pause = pauses.Find({PausedKind::kNextHop, site.Name()});
+  return pause != nullptr && pause->actor == kPausedByNode ? pause : nullptr;
+}
+
 }  // namespace
 
 std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& policy,
@@ -35,9 +43,10 @@ std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& po
   const RouteSettings& route = policy.RouteFor(destination, originator.sender);
   if (const Pause* const pause = PauseOfRoute(pauses, route)) pause->AddSpans(by_node, &spans);
   if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
-    pauses.AddSpans(PausedKind::kNextHop, site->host, by_node, &spans);
+    pauses.AddSpans(PausedKind::kNextHop, site->host, by_node, &spans, site->port);
+    if (const Pause* const mx = PauseOfMxPort(pauses, route, *site)) mx->AddSpans(by_node, &spans);
     if (site->address != site->host) {
-      pauses.AddSpans(PausedKind::kNextHop, site->address, by_node, &spans);
+      pauses.AddSpans(PausedKind::kNextHop, site->address, by_node, &spans, site->port);
     }
   }
   for (const Pause* pause : pauses.OfMailer(originator, destination))
@@ -55,8 +64,10 @@ const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
                                    ? policy.RouteFor(destination)
                                    : policy.RouteFor(destination, originator->sender);
   if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
-    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->host, now));
-    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->address, now));
+    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->host, now, site->port));
+    pause = Longer(pause, pauses.HoldingAt(PausedKind::kNextHop, site->address, now, site->port));
+    const Pause* const mx = PauseOfMxPort(pauses, route, *site);
+    if (mx != nullptr && mx->Holds(now)) pause = Longer(pause, mx);
   }
   if (const Pause* const own = PauseOfRoute(pauses, route); own != nullptr && own->Holds(now)) {
     pause = Longer(pause, own);

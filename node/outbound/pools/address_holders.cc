@@ -106,7 +106,7 @@ bool AddressHolders::Offers(const smtp::IpAddress& ip) {
   MutexLock lock(mutex_);
   const std::vector<smtp::IpAddress> held = HeldInPools();
   const std::vector<smtp::IpAddress>& outgoing = Local().outgoing;
-  return std::count(held.begin(), held.end(), ip) > 0 || (!outgoing.empty() && outgoing[0] == ip);
+  return std::count(held.begin(), held.end(), ip) > 0 || std::ranges::count(outgoing, ip) > 0;
 }
 
 std::shared_ptr<const AddressClaims> AddressHolders::Current() {
@@ -119,14 +119,19 @@ std::shared_ptr<const AddressClaims> AddressHolders::Current() {
     return claims_;
   }
   auto claims = std::make_shared<AddressClaims>();
-  const AddressHolder self{parts_.self, parts_.hostname, false};
+  AddressHolder self{parts_.self, parts_.hostname, false};
+  if (Local().outgoing.size() > 1) self.ipv6 = Local().outgoing[1];
   for (const smtp::IpAddress& ip : HeldInPools()) claims->pooled[ip].push_back(self);
   if (!Local().outgoing.empty()) claims->own[Local().outgoing[0]].push_back(self);
   for (const NodeId peer : parts_.peers.peers()) {
     const std::optional<HeardBeat> heard = parts_.peers.beats().Of(peer);
     if (!heard || now - heard->heard >= kClaimLifetime) continue;
     const peer_call::Beat& beat = heard->beat;
-    const AddressHolder holder{peer, beat.hostname(), beat.draining()};
+    AddressHolder holder{peer, beat.hostname(), beat.draining()};
+    // Older builds tunnel only from their first address.
+    if (beat.outgoing_addresses_size() > 1 && beat.feature_level_max() >= 4) {
+      holder.ipv6 = smtp::IpAddress::Parse(beat.outgoing_addresses(1));
+    }
     for (const std::string& text : beat.pool_addresses()) AddClaim(text, holder, &claims->pooled);
     if (beat.outgoing_addresses_size() > 0) {
       AddClaim(beat.outgoing_addresses(0), holder, &claims->own);

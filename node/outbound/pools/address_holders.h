@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -45,6 +46,7 @@ struct AddressHolder {
   NodeId node;
   std::string hostname;
   bool draining = false;
+  std::optional<smtp::IpAddress> ipv6 = std::nullopt;  // Its second outgoing address.
 };
 
 // The running nodes that claim each address.

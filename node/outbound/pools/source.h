@@ -40,6 +40,8 @@ struct Source {
   bool decided = false;
   // Absent: no pool applies, and the attempt connects like mail outside streams.
   std::optional<smtp::IpAddress> ip;
+  // Outside pools: the IPv6 address of the same node, if `ip` is its IPv4 address.
+  std::optional<smtp::IpAddress> ipv6;
   std::string ehlo_name;
   NodeId holder;
   bool is_local = true;
@@ -65,6 +67,10 @@ struct Source {
   bool is_shaped() const { return reservation != nullptr; }
   // Whether the attempt must connect from `ip`, and not as this node otherwise does.
   bool IsBound() const { return ip && (tunnel != nullptr || !request.pool.empty()); }
+  // Its address of the same family as `target`, if any.
+  std::optional<smtp::IpAddress> For(const smtp::IpAddress& target) const {
+    return ip && ip->is_v4() == target.is_v4() ? ip : ipv6;
+  }
   // An intent counts against the warm-up allowance, even if it is withdrawn.
   bool MayIntendEarly() const { return decided && !warms_up; }
   // Only connections with equal identities may be reused.

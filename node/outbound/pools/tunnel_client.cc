@@ -92,6 +92,7 @@ class TunnelLink final : public smtp::ByteChannel {
       }
       answered_ = client_->clock.SinceBoot();
       if (!answer->tunnel().pending()) co_return std::move(*answer->mutable_tunnel());
+      taken_bytes_ = std::max(taken_bytes_, answer->tunnel().taken_bytes());
     }
     co_return lost_;
   }
@@ -140,7 +141,8 @@ class TunnelLink final : public smtp::ByteChannel {
   }
 
   const absl::Status& lost() const { return lost_; }
-  uint64_t sent_bytes() const { return sent_bytes_; }
+  // Grows with each completed write, and while the target takes a pending one.
+  uint64_t progress() const { return sent_bytes_ + taken_bytes_; }
   const boost::asio::any_io_executor& executor() const { return executor_; }
   // The holder forgets a tunnel that is silent for too long.
   bool IsIdleAndOpen() const {
@@ -192,6 +194,7 @@ class TunnelLink final : public smtp::ByteChannel {
   bool closed_ = false;
   std::string unread_;
   uint64_t sent_bytes_ = 0;
+  uint64_t taken_bytes_ = 0;
   absl::Duration answered_;
 };
 
@@ -231,7 +234,7 @@ class TunnelTransport final : public smtp::Transport {
     return size_t{0};
   }
   absl::StatusOr<size_t> UnacknowledgedBytes() const override { return UnsentBytes(); }
-  uint64_t TakenBytes() const override { return link_->sent_bytes(); }
+  uint64_t TakenBytes() const override { return link_->progress(); }
   bool Quiet() const override { return link_->IsIdleAndOpen(); }
   smtp::Endpoint local() const override { return local_; }
   smtp::Endpoint peer() const override { return target_; }

@@ -35,6 +35,9 @@ namespace {
 
 constexpr absl::Duration kTunnelConnectTimeoutMax = absl::Minutes(10);
 constexpr absl::Duration kTunnelIdleAfter = absl::Seconds(1);
+// The first large writes wait for the target's acknowledgement: see tests_packet_size in client.h.
+constexpr size_t kTunnelSmallWriteBytes = 1100;
+constexpr uint64_t kTunnelTestedAfterBytes = 16 << 10;
 
 // The client has the deadlines of reads and writes, and closes the tunnel when one passes.
 boost::asio::awaitable<void> RunTunnelStep(std::shared_ptr<TunnelServer::Served> tunnel,
@@ -51,10 +54,13 @@ boost::asio::awaitable<void> RunTunnelStep(std::shared_ptr<TunnelServer::Served>
     status = stream.status();
     if (stream.ok() && !tunnel->dropped) tunnel->stream = *std::move(stream);
   } else if (step.step() == peer_call::Tunnel::WRITE) {
+    const bool acknowledged = step.payload().size() > kTunnelSmallWriteBytes &&
+                              !tunnel->stream->peer().address.IsLoopback() &&
+                              tunnel->stream->TakenBytes() < kTunnelTestedAfterBytes;
     status = co_await tunnel->stream->Write(std::move(*step.mutable_payload()));
     if (status.ok()) {
       // If the connection breaks now, the bytes may have arrived. The next step reports it.
-      const absl::Status sent = co_await tunnel->stream->WaitUntilSent(/*acknowledged=*/false);
+      const absl::Status sent = co_await tunnel->stream->WaitUntilSent(acknowledged);
       sent.IgnoreError();
     }
   } else {
@@ -173,6 +179,7 @@ void TunnelServer::Sweep() {
     if (tunnel->reply != nullptr && waited >= kPendingAfter) {
       peer_call::Tunnel pending;
       pending.set_pending(true);
+      if (tunnel->stream != nullptr) pending.set_taken_bytes(tunnel->stream->TakenBytes());
       tunnel->Reply(std::move(pending));
     }
     if (waited > kSilenceMax) silent.push_back(key);

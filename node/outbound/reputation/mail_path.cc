@@ -7,6 +7,11 @@
 
 namespace holdfast::node {
 
+NodeId MailPath::HolderOf(std::string_view address) const {
+  const auto index = static_cast<size_t>(std::ranges::find(addresses, address) - addresses.begin());
+  return index < holders.size() ? holders[index] : NodeId{};
+}
+
 std::string SenderDomainOf(std::string_view reverse_path) {
   const std::vector<std::string> forms = SenderForms(reverse_path);
   return forms.empty() ? "<>" : forms.back();
@@ -30,6 +35,7 @@ std::vector<const Pause*> PausesOnPath(const PolicySnapshot& policy, const MailP
   if (policy.pauses() == nullptr) return found;
   policy.pauses()->At(PausedKind::kDestination, path.destination, &found);
   policy.pauses()->At(PausedKind::kNextHop, path.hop, &found);
+  policy.pauses()->At(PausedKind::kNextHop, "*", &found);
   if (std::erase_if(found, [](const Pause* one) { return !one->mail.is_everybodys(); }) == 0) {
     return found;
   }
@@ -45,6 +51,12 @@ std::vector<std::string> OpenAddresses(const MailPath& path,
   for (const Pause* pause : pauses) {
     if (pause->Holds(now)) std::erase(open, pause->mail.source);
   }
+  return open;
+}
+
+std::vector<std::string> AddressesElsewhere(const MailPath& path, std::vector<std::string> open,
+                                            NodeId node) {
+  std::erase_if(open, [&](const std::string& address) { return path.HolderOf(address) == node; });
   return open;
 }
 

@@ -25,8 +25,12 @@ struct MailPath {
   bool pooled = false;
   // Those of the pool, or of the nodes. Empty: the mail can leave only from this node.
   std::vector<std::string> addresses = {};
-  std::string own = {};   // Outside pools: this node's, if it is among them.
-  std::string used = {};  // That of the attempt, likewise.
+  std::string own = {};              // Outside pools: this node's, if it is among them.
+  std::string used = {};             // That of the attempt, likewise.
+  std::vector<NodeId> holders = {};  // Of `addresses`.
+
+  // 0 for an address that is not on the path.
+  NodeId HolderOf(std::string_view address) const;
 };
 using PathLookup = std::function<MailPath(const AttemptTask&)>;
 
@@ -44,6 +48,9 @@ std::vector<const Pause*> PausesOnPath(const PolicySnapshot& policy, const MailP
 // The addresses that none of `pauses` excludes now.
 std::vector<std::string> OpenAddresses(const MailPath& path,
                                        const std::vector<const Pause*>& pauses, absl::Time now);
+// Those of `open` that other nodes than `node` hold.
+std::vector<std::string> AddressesElsewhere(const MailPath& path, std::vector<std::string> open,
+                                            NodeId node);
 // Those of `open` that have not refused the mail.
 std::vector<std::string> UntriedAddresses(std::vector<std::string> open,
                                           const command::SourceHistory& history);

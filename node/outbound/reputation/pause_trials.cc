@@ -15,6 +15,7 @@ constexpr absl::Duration kClaimDelayPerRank = absl::Milliseconds(100);
 // How long the losers wait for this node's copy of the record to show the claim.
 constexpr absl::Duration kClaimVisibleWithin = absl::Seconds(1);
 constexpr absl::Duration kUpkeepInterval = absl::Seconds(1);
+constexpr absl::Duration kLargeTrialWait = absl::Minutes(5);
 constexpr size_t kUpkeepChangesMax = 10;
 // An ended pause still extends the expiry of queued mail, and voids the evidence before its end.
 constexpr absl::Duration kEndedPauseKept = absl::Hours(7 * 24);
@@ -22,6 +23,12 @@ constexpr absl::Duration kEndedPauseKeptLeast = absl::Hours(2);
 
 bool IsTrialDue(const Pause* pause, absl::Time now) {
   return pause != nullptr && pause->is_tested() && pause->Holds(now) && pause->Opens() <= now;
+}
+
+// Any message will do for a trial that is overdue.
+bool IsLargeEnough(const AttemptTask& task, const Pause& pause, absl::Time now) {
+  return task.transaction.content_bytes >= pause.test->trial_bytes_min ||
+         now > pause.Opens() + kLargeTrialWait;
 }
 
 // Lower is better: another mailbox, domain and sender than before, and few attempts.
@@ -40,8 +47,10 @@ Pause WithTrialAt(Pause pause, absl::Time time) {
   return pause;
 }
 
-bool IsInconclusive(const AttemptReport& report, smtp::ReplyCause cause) {
-  const auto is_narrow = [cause](const smtp::RecipientOutcome& one) {
+bool IsInconclusive(const AttemptReport& report, const Pause& pause) {
+  // PathMonitor cancels a trial that stalls.
+  if (pause.is_path_fault() && report.not_sent) return !report.begun || report.waits_for_next_hop;
+  const auto is_narrow = [cause = pause.test->cause](const smtp::RecipientOutcome& one) {
     const smtp::ReplyMeaning& meaning = one.answer.meaning;
     return one.phase >= smtp::Phase::kMail && meaning.cause != cause &&
            meaning.scope <= smtp::ReplyScope::kSender &&
@@ -62,17 +71,21 @@ void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<
   const MailPath path = path_of_(*task);
   const std::vector<const Pause*> pauses = PausesOnPath(*policy, path, task->mailer);
   // Mail that other addresses could not deliver says little about this one.
-  const bool may_test_address = task->source && (!task->source->history.settled() ||
-                                                 OpenAddresses(path, pauses, now).empty());
+  const bool may_test_address =
+      task->source &&
+      ((!task->source->history.settled() && task->source->history.unanswered_node() == 0) ||
+       OpenAddresses(path, pauses, now).empty());
   for (const Pause* pause : pauses) {
     const bool is_usable =
         std::count(path.addresses.begin(), path.addresses.end(), pause->mail.source) > 0;
     if (!is_usable && !pause->mail.stops_mail()) continue;
     const std::string name = pause->mail.RecordName();
     // Other mail need not wait for the trial of an address.
-    if (is_usable && may_test_address && IsTrialDue(pause, now) && !contests_.contains(name)) {
+    if (is_usable && may_test_address && IsTrialDue(pause, now) && !contests_.contains(name) &&
+        (IsLargeEnough(*task, *pause, now) || OpenAddresses(path, pauses, now).empty())) {
       return Compete(*pause, {task, std::move(go)});
     }
+    if (pause->is_path_fault()) continue;  // The receiver has had the full load all along.
     if (!pause->test->passed || absl::AbsDuration(now - pause->until) >= kRampTime) continue;
     const auto [ramp, is_new] = ramps_.try_emplace(name);
     if (is_new) ramp->second.until = parts_.clock.SinceBoot() + (pause->until + kRampTime - now);
@@ -154,8 +167,7 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   const Pause* tested = trial ? policy->pauses()->Find(trial.mapped()) : nullptr;
   if (tested != nullptr && (!tested->is_tested() || !tested->Holds(now))) tested = nullptr;
   const bool is_accepted = ShowsAcceptance(task, report);
-  if (tested != nullptr && !is_accepted &&
-      (delivered || IsInconclusive(report, tested->test->cause))) {
+  if (tested != nullptr && !is_accepted && (delivered || IsInconclusive(report, *tested))) {
     // An unclear reply may be the same fault in other words.
     const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
                           (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
@@ -174,7 +186,7 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
         pause->mail.is_fault
             ? pause->test->destination == task.destination &&
                   SenderDomainOf(pause->test->sender) == SenderDomainOf(task.mailer.sender)
-            : is_accepted && pause->is_tested() &&
+            : is_accepted && pause->is_tested() && IsLargeEnough(task, *pause, now) &&
                   (pause->mail.stops_mail() || pause->mail.source == path.used);
     if (is_refuted) Pass(*pause, task);
   }
@@ -191,6 +203,7 @@ void PauseTrials::Hasten(const std::string& destination) {
   std::vector<const Pause*> pauses;
   policy->pauses()->At(PausedKind::kDestination, destination, &pauses);
   policy->pauses()->At(PausedKind::kNextHop, path_of_(any).hop, &pauses);
+  policy->pauses()->At(PausedKind::kNextHop, "*", &pauses);
   for (const Pause* pause : pauses) {
     if (pause->is_tested() && pause->Opens() > now) writer_.Update(WithTrialAt(*pause, now));
   }

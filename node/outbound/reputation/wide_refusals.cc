@@ -30,6 +30,12 @@ bool IsAboutSender(ReplyCause cause) {
   return cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
 }
 
+bool IsAboutAddress(const smtp::RecipientOutcome& one) {
+  return one.about == smtp::About::kAddress && !IsAboutSender(one.answer.meaning.cause);
+}
+
+bool IsForRefusals(const Pause& pause) { return !pause.mail.is_fault && !pause.is_path_fault(); }
+
 bool IsUnrecognized(const smtp::RecipientOutcome& one) {
   const smtp::ReplyMeaning& meaning = one.answer.meaning;
   return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote && !meaning.certain &&
@@ -101,14 +107,14 @@ struct WideRefusals::Case {
   absl::Time LastEnd() const {
     absl::Time end = absl::InfinitePast();
     for (const Pause* pause : pauses) {
-      if (!pause->Holds(now) && !pause->mail.is_fault) end = std::max(end, pause->until);
+      if (!pause->Holds(now) && IsForRefusals(*pause)) end = std::max(end, pause->until);
     }
     return end;
   }
   template <typename Predicate>
   bool HasPause(Predicate matches) const {
     return std::any_of(pauses.begin(), pauses.end(),
-                       [&](const Pause* one) { return !one->mail.is_fault && matches(*one); });
+                       [&](const Pause* one) { return IsForRefusals(*one) && matches(*one); });
   }
   // The policy's `block_pause`, if it has one and this mail is in a stream.
   std::optional<absl::Duration> FixedPause() const {
@@ -127,7 +133,55 @@ struct WideRefusals::Case {
     // SourceSelector backs off an address that is deferred.
     return one.answer.code >= 500 || cause == ReplyCause::kRelaying || !task.stream;
   }
+  // From how many addresses mail with this refusal is tried; 0: it does not move.
+  int AddressesToTry(const smtp::RecipientOutcome& one) const;
+  // What the refusal is evidence against. The first rule that applies decides.
+  LoggedRefusal::Blames Blame(const smtp::RecipientOutcome& one,
+                              const command::SourceHistory& history, bool is_weak) const;
+  // A domain's backup MX does not speak for its preferred host.
+  bool IsFromPreferredHost() const {
+    const std::string host = path.hop.substr(0, path.hop.find(':'));
+    return configured || report.host.remote.find(host) != std::string::npos;
+  }
 };
+
+int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const {
+  const ReplyCause cause = one.answer.meaning.cause;
+  if (!IsWide(one)) return 0;
+  if (cause == ReplyCause::kRelaying) return path.pooled ? kPoolAddressesPerMessageMax : INT_MAX;
+  if (hosted) return kNodesPerMessageMax;
+  if (one.about != smtp::About::kAddress) return 0;
+  if (path.pooled) return kPoolAddressesPerMessageMax;
+  return cause == ReplyCause::kReputation || cause == ReplyCause::kContent ? 0
+                                                                           : kNodesPerMessageMax;
+}
+
+LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& one,
+                                                const command::SourceHistory& history,
+                                                bool is_weak) const {
+  using enum LoggedRefusal::Blames;
+  const bool is_address = IsAboutAddress(one);
+  // Unrecognized words may be about this node's address.
+  if (!IsWide(one) && path.used == path.own && OpenAddresses(path, pauses, now).size() > 1) {
+    return kAddress;
+  }
+  if (is_address && path.pooled && (FixedPause() || path.addresses.size() == 1)) return kAddress;
+  // A host that refuses sessions gets a backoff.
+  if (!history.settled() || hosted || one.phase < smtp::Phase::kMail) return kNothingYet;
+  // Other mail has other addresses or credentials.
+  const PoolSettings* const pools = policy->settings().pools.get();
+  if (path.pooled || (is_address && pools != nullptr && !pools->by_name.empty()))
+    return kOnlySender;
+  if (!policy->RouteFor(task.destination, task.mailer.sender).sender.empty()) return kOnlySender;
+  if (IsAboutSender(one.answer.meaning.cause)) return kSender;
+  if (is_address && (history.blocked_size() > 1 || path.addresses.size() > 1)) return kSender;
+  if (!one.answer.meaning.certain && !is_weak) return kSender;
+  const bool accepts_others = HasPause([this](const Pause& pause) {
+    return pause.IsOnProbation(now) &&
+           pause.test->passed_sender != SenderDomainOf(task.mailer.sender);
+  });
+  return accepts_others ? kSender : kAllMail;
+}
 
 WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
                                         const AttemptReport& report) const {
@@ -227,13 +281,8 @@ std::optional<WideRefusals::Verdict> WideRefusals::JudgeRefusal(const Case& of, 
   if (history.first_refused_us() == 0 && one.outcome == OutcomeClass::kPermanent) {
     history.set_first_refused_us(absl::ToUnixMicros(of.now));
   }
-  const bool is_about_address =
-      one.about == smtp::About::kAddress &&
-      (of.path.pooled || (cause != ReplyCause::kReputation && cause != ReplyCause::kContent));
-  if (is_wide && cause == ReplyCause::kRelaying) {
-    Move(of, of.path.pooled ? kPoolAddressesPerMessageMax : INT_MAX, &verdict);
-  } else if (is_wide && (is_about_address || of.hosted)) {
-    Move(of, of.path.pooled ? kPoolAddressesPerMessageMax : kNodesPerMessageMax, &verdict);
+  if (const int addresses = of.AddressesToTry(one); addresses > 0) {
+    Move(of, addresses, &verdict);
   } else {
     history.set_settled(true);
   }
@@ -272,39 +321,13 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
   const std::string& mailbox = of.task.recipients[position].recipient.mailbox;
   if (one.phase >= smtp::Phase::kRcpt) refusal.mailbox = mailbox;
   refusal.is_weak = !of.IsWide(one) && !log_.IsKnown(mailbox);
-  const bool is_address = one.about == smtp::About::kAddress && !IsAboutSender(refusal.cause);
+  const bool is_address = IsAboutAddress(one);
   refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
-                      (refusal.is_weak && !of.configured);
-  // A domain's backup MX does not speak for its preferred host.
-  refusal.hop_works |=
-      !of.configured && of.report.host.remote.find(of.path.hop) == std::string::npos;
+                      (refusal.is_weak && !of.configured) || !of.IsFromPreferredHost();
   if (is_address || of.path.pooled) {
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
-  const bool has_moved = verdict.history.blocked_size() > 1;
-  const PoolSettings* const pools = of.policy->settings().pools.get();
-  const bool has_pools = pools != nullptr && !pools->by_name.empty();
-  const auto accepts_others = [&](const Pause& pause) {
-    return pause.IsOnProbation(of.now) && pause.test->passed_sender != refusal.sender;
-  };
-  // Unrecognized words may be about this node's address.
-  const bool may_be_address = !of.IsWide(one) && of.path.used == of.path.own &&
-                              OpenAddresses(of.path, of.pauses, of.now).size() > 1;
-  if (may_be_address ||
-      (is_address && of.path.pooled && (of.FixedPause() || of.path.addresses.size() == 1))) {
-    refusal.blames = Blames::kAddress;
-  } else if (!verdict.history.settled() || of.hosted || one.phase < smtp::Phase::kMail) {
-    refusal.blames = Blames::kNothingYet;  // A host that refuses sessions gets a backoff.
-  } else if (of.path.pooled || (is_address && has_pools) ||
-             !of.policy->RouteFor(of.task.destination, mailer.sender).sender.empty()) {
-    refusal.blames = Blames::kOnlySender;  // Other mail has other addresses or credentials.
-  } else if (IsAboutSender(refusal.cause) || of.HasPause(accepts_others) ||
-             (is_address && (has_moved || of.path.addresses.size() > 1)) ||
-             (!one.answer.meaning.certain && !refusal.is_weak)) {
-    refusal.blames = Blames::kSender;
-  } else {
-    refusal.blames = Blames::kAllMail;
-  }
+  refusal.blames = of.Blame(one, verdict.history, refusal.is_weak);
   // Incoming mail must not pause a sender whose domain it may have forged.
   if (of.task.vouched == MailTrust::kNobody &&
       (refusal.blames == Blames::kSender || refusal.blames == Blames::kOnlySender)) {
@@ -322,7 +345,7 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
   for (const Pause* pause : of.pauses) {
     const PauseTest& test = *pause->test;
     const bool stops_mail = pause->mail.stops_mail();
-    if (pause->mail.is_fault || test.cause != refusal.cause ||
+    if (!IsForRefusals(*pause) || test.cause != refusal.cause ||
         (!stops_mail && pause->mail.source != refusal.source)) {
       continue;
     }

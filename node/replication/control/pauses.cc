@@ -65,7 +65,9 @@ PauseTest ReadPauseTest(const record::PauseTest& stored) {
           .destination = stored.destination(),
           .sender = stored.sender(),
           .route = stored.route(),
-          .receiver = stored.receiver()};
+          .receiver = stored.receiver(),
+          .failing_node = stored.failing_node(),
+          .trial_bytes_min = stored.trial_bytes_min()};
 }
 
 void WritePauseTest(const PauseTest& test, record::PauseTest* stored) {
@@ -81,6 +83,8 @@ void WritePauseTest(const PauseTest& test, record::PauseTest* stored) {
   stored->set_sender(test.sender);
   stored->set_route(test.route);
   stored->set_receiver(test.receiver);
+  stored->set_failing_node(test.failing_node);
+  stored->set_trial_bytes_min(test.trial_bytes_min);
 }
 
 absl::Time CreditedUntil(const Pause& pause) {
@@ -168,10 +172,11 @@ std::string PausedMail::RecordName() const {
   return format("{}/{}", kind == PausedKind::kNextHop ? kNextHop : kDestination, place);
 }
 
-bool Pause::Covers(PausedKind of, std::string_view name) const {
+bool Pause::Covers(PausedKind of, std::string_view name, uint16_t port) const {
   const std::string& place = mail.place;
   if (mail.kind != of) return false;
-  return place == "*" || place == name || (place.starts_with('.') && name.ends_with(place));
+  if (place == name) return port == 25 || actor != kPausedByNode;
+  return place == "*" || (place.starts_with('.') && name.ends_with(place));
 }
 
 std::string Pause::Because() const { return format("{} ({})", reason, actor); }
@@ -278,16 +283,17 @@ void Pause::AddSpans(bool by_node, std::vector<queue::PausedSpan>* spans) const 
 }
 
 void Pauses::AddSpans(PausedKind kind, std::string_view name, bool by_node,
-                      std::vector<queue::PausedSpan>* spans) const {
+                      std::vector<queue::PausedSpan>* spans, uint16_t port) const {
   for (const Pause* pause : everybodys_) {
-    if (pause->Covers(kind, name)) pause->AddSpans(by_node, spans);
+    if (pause->Covers(kind, name, port)) pause->AddSpans(by_node, spans);
   }
 }
 
-const Pause* Pauses::HoldingAt(PausedKind kind, std::string_view name, absl::Time now) const {
+const Pause* Pauses::HoldingAt(PausedKind kind, std::string_view name, absl::Time now,
+                               uint16_t port) const {
   const Pause* longest = nullptr;
   for (const Pause* pause : everybodys_) {
-    if (!pause->Holds(now) || !pause->Covers(kind, name)) continue;
+    if (!pause->Holds(now) || !pause->Covers(kind, name, port)) continue;
     if (longest == nullptr || pause->Opens() > longest->Opens()) longest = pause;
   }
   return longest;

@@ -77,6 +77,9 @@ struct PauseTest {
   std::string sender = {};
   std::string route = {};
   std::string receiver = {};  // As in `holdfast pool list`.
+  // Not 0: nothing was refused, but connections from this node's address stall or break.
+  uint64_t failing_node = 0;
+  uint64_t trial_bytes_min = 0;  // A smaller message does not test the pause.
 };
 
 struct Pause {
@@ -97,7 +100,9 @@ struct Pause {
   }
   // Also true before `from`, which another node's clock may have set.
   bool Holds(absl::Time now) const { return now < until && !(test && test->passed); }
-  bool Covers(PausedKind of, std::string_view name) const;
+  bool is_path_fault() const { return test && test->failing_node != 0; }
+  // An operator's pause of a host covers all its ports, an automatic one only port 25.
+  bool Covers(PausedKind of, std::string_view name, uint16_t port = 25) const;
   std::string TargetText() const { return mail.Text(); }
   // Adds this pause's time spans, including earlier ones; see Pauses.
   void AddSpans(bool by_node, std::vector<queue::PausedSpan>* spans) const;
@@ -125,9 +130,10 @@ class Pauses {
   // Adds the spans of all pauses there that apply to all senders. `by_node`: include automatic
   // pauses. Only the last of those is kept, so that they cannot keep mail queued forever.
   void AddSpans(PausedKind kind, std::string_view name, bool by_node,
-                std::vector<queue::PausedSpan>* spans) const;
+                std::vector<queue::PausedSpan>* spans, uint16_t port = 25) const;
   // The active pause there for all senders that ends last, or nullptr.
-  const Pause* HoldingAt(PausedKind kind, std::string_view name, absl::Time now) const;
+  const Pause* HoldingAt(PausedKind kind, std::string_view name, absl::Time now,
+                         uint16_t port = 25) const;
 
   // The past and present sender and user pauses that cover this mail to the destination.
   std::vector<const Pause*> OfMailer(const queue::Originator& mailer,

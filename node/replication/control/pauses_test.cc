@@ -40,6 +40,18 @@ TEST(PausesTest, HoldWhereTheirNameSays) {
   EXPECT_EQ(pauses->all()[0].Because(), "full (anna)");
 }
 
+TEST(PausesTest, OnlyAnOperatorsPauseOfAHostCoversItsOtherPorts) {
+  RecordRow automatic = Row("next-hop/a.test", 1, 5);
+  automatic.actor = kPausedByNode;
+  const auto pauses = ReadPauses(RecordSnapshot({automatic, Row("next-hop/b.test", 1, 5)}));
+  EXPECT_NE(pauses->HoldingAt(PausedKind::kNextHop, "a.test", At(2), 25), nullptr);
+  EXPECT_EQ(pauses->HoldingAt(PausedKind::kNextHop, "a.test", At(2), 587), nullptr);
+  EXPECT_NE(pauses->HoldingAt(PausedKind::kNextHop, "b.test", At(2), 587), nullptr);
+  std::vector<queue::PausedSpan> spans;
+  pauses->AddSpans(PausedKind::kNextHop, "a.test", /*by_node=*/true, &spans, 587);
+  EXPECT_TRUE(spans.empty());
+}
+
 TEST(PausesTest, MayHoldForOneSenderOrUser) {
   const auto pauses = ReadPauses(RecordSnapshot(
       {Row("sender/*/anna@shop.test", 1, 5), Row("sender/.big.test/@shop.test", 1, 9),

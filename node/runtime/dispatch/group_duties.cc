@@ -15,8 +15,10 @@
 #include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/hosted_domains.h"
+#include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
+#include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
@@ -81,7 +83,10 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       in_doubt_(group, {options.node.value(), options.boot_id},
                 {parts.peers, parts.apply, parts.clock, parts.policy, *recorder_, outcomes_,
                  parts.notes, holds_, under_way_},
-                options.mutation) {}
+                options.election_min, options.mutation),
+      noted_(group, options.dot_notes,
+             {FreshRows::Parts{parts.groups, parts.peers, parts.clock, options.node}, parts.apply,
+              parts.policy, *recorder_, outcomes_}) {}
 
 GroupDuties::~GroupDuties() = default;
 
@@ -122,6 +127,8 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   views_.OnEvents(events);
   if (parts_.outages != nullptr) parts_.outages->OnEvents(group_, events);
   for (const queue::Event& event : events) {
+    const auto* recorded = std::get_if<queue::AttemptRecorded>(&event);
+    if (recorded != nullptr) parts_.paths->OnRecorded(*recorded);
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
     const auto* asked = std::get_if<queue::AttemptsAsked>(&event);
@@ -202,6 +209,7 @@ std::vector<uint64_t> GroupDuties::UnderWay(uint64_t boot_id,
 
 void GroupDuties::Tick() {
   recorder_->Tick();
+  if (parts_.policy.known()) noted_.Tick(GroupReader(*rows_));
   if (!leads_) return;
   FollowHandOver();
   const absl::Duration now = parts_.clock.SinceBoot();
@@ -449,6 +457,7 @@ void GroupDuties::IntendEarly(AttemptTask& task) {
 
 void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
   if (task->source && !parts_.sources->Prepare(*task)) return ReportNotSent(task);
+  if (options_.dot_notes) task->witness = options_.dot_notes->Begin(*task, KeyOf(task->attempt_id));
   // Over a connection that is open its dot follows soon, and need not wait then. One that has yet
   // to connect may take minutes, in which a crash would leave in doubt what nobody has sent.
   if (task->slot.warm && (!task->source || task->source->MayIntendEarly())) IntendEarly(*task);
@@ -526,7 +535,7 @@ void GroupDuties::EndUntried(const AttemptTask& task, const queue::MessageView& 
   if (!intended) return end();
   recorder_->Outcome(outcomes_.MakeUntried(view, task.unit, KeyOf(task.attempt_id), task.recipients,
                                            parts_.clock.Now()),
-                     std::move(end));
+                     [end = std::move(end), witness = task.witness] { end(); });
 }
 
 void GroupDuties::AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
@@ -581,7 +590,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   if (options_.mutation == NodeMutation::kForgetOutcomes && !IsOurs(task)) {
     return EndGrant(found.key, attempt_id, found.kind, found.text);
   }
-  recorder_->Outcome(std::move(made), [this, found, may_hurry, at_once] {
+  recorder_->Outcome(std::move(made), [this, found, may_hurry, at_once, witness = task.witness] {
     // It was asked for while the outcome, with its usual wait, was on its way into the log.
     const bool late = may_hurry && !at_once && under_way_.AskedAgain(found.attempt_id);
     EndGrant(found.key, found.attempt_id, found.kind, found.text);

@@ -48,6 +48,7 @@
 #include "node/runtime/dispatch/leader_lease.h"
 #include "node/runtime/dispatch/message_holds.h"
 #include "node/runtime/dispatch/next_hop_entry.h"
+#include "node/runtime/dispatch/noted_attempts.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
@@ -63,6 +64,7 @@
 namespace holdfast::node {
 
 class OutageService;
+class PathMonitor;
 class PauseTrials;
 class SendCheck;
 class SourceEntry;
@@ -96,6 +98,7 @@ struct DutyParts {
   OutageService* outages = nullptr;  // May be null.
   SendCheck* send_check = nullptr;   // May be null.
   SourceEntry* sources = nullptr;
+  PathMonitor* paths = nullptr;
 };
 
 struct DutyOptions {
@@ -108,6 +111,8 @@ struct DutyOptions {
   absl::Duration submission_max = absl::Hours(2);
   // See LeaderLease.
   absl::Duration lease;
+  absl::Duration election_min;
+  std::shared_ptr<DotNotes> dot_notes;  // May be null.
   queue::SchedulerOptions scheduler;
   uint64_t seed = 0;  // Of the jitter in retries.
   NodeMutation mutation = NodeMutation::kNone;
@@ -142,6 +147,9 @@ class GroupDuties {
   void HandOver(NodeId target);
   // Retries what the previous leader deferred without a reply; once in each leadership.
   void RetryUnreached();
+  void ProposeRetry(const std::set<std::string>& queue_ids);
+  // For an attempt that goes on, but no longer counts against connection limits.
+  void ReturnPermits(const AttemptTask& task);
 
   // Thread-safe.
   void RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done);
@@ -200,11 +208,13 @@ class GroupDuties {
   void AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
                     const AttemptReport& report);
   // Returns the report to record instead, if refusals are to be temporary or mail must not expire.
-  std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report,
+  std::optional<AttemptReport> Judge(AttemptTask& task, const AttemptReport& report,
                                      const queue::MessageView& view);
   // Tells the OutboundMonitor. Returns the report to record instead, if mail must not expire yet.
   std::optional<AttemptReport> CheckOutbound(const AttemptTask& task, const AttemptReport& report,
                                              const queue::MessageView& view);
+  std::optional<AttemptReport> AwaitSecondNode(AttemptTask& task, const AttemptReport& report,
+                                               const queue::MessageView& view);
   void RecordOutcome(const AttemptTask& task, const AttemptReport& report,
                      const queue::MessageView& view, const queue::AttemptEnded& found);
   void EndGrant(const queue::UnitKey& key, uint64_t attempt_id, queue::AttemptEnded::Kind kind,
@@ -230,7 +240,6 @@ class GroupDuties {
   void PutOffUnreadable(const queue::UnitKey& key, uint64_t attempt_id);
   UnreadableUnits::State StateOf(const queue::UnitKey& key) const;
   UnreadableUnits::Parts UnreadableParts();
-  void ProposeRetry(const std::set<std::string>& queue_ids);
   void AbandonStale();
   queue::AttemptKey KeyOf(uint64_t attempt_id) const;
   UnitViews::View Show(const queue::UnitKey& key) const;
@@ -277,6 +286,7 @@ class GroupDuties {
   UnreadableUnits unreadable_;
   MessageHolds holds_;
   InDoubt in_doubt_;
+  NotedAttempts noted_;
   // Clock::SinceBoot(), so that a wall clock that is set back stops nothing.
   absl::Duration next_sweep_;
   absl::Duration next_stale_sweep_;

@@ -5,9 +5,11 @@
 
 #include "node/backup_mx/outage/outage_service.h"
 #include "node/outbound/bounce/expiry.h"
+#include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/runtime/dispatch/group_duties.h"
+#include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 
 namespace holdfast::node {
@@ -20,13 +22,22 @@ std::optional<AttemptReport> GroupDuties::JudgeSource(AttemptTask& task,
     task.refusals = std::make_shared<const command::SourceHistory>(std::move(wide->history));
     task.moves = wide->moves;
   }
-  auto pooled = task.source ? parts_.sources->Judge(task, heard) : std::nullopt;
-  if (wide) return std::move(wide->report);
-  return pooled;
+  auto judged = task.source ? parts_.sources->Judge(task, heard) : std::nullopt;
+  if (wide) judged = std::move(wide->report);
+  if (parts_.paths->OnAttempt(task, heard)) {
+    task.moves = true;
+    if (!judged) judged = heard;
+    judged->wait = absl::Seconds(1);
+  }
+  return judged;
 }
 
-std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
-                                                const AttemptReport& report,
+void GroupDuties::ReturnPermits(const AttemptTask& task) {
+  const queue::UnitKey key{*queue::QueueId::Parse(task.queue_id), task.unit};
+  scheduler_.OnConnectionFree({key, task.attempt_id, queue::AttemptEnded::Kind::kNotSent, ""});
+}
+
+std::optional<AttemptReport> GroupDuties::Judge(AttemptTask& task, const AttemptReport& report,
                                                 const queue::MessageView& view) {
   std::optional<AttemptReport> judged;
   const auto current = [&]() -> const AttemptReport& { return judged ? *judged : report; };
@@ -37,13 +48,31 @@ std::optional<AttemptReport> GroupDuties::Judge(const AttemptTask& task,
   const bool is_spared = task.moves || (task.source && task.source->spares_destination);
   // For a primary this comes first, so that no pause outlasts the repair.
   if (is_spared || task.policy->Hosted(task.destination) != nullptr) defer();
-  if (is_spared) return judged;
-  parts_.refusals.NoteFault(task, report, view.row.envelope().sender_spf() == "pass");
-  if (parts_.outages != nullptr) adopt(parts_.outages->Judge(task, view, current()));
-  adopt(parts_.self_pause.Judge(task.destination, task.mailer.sender, current()));
-  defer();
-  adopt(CheckOutbound(task, report, view));
+  if (!is_spared) {
+    parts_.refusals.NoteFault(task, report, view.row.envelope().sender_spf() == "pass");
+    if (parts_.outages != nullptr) adopt(parts_.outages->Judge(task, view, current()));
+    adopt(parts_.self_pause.Judge(task.destination, task.mailer.sender, current()));
+    defer();
+    adopt(CheckOutbound(task, report, view));
+  }
+  adopt(AwaitSecondNode(task, current(), view));
   return judged;
+}
+
+std::optional<AttemptReport> GroupDuties::AwaitSecondNode(AttemptTask& task,
+                                                          const AttemptReport& report,
+                                                          const queue::MessageView& view) {
+  if (FindUnanswered(report) == nullptr || StateVersion() < kTestedPausesLevel ||
+      report.ended < ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops)) {
+    return std::nullopt;
+  }
+  const std::optional<ExpiryGuard::Delay> delay = parts_.paths->DelayExpiry(task, report);
+  if (!delay) return std::nullopt;
+  if (delay->ends_backoff) under_way_.AskAgain({view.queue_id, task.unit}, task.destination);
+  AttemptReport kept = report;
+  kept.wait = delay->wait;
+  kept.postpones_expiry = true;
+  return kept;
 }
 
 std::optional<AttemptReport> GroupDuties::CheckOutbound(const AttemptTask& task,

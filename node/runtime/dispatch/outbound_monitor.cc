@@ -15,14 +15,6 @@ constexpr absl::Duration kOutboundTickInterval = absl::Milliseconds(250);
 constexpr absl::Duration kPeerProbeTimeout = absl::Seconds(50);
 constexpr absl::Duration kProbeSlack = absl::Seconds(3);
 
-// All destinations behind one smarthost are one next hop.
-std::string NextHopName(const AttemptTask& task) {
-  const RouteSettings& route =
-      task.policy->RouteFor(task.destination, task.transaction.reverse_path);
-  return format("{}:{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
-                route.port);
-}
-
 // The peer is still running, and has had all the time that a call allows. Hosts with broken DNS can
 // take longer than that. A call that ends otherwise says nothing about the next hop.
 bool ProbeTookTooLong(const std::optional<HeardBeat>& heartbeat, absl::Duration asked,
@@ -61,6 +53,27 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
     check_.OnFailed(target, task.group, lines.empty() ? "" : lines.front(), now);
   }
   return is_expired ? check_.ExpiryDelay(target.name, now) : absl::ZeroDuration();
+}
+
+// All destinations behind one smarthost are one next hop.
+std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
+  const RouteSettings& route =
+      task.policy->RouteFor(task.destination, task.transaction.reverse_path);
+  return format("{}:{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
+                route.port);
+}
+
+void OutboundMonitor::OnStall(const AttemptTask& task, std::string why) {
+  if (IsOff()) return;
+  const OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
+  const absl::Duration now = parts_.clock.SinceBoot();
+  MutexLock lock(mutex_);
+  check_.OnFailed(target, task.group, std::move(why), now);
+}
+
+bool OutboundMonitor::IsIsolatedFault(const std::string& next_hop_name) const {
+  MutexLock lock(mutex_);
+  return check_.IsIsolatedFault(next_hop_name);
 }
 
 void OutboundMonitor::OnHandedOver(GroupId group) {

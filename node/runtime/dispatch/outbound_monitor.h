@@ -38,6 +38,10 @@ class OutboundMonitor {
   // Returns OutboundCheck::ExpiryDelay(); zero unless the attempt reached no host and `expired`.
   absl::Duration OnAttempt(const AttemptTask& task, const AttemptReport& report,
                            const std::function<bool()>& expired);
+  // For an attempt that is still waiting for its connection or greeting.
+  void OnStall(const AttemptTask& task, std::string why);
+  static std::string NextHopName(const AttemptTask& task);
+  bool IsIsolatedFault(const std::string& next_hop_name) const;
   void OnHandedOver(GroupId group);
   OutboundState State() const;
 

@@ -11,6 +11,7 @@
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/outbound/suppression/pending_forwarder.h"
 #include "node/outbound/suppression/send_check.h"
+#include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 
 namespace holdfast::node {
@@ -57,6 +58,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
+  MakePathMonitor();
   MakeOutageService();
   if (parts.tables != nullptr) {
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
@@ -109,6 +111,14 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
 
+void QueueGroups::MakePathMonitor() {
+  const PauseParts pauses{parts_.groups, parts_.apply, parts_.policy, parts_.level, parts_.clock};
+  paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
+      pauses, *runner_, *sources_, outbound_,
+      [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
+      [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); }});
+}
+
 void QueueGroups::MakeOutageService() {
   if (parts_.tables == nullptr || parts_.outages == nullptr) return;
   const auto probe = [this](PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done) {
@@ -145,7 +155,8 @@ void QueueGroups::MakeDuties(Random& rng) {
                         parts_.next_queue_id,
                         outages_.get(),
                         send_check_.get(),
-                        sources_.get()};
+                        sources_.get(),
+                        paths_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -153,6 +164,8 @@ void QueueGroups::MakeDuties(Random& rng) {
   options.started = parts_.clock.Now();
   options.submission_max = options_.submission_max;
   options.lease = options_.lease;
+  options.election_min = options_.election_min;
+  options.dot_notes = options_.dot_notes;
   options.mutation = options_.mutation;
   options.scheduler.attempts_max = options_.attempts.connections_max;
   for (uint32_t number = 1; number <= options_.queue_groups; ++number) {
@@ -207,6 +220,7 @@ void QueueGroups::Tick() {
     logins_.Tick();
     outbound_.Tick();
     pools_->Tick();
+    paths_->Tick();
     trials_->Tick();
     if (outages_ != nullptr) outages_->Tick();
     if (send_check_ != nullptr) send_check_->Tick();

@@ -91,6 +91,8 @@ class QueueGroups final : public IntentRecorder {
     NodeMutation mutation = NodeMutation::kNone;
     // Inserts an observer between attempts and their intents. May be null.
     std::function<std::unique_ptr<IntentRecorder>(IntentRecorder&)> watch_intents = nullptr;
+    absl::Duration election_min;
+    std::shared_ptr<DotNotes> dot_notes;  // May be null.
   };
 
   // `rng` seeds the random choices of schedulers, retries and attempts.
@@ -155,6 +157,7 @@ class QueueGroups final : public IntentRecorder {
   ShareExchange::Parts ShareParts();
   OutboundMonitor::Parts OutboundParts();
   void MakePools(const AttemptEdges& edges);
+  void MakePathMonitor();
   void MakeOutageService();
   void MakeDuties(Random& rng);
 
@@ -173,6 +176,7 @@ class QueueGroups final : public IntentRecorder {
   std::unique_ptr<PauseTrials> trials_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
+  std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<OutageService> outages_;
   std::unique_ptr<SendCheck> send_check_;
   std::unique_ptr<PendingForwarder> forwarder_;

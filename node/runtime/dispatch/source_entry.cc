@@ -17,6 +17,7 @@ constexpr absl::Duration kSourceBarMax = absl::Seconds(10);
 constexpr absl::Duration kSourceBarMin = absl::Milliseconds(100);
 // A slot keeps its address for so long, to reuse the connection. Then another one has its turn.
 constexpr absl::Duration kSourceTurnMax = absl::Seconds(5);
+constexpr absl::Duration kFailedTunnelAvoided = absl::Hours(1);
 constexpr size_t kSlotsRememberedMax = 10'000;
 constexpr size_t kRestrictionReasonBytesMax = 300;
 
@@ -89,9 +90,9 @@ std::optional<std::string> SourceEntry::PoolFor(const Mail& mail, const NextHopS
   const PolicySettings& policy = mail.policy->settings();
   const bool has_stream = !mail.stream.empty() && mail.policy->Hosted(mail.destination) == nullptr;
   const StreamSettings* const stream = has_stream ? FindStream(policy, mail.stream) : nullptr;
-  const std::string name = stream == nullptr ? "" : stream->pool;
   const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
-  if (policy.pools == nullptr || route.lmtp || (name.empty() && route.login)) return std::nullopt;
+  const std::string name = stream == nullptr || route.lmtp ? "" : stream->pool;
+  if (policy.pools == nullptr) return std::nullopt;
   // A next hop on this machine cannot be reached from another node's public address.
   const std::optional<smtp::IpAddress> target = smtp::IpAddress::Parse(site.address);
   if ((target && target->IsLoopback()) || site.host == "localhost") {
@@ -111,7 +112,7 @@ MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>&
   if (route.kind != NextHopKind::kMx) path.hop = HostPortName(route.host, route.port);
   if (site) {
     path.receiver = ReceiverName(*mail.policy, mail.destination, *site);
-    if (path.hop.empty()) path.hop = path.receiver.starts_with('.') ? path.receiver : site->host;
+    if (path.hop.empty()) path.hop = path.receiver.starts_with('.') ? path.receiver : site->Name();
   }
   const std::optional<std::string> pool = PoolFor(mail, site.value_or(NextHopSite()));
   if (!pool) return path;
@@ -119,9 +120,10 @@ MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>&
   for (const SourceSelector::Candidate& one : SourceSelector::Candidates(
            *mail.policy->settings().pools, *pool, *parts_.pools.holders().Current())) {
     path.addresses.push_back(one.address.ip.ToString());
+    path.holders.push_back(one.holder);
     if (!path.pooled && one.holder == parts_.self) path.own = path.addresses.back();
   }
-  if (!path.pooled && path.own.empty()) path.addresses.clear();
+  if (!path.pooled && path.own.empty()) return {path.destination, path.hop, path.receiver};
   return path;
 }
 
@@ -134,6 +136,41 @@ MailPath SourceEntry::PathOf(const AttemptTask& task) {
   return path;
 }
 
+void SourceEntry::Attach(Source* source) {
+  source->is_local = source->holder == parts_.self;
+  if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
+  if (!source->request.pool.empty()) return;
+  const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
+  if (const auto* const holder = UsableHolder(claims->own, *source->ip))
+    source->ipv6 = holder->ipv6;
+}
+
+std::vector<Source> SourceEntry::SourcesOf(const AttemptTask& task) {
+  const Mail mail{
+      task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender, {}};
+  const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
+  const std::optional<std::string> pool =
+      PoolFor(mail, parts_.next_hops.SiteOf(route, mail.destination).value_or(NextHopSite()));
+  std::vector<Source> sources;
+  if (!pool) return sources;
+  for (const SourceSelector::Candidate& one : SourceSelector::Candidates(
+           *mail.policy->settings().pools, *pool, *parts_.pools.holders().Current())) {
+    Source& source = sources.emplace_back();
+    source.ip = one.address.ip;
+    source.ehlo_name = one.address.ehlo_name;
+    source.holder = one.holder;
+    source.request.pool = *pool;
+    Attach(&source);
+  }
+  return sources;
+}
+
+bool SourceEntry::TunnelFailed(const Source& source, absl::Time since) const {
+  return source.tunnel != nullptr &&
+         parts_.pools.tunnels().FailedWithin(
+             source.holder, parts_.clock.Now() - since + TunnelClient::kFailurePause);
+}
+
 void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source& source,
                            SourceRequest* request, const Pause** blocking) const {
   const absl::Time now = parts_.clock.Now();
@@ -142,7 +179,10 @@ void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source&
     return !one->Holds(now) || one->mail.source == source.trial ||
            std::count(path.addresses.begin(), path.addresses.end(), one->mail.source) == 0;
   });
-  const std::vector<std::string> open = OpenAddresses(path, pauses, now);
+  std::vector<std::string> open = OpenAddresses(path, pauses, now);
+  std::vector<std::string> elsewhere =
+      AddressesElsewhere(path, open, NodeId{source.history.unanswered_node()});
+  if (!elsewhere.empty()) open = std::move(elsewhere);
   // Outside pools the mail is tried anyway, and its refusals pause its sender.
   if (open.empty() && !path.pooled) return;
   for (const Pause* pause : pauses) {
@@ -161,8 +201,12 @@ void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* 
   SourceRequest request;
   const Pause* blocking = nullptr;
   Restrict(mail, path, *source, &request, &blocking);
-  const std::vector<std::string>& next = request.preferred;
+  std::vector<std::string>& next = request.preferred;
   if (next.empty() || std::count(next.begin(), next.end(), path.own) > 0) return;
+  const auto has_failed = [&](const std::string& address) {
+    return parts_.pools.tunnels().FailedWithin(path.HolderOf(address), kFailedTunnelAvoided);
+  };
+  if (!std::ranges::all_of(next, has_failed)) std::erase_if(next, has_failed);
   // The same for each retry, because of greylisting.
   const size_t turn = std::hash<std::string>()(mail.destination) + parts_.self.value();
   const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(next[turn % next.size()]);
@@ -172,14 +216,15 @@ void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* 
   source->ip = ip;
   source->ehlo_name = holder->hostname;
   source->holder = holder->node;
-  source->is_local = false;
-  source->tunnel = &parts_.pools.tunnels().Through(holder->node);
+  Attach(source);
 }
 
 std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const NextHopSite& site) {
   if (mail.stream.empty() || mail.policy->Hosted(mail.destination) != nullptr) return std::nullopt;
   const std::optional<std::string> pool = PoolFor(mail, site);
-  if (!pool) return std::nullopt;
+  const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
+  // A mailbox server or a provider's account has no limits for each address.
+  if (!pool || (pool->empty() && (route.lmtp || route.login))) return std::nullopt;
   const PolicySettings& policy = mail.policy->settings();
   SourceRequest request;
   request.pool = *pool;
@@ -202,7 +247,8 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   }
   const Pauses* const pauses = mail.policy->pauses().get();
   const Pause* blocking = nullptr;
-  if (source->history.blocked_size() > 0 || (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
+  if (source->history.blocked_size() > 0 || source->history.unanswered_node() != 0 ||
+      (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
     Restrict(mail, PathTo(mail, site), *source, &*request, &blocking);
   }
   if (slots_.size() >= kSlotsRememberedMax) slots_.clear();
@@ -240,7 +286,7 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   choice.source.trial = std::move(source->trial);
   *source = std::move(choice.source);
   if (!source->ip) return absl::OkStatus();
-  if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
+  Attach(source);
   if (!is_open || slot.ip != *source->ip) slot = {*source->ip, 0, now};
   ++slot.messages;
   return absl::OkStatus();
@@ -267,10 +313,7 @@ std::optional<AttemptReport> SourceEntry::Judge(const AttemptTask& task,
                                                 const AttemptReport& report) {
   Source& source = *task.source;
   if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return std::nullopt;
-  const bool tunnel_failed =
-      source.tunnel != nullptr &&
-      parts_.pools.tunnels().FailedWithin(
-          source.holder, parts_.clock.Now() - source.chosen + TunnelClient::kFailurePause);
+  const bool tunnel_failed = TunnelFailed(source, source.chosen);
   auto [verdict, reply] = SourceVerdictOf(report, tunnel_failed);
   const bool is_blocked = verdict == SourceVerdict::kBlocked;
   const bool stays = source.request.pool.empty() &&

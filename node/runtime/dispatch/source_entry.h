@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "node/outbound/delivery/attempt.h"
@@ -44,6 +45,10 @@ class SourceEntry {
   // from another address.
   std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report);
   MailPath PathOf(const AttemptTask& task);
+  // How to connect from each address of PathOf(), without reserving any of its allowance.
+  std::vector<Source> SourcesOf(const AttemptTask& task);
+  // Whether a tunnel through the holder of this source has failed since then.
+  bool TunnelFailed(const Source& source, absl::Time since) const;
 
  private:
   // What the decision needs of a task, which the task's own callback must not keep alive.
@@ -67,6 +72,8 @@ class SourceEntry {
   // Which addresses pauses and earlier refusals leave. If none, `*blocking` is set to the pause.
   void Restrict(const Mail& mail, const MailPath& path, const Source& source,
                 SourceRequest* request, const Pause** blocking) const;
+  // Completes a source whose address and holder are chosen.
+  void Attach(Source* source);
   // For mail to which the limits of addresses do not apply.
   void ChooseNode(const Mail& mail, const NextHopSite& site, Source* source);
   // nullopt: no pool applies to this mail.

@@ -134,7 +134,8 @@ void ProviderAuthGate::EnterWith(const RouteSettings& route,
   done(std::move(pass));
 }
 
-void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(LoginPass)> done) {
+void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(LoginPass)> done,
+                              bool new_token) {
   const auto tell = [done = std::move(done)](const absl::StatusOr<LoginSecret>& secret) {
     LoginPass pass;
     pass.status = secret.status();
@@ -143,7 +144,7 @@ void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(Log
   };
   if (!route.login->oauth) return tell(Read(route.login->password_secret));
   HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
-  tokens_->Ask(*route.login, {.refused = 0, .by_person = true}, tell);
+  tokens_->Ask(*route.login, {.refused = 0, .by_person = new_token}, tell);
 }
 
 void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,

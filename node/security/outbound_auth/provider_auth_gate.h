@@ -73,9 +73,9 @@ class ProviderAuthGate {
 
   // The route must have a login.
   void Enter(const RouteSettings& route, std::function<void(LoginPass)> done);
-  // For an operator's test: ignores any pause, and passes on the underlying error instead of
-  // kUnavailable.
-  void PassOf(const RouteSettings& route, std::function<void(LoginPass)> done);
+  // For a test: ignores any pause, and passes on the underlying error instead of kUnavailable.
+  void PassOf(const RouteSettings& route, std::function<void(LoginPass)> done,
+              bool new_token = true);
   // Call once after each granted Enter(). `answer`: the server's reply, or why AUTH was not sent.
   void Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
              std::string_view answer);

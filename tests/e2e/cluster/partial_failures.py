@@ -122,9 +122,11 @@ def fails_over(world, recipients, reason):
     """The other nodes are idle. Node 2 puts its mail into the groups that it leads."""
     since = len(world.cluster.node(2).log_text())
     sent = world.send(2, recipients)
-    failed = world.wait_logged(2, "event=deferred", since)
+    # An attempt whose packets are dropped is cancelled before it fails.
+    event = "event=accepted" if world.drop else "event=deferred"
+    failed = world.wait_logged(2, event, since)
     # One group leaves for another reason before node 2 has found its fault.
-    group = re.search(r"event=deferred node=2 group=(\d+)", world.cluster.node(2).log_text()[since:])[1]
+    group = re.search(rf"{event} node=2 group=(\d+)", world.cluster.node(2).log_text()[since:])[1]
     world.cluster.transfer(int(group), 1)
     moved = world.wait_leads_nothing(2)
     world.wait_delivered(sent)

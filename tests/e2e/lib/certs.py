@@ -13,11 +13,11 @@ def client_context():
     return context
 
 
-def self_signed(directory, name="localhost"):
+def self_signed(directory, name="localhost", address="127.0.0.1"):
     """A certificate and its key for tests; returns both paths."""
     certificate, key = pathlib.Path(directory) / "cert.pem", pathlib.Path(directory) / "key.pem"
     run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name},IP:127.0.0.1",
+                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name},IP:{address}",
                 "-keyout", str(key), "-out", str(certificate)])
     key.chmod(0o600)
     return certificate, key

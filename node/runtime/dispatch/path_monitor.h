@@ -1,0 +1,104 @@
+// node/runtime/dispatch/path_monitor.h
+// PathMonitor moves mail away from a node whose attempts stall or break. It reports running and
+// ended attempts to a PathCheck, runs its probes, and pauses the address that it blames.
+// SourceEntry then sends that mail through other nodes, and PauseTrials ends the pause.
+//
+// On a paused address, attempts that stall before their final dot are cancelled. Those past it go
+// on, but return their permits. Mail that was deferred there without a reply is retried at once.
+//
+// Attempts that get no connection go to the OutboundMonitor first, because it also finds a dead
+// resolver and works at every feature level. All the rest needs kTestedPausesLevel.
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before
+//           destroying it.
+// Limits:   those of PathCheck and ExpiryGuard, and the constants below.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/outbound/delivery/attempt_runner.h"
+#include "node/outbound/reputation/path_check.h"
+#include "node/outbound/reputation/pause_writer.h"
+#include "node/runtime/dispatch/expiry_guard.h"
+#include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/runtime/dispatch/source_entry.h"
+#include "queue/state/events.h"
+
+namespace holdfast::node {
+
+class PathMonitor {
+ public:
+  // Earlier ones wait for their next regular attempt.
+  static constexpr size_t kDeferredMax = 10'000;
+  static constexpr size_t kInDoubtMax = 100;
+  static constexpr size_t kDeliveriesMax = 4096;
+
+  struct Parts : PauseParts {
+    AttemptRunner& runner;
+    SourceEntry& sources;
+    OutboundMonitor& outbound;
+    std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
+    std::function<void(const AttemptTask&)> return_permits;
+  };
+  explicit PathMonitor(const Parts& parts) : parts_(parts), writer_(parts) {}
+
+  // For every attempt. Returns whether it failed on a paused address, and is to be repeated now.
+  bool OnAttempt(const AttemptTask& task, const AttemptReport& report);
+  // For the attempts of all nodes.
+  void OnRecorded(const queue::AttemptRecorded& attempt);
+  // See ExpiryGuard::Judge(). Sets `task.refusals`.
+  std::optional<ExpiryGuard::Delay> DelayExpiry(AttemptTask& task, const AttemptReport& report);
+  // Call at every tick of the node.
+  void Tick();
+
+ private:
+  struct View;
+  struct Deferred {
+    PathKey key;
+    GroupId group;
+    std::string queue_id;
+  };
+  // When the last delivery from one address to one host began, and the last prompt one.
+  struct Delivery {
+    size_t hash = 0;
+    absl::Time any = absl::InfinitePast();
+    absl::Time prompt = absl::InfinitePast();
+  };
+
+  View ViewOf(const AttemptTask& task) const;
+  void OnSlow(const SlowAttempt& slow);
+  // Returns false if no other node can be compared.
+  bool Suspect(const View& view, const AttemptStage& stage, const std::string& why,
+               bool asks_outbound);
+  // The attempt's source, and one witness for each other node; empty if either is missing.
+  std::vector<Source> SourcesToCompare(const View& view, const AttemptStage& stage) const;
+  Delivery LastDelivery(const Source& source, const AttemptStage& stage) const;
+  void Probe(const PathOrder& order);
+  void BeginPause(const PathFinding& finding);
+  void RetryDeferred();
+  void ReviewInDoubt();
+
+  const Parts parts_;
+  PauseWriter writer_;
+  PathCheck check_;
+  ExpiryGuard expiry_;
+  std::deque<Deferred> deferred_;
+  // Attempts that broke after their dot, until later deliveries can be compared with them.
+  std::deque<SlowAttempt> in_doubt_;
+  std::shared_ptr<const Pauses> pauses_;  // For which `deferred_` was searched.
+  std::vector<Delivery> deliveries_ = std::vector<Delivery>(kDeliveriesMax);  // By hash.
+  absl::Duration next_tick_;
+};
+
+}  // namespace holdfast::node
