@@ -4,8 +4,9 @@
 
 At no time is more than a minority harmed. Afterwards nothing that was acknowledged may be missing, each duplicate must
 be one that the nodes' logs list as in doubt, nothing may have expired, the queue must be empty, all replicas equal, and
-no process may have ended by itself. During a partial failure (bridge, narrow links, no outbound) the cluster must go on
-accepting and delivering. Exit 1 otherwise: then the directory stays, and the command that replays the seed is printed.
+no process may have ended by itself. During a partial failure (bridge, narrow links, no outbound, dropped large packets,
+tarpit) the cluster must go on accepting and delivering, and flipped bits must be repaired.
+Exit 1 otherwise: then the directory stays, and the command that replays the seed is printed.
 A seed fixes faults, victims and durations; what they meet depends on the machine.
 """
 
@@ -59,6 +60,7 @@ class CheckMail:
         self.say = timeline.say
         self._loads = loads
         self._sink = sink
+        self.last_content = b""
         self.next_number = itertools.count(1).__next__
         # What the load makes one node send: its share, to each follower and to the receiver.
         self.load_bytes_per_second = options.rate * MEAN_MESSAGE_BYTES
@@ -66,8 +68,9 @@ class CheckMail:
     def offer(self, node, size=1000, recipient=bench_links.RECIPIENT):
         """Returns the reply, or the reason why there was none."""
         identity = f"check-{self.next_number()}"
+        self.last_content = bench_links.incompressible(identity, size)
         try:
-            reply = bench_links.offer(node, bench_links.incompressible(identity, size), recipient).reply
+            reply = bench_links.offer(node, self.last_content, recipient).reply
         except OSError as error:
             return repr(error)
         if reply.startswith("250"):

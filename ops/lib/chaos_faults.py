@@ -5,8 +5,12 @@ well. What it does is a function of the draw; only the moments depend on the mac
 the cluster works while they last. Their time limits allow for a slow machine; the simulation checks the exact ones.
 """
 
+import contextlib
 import dataclasses
+import json
+import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -19,6 +23,7 @@ import cases
 REJOIN_SECONDS = 150
 CLI_SECONDS = 60
 CHECK_SECONDS = 90
+SEVERAL_PACKETS_BYTES = 5000
 WORLD = 0  # Of links: everybody who is no node.
 
 
@@ -183,6 +188,66 @@ class NoOutbound(LinkFault):
                                       f"groups by leader: {self.cluster.led(self.node)}")
 
 
+class StalledDeliveries(LinkFault):
+    """The node connects to the receiver, but gets no message through. Its mail must leave through other nodes."""
+
+    alone = True
+    seconds_min, seconds_max = 1.0, 4.0
+
+    def check(self, mail):
+        recipient = f"stalled{mail.next_number()}@one.test"
+
+        def delivered():
+            mail.offer(self.node, SEVERAL_PACKETS_BYTES, recipient)
+            return mail.arrived(recipient)
+        cases.wait_until(delivered, CHECK_SECONDS, f"the mail of node {self.draw.victim} is delivered", poll=1.0)
+
+    def end(self):
+        """The pause of its address would otherwise last into the next faults, and more than a minority be harmed."""
+        super().end()
+        for action in self.node.cli_json("action", "list")["actions"]:
+            if action["kind"] == "address_pause":
+                self.cli(self.draw.other, *shlex.split(action["command"])[1:])
+
+
+class Tarpit(StalledDeliveries):
+    def text(self):
+        return f"the receiver never greets node {self.draw.victim}"
+
+    def begin(self):
+        self.cluster.links.tarpit(self.draw.victim, self.cluster.receiver_port)
+
+
+class LargePacketsToReceiver(StalledDeliveries):
+    def text(self):
+        return f"large packets from node {self.draw.victim} to the receiver are dropped"
+
+    def begin(self):
+        self.cluster.links.drop_large_to_port(self.draw.victim, self.cluster.receiver_port)
+
+
+class LargePacketsToPeers(LinkFault):
+    """Heartbeats pass, but the node can neither send nor receive log entries with mail."""
+
+    alone = True
+    seconds_min, seconds_max = 1.0, 4.0
+
+    def text(self):
+        return f"large packets between node {self.draw.victim} and its peers are dropped"
+
+    def begin(self):
+        self.cluster.links.drop_large(self.draw.victim, self.others())
+
+    def check(self, mail):
+        other = self.cluster.node(self.draw.other)
+
+        def failed_over():
+            return not {0, self.draw.victim} & set(self.cluster.led(other)) and \
+                mail.offer(other, SEVERAL_PACKETS_BYTES).startswith("250")
+        cases.wait_until(failed_over, CHECK_SECONDS, poll=1.0,
+                         what=lambda: f"other nodes lead all groups and accept mail: {self.cluster.led(other)}")
+
+
 class NarrowLinks(LinkFault):
     """All uplinks are slow, and one node gets a large message."""
 
@@ -283,6 +348,67 @@ class FullDisk(Fault):
     def end(self):
         (self.node.data / "filler").unlink(missing_ok=True)
         self.node.expected_end = False
+
+
+class FlippedBits(Fault):
+    """A waiting message is damaged in a blob file or the write-ahead log of a running node, and a scrub repairs it."""
+
+    alone = True
+    seconds_min, seconds_max = 0.1, 0.5
+    DOMAIN = "paused.test"
+
+    def in_blob(self):
+        return self.draw.fraction < 0.7
+
+    def text(self):
+        return f"flipped bits in a {'blob file' if self.in_blob() else 'write-ahead log'} of node {self.draw.victim}"
+
+    def must(self, *arguments):
+        """Repeats the command until it succeeds, and returns its output."""
+        runs = []
+
+        def succeeds():
+            runs.append(self.cli(self.draw.victim, *arguments))
+            return runs[-1].returncode == 0
+        cases.wait_until(succeeds, CHECK_SECONDS, lambda: f"{arguments}: {runs[-1].stdout}{runs[-1].stderr}", poll=1.0)
+        return runs[-1].stdout
+
+    def find(self, samples, flip=False):
+        """The samples that are in the store's files."""
+        found, store = set(), self.node.data / "store"
+        for path in [*store.glob("*.log"), *store.glob("*.blob")]:
+            with contextlib.suppress(FileNotFoundError), open(path, "r+b") as file:
+                content = file.read()
+                for sample in samples:
+                    if (at := content.rfind(sample)) >= 0:
+                        found.add(sample)
+                        if flip:
+                            os.pwrite(file.fileno(), bytes([content[at] ^ (1 << int(self.draw.fraction * 80) % 8)]), at)
+        return found
+
+    def begin(self):
+        self.must("destination", "pause", self.DOMAIN, "--for", "10m", "--reason", "chaos")
+
+    def check(self, mail):
+        recipient = f"flipped{mail.next_number()}@{self.DOMAIN}"
+        cases.wait_until(lambda: mail.offer(self.node, 50_000, recipient).startswith("250"), CHECK_SECONDS,
+                         "the message is accepted", poll=1.0)
+        # Two, because a block boundary of the write-ahead log may divide one.
+        samples = [mail.last_content[at:at + 16] for at in (10_000, 11_000 + int(self.draw.fraction * 20_000))]
+        cases.wait_until(lambda: self.find(samples), CHECK_SECONDS, "the message is on the node's disk", poll=0.5)
+        if self.in_blob():
+            cases.expect_equal(self.node.terminate(60), 0, "exit code of the stop that flushes the message")
+            self.node.start()
+        flipped = cases.wait_until(lambda: self.find(samples, flip=True), CHECK_SECONDS, "bits are flipped", poll=0.5)
+
+        def repaired():
+            report = json.loads(self.must("--output", "json", "cluster", "scrub", "--node", str(self.draw.victim)))
+            mail.say(f"{len(flipped)} bits flipped; bodies repaired by the scrub: {report['nodes'][0]['repaired']}")
+            return self.find(flipped)
+        cases.wait_until(repaired, CHECK_SECONDS, "the original bytes are on the node's disk again", poll=2.0)
+
+    def end(self):
+        self.must("destination", "resume", self.DOMAIN)
 
 
 class Clock(Fault):
@@ -452,6 +578,10 @@ KINDS = {
     "narrow links": (NarrowLinks, 1, "lossy"),
     "no outbound": (NoOutbound, 1, "lossy"),
     "large clock jump": (LargeClockJump, 1, "shim"),
+    "large packets to peers": (LargePacketsToPeers, 1, "lossy"),
+    "large packets to receiver": (LargePacketsToReceiver, 1, "lossy"),
+    "tarpit": (Tarpit, 1, "lossy"),
+    "flipped bits": (FlippedBits, 2, ""),
 }
 
 
