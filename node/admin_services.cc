@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/admin/core/attention_gauges.h"
+#include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/maintenance_service.h"
 #include "node/admin/maintenance/revocation_service.h"
 #include "node/admin/services/backup_service.h"
@@ -174,6 +175,10 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
                            state_.dead_letters},
       node_->statistics, node_->history,
       [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
+  scrubber_ = std::make_unique<Scrubber>(Scrubber::Parts{settings_, node_->store, node_->host,
+                                                         node_->relay.groups(), state_.health,
+                                                         state_.registry, clock_});
+  ServeScrubCalls(node_->peers.gate(), *scrubber_);
   AddMetrics();
   backend_answers_.store(true);
   AddServices();
@@ -187,7 +192,7 @@ void AdminServices::AddServices() {
   services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));
   services_.push_back(
       MakeUserService({node_->records, state_.policy, node_->rates, clock_, node_->relay.groups(),
-                       state_.level, state_.leaders.queue_groups()}));
+                       state_.level, MakeFreshRows(), state_.leaders.queue_groups()}));
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
   services_.push_back(
       MakeBackupService({*backend_, node_->relay.control(), state_.policy, state_.records,
@@ -197,7 +202,7 @@ void AdminServices::AddServices() {
   AddDiagnosticServices(
       {*backend_, node_->relay, node_->host, node_->store, node_->peers, node_->apply,
        *questions_context_, state_.policy, state_.level, node_->dkim_keys, state_.records, clock_,
-       settings_.node_id, node_->history},
+       settings_.node_id, state_.health, settings_.storage.compress_bodies, node_->history},
       &services_);
   services_.push_back(MakeDebugService({node_->watches, node_->relay.groups(), node_->peers,
                                         state_.level, clock_, settings_.node_id},
@@ -207,9 +212,9 @@ void AdminServices::AddServices() {
       MakeKeptService({node_->relay, state_, node_->host, node_->store, MakeFreshRows(), clock_}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
   services_.push_back(MakeRevocationService(node_->records, state_.level));
-  services_.push_back(MakeMaintenanceService({settings_, node_->cluster, node_->records,
-                                              node_->relay.groups(), state_.level, clock_,
-                                              node_->process.config_file, node_->process.restart}));
+  services_.push_back(MakeMaintenanceService(
+      {settings_, node_->cluster, node_->records, node_->relay.groups(), state_.level, clock_,
+       node_->process.config_file, node_->process.restart, *scrubber_, node_->peers}));
 }
 
 absl::Status AdminServices::ServeGrpc() {
@@ -237,6 +242,7 @@ void AdminServices::SetStopping() {
 
 void AdminServices::Stop() {
   if (overview_ != nullptr) overview_->Stop();
+  if (scrubber_ != nullptr) scrubber_->Stop();
   if (admin_ != nullptr) admin_->Stop();
   if (questions_context_ != nullptr) questions_context_->Stop();
   for (HttpServer* const http : {http_.get(), ready_http_.get()}) {

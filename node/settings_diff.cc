@@ -31,10 +31,11 @@ std::string Text(const ResolverSettings& resolver) {
 }
 
 std::string Text(const StorageSettings& storage) {
-  return format("{} {} {} {} {} {} {} {}", storage.body_memtable_bytes,
+  return format("{} {} {} {} {} {} {} {} {} {}", storage.body_memtable_bytes,
                 storage.state_memtable_bytes, storage.cache_bytes, storage.disk_reserve_bytes,
                 storage.background_threads, storage.open_files_max, storage.young_mail_bytes,
-                storage.compress_bodies);
+                storage.compress_bodies, absl::FormatDuration(storage.scrub_interval),
+                storage.scrub_bytes_per_second);
 }
 
 std::string Text(const HistorySettings& history) {

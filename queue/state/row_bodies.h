@@ -6,6 +6,8 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 
 #include "base/status.h"
 #include "queue/state/queue_types.h"
@@ -19,5 +21,14 @@ namespace holdfast::queue {
 // understood.
 absl::Status VisitRowBodies(const TablesReader& rows,
                             const std::function<bool(const BodyRef&)>& visit);
+// The same, with the key of the row that owns the body.
+using OwnedBodyVisitor = std::function<bool(const std::string& row_key, const BodyRef&)>;
+absl::Status VisitOwnedBodies(const TablesReader& rows, const OwnedBodyVisitor& visit);
+
+// For a key from VisitOwnedBodies(). Whether the row still exists and owns the body.
+bool RowOwnsBody(const TablesReader& rows, const std::string& row_key, const BodyRef& body);
+// The message whose content the row owns, which may have left the queue. nullopt for a mailing or
+// an unfinished submission.
+std::optional<QueueId> MessageOfRow(const TablesReader& rows, const std::string& row_key);
 
 }  // namespace holdfast::queue

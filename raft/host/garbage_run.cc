@@ -7,8 +7,12 @@
 
 namespace holdfast::raft {
 
-GarbageRun::GarbageRun(Parts parts, GroupId group, size_t steps_max, Done done)
-    : parts_(std::move(parts)), group_(group), steps_max_(steps_max), done_(std::move(done)) {}
+GarbageRun::GarbageRun(Parts parts, GroupId group, const SnapshotOptions& options, Done done)
+    : parts_(std::move(parts)),
+      group_(group),
+      steps_max_(options.garbage_steps),
+      live_max_(std::max<size_t>(options.missing_bodies_max, 1)),
+      done_(std::move(done)) {}
 
 void GarbageRun::Start() {
   parts_.apply.Post([self = shared_from_this()] { self->FindLive(); });
@@ -24,7 +28,7 @@ void GarbageRun::FindLive() {
     live_.emplace();
     const absl::Status status =
         parts_.machine.LiveBodies(*parts_.store.Reader(group_), [this](const BodyRef& ref) {
-          live_->push_back(ref.key);
+          NoteLive(ref.key);
           return true;
         });
     if (!status.ok()) return End(status);
@@ -33,10 +37,27 @@ void GarbageRun::FindLive() {
   parts_.storage.Post([self = shared_from_this()] { self->CollectSlice(); });
 }
 
+// Keeps the lowest keys in a heap. The range ends at the lowest one that does not fit.
+void GarbageRun::NoteLive(const BodyKey& key) {
+  if ((range_.from && key < *range_.from) || (range_.before && key >= *range_.before)) return;
+  live_->push_back(key);
+  std::push_heap(live_->begin(), live_->end());
+  if (live_->size() <= live_max_) return;
+  std::pop_heap(live_->begin(), live_->end());
+  range_.before = live_->back();
+  live_->pop_back();
+}
+
 void GarbageRun::CollectSlice() {
   if (parts_.stopped()) return;
-  const absl::StatusOr<bool> clean = parts_.store.CollectGarbage(group_, live_, steps_max_);
-  if (!clean.ok() || *clean) return End(clean.status());
+  const absl::StatusOr<bool> clean = parts_.store.CollectGarbage(group_, live_, steps_max_, range_);
+  if (!clean.ok() || (*clean && !range_.before)) return End(clean.status());
+  if (*clean) {
+    range_.from = std::exchange(range_.before, std::nullopt);
+    ++range_.from->ordinal;  // The body at the boundary is live.
+    live_.reset();
+    return Start();
+  }
   // Behind the writes that wait: those are not held up by more than one slice.
   parts_.storage.Post([self = shared_from_this()] { self->CollectSlice(); });
 }

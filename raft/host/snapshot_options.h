@@ -24,7 +24,8 @@ struct SnapshotOptions {
   uint64_t request_body_bytes_max = uint64_t{16} << 20;
   // One record, taken: a body of the largest entry, or rows, with their framing.
   uint64_t record_bytes_max = uint64_t{16} << 20;
-  // Lacking bodies that a pull has in mind at a time; it looks again for more.
+  // Keys in memory at a time: of the bodies that a pull lacks, or of the live ones during garbage
+  // collection. Both read the rows again for more.
   uint64_t missing_bodies_max = 100'000;
 
   // A leader takes its snapshot for failed when the peer has pulled nothing, and did not say that
@@ -41,8 +42,7 @@ struct SnapshotOptions {
   uint32_t mends_max = 16;
   absl::Duration mend_pause = absl::Seconds(5);
 
-  // Bodies looked at in one slice of a collection of garbage; each is read, and syncs wait
-  // meanwhile.
+  // Bodies looked at in one slice of a collection of garbage; syncs wait meanwhile.
   uint64_t garbage_steps = 64;
 };
 

@@ -12,6 +12,7 @@
 #include <compare>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/strong_id.h"
@@ -30,6 +31,12 @@ struct BodyKey {
   uint32_t ordinal = 0;  // 0, 1, ... within the entry.
 
   auto operator<=>(const BodyKey&) const = default;
+};
+
+// The keys of one group with from <= key < before. An absent bound does not limit.
+struct BodyRange {
+  std::optional<BodyKey> from;
+  std::optional<BodyKey> before;
 };
 
 // What a command's reader learns of a body without reading it.

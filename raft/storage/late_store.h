@@ -84,8 +84,11 @@ class LateStore final : public Store {
   bool DeadBodiesPending(GroupId group) const override { return below_->DeadBodiesPending(group); }
   absl::StatusOr<bool> CollectGarbage(GroupId group,
                                       const std::optional<std::vector<BodyKey>>& live,
-                                      size_t steps_max) override {
-    return below_->CollectGarbage(group, live, steps_max);
+                                      size_t steps_max, const BodyRange& range) override {
+    return below_->CollectGarbage(group, live, steps_max, range);
+  }
+  absl::StatusOr<FileCheck> VerifyFiles(const ReadPace& pace) override {
+    return below_->VerifyFiles(pace);
   }
   absl::Status Witness() override { return below_->Witness(); }
   absl::Status TendSpace(bool is_short) override { return below_->TendSpace(is_short); }

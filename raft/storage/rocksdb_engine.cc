@@ -9,13 +9,18 @@
 
 #include <algorithm>
 #include <limits>
+#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "base/check.h"
 #include "raft/storage/missing_log.h"
 #include "raft/storage/rocksdb_status.h"
+#include "raft/storage/rocksdb_verify.h"
+#include "raft/storage/store_keys.h"
+#include "raft/storage/store_records.h"
 #include "raft/storage/watched_files.h"
+#include "raft/storage/witness.h"
 
 namespace holdfast::raft {
 namespace {
@@ -32,15 +37,26 @@ constexpr int kSmallMemtablesMax = 4;
 // been acknowledged, and its WAL would be dropped by a later success.
 class ErrorListener final : public rocksdb::EventListener {
  public:
-  explicit ErrorListener(std::shared_ptr<FailureLatch> latch) : latch_(std::move(latch)) {}
+  explicit ErrorListener(const Engine& engine) : engine_(engine) {}
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
-    latch_->Fail(holdfast::format("the store failed in the background ({}): {}",
-                                  static_cast<int>(reason), status->ToString()));
+    std::string text = status->ToString();
+    const bool is_of_blob = status->IsCorruption() ? text.find(".sst") == std::string::npos
+                                                   : text.find(".blob") != std::string::npos;
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && engine_.moves_bodies &&
+        is_of_blob && !status->IsNoSpace()) {
+      // The compaction has changed nothing, and its caller gets the error. If a write failed,
+      // WatchFiles() has reported that.
+      *status = rocksdb::Status::OK();
+      return;
+    }
+    if (status->IsCorruption()) text = WithDamagedTables(*engine_.env, engine_.directory, text);
+    engine_.latch->Fail(holdfast::format("the store failed in the background ({}): {}",
+                                         static_cast<int>(reason), text));
   }
 
  private:
-  const std::shared_ptr<FailureLatch> latch_;
+  const Engine& engine_;
 };
 
 rocksdb::DBOptions DatabaseOptions(const StoreOptions& options,
@@ -72,7 +88,7 @@ rocksdb::DBOptions DatabaseOptions(const StoreOptions& options,
   out.keep_log_file_num = 4;
   out.max_log_file_size = 16 << 20;
   out.statistics = engine->statistics;
-  out.listeners.push_back(std::make_shared<ErrorListener>(engine->latch));
+  out.listeners.push_back(std::make_shared<ErrorListener>(*engine));
   out.listeners.push_back(engine->ledger);
   return out;
 }
@@ -155,6 +171,27 @@ absl::Status CheckFamilies(const rocksdb::DBOptions& database, const StoreOption
   return absl::OkStatus();
 }
 
+// Whether recovery would reach the write that the witness names. Changes no file.
+bool ReplaysSyncedWrites(const Engine& engine,
+                         const std::vector<rocksdb::ColumnFamilyDescriptor>& families) {
+  const uint64_t synced = ReadWitness(*engine.env, engine.directory).value_or(0);
+  if (synced == 0) return true;
+  rocksdb::DBOptions options;
+  options.env = engine.env;
+  options.track_and_verify_wals_in_manifest = true;  // Otherwise RocksDB edits the manifest.
+  Engine view;
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  const rocksdb::Status opened = rocksdb::DB::OpenForReadOnly(
+      options, engine.directory, {families[0], families[1]}, &handles, &view.db);
+  if (!opened.ok()) {  // OpenEngine() deals with these two.
+    return opened.IsIOError() || MissesNothingNeeded(opened, options, engine.directory, families);
+  }
+  view.standard = handles[0];
+  view.meta = handles[1];
+  const auto number = view.Get(view.meta, MetaKey(MetaKind::kDurableWrite));
+  return number.ok() && *number && DecodeNumber(**number).value_or(0) >= synced;
+}
+
 absl::Status OpenFailure(const rocksdb::Status& status, const std::string& directory) {
   // RocksDB has no code of its own for its lock file ("While lock file: .../LOCK: ...").
   if (status.IsIOError() && status.ToString().find("/LOCK") != std::string::npos) {
@@ -205,6 +242,41 @@ rocksdb::DB* Engine::Uncounted() const {
 }
 
 absl::Status Engine::Write(rocksdb::WriteBatch& batch, std::string_view what) {
+  const std::shared_lock lock(writers_);
+  return WriteLocked(batch, what);
+}
+
+absl::Status Engine::WriteIf(rocksdb::WriteBatch& batch, std::string_view what,
+                             const std::function<bool()>& condition) {
+  const std::unique_lock lock(writers_);
+  return condition() ? WriteLocked(batch, what) : absl::OkStatus();
+}
+
+absl::Status Engine::FlushAll() {
+  constexpr uint64_t kSpareBytes = 1 << 20;
+  if (latch->failed()) return Failed();
+  uint64_t needed = 0;
+  uint64_t free = 0;
+  (void)db->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &needed);
+  if (env->GetFreeSpace(directory, &free).ok() && free < needed + kSpareBytes) {
+    return absl::ResourceExhaustedError(
+        "the disk is too full to write the memtables, so the write-ahead log is kept");
+  }
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;  // Otherwise it waits for compactions.
+  // Meta comes last: if the manifest loses any of these flushes, the witness detects it.
+  return FromRocksDb(db->Flush(options, {body, log, state, meta}), "writing the memtables");
+}
+
+absl::Status Engine::CheckRead(const rocksdb::Status& status, std::string_view what) const {
+  if (status.IsCorruption()) {
+    latch->Fail(WithDamagedTables(
+        *env, directory, holdfast::format("the store failed: {}: {}", what, status.ToString())));
+  }
+  return FromRocksDb(status, what);
+}
+
+absl::Status Engine::WriteLocked(rocksdb::WriteBatch& batch, std::string_view what) {
   if (latch->failed()) return Failed();
   rocksdb::Status status = Uncounted()->Write(rocksdb::WriteOptions(), &batch);
   if (status.ok()) return absl::OkStatus();
@@ -228,13 +300,16 @@ absl::StatusOr<std::optional<std::string>> Engine::Get(rocksdb::ColumnFamilyHand
   std::string value;
   rocksdb::Status status = Uncounted()->Get(rocksdb::ReadOptions(), family, ToSlice(key), &value);
   if (status.IsNotFound()) return std::optional<std::string>();
-  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, "reading the store"));
+  HOLDFAST_RETURN_IF_ERROR(family == state ? CheckRead(status, "reading a row")
+                                           : FromRocksDb(status, "reading the store"));
   return std::optional<std::string>(std::move(value));
 }
 
 absl::StatusOr<bool> EngineExists(const StoreOptions& options) {
   rocksdb::Env* env = options.env != nullptr ? options.env : rocksdb::Env::Default();
   rocksdb::Status status = env->FileExists(options.directory + "/CURRENT");
+  // The witness is created later, so it shows that CURRENT was lost.
+  if (status.IsNotFound()) status = env->FileExists(options.directory + "/witness");
   if (status.IsNotFound()) return false;
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, options.directory));
   return true;
@@ -256,7 +331,11 @@ absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, 
   rocksdb::DBOptions database = DatabaseOptions(options, engine, create);
   const std::vector<rocksdb::ColumnFamilyDescriptor> families = Families(options);
   HOLDFAST_ASSIGN_OR_RETURN(const bool exists, EngineExists(options));
-  if (exists) HOLDFAST_RETURN_IF_ERROR(CheckFamilies(database, options, families));
+  if (exists) {
+    HOLDFAST_RETURN_IF_ERROR(VerifyBeforeOpen(
+        *engine->env, options.directory, [&] { return ReplaysSyncedWrites(*engine, families); }));
+    HOLDFAST_RETURN_IF_ERROR(CheckFamilies(database, options, families));
+  }
 
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::Status status =

@@ -12,6 +12,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <shared_mutex>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,11 @@ struct Engine {
   std::unique_ptr<rocksdb::Env> watched_env;
   // Until then a failed write is a failed start, and no fatal one.
   std::shared_ptr<std::atomic<bool>> opened = std::make_shared<std::atomic<bool>>(false);
+  // While set, a blob file that cannot be read fails only its compaction, and not the store.
+  std::atomic<bool> moves_bodies{false};
+  std::atomic<uint64_t> bodies_rewritten{0};  // See StoreCounters, also for the next.
+  std::atomic<uint64_t> damage_found{0};
+  std::atomic<uint64_t> unreadable_file{0};  // The newest blob file that failed with an I/O error.
   std::string directory;
   rocksdb::DB* db = nullptr;
   rocksdb::ColumnFamilyHandle* standard = nullptr;  // RocksDB insists on it; nothing is kept there.
@@ -67,6 +73,14 @@ struct Engine {
   rocksdb::DB* Uncounted() const;
   // One batch into the WAL and the memtables, without a sync. Fails the latch when it fails.
   absl::Status Write(rocksdb::WriteBatch& batch, std::string_view what);
+  // The same if `condition` holds. No other write comes between the two.
+  absl::Status WriteIf(rocksdb::WriteBatch& batch, std::string_view what,
+                       const std::function<bool()>& condition);
+  // Writes all memtables, after which the write-ahead log so far is deleted. kResourceExhausted:
+  // they may not fit, and nothing was done.
+  absl::Status FlushAll();
+  // Translates the status of a read of rows or log headers. Fails the latch if they are damaged.
+  absl::Status CheckRead(const rocksdb::Status& status, std::string_view what) const;
   // Everything written before is on disk when this returns OK. Fails the latch when it fails.
   absl::Status Sync(std::string_view what);
   absl::Status Failed() const;
@@ -74,6 +88,11 @@ struct Engine {
   // nullopt when the key is absent.
   absl::StatusOr<std::optional<std::string>> Get(rocksdb::ColumnFamilyHandle* family,
                                                  std::string_view key) const;
+
+ private:
+  absl::Status WriteLocked(rocksdb::WriteBatch& batch, std::string_view what);
+
+  std::shared_mutex writers_;  // Exclusive only in WriteIf().
 };
 
 // True when the directory holds a database, whatever is in it.

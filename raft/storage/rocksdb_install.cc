@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "raft/storage/rocksdb_blobs.h"
 #include "raft/storage/rocksdb_log.h"
 #include "raft/storage/rocksdb_status.h"
 #include "raft/storage/store_keys.h"
@@ -44,7 +45,7 @@ class RocksDbView final : public StateView {
       if (!out.empty() && bytes > bytes_max) break;
       out.push_back(Row{std::string(key), std::string(value)});
     }
-    HOLDFAST_RETURN_IF_ERROR(FromRocksDb(rows_->status(), "reading rows for a snapshot"));
+    HOLDFAST_RETURN_IF_ERROR(engine_->CheckRead(rows_->status(), "reading rows for a snapshot"));
     return out;
   }
 
@@ -115,9 +116,9 @@ class RocksDbInstall final : public StateInstall {
   const std::string prefix_;
 };
 
-// Bytes of bodies that one round of garbage collection reads, or a single larger body: other groups
-// wait for their syncs meanwhile.
-constexpr uint64_t kRoundBytesMax = uint64_t{16} << 20;
+// Deleted bodies that one round of garbage collection skips: other groups wait for their syncs
+// meanwhile.
+constexpr size_t kRoundDeletedMax = 4096;
 
 // Removes the rows of generations with from <= generation < before. One tombstone for all of them,
 // because they are many, and none where there are no rows, because readers pay for it.
@@ -141,30 +142,28 @@ absl::Status DropGenerations(const Engine& engine, GroupId group, uint64_t from,
 // Removes bodies from round.cursor on; true: none is left to look at.
 absl::StatusOr<bool> DropBodies(const Engine& engine, const std::vector<BodyKey>& live,
                                 size_t steps_max, GarbageRound& round, rocksdb::WriteBatch& batch) {
+  const BodyKey not_due{round.group, round.bodies_to + 1, Term{}, 0};
   const std::string end =
-      BodyDiskKey(round.incarnation, BodyKey{round.group, round.bodies_to + 1, Term{}, 0});
-  rocksdb::ReadOptions options;
-  const rocksdb::Slice end_slice = ToSlice(end);
-  options.iterate_upper_bound = &end_slice;
-  options.fill_cache = false;
-  std::unique_ptr<rocksdb::Iterator> bodies(engine.db->NewIterator(options, engine.body));
+      BodyDiskKey(round.incarnation, std::min(not_due, round.range.before.value_or(not_due)));
+  if (round.range.from) {
+    round.cursor = std::max(round.cursor, BodyDiskKey(round.incarnation, *round.range.from));
+  }
+  BodyLister bodies(engine, round.cursor, end);
   size_t steps = 0;
-  uint64_t bytes = 0;
-  for (bodies->Seek(ToSlice(round.cursor));
-       bodies->Valid() && steps < steps_max && bytes < kRoundBytesMax; bodies->Next(), ++steps) {
-    bytes += bodies->value().size();
+  size_t deleted = 0;
+  while (true) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::optional<ListedBody> body, bodies.Next());
+    if (!body) return true;
+    round.cursor = body->disk_key;
+    if (body->is_deleted ? ++deleted > kRoundDeletedMax : ++steps > steps_max) return false;
     BodyKey key;
-    if (!ParseBodyDiskKey(FromSlice(bodies->key()), round.incarnation, key)) {
+    if (!ParseBodyDiskKey(body->disk_key, round.incarnation, key)) {
       return absl::DataLossError("an unreadable key among the bodies");
     }
-    if (std::binary_search(live.begin(), live.end(), key)) continue;
-    rocksdb::Status gone = batch.Delete(engine.body, bodies->key());
+    if (body->is_deleted || std::binary_search(live.begin(), live.end(), key)) continue;
+    rocksdb::Status gone = batch.Delete(engine.body, body->disk_key);
     HOLDFAST_CHECK(gone.ok()) << gone.ToString();
   }
-  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(bodies->status(), "looking for garbage among bodies"));
-  if (!bodies->Valid()) return true;
-  round.cursor = FromSlice(bodies->key());
-  return false;
 }
 
 }  // namespace
@@ -200,7 +199,7 @@ absl::StatusOr<bool> CollectRocksDbGarbage(Engine& engine, const std::vector<Bod
   if (round.bodies_to != LogIndex{}) {
     HOLDFAST_ASSIGN_OR_RETURN(done, DropBodies(engine, live, steps_max, round, batch));
   }
-  if (done && round.bodies_to != LogIndex{}) {
+  if (done && round.bodies_to != LogIndex{} && !round.range.before) {
     rocksdb::Status gone =
         batch.Delete(engine.meta, ToSlice(MetaKey(MetaKind::kGarbage, round.group)));
     HOLDFAST_CHECK(gone.ok()) << gone.ToString();

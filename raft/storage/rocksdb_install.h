@@ -39,10 +39,10 @@ struct GarbageRound {
   uint64_t abandoned_to = 0;  // Higher ones up to here are garbage too.
   LogIndex bodies_to{};       // Bodies of entries up to here are looked at; 0: none, not yet.
   std::string cursor;         // In and out: disk key to go on from; empty: from the beginning.
+  BodyRange range;
 };
 
-// Store::CollectGarbage(): one round; true: the last one, and the record of the bodies
-// looked at is gone too.
+// Store::CollectGarbage(): one round; true: the last one of its range.
 absl::StatusOr<bool> CollectRocksDbGarbage(Engine& engine, const std::vector<BodyKey>& live,
                                            size_t steps_max, GarbageRound& round);
 

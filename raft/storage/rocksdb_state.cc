@@ -20,8 +20,9 @@ std::string RangeEnd(std::string_view prefix, std::string_view to) {
 }
 
 // Visits the rows of `prefix` from `from` on, through `rows`, which may run into other groups.
-absl::StatusOr<ScanEnd> ScanRows(rocksdb::Iterator& rows, std::string_view prefix,
-                                 std::string_view from, std::string_view to, size_t rows_max,
+absl::StatusOr<ScanEnd> ScanRows(const Engine& engine, rocksdb::Iterator& rows,
+                                 std::string_view prefix, std::string_view from,
+                                 std::string_view to, size_t rows_max,
                                  const StateReader::Visitor& visitor) {
   ScanEnd end;
   std::string start(prefix);
@@ -36,7 +37,7 @@ absl::StatusOr<ScanEnd> ScanRows(rocksdb::Iterator& rows, std::string_view prefi
     ++end.rows;
     if (!visitor(key, value)) return end;
   }
-  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(rows.status(), "scanning rows"));
+  HOLDFAST_RETURN_IF_ERROR(engine.CheckRead(rows.status(), "scanning rows"));
   end.complete = true;
   return end;
 }
@@ -76,7 +77,7 @@ class RocksDbReader final : public StateReader {
       if (!end.empty()) options.iterate_upper_bound = &bound;
       std::unique_ptr<rocksdb::Iterator> rows(engine_->db->NewIterator(options, engine_->state));
       if (IsReplaced(generation)) continue;
-      return ScanRows(*rows, prefix, from, to, rows_max, visitor);
+      return ScanRows(*engine_, *rows, prefix, from, to, rows_max, visitor);
     }
   }
 
@@ -150,7 +151,7 @@ absl::StatusOr<std::optional<std::string>> RocksDbBatch::Get(std::string_view ke
   if (status.ok()) {
     value = RowValue(record);
   } else {
-    value = FromRocksDb(status, "reading a row");
+    value = engine_->CheckRead(status, "reading a row");
   }
   if (!value.ok() && read_status_.ok()) read_status_ = value.status();
   return value;
@@ -164,7 +165,7 @@ absl::StatusOr<ScanEnd> RocksDbBatch::Scan(std::string_view from, std::string_vi
   if (!bound.empty()) options.iterate_upper_bound = &bound_slice;
   std::unique_ptr<rocksdb::Iterator> rows(Indexed().NewIteratorWithBase(
       engine_->state, engine_->db->NewIterator(options, engine_->state)));
-  absl::StatusOr<ScanEnd> end = ScanRows(*rows, prefix_, from, to, rows_max, visitor);
+  absl::StatusOr<ScanEnd> end = ScanRows(*engine_, *rows, prefix_, from, to, rows_max, visitor);
   if (!end.ok() && read_status_.ok()) read_status_ = end.status();
   return end;
 }

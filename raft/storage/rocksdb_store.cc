@@ -16,11 +16,13 @@
 #include "base/crc32c.h"
 #include "base/mutex.h"
 #include "base/random.h"
+#include "raft/storage/rocksdb_blobs.h"
 #include "raft/storage/rocksdb_engine.h"
 #include "raft/storage/rocksdb_install.h"
 #include "raft/storage/rocksdb_log.h"
 #include "raft/storage/rocksdb_replica.h"
 #include "raft/storage/rocksdb_status.h"
+#include "raft/storage/rocksdb_verify.h"
 #include "raft/storage/space_reclaimer.h"
 #include "raft/storage/store_keys.h"
 #include "raft/storage/store_records.h"
@@ -78,7 +80,10 @@ class RocksDbStore final : public Store {
   bool DeadBodiesPending(GroupId group) const override;
   absl::StatusOr<bool> CollectGarbage(GroupId group,
                                       const std::optional<std::vector<BodyKey>>& live,
-                                      size_t steps_max) override;
+                                      size_t steps_max, const BodyRange& range) override;
+  absl::StatusOr<FileCheck> VerifyFiles(const ReadPace& pace) override {
+    return VerifyOpenFiles(*engine_, pace);
+  }
   absl::Status Witness() override;
   absl::Status TendSpace(bool is_short) override;
   void StopTending() override { space_.Stop(); }
@@ -172,6 +177,7 @@ absl::Status RocksDbStore::Load() {
                       "acknowledged data and must not vote",
                       options_.directory, write_number_, *witness);
   }
+  HOLDFAST_RETURN_IF_ERROR(RepairWitness(*engine_->env, options_.directory, *witness));
   witnessed_write_ = *witness;
   witnessed_at_ = clock_.SinceBoot();
 
@@ -389,6 +395,7 @@ absl::StatusOr<std::vector<Entry>> RocksDbStore::ReadEntries(GroupId group, LogI
       engine_->db->NewIterator(rocksdb::ReadOptions(), engine_->log));
   headers->Seek(ToSlice(LogKey(group, low)));
   for (LogIndex index = low; index < high; ++index, headers->Next()) {
+    HOLDFAST_RETURN_IF_ERROR(engine_->CheckRead(headers->status(), "reading the log"));
     HOLDFAST_ASSIGN_OR_RETURN(LogHeader header, HeaderAt(*headers, group, index));
     Entry entry;
     entry.index = index;
@@ -410,21 +417,10 @@ absl::StatusOr<std::vector<Entry>> RocksDbStore::ReadEntries(GroupId group, LogI
 
 absl::StatusOr<Body> RocksDbStore::ReadBody(const BodyKey& key) const {
   HOLDFAST_ASSIGN_OR_RETURN(const GroupRecord record, RecordOf(key.group));
-  const std::string disk_key = BodyDiskKey(record.incarnation, key);
-  rocksdb::PinnableSlice value;
-  rocksdb::Status status =
-      engine_->Uncounted()->Get(rocksdb::ReadOptions(), engine_->body, ToSlice(disk_key), &value);
-  absl::Status failure = FromRocksDb(status, "reading a body");
-  absl::StatusOr<std::string_view> body;
-  if (failure.ok()) {
-    body = DecodeBody(disk_key, FromSlice(value));
-    failure = body.status();
-  }
-  if (!failure.ok()) {
-    return Annotate(failure, holdfast::format("body {}/{}/{}/{}", key.group.value(), key.index,
-                                              key.term, key.ordinal));
-  }
-  return std::make_shared<const std::string>(*body);
+  absl::StatusOr<Body> body = ReadStoredBody(*engine_, BodyDiskKey(record.incarnation, key));
+  if (body.ok()) return body;
+  return Annotate(body.status(), holdfast::format("body {}/{}/{}/{}", key.group.value(), key.index,
+                                                  key.term, key.ordinal));
 }
 
 absl::Status RocksDbStore::MendBody(const BodyKey& key, const Body& body) {
@@ -530,12 +526,13 @@ bool RocksDbStore::DeadBodiesPending(GroupId group) const {
 
 absl::StatusOr<bool> RocksDbStore::CollectGarbage(GroupId group,
                                                   const std::optional<std::vector<BodyKey>>& live,
-                                                  size_t steps_max) {
+                                                  size_t steps_max, const BodyRange& range) {
   static const std::vector<BodyKey> kNone;
   if (engine_->latch->failed()) return engine_->Failed();
   if (!GarbagePending(group)) return true;
   GarbageRound round;
   round.group = group;
+  round.range = range;
   {
     MutexLock lock(mutex_);
     const Replica& replica = replicas_.at(group);
@@ -552,7 +549,8 @@ absl::StatusOr<bool> RocksDbStore::CollectGarbage(GroupId group,
   replica.garbage_cursor = done ? "" : round.cursor;
   // Another one may have been given up meanwhile.
   replica.garbage->abandoned_to.compare_exchange_strong(round.abandoned_to, 0);
-  if (done && round.bodies_to != LogIndex{}) replica.garbage->bodies_to = LogIndex{};
+  if (done && round.bodies_to != LogIndex{} && !range.before)
+    replica.garbage->bodies_to = LogIndex{};
   return done;
 }
 
@@ -603,13 +601,16 @@ StoreCounters RocksDbStore::Counters() const {
   (void)engine_->db->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables,
                                               &out.unflushed_bytes);
   out.borrowed_bytes = space_.borrowed_bytes();
+  out.bodies_rewritten = engine_->bodies_rewritten;
+  out.damage_found = engine_->damage_found;
   return out;
 }
 
 absl::Status RocksDbStore::Close() {
   HOLDFAST_RETURN_IF_ERROR(engine_->Sync("closing the store"));
   durable_write_ = write_number_;
-  return Witness();
+  HOLDFAST_RETURN_IF_ERROR(Witness());
+  return engine_->FlushAll();
 }
 
 }  // namespace
@@ -676,10 +677,16 @@ absl::StatusOr<std::unique_ptr<Store>> OpenStore(const StoreOptions& options) {
   if (!exists) {
     return MakeStatus(absl::StatusCode::kNotFound, "no store in {}", options.directory);
   }
-  HOLDFAST_ASSIGN_OR_RETURN(std::shared_ptr<Engine> engine, OpenEngine(options, /*create=*/false));
-  auto store = std::make_unique<RocksDbStore>(options, std::move(engine));
-  HOLDFAST_RETURN_IF_ERROR(store->Load());
-  return std::unique_ptr<Store>(std::move(store));
+  const absl::StatusOr<std::shared_ptr<Engine>> engine = OpenEngine(options, /*create=*/false);
+  auto store = engine.ok() ? std::make_unique<RocksDbStore>(options, *engine) : nullptr;
+  const absl::Status status = engine.ok() ? store->Load() : engine.status();
+  if (status.ok()) return std::unique_ptr<Store>(std::move(store));
+  const std::string failure(holdfast::Message(status));
+  if (!ReportsDamage(failure)) return status;
+  rocksdb::Env* env = options.env != nullptr ? options.env : rocksdb::Env::Default();
+  return absl::DataLossError(WithDamagedTables(*env, options.directory, failure));
 }
+
+bool ReportsDamage(std::string_view failure) { return failure.find("Corruption") != failure.npos; }
 
 }  // namespace holdfast::raft

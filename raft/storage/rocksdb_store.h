@@ -62,9 +62,10 @@ struct StoreOptions {
   // How old the witness may be while writes go on.
   absl::Duration witness_interval = absl::Seconds(1);
 
-  // Called once, with words for people, at the first failed write, sync or flush, and whether it
-  // failed for want of space. Must not return in production; empty means DieOfEnvironment(). Called
-  // on any thread. Other writers wait for it, so it must not use the store.
+  // Called once, with words for people, at the first failed write, sync or flush or the first read
+  // of a damaged table, and whether it failed for want of space. Must not return in production;
+  // empty means DieOfEnvironment(). Called on any thread. Other writers wait for it, so it must not
+  // use the store.
   std::function<void(const std::string&, bool no_space)> fatal;
 
   // Tests put faulty files here. Null: the system's. Both outlive the store.
@@ -97,5 +98,8 @@ absl::StatusOr<std::unique_ptr<Store>> CreateStore(const StoreOptions& options,
 //   kResourceExhausted   there is no space to open it; nothing is wrong with it
 //   kUnavailable         the file system refused
 absl::StatusOr<std::unique_ptr<Store>> OpenStore(const StoreOptions& options);
+
+// Whether a text that StoreOptions::fatal was given is about a damaged file, which it then names.
+bool ReportsDamage(std::string_view failure);
 
 }  // namespace holdfast::raft

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "raft/storage/rocksdb_blobs.h"
 #include "raft/storage/rocksdb_status.h"
 
 namespace holdfast::raft {
@@ -16,6 +17,8 @@ constexpr absl::Duration kQuiet = absl::Seconds(15);
 // Bodies that have been in memory this long are unlikely to be deleted soon.
 constexpr absl::Duration kStaying = absl::Seconds(10);
 constexpr absl::Duration kBlobsAge = absl::Seconds(10);
+// A file with an I/O error stays unreadable until its bodies are repaired or deleted.
+constexpr absl::Duration kPauseAfterFailedMove = absl::Minutes(1);
 // One check of a full disk may cause many moves; the next check follows soon.
 constexpr int kWorksPerPass = 32;
 
@@ -77,6 +80,8 @@ absl::Status SpaceReclaimer::Tend(const std::function<absl::StatusOr<uint64_t>()
     HOLDFAST_ASSIGN_OR_RETURN(const uint64_t free, free_bytes());
     const SpacePlan plan = PlanSpace(Look(free, is_short));
     if (plan.work == SpaceWork::kNone) break;
+    const bool may_move = clock_.SinceBoot() - move_failed_at_ >= kPauseAfterFailedMove;
+    if (plan.work == SpaceWork::kMoveBodies && !may_move) break;
     const rocksdb::Status done = Do(plan);
     blobs_old_ = true;
     if (done.IsIncomplete()) break;  // Stopped.
@@ -206,13 +211,33 @@ rocksdb::Status SpaceReclaimer::Move(const SpacePlan& plan) {
   const absl::Duration began = clock_.SinceBoot();
   borrows_since_ = engine_.statistics->getTickerCount(rocksdb::BLOB_DB_BLOB_FILE_BYTES_WRITTEN);
   borrows_.store(plan.needed_bytes, std::memory_order_release);
-  const rocksdb::Status moved = engine_.db->CompactRange(options, engine_.body, nullptr, nullptr);
+  const rocksdb::Status moved = CompactBodies(options, plan.blobs);
   borrows_.store(0, std::memory_order_release);
   Recount(engine_.body);
   moved_at_ = clock_.SinceBoot();
   swept_bodies_ = moved_at_;
   last_move_ = moved_at_ - began;
+  if (!moved.ok()) move_failed_at_ = moved_at_;
   return moved;
+}
+
+rocksdb::Status SpaceReclaimer::CompactBodies(const rocksdb::CompactRangeOptions& options,
+                                              size_t blobs) {
+  while (true) {
+    engine_.moves_bodies = true;
+    rocksdb::Status status = engine_.db->CompactRange(options, engine_.body, nullptr, nullptr);
+    engine_.moves_bodies = false;
+    if (status.ok() || status.IsIncomplete() || engine_.latch->failed()) return status;
+    rocksdb::ColumnFamilyMetaData files;
+    engine_.db->GetColumnFamilyMetaData(engine_.body, &files);
+    if (blobs == 0 || files.blob_files.empty()) return status;
+    // RocksDB applies the fraction anew at each level, so it may reach files beyond the plan. After
+    // a second failure all files are searched, and after a third none.
+    const size_t searched = std::min(blobs, files.blob_files.size());
+    blobs = searched == files.blob_files.size() ? 0 : SIZE_MAX;
+    const uint64_t last_file = files.blob_files[searched - 1].blob_file_number;
+    if (!EvacuateUnreadableBodies(engine_, last_file, stopped_).ok()) return status;
+  }
 }
 
 void SpaceReclaimer::Recount(rocksdb::ColumnFamilyHandle* family) const {

@@ -40,6 +40,8 @@ class SpaceReclaimer {
   rocksdb::Status Flush(const std::vector<rocksdb::ColumnFamilyHandle*>& families);
   rocksdb::Status Sweep(rocksdb::ColumnFamilyHandle* family, absl::Duration& swept_at);
   rocksdb::Status Move(const SpacePlan& plan);
+  // Compacts the bodies, also if some in the oldest `blobs` files are damaged.
+  rocksdb::Status CompactBodies(const rocksdb::CompactRangeOptions& options, size_t blobs);
   // Updates the ledger from the family's tables.
   void Recount(rocksdb::ColumnFamilyHandle* family) const;
 
@@ -68,6 +70,7 @@ class SpaceReclaimer {
   absl::Duration swept_state_ = -absl::InfiniteDuration();
   absl::Duration moved_at_ = -absl::InfiniteDuration();
   absl::Duration last_move_;
+  absl::Duration move_failed_at_ = -absl::InfiniteDuration();
 };
 
 }  // namespace holdfast::raft

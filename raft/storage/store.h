@@ -42,6 +42,7 @@
 #include "base/strong_id.h"
 #include "raft/core/raft_types.h"
 #include "raft/storage/body_key.h"
+#include "raft/storage/file_check.h"
 #include "raft/storage/state_batch.h"
 
 namespace holdfast::raft {
@@ -186,6 +187,8 @@ struct StoreCounters {
   uint64_t unflushed_bytes = 0;
   // Written by a TendSpace() under way, which gives at least as much back when it is through.
   uint64_t borrowed_bytes = 0;
+  uint64_t bodies_rewritten = 0;  // They were intact, but their file was damaged around them.
+  uint64_t damage_found = 0;      // Times that TendSpace() met a body that it could not read.
 };
 
 class Store {
@@ -250,12 +253,15 @@ class Store {
   // already. Without `live` only rows go.
   // None becomes live again, so an old list only keeps too much. Not while an install of the group
   // is being filled in: what it brings might be overlooked. Looks at `steps_max` bodies at most,
-  // and at some 16 MiB of them (their bytes are read); true when nothing is left to do. `live` must
-  // be ascending (CHECK). On the storage context. Not synced: garbage that comes back after a crash
-  // is collected again.
+  // and only at those in `range`, which `live` must cover; true when the range is done. Ranges must
+  // follow each other, and the one without an end completes the collection. On the storage context.
+  // Not synced: garbage that comes back after a crash is collected again.
   virtual absl::StatusOr<bool> CollectGarbage(GroupId group,
                                               const std::optional<std::vector<BodyKey>>& live,
-                                              size_t steps_max) = 0;
+                                              size_t steps_max, const BodyRange& range = {}) = 0;
+
+  // Verifies on disk all but the bodies, which ReadBody() verifies. Blocks; not beside Close().
+  virtual absl::StatusOr<FileCheck> VerifyFiles(const ReadPace& /*pace*/) { return FileCheck(); }
 
   // Writes down, outside the engine's own files, how far the last synced write went (witness.h).
   // Write() does so by itself when a vote or term changes, and at most once a second otherwise;
@@ -276,8 +282,8 @@ class Store {
   virtual absl::StatusOr<uint64_t> FreeBytes() const = 0;
   virtual StoreCounters Counters() const = 0;
 
-  // Syncs what is unsynced and closes; nothing may be called afterwards. The destructor closes
-  // without the sync.
+  // Syncs, and writes the memtables so that nothing depends on the write-ahead log. Nothing may be
+  // called afterwards. kResourceExhausted: no space for the memtables. The destructor does neither.
   virtual absl::Status Close() = 0;
 };
 

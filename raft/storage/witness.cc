@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "base/log.h"
 #include "raft/storage/rocksdb_status.h"
 #include "raft/storage/store_records.h"
 
@@ -57,8 +58,25 @@ absl::StatusOr<uint64_t> ReadWitness(rocksdb::Env& env, const std::string& direc
   rocksdb::Status status = rocksdb::ReadFileToString(&env, path, &record);
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, "reading the witness"));
   absl::StatusOr<uint64_t> number = DecodeNumber(record);
-  if (!number.ok()) return Annotate(number.status(), path);
-  return *number;
+  if (number.ok()) return number;
+  // In so short a record the checksum identifies a flipped bit.
+  for (size_t bit = 0; record.size() == EncodeNumber(0).size() && bit < 8 * record.size(); ++bit) {
+    std::string corrected = record;
+    corrected[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    if (DecodeNumber(corrected).ok()) return DecodeNumber(corrected);
+  }
+  return Annotate(number.status(), path);
+}
+
+absl::Status RepairWitness(rocksdb::Env& env, const std::string& directory,
+                           uint64_t durable_write) {
+  const std::string path = WitnessPath(directory);
+  std::string record;
+  const bool is_read = rocksdb::ReadFileToString(&env, path, &record).ok();
+  if (is_read && record == EncodeNumber(durable_write)) return absl::OkStatus();
+  HOLDFAST_RETURN_IF_ERROR(WriteWitness(env, directory, durable_write, nullptr));
+  Log(LogLevel::kWarn, "store_file_repaired", {{"file", path}});
+  return absl::OkStatus();
 }
 
 }  // namespace holdfast::raft

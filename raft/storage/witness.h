@@ -26,7 +26,9 @@ namespace holdfast::raft {
 absl::Status WriteWitness(rocksdb::Env& env, const std::string& directory, uint64_t durable_write,
                           SyncMeter* syncs);
 
-// kNotFound, kDataLoss (damaged), kUnavailable (can't be read).
+// kNotFound, kDataLoss (damaged), kUnavailable (can't be read). Corrects one flipped bit.
 absl::StatusOr<uint64_t> ReadWitness(rocksdb::Env& env, const std::string& directory);
+// Given the result of ReadWitness(), writes the file again if that needed a correction.
+absl::Status RepairWitness(rocksdb::Env& env, const std::string& directory, uint64_t durable_write);
 
 }  // namespace holdfast::raft

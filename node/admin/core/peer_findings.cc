@@ -29,6 +29,8 @@ std::vector<std::string> LocalWarnings(const LocalSources& sources) {
       sources.own_hosts.warning(),   sources.health.cannot_lead(),
       sources.health.slow_link(),    ProcessClock().Warning(),
       DnssecWarning(sources.dnssec), sources.history != nullptr ? sources.history->Warning() : ""};
+  all.push_back(sources.health.duplicate_node());
+  all.push_back(sources.health.store_damage());
   std::erase(all, "");
   for (std::string& one : sources.certificates.Warnings()) all.push_back(std::move(one));
   return all;

@@ -14,6 +14,7 @@
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/audit_note.h"
+#include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/installed_program.h"
 #include "node/admin/maintenance/restart_lock.h"
 #include "node/common/cluster_health.h"
@@ -59,6 +60,21 @@ class MaintenanceService final : public admin::Maintenance::Service {
   grpc::Status NodeFiles(grpc::ServerContext* context, const admin::NodeFilesRequest*,
                          admin::NodeFilesResponse* response) override {
     return Answer(ReadFiles(CallOf(*context), response), response);
+  }
+  grpc::Status ScrubStart(grpc::ServerContext* context, const admin::ScrubRequest* request,
+                          admin::ScrubResponse* response) override {
+    const absl::Status status =
+        AskScrubbers(parts_.scrubber, parts_.peers, *request, /*start=*/true, response);
+    AdminCall call = CallOf(*context);
+    call.deadline = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
+    // A scrub must also work without a quorum, when the audit log cannot be written.
+    if (status.ok()) (void)Audit(call, "cluster scrub", "");
+    return Answer(status, response);
+  }
+  grpc::Status ScrubStatus(grpc::ServerContext*, const admin::ScrubRequest* request,
+                           admin::ScrubResponse* response) override {
+    return Answer(AskScrubbers(parts_.scrubber, parts_.peers, *request, /*start=*/false, response),
+                  response);
   }
 
  private:

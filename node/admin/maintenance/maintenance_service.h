@@ -11,6 +11,7 @@
 #include "node/config/settings.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/groups/groups.h"
+#include "node/replication/peers/peers.h"
 #include "node/replication/records/record_store.h"
 #include "node/runtime/cluster/cluster_verbs.h"
 
@@ -19,6 +20,8 @@ class Service;
 }
 
 namespace holdfast::node {
+
+class Scrubber;
 
 struct MaintenanceParts {
   const NodeSettings& settings;
@@ -30,6 +33,8 @@ struct MaintenanceParts {
   std::string config_file;  // Empty: the node has none.
   // Makes the process stop and exit for a restart. Does not block.
   std::function<void()> restart;
+  Scrubber& scrubber;
+  Peers& peers;
 };
 
 std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts);

@@ -13,6 +13,15 @@ std::string MarkFile(const std::string& data_dir) { return data_dir + "/amnesiac
 
 }  // namespace
 
+std::string DamageAdvice(const std::string& data_dir) {
+  return format(
+      "If the other nodes have a quorum, they have all mail: replace this node under a new id "
+      "(`holdfast cluster replace`, or `holdfast cluster join --replaces`). Otherwise save the "
+      "stopped node's mail with `holdfastd salvage --data {} --into DIR` "
+      "(docs/runbooks/damaged-body.md)",
+      data_dir);
+}
+
 absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir) {
   return MakeStatus(
       lost.code(),

@@ -11,6 +11,9 @@
 
 namespace holdfast::node {
 
+// What an operator has to do about a damaged store.
+std::string DamageAdvice(const std::string& data_dir);
+
 // Adds what an operator has to do.
 absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir);
 

@@ -31,6 +31,13 @@ namespace {
   DieOfEnvironment(why.c_str());
 }
 
+absl::Status RefusalOfDamaged(const absl::Status& damage, const std::string& data_dir) {
+  return MakeStatus(damage.code(),
+                    "{}: this store is damaged or has lost data that the node had acknowledged, so "
+                    "the node must not vote: {}. {}",
+                    data_dir, Message(damage), DamageAdvice(data_dir));
+}
+
 bool MayBindAgain(const NodeSettings& settings) {
   return MayBindLowPorts() ||
          std::none_of(settings.listeners.begin(), settings.listeners.end(),
@@ -73,10 +80,12 @@ raft::StoreOptions NodeStoreOptions(const NodeSettings& settings, const Clock& c
   options.open_files_max = static_cast<int>(settings.storage.open_files_max);
   options.background_jobs_max = static_cast<int>(settings.storage.background_threads);
   options.clock = &clock;
-  options.fatal = [may_restart = MayBindAgain(settings), notes = AttemptNotesPath(settings)](
-                      const std::string& why, bool no_space) {
-    if (no_space) AttemptNotes::Excuse(notes);
-    EndWithStore(why, no_space && may_restart);
+  options.fatal = [may_restart = MayBindAgain(settings), notes = AttemptNotesPath(settings),
+                   advice = DamageAdvice(settings.data_dir)](const std::string& why,
+                                                             bool no_space) {
+    const bool damaged = raft::ReportsDamage(why);
+    if (no_space || damaged) AttemptNotes::Excuse(notes);
+    EndWithStore(damaged ? format("{}. {}", why, advice) : why, no_space && may_restart);
   };
   return options;
 }
@@ -95,7 +104,7 @@ absl::StatusOr<OpenedStore> OpenNodeStore(
   if (exists) {
     absl::StatusOr<std::unique_ptr<raft::Store>> store = raft::OpenStore(options);
     if (store.status().code() == absl::StatusCode::kDataLoss) {
-      return WithAdvice(store.status(), settings.data_dir);
+      return RefusalOfDamaged(store.status(), settings.data_dir);
     }
     if (!store.ok()) return Annotate(store.status(), settings.data_dir);
     opened.store = *std::move(store);

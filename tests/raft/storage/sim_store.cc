@@ -42,7 +42,7 @@ class SimStore final : public Store {
   }
   absl::StatusOr<bool> CollectGarbage(GroupId group,
                                       const std::optional<std::vector<BodyKey>>& live,
-                                      size_t steps_max) override;
+                                      size_t steps_max, const BodyRange& range) override;
   absl::Status Witness() override;
   absl::StatusOr<uint64_t> FreeBytes() const override { return kFreeBytes; }
   StoreCounters Counters() const override { return counters_; }
@@ -438,7 +438,7 @@ bool SimStore::GarbagePending(GroupId group) const {
 
 absl::StatusOr<bool> SimStore::CollectGarbage(GroupId group,
                                               const std::optional<std::vector<BodyKey>>& live,
-                                              size_t steps_max) {
+                                              size_t steps_max, const BodyRange& range) {
   if (failed()) return Failed(MakeStatus(absl::StatusCode::kUnavailable, "the store failed"));
   if (!GarbagePending(group)) return true;
   HOLDFAST_CHECK(!live || std::is_sorted(live->begin(), live->end())) << "live bodies in disorder";
@@ -459,8 +459,11 @@ absl::StatusOr<bool> SimStore::CollectGarbage(GroupId group,
     if (!put.ok()) return Failed(put);
     return true;
   }
-  const BodyKey from = garbage_from_.try_emplace(group, BodyKey{group, 0, 0, 0}).first->second;
-  const auto end = on_disk.bodies.lower_bound({incarnation, BodyKey{group, *due + 1, 0, 0}});
+  const BodyKey cursor = garbage_from_.try_emplace(group, BodyKey{group, 0, 0, 0}).first->second;
+  const BodyKey not_due{group, *due + 1, 0, 0};
+  const BodyKey before = std::min(not_due, range.before.value_or(not_due));
+  const BodyKey from = std::min(before, std::max(cursor, range.from.value_or(cursor)));
+  const auto end = on_disk.bodies.lower_bound({incarnation, before});
   auto body = on_disk.bodies.lower_bound({incarnation, from});
   for (size_t steps = 0; body != end && steps < steps_max; ++body, ++steps) {
     if (std::binary_search(live->begin(), live->end(), body->first.second)) continue;
@@ -469,7 +472,7 @@ absl::StatusOr<bool> SimStore::CollectGarbage(GroupId group,
   const bool done = body == end;
   if (done) {
     garbage_from_.erase(group);
-    batch.emplace_back(SimPutGarbage{group, std::nullopt});
+    if (!range.before) batch.emplace_back(SimPutGarbage{group, std::nullopt});
   } else {
     garbage_from_[group] = body->first.second;
   }

@@ -364,6 +364,23 @@ TEST_P(StoreInstallTest, EntriesMayFollowInTheSameWrite) {
   EXPECT_EQ(RecordOf(kGroup).hard_state.commit, 4u);
 }
 
+TEST_P(StoreInstallTest, GarbageIsCollectedRangeByRange) {
+  Begin();
+  Write(InstallOf(*Fill()));
+  const std::vector<BodyKey> low{Live()[0]};
+  const std::vector<BodyKey> high{Live()[1]};
+  const BodyKey boundary{kGroup, 3, 1, 1};
+  EXPECT_TRUE(*store_->CollectGarbage(kGroup, low, 100, {std::nullopt, boundary}));
+  EXPECT_EQ(ReadBody(kGroup, 3, 1, 0), "NOT_FOUND");
+  EXPECT_EQ(ReadBody(kGroup, 3, 1, 1), "3b");
+  EXPECT_TRUE(store_->DeadBodiesPending(kGroup));
+  EXPECT_TRUE(*store_->CollectGarbage(kGroup, high, 100, {boundary, std::nullopt}));
+  EXPECT_EQ(ReadBody(kGroup, 3, 1, 1), "NOT_FOUND");
+  EXPECT_EQ(ReadBody(kGroup, 2, 1, 1), "2b");
+  EXPECT_EQ(ReadBody(kGroup, 4, 2, 0), "4 of term 2");
+  EXPECT_FALSE(store_->GarbagePending(kGroup));
+}
+
 TEST_P(StoreInstallTest, ASecondSnapshotReplacesTheFirstAndItsGarbage) {
   Begin();
   Write(InstallOf(*Fill()));
