@@ -1,4 +1,6 @@
 // `holdfast action list`: the automatic actions that are in force.
+#include <absl/time/clock.h>
+
 #include <CLI/CLI.hpp>
 
 #include "base/text.h"
@@ -19,7 +21,11 @@ void PrintAutomaticActions(const admin::ActionListResponse& list, std::ostream& 
     out << format("{}: {}\n  since       {}\n  evidence    {}\n", Shown(one.kind()),
                   Shown(one.subject(), kActionTextMax), TimeText(one.since()),
                   Shown(one.evidence(), kActionTextMax));
-    if (one.has_next_trial()) out << format("  next trial  {}\n", TimeText(one.next_trial()));
+    if (one.has_next_trial()) {
+      const bool is_due = absl::FromUnixSeconds(one.next_trial().seconds()) <= absl::Now();
+      out << format("  next trial  {}\n",
+                    is_due ? "with the next message" : TimeText(one.next_trial()));
+    }
     out << format("  to end it   {}\n", Shown(one.command(), kActionTextMax));
   }
 }

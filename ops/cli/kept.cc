@@ -69,14 +69,18 @@ void PrintTold(uint64_t told, Session& session) {
   session.out() << format("the sender was already told about {}\n", CountOf(told, "recipient"));
 }
 
-void PrintSkipped(const admin::SkippedCopies& skipped, Session& session) {
+void PrintSkipped(const admin::SkippedCopies& skipped, std::string_view verb, Session& session) {
   for (const auto& [count, why] :
        {std::pair{skipped.told(), "the sender was already told (add --include told)"},
         {skipped.spam(), "refused as spam (add --include spam)"},
         {skipped.dsn(), "the cluster's own DSNs and notifications (add --include dsn)"},
+        {skipped.never_known(),
+         "the address was never listed or verified (add --include never-known)"},
+        {skipped.in_doubt(),
+         "removed during delivery, so it may or may not have arrived (add --include in-doubt)"},
         {skipped.suspended(), "the user is suspended or was removed"},
         {skipped.waiting(), "an earlier redelivery is still queued"}}) {
-    if (count > 0) session.out() << format("would skip {}: {}\n", CountOf(count, "recipient"), why);
+    if (count > 0) session.out() << format("{} {}: {}\n", verb, CountOf(count, "recipient"), why);
   }
 }
 
@@ -93,6 +97,8 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
     skipped.set_told(skipped.told() + part.skipped().told());
     skipped.set_spam(skipped.spam() + part.skipped().spam());
     skipped.set_dsn(skipped.dsn() + part.skipped().dsn());
+    skipped.set_never_known(skipped.never_known() + part.skipped().never_known());
+    skipped.set_in_doubt(skipped.in_doubt() + part.skipped().in_doubt());
     skipped.set_suspended(skipped.suspended() + part.skipped().suspended());
     skipped.set_waiting(skipped.waiting() + part.skipped().waiting());
     total.set_incomplete(part.incomplete());
@@ -103,7 +109,23 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   session.out() << format("would queue {} ({}) for {}\n", CountOf(total.messages(), "message"),
                           BytesText(total.bytes()), CountOf(total.recipients(), "recipient"));
   PrintTold(total.told(), session);
-  PrintSkipped(total.skipped(), session);
+  PrintSkipped(total.skipped(), "would skip", session);
+}
+
+// A job only counts what it skips. A dry run finds the reasons, unless that takes long.
+void ExplainSkipped(Session& session, const admin::RedeliveryJob& job) {
+  session.out() << format("skipped {}; --dry-run lists all reasons\n",
+                          CountOf(job.skipped(), "recipient"));
+  admin::RedeliverBeginRequest request;
+  *request.mutable_selection() = job.selection();
+  request.set_to(job.to());
+  request.set_partial(true);
+  request.set_dry_run(true);
+  admin::RedeliverBeginResponse left;
+  session.AllowSeconds(session.options().timeout_seconds);
+  if (!session.Ask(&KeptStub::RedeliverBegin, request, &left).ok()) return;
+  left.mutable_skipped()->clear_waiting();  // By now that includes the job's own mail.
+  if (left.next_page_token().empty()) PrintSkipped(left.skipped(), " ", session);
 }
 
 void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
@@ -124,8 +146,7 @@ void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
   if (session.json()) return session.PrintJson(job);
   session.out() << format("job {} has queued {}; `holdfast kept jobs` shows the outcome\n",
                           job.job(), CountOf(job.messages(), "message"));
-  if (job.skipped() == 0) return;
-  session.out() << format("skipped {}; --dry-run says why\n", CountOf(job.skipped(), "recipient"));
+  if (job.skipped() > 0) ExplainSkipped(session, job);
 }
 
 void RunRedeliver(Session& session, admin::RedeliverBeginRequest request) {
@@ -159,7 +180,7 @@ void AddRedeliver(CLI::App& app, Session& session) {
           [selection](const std::vector<std::string>& kinds) {
             selection->mutable_include()->Add(kinds.begin(), kinds.end());
           },
-          "also what is skipped across all domains: told (the sender has a DSN), spam, dsn")
+          "also what is skipped: told (the sender has a DSN), spam, dsn, never-known, in-doubt")
       ->delimiter(',');
   verb->add_flag_callback(
       "--waiting", [selection] { selection->set_waiting(true); },
@@ -221,6 +242,12 @@ void AddKeptShow(CLI::App* kept, Session& session) {
   });
 }
 
+std::string CopyOutcomeText(const admin::KeptCopy& copy) {
+  if (!copy.redelivery().empty()) return "requeued";
+  if (!copy.redirected_to().empty()) return "redirected";
+  return copy.in_doubt() ? "in-doubt" : copy.outcome();
+}
+
 void PrintCopies(const admin::KeptListResponse& page, std::ostream& out) {
   Table table(
       {{"ID"}, {"ENDED"}, {"OUTCOME"}, {"DSN"}, {"SENDER"}, {"RECIPIENT"}, {"CAUSE"}, {"REASON"}});
@@ -228,10 +255,9 @@ void PrintCopies(const admin::KeptListResponse& page, std::ostream& out) {
     const auto cell = [](const std::string& text, const char* none) {
       return text.empty() ? none : CellText(text, 40);
     };
-    table.AddRow({copy.queue_id(), TimeText(copy.ended()),
-                  copy.redelivery().empty() ? copy.outcome() : "requeued", cell(copy.dsn(), "-"),
-                  cell(copy.sender(), "<>"), cell(copy.recipient(), "-"), cell(copy.cause(), "-"),
-                  ReasonText(copy.reason())});
+    table.AddRow({copy.queue_id(), TimeText(copy.ended()), CopyOutcomeText(copy),
+                  cell(copy.dsn(), "-"), cell(copy.sender(), "<>"), cell(copy.recipient(), "-"),
+                  cell(copy.cause(), "-"), ReasonText(copy.reason())});
   }
   table.Print(out);
 }
@@ -267,7 +293,7 @@ void AddKeptList(CLI::App* kept, Session& session) {
   AddCopyOptions(verb, selection);
   verb->add_option("--limit", *limit, "number of copies to show; 0 for all")->capture_default_str();
   verb->footer(
-      "Without options it lists delivered and failed mail, by queue group, domain and time.\n"
+      "Without options it lists delivered and failed mail, the oldest first.\n"
       "With --output json each line is one page of at most 1000 copies.\n"
       "Examples:\n"
       "  holdfast kept list --unreported\n"

@@ -125,12 +125,28 @@ void AddMailingStatus(CLI::App& mailing, Session& session) {
   });
 }
 
+// A list of a cancelled mailing that lacks recipients must not pass for a complete one.
+void CheckCancelled(Session& session, const std::string& id, uint64_t listed) {
+  admin::GetMailingRequest request;
+  request.set_id(id);
+  admin::MailingResponse response;
+  session.AllowSeconds(session.options().timeout_seconds);
+  if (!session.Call(&MailingStub::GetMailing, request, &response)) return;
+  const auto& counts = response.mailing().counts();
+  const uint64_t unsent = counts.cancelled() + counts.waiting();
+  if (response.mailing().state() != "cancelled" || listed >= unsent) return;
+  session.Fail(
+      format("the list lacks {}; if the cancellation was still in progress, repeat the command",
+             CountOf(unsent - listed, "cancelled recipient")));
+}
+
 void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest request, bool csv) {
   constexpr uint32_t kPageRows = 5000;
   request.set_limit(kPageRows);
   admin::ListMailingFailuresResponse all;
   Table table({{"ADDRESS"}, {"OUTCOME"}, {"REASON"}, {"REPLY"}});
   size_t rows = 0;
+  uint64_t removed = 0;
   do {
     admin::ListMailingFailuresResponse page;
     session.AllowSeconds(session.options().timeout_seconds);
@@ -140,6 +156,7 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
     all.mutable_late_groups()->MergeFrom(page.late_groups());
     for (admin::MailingFailure& one : *page.mutable_failures()) {
       ++rows;
+      removed += one.outcome() == "removed";
       if (csv) {
         session.out() << format("{},{},{},{},{},{}\n", SpreadsheetCell(one.address()),
                                 one.outcome(), one.reason(), SpreadsheetCell(one.reply()),
@@ -151,6 +168,7 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
       }
     }
   } while (!request.after().empty());
+  if (request.removed()) CheckCancelled(session, request.id(), removed);
   if (!csv && session.json()) return session.PrintJson(all);
   if (!csv && rows == 0) session.out() << "no failures\n";
   if (!csv && rows > 0) table.Print(session.out());
@@ -172,16 +190,19 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   const std::optional<std::string> bytes = ReadListFile(session, path);
   if (!bytes) return;
   std::unordered_set<std::string> failed;
+  uint64_t removed = 0;
   do {
     admin::ListMailingFailuresResponse page;
     session.AllowSeconds(session.options().timeout_seconds);
     if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
     NoteLateMailingGroups(session, page.late_groups());
     for (const admin::MailingFailure& one : page.failures()) {
+      removed += one.outcome() == "removed";
       failed.insert(node::SenderKey(one.address()).value_or(one.address()));
     }
     request.set_after(page.next());
   } while (!request.after().empty());
+  if (request.removed()) CheckCancelled(session, request.id(), removed);
   std::string rows;
   const auto take = [&](size_t, std::string_view address, const std::vector<std::string>& cells) {
     if (failed.erase(node::SenderKey(address).value_or("")) > 0) rows += QuotedCsvRow(cells);
@@ -197,17 +218,6 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   if (failed.empty()) return;
   session.Fail(format("{} lacks {}; give the list that the mailing was sent to",
                       ListLocation(path, 0), CountOf(failed.size(), "failed recipient")));
-}
-
-void FailIfCancelled(Session& session, const std::string& id) {
-  admin::GetMailingRequest request;
-  request.set_id(id);
-  admin::MailingResponse response;
-  if (!session.Ask(&MailingStub::GetMailing, request, &response).ok()) return;
-  if (response.mailing().state() != "cancelled") return;
-  session.Fail(
-      "the list is incomplete: the mailing was cancelled, and the recipients that were still "
-      "waiting are not recorded");
 }
 
 void AddMailingFailures(CLI::App& mailing, Session& session) {
@@ -227,13 +237,12 @@ void AddMailingFailures(CLI::App& mailing, Session& session) {
       ->needs("--list");
   verb->add_flag_callback(
       "--removed", [request] { request->set_removed(true); },
-      "also the recipients that `queue remove` has removed");
+      "also the recipients that were removed or cancelled");
   verb->footer(
       "Examples:\n"
       "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --csv > failures.csv\n"
       "  holdfast mailing failures 0M3KQ7T2V8X1B4CD --list people.csv > again.csv");
   session.OnRun(verb, [&session, request, csv, list, options] {
-    if (request->removed()) FailIfCancelled(session, request->id());
     if (list->empty()) return PrintMailingFailures(session, *request, *csv);
     PrintFailedRows(session, *request, *list, *options);
   });

@@ -286,8 +286,9 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
 
 void AddRecipientsEdit(CLI::App* recipients, Session& session, bool is_add) {
   CLI::App* const verb = recipients->add_subcommand(
-      is_add ? "add" : "remove", is_add ? "Add addresses to the recipient lists of their domains"
-                                        : "Remove addresses from the recipient lists");
+      is_add ? "add" : "remove",
+      is_add ? "Add addresses to the recipient lists of their domains"
+             : "Remove addresses from the recipient lists, and end their confirmations");
   const auto request = std::make_shared<admin::RecipientsEditRequest>();
   const auto addresses = std::make_shared<std::vector<std::string>>();
   verb->add_option("ADDRESS", *addresses, "address in a hosted domain")->required();
@@ -304,8 +305,12 @@ void AddRecipientsEdit(CLI::App* recipients, Session& session, bool is_add) {
     if (!session.Call(method, *request, &response)) return;
     if (!ReportListChange(session, response)) return;
     PrintRecipientsChange(session, response, /*aliases=*/false, /*dry_run=*/false);
+    if (response.confirmations_ended() > 0 && !session.json()) {
+      session.out() << format("ended {}; the primary will be asked again\n",
+                              CountOf(response.confirmations_ended(), "confirmation"));
+    }
     const size_t named = std::set(addresses->begin(), addresses->end()).size();
-    const uint64_t changed = response.added() + response.removed();
+    const uint64_t changed = response.added() + response.removed() + response.confirmations_ended();
     if (changed >= named) return;
     session.err() << format(
         "note: {} {} {} in the recipient list\n",

@@ -50,6 +50,7 @@ DeadLetter ApplyStep::LetterOf(const MessageRow& message, const EndedRecipient& 
   }
   if (ended.row.end() == rows::RecipientRow::REMOVED) {
     letter.set_end(DeadLetter::REMOVED);
+    letter.set_in_doubt(ended.in_doubt);
     return letter;
   }
   if (ended.row.end() == rows::RecipientRow::EXPIRED) letter.set_end(DeadLetter::EXPIRED);
@@ -95,7 +96,13 @@ bool ApplyStep::ReplaceSource(const command::Redelivery& redelivery, CopyKey* ke
     kept_.Update(source, *before, after);
   };
   for (const std::string& address : redelivery.source_addresses()) set_job(address);
-  if (redelivery.redirected() || copy->keep_seconds() == 0) return false;
+  if (redelivery.redirected()) return false;
+  if (copy->letter().in_doubt() && old->has_letter()) {
+    const rows::CopyRow before = *old;
+    old->mutable_letter()->set_in_doubt(true);
+    kept_.Update(source, before, *old);
+  }
+  if (copy->keep_seconds() == 0) return false;
   // Removing a redelivery only undoes it.
   const bool was_removed = CategoryOf(*old) == rows::COPY_REMOVED;
   if (CategoryOf(*copy) == rows::COPY_REMOVED && !was_removed) return false;
@@ -116,6 +123,21 @@ bool ApplyStep::ReplaceSource(const command::Redelivery& redelivery, CopyKey* ke
   if (old->has_letter() && !was_removed) copy->mutable_letter()->set_dsn(old->letter().dsn());
   kept_.Drop(old->failed() ? source : linked, command::DropCopies::PURGED);
   return true;
+}
+
+void ApplyStep::NoteRedirected(const command::Redelivery& redelivery, const std::string& mailbox) {
+  CopyKey key = *FromCommand(redelivery.source());
+  for (const std::string& address : redelivery.source_addresses()) {
+    key.address = address;
+    const auto before = Load<rows::CopyRow>(tables_, EncodeCopyKey(key));
+    if (!before || !before->has_letter()) continue;
+    const DeadLetter::End end = before->letter().end();
+    if (end != DeadLetter::BOUNCED && end != DeadLetter::EXPIRED) continue;
+    rows::CopyRow after = *before;
+    after.mutable_letter()->set_redirected_to(mailbox);
+    after.clear_job();  // No earlier job has to be repeated for it.
+    kept_.Update(key, *before, after);
+  }
 }
 
 void ApplyStep::CountMailingFailure(const MessageRow& message) {
@@ -191,7 +213,8 @@ bool ApplyStep::SettleDsn(const QueueId& dsn, const EndedRecipient& ended) {
     if (!before || before->letter().dsn() != DeadLetter::PENDING) continue;
     rows::CopyRow after = *before;
     after.mutable_letter()->set_dsn(delivered ? DeadLetter::DELIVERED : DeadLetter::FAILED);
-    if (!delivered) NoteUnreported(key, FactsOfCopy(key, after), ended.at_us, &after);
+    if (IsUnreported(after.letter()))
+      NoteUnreported(key, FactsOfCopy(key, after), ended.at_us, &after);
     kept_.Update(key, *before, after);
     needs_no_report = true;
   }

@@ -49,7 +49,9 @@ void ApplyStep::KeepCopy(const QueueId& id, MessageRow& message, const EndedReci
   if (!wanted || HasTemplate(message) || StateVersion() < kKeptStateVersion) return;
   const auto& recipient = envelope.recipients(static_cast<int>(ended.row.recipient()));
   if (recipient.address().size() > kCopyAddressBytesMax) return;
-  if (envelope.has_redelivery() && !redelivery.redirected()) {
+  if (redelivery.redirected()) {
+    NoteRedirected(redelivery, recipient.address());
+  } else if (envelope.has_redelivery()) {
     CopyKey source = *FromCommand(redelivery.source());
     source.address = recipient.address();
     // Returns the end time of the linked copy.

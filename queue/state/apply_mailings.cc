@@ -53,7 +53,8 @@ class MailingStep {
     if (mailing_.has_sweep()) verdict = Sweep(mailing_.sweep());
     if (const auto added = static_cast<int64_t>(entry_->stats.unexpanded() - before); added != 0) {
       step_.ledger_.subqueues().AddUnexpanded(LoadRow().definition().envelope().stream(), added);
-      step_.mailings_.OnBatchesChanged(*entry_, added, mailing_.has_sweep(), now_us_);
+      step_.mailings_.OnBatchesChanged(*entry_, added, mailing_.has_sweep() || IsCancelled(),
+                                       now_us_);
     }
     return verdict;
   }
@@ -70,6 +71,7 @@ class MailingStep {
     HOLDFAST_CHECK(batches.ok()) << "batches of mailing " << id_ << ": " << batches.status();
     return *std::move(batches);
   }
+  bool IsCancelled() const { return entry_->state.phase() == State::CANCELLED; }
   bool IsPastDeadline() const {
     return entry_->state.not_after_us() != 0 && now_us_ >= entry_->state.not_after_us();
   }
@@ -262,7 +264,8 @@ uint32_t MailingStep::TakeParts(NumberedBatch& batch, int count) {
 }
 
 absl::Status MailingStep::Expand(const command::ExpandBatch& expand) {
-  if (!MayExpand(entry_->state, absl::FromUnixMicros(now_us_))) {
+  const bool only_records = IsCancelled() && step_.StateVersion() >= kCampaignPartsStateVersion;
+  if (!only_records && !MayExpand(entry_->state, absl::FromUnixMicros(now_us_))) {
     return absl::FailedPreconditionError("the mailing is not running");
   }
   std::vector<NumberedBatch> next = NextBatches(1);
@@ -272,7 +275,7 @@ absl::Status MailingStep::Expand(const command::ExpandBatch& expand) {
   }
   NumberedBatch& batch = next[0];
   const auto count = static_cast<uint32_t>(expand.recipients_size());
-  if (batch.row.parts(0).recipients() != count) {
+  if (batch.row.parts().empty() || batch.row.parts(0).recipients() != count) {
     return absl::InvalidArgumentError("the expansion does not match the batch");
   }
   HOLDFAST_ASSIGN_OR_RETURN(const std::vector<command::Enqueue> messages, MessagesOf(expand));
@@ -280,7 +283,11 @@ absl::Status MailingStep::Expand(const command::ExpandBatch& expand) {
   std::vector<BodyRef> content;
   for (const rows::BodyRefRow& body : row.template_bodies()) content.push_back(FromRow(body));
   step_.result_.events.reserve(step_.result_.events.size() + 2 * messages.size());
-  for (const command::Enqueue& message : messages) step_.AcceptMessage(message, content);
+  if (only_records) {
+    step_.mailings_.OnCancelled(*entry_, expand, now_us_);
+  } else {
+    for (const command::Enqueue& message : messages) step_.AcceptMessage(message, content);
+  }
   batch.row.set_offset(batch.row.offset() + count);
   TakeParts(batch, 1);
   return absl::OkStatus();
@@ -302,7 +309,7 @@ uint32_t MailingStep::EndMessage(const QueueId& id, rows::RecipientRow::End end,
 
 absl::Status MailingStep::Sweep(const command::SweepMailing& sweep) {
   const State& state = entry_->state;
-  const bool cancelled = state.phase() == State::CANCELLED;
+  const bool cancelled = IsCancelled();
   if (sweep.queue_ids_size() > kSweptPerCommandMax) {
     return absl::InvalidArgumentError("too many messages");
   }
@@ -318,7 +325,7 @@ absl::Status MailingStep::Sweep(const command::SweepMailing& sweep) {
   }
   rows::AuditRow cause;
   if (cancelled) cause.set_actor(state.actor());
-  cause.set_reason(cancelled ? "The mailing was cancelled" : "The mailing's deadline has passed");
+  cause.set_reason(cancelled ? kCancelledMailingText : "The mailing's deadline has passed");
   const auto end = cancelled ? rows::RecipientRow::REMOVED : rows::RecipientRow::EXPIRED;
   uint32_t ended = 0;
   for (const std::string& text : sweep.queue_ids()) {

@@ -148,13 +148,13 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
       event.reply.tls.clear();
       event.actor = audit.actor();
       event.dsn_withheld = withheld.contains(recipient.recipient());
-      mailings_.OnRecipient(message, recipient.recipient(), event);
+      const bool in_doubt = unit.row.has_intent() && StateVersion() >= kDeadLetterStateVersion;
+      mailings_.OnRecipient(message, recipient.recipient(), event, /*said=*/nullptr, in_doubt);
       result_.events.push_back(std::move(event));
-      if (unit.row.has_intent()) recipient.set_text("may have been delivered; " + audit.reason());
       KeepCopy(id, message,
                {recipient, now_us, std::max(keep_all_seconds, keep_seconds[recipient.recipient()]),
                 cause, audit.actor(), withheld.contains(recipient.recipient()),
-                !bounce.notices().empty()});
+                !bounce.notices().empty(), in_doubt});
     }
     ledger_.ChangeUnit(unit.key, &unit.row, nullptr, now_us);
   }

@@ -59,7 +59,8 @@ class ApplyStep {
     const command::FailureCause& cause;
     std::string_view ended_by;
     bool dsn_withheld = false;
-    bool has_dsn = false;  // The command queues a DSN about the message.
+    bool has_dsn = false;   // The command queues a DSN about the message.
+    bool in_doubt = false;  // It is removed while an intent is open.
   };
   // How an outcome stands to what the unit knows of its attempt.
   enum class OutcomeKind { kNormal, kLate };
@@ -161,6 +162,8 @@ class ApplyStep {
   // Makes room for the dead letter of a redelivery, and completes it. False: it is not needed.
   bool ReplaceSource(const command::Redelivery& redelivery, CopyKey* key, rows::CopyRow* copy);
   void CountMailingFailure(const MessageRow& message);
+  // Notes in its dead letters that a redelivery has reached the other mailbox.
+  void NoteRedirected(const command::Redelivery& redelivery, const std::string& mailbox);
   // Numbers and announces a dead letter that has become unreported.
   void NoteUnreported(const CopyKey& key, MessageFacts message, int64_t now_us,
                       rows::CopyRow* copy);

@@ -19,6 +19,7 @@ bool HasQueuedRedelivery(const TablesReader& reader, const rows::CopyRow& copy) 
 }  // namespace
 
 bool IsUnreported(const rows::DeadLetter& letter) {
+  if (!letter.redirected_to().empty()) return false;
   return letter.dsn() == rows::DeadLetter::WITHHELD ||
          letter.dsn() == rows::DeadLetter::IMPOSSIBLE || letter.dsn() == rows::DeadLetter::FAILED;
 }
@@ -38,6 +39,11 @@ rows::CopyCategory CategoryOf(const rows::CopyRow& copy) {
   }
   if (letter.cause().spam() || letter.cause().never_known()) return rows::COPY_REPORTED_JUNK;
   return letter.dsn() == rows::DeadLetter::PENDING ? rows::COPY_DSN_PENDING : rows::COPY_REPORTED;
+}
+
+bool IsJunk(rows::CopyCategory category) {
+  return category == rows::COPY_SPAM || category == rows::COPY_NEVER_KNOWN ||
+         category == rows::COPY_REPORTED_JUNK;
 }
 
 bool IsQuarantined(const rows::MessageRow& message) {
@@ -120,6 +126,7 @@ void CountUnreported(rows::CopyCategory category, int64_t change, rows::Unreport
   const auto added = static_cast<uint64_t>(change);
   if (category == rows::COPY_SPAM) return row->set_spam(row->spam() + added);
   if (category == rows::COPY_QUARANTINED) return row->set_quarantined(row->quarantined() + added);
+  if (category == rows::COPY_NEVER_KNOWN) row->set_never_known(row->never_known() + added);
   row->set_failed(row->failed() + added);
 }
 

@@ -8,6 +8,7 @@
 //  - A failed digest is never unreported. Nor is a failed DSN, if the dead letters that it was to
 //    report become unreported instead.
 //  - A failed redelivery renews the dead letter, or adds one beside the delivered copy.
+//  - Failed mail that was redelivered to another mailbox stays, but is no longer unreported.
 //  - The messages of a mailing leave none.
 //
 // The keys of KeyFamily::kDeadLetter have a second letter:
@@ -46,6 +47,8 @@ bool IsUnreported(const rows::DeadLetter& letter);
 // The sender has a DSN, or one is queued.
 bool IsSenderTold(const rows::DeadLetter& letter);
 rows::CopyCategory CategoryOf(const rows::CopyRow& copy);
+// Spam, and mail for never-known recipients.
+bool IsJunk(rows::CopyCategory category);
 // Held by a milter, or because attempting it crashes nodes.
 bool IsQuarantined(const rows::MessageRow& message);
 // The queue id of a queued redelivery of this copy or of its linked one; empty: there is none.

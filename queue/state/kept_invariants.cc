@@ -4,7 +4,6 @@
 #include <limits>
 #include <map>
 #include <set>
-#include <tuple>
 #include <utility>
 
 #include "base/text.h"
@@ -31,9 +30,8 @@ class KeptChecker {
   }
 
  private:
-  // Copies, the oldest one's time, and bytes.
-  using Periods =
-      std::map<std::pair<uint32_t, rows::CopyCategory>, std::tuple<uint64_t, int64_t, uint64_t>>;
+  // Copies, and the oldest one's time.
+  using Periods = std::map<std::pair<uint32_t, rows::CopyCategory>, std::pair<uint64_t, int64_t>>;
 
   template <typename Visit>
   void ForEachKey(const std::string& prefix, const Visit& visit) {
@@ -73,8 +71,8 @@ class KeptChecker {
       auto& [copies, copy_bytes] = destinations_[KeptDestinationKey(key->destination)];
       ++copies;
       copy_bytes += row.content_bytes();
-      auto& [count, oldest_us, letter_bytes] = periods_[{row.keep_seconds(), CategoryOf(row)}];
-      if (row.has_letter()) letter_bytes += row.content_bytes();
+      auto& [count, oldest_us] = periods_[{row.keep_seconds(), CategoryOf(row)}];
+      if (IsJunk(CategoryOf(row))) ++junk_copies_[SharedContentKey(FromRow(row.content()))];
       oldest_us = ++count == 1 ? key->ended_us : std::min(oldest_us, key->ended_us);
     });
   }
@@ -87,6 +85,10 @@ class KeptChecker {
                                        row.references(), references_[key]));
           }
           references_.erase(key);
+          if (row.junk_copies() != junk_copies_[key]) {
+            findings_.push_back(format("content of {}: wrong count of spam", row.queue_id()));
+          }
+          if (row.junk_copies() > 0) junk_bytes_ += row.envelope().content_bytes();
           for (const rows::BodyRefRow& body : row.bodies())
             content_bytes_ += FromRow(body).content_bytes();
         });
@@ -140,23 +142,25 @@ class KeptChecker {
     if (!totals.ok()) return findings_.push_back("totals of copies: unreadable");
     Periods stored;
     for (const rows::KeptTotalsRow::Period& period : totals->periods()) {
-      stored[{period.keep_seconds(), period.category()}] = {period.copies(), period.oldest_us(),
-                                                            period.bytes()};
+      stored[{period.keep_seconds(), period.category()}] = {period.copies(), period.oldest_us()};
     }
-    if (stored != periods_ || totals->content_bytes() != content_bytes_) {
+    if (stored != periods_ || totals->content_bytes() != content_bytes_ ||
+        totals->junk_bytes() != junk_bytes_) {
       findings_.push_back("totals of copies differ from a recount");
     }
   }
 
   const TablesReader& reader_;
   std::vector<std::string> findings_;
-  std::map<std::string, uint64_t> references_;  // By the key of the content.
+  std::map<std::string, uint64_t> references_;   // By the key of the content.
+  std::map<std::string, uint64_t> junk_copies_;  // Likewise.
   std::map<std::string, std::string> index_;
   std::set<CopyKey> pending_;
   std::map<std::string, rows::UnreportedRow> unreported_;
   std::map<std::string, std::pair<uint64_t, uint64_t>> destinations_;  // Copies and bytes.
   Periods periods_;
   uint64_t content_bytes_ = 0;
+  uint64_t junk_bytes_ = 0;
 };
 
 }  // namespace

@@ -77,6 +77,16 @@ void KeptLedger::Release(const rows::BodyRefRow& first_body) {
   totals().set_content_bytes(totals().content_bytes() - BytesOf(content));
 }
 
+void KeptLedger::CountJunk(const rows::CopyRow& copy, int change) {
+  const std::string key = SharedContentKey(FromRow(copy.content()));
+  rows::SharedContentRow content = LoadContent(key);
+  const uint64_t bytes = content.envelope().content_bytes();
+  if (content.junk_copies() == 0) totals().set_junk_bytes(totals().junk_bytes() + bytes);
+  content.set_junk_copies(content.junk_copies() + static_cast<uint64_t>(change));
+  if (content.junk_copies() == 0) totals().set_junk_bytes(totals().junk_bytes() - bytes);
+  tables_.Put(key, EncodeRow(content));
+}
+
 void KeptLedger::Index(const CopyKey& key, const rows::CopyRow& copy, int change) {
   for (const auto& [index_key, value] : IndexRowsOf(key, copy)) {
     change > 0 ? tables_.Put(index_key, value) : tables_.Delete(index_key);
@@ -84,7 +94,7 @@ void KeptLedger::Index(const CopyKey& key, const rows::CopyRow& copy, int change
   Period& period = PeriodOf(copy);
   const auto added = static_cast<uint64_t>(change);
   period.set_copies(period.copies() + added);
-  if (copy.has_letter()) period.set_bytes(period.bytes() + added * copy.content_bytes());
+  if (IsJunk(period.category())) CountJunk(copy, change);
   if (change > 0) period.set_oldest_us(std::min(period.oldest_us(), key.ended_us));
   if (change < 0 && key.ended_us == period.oldest_us()) lost_oldest_.insert(PeriodId(period));
   if (!IsUnreported(copy.letter())) return;

@@ -46,6 +46,7 @@ class KeptLedger {
   Period& PeriodOf(const rows::CopyRow& copy);
   // Enters a copy into the indexes and the counters of its category (1), or removes it (-1).
   void Index(const CopyKey& key, const rows::CopyRow& copy, int change);
+  void CountJunk(const rows::CopyRow& copy, int change);
   rows::SharedContentRow LoadContent(const std::string& key) const;
 
   Tables& tables_;

@@ -35,5 +35,8 @@ std::string DueMailingKey(int64_t due_us, const QueueId& mailing);
 std::string MailingChangesKey();
 // The id at the end of a key of the families E, F and G, a MailingMessageKey() or DueMailingKey().
 QueueId LastIdOf(std::string_view key);
+// The time in the FailureKey() of a cancelled recipient. There may be millions of them, so they
+// come last, where a list of the other failures need not pass over them.
+inline constexpr int64_t kCancelledKeyTime = INT64_MAX;
 
 }  // namespace holdfast::queue

@@ -59,7 +59,8 @@ void CountReason(std::string_view reason, const Reply& reply, rows::MailingStats
   added.set_recipients(1);
 }
 
-rows::FailureRow FailureOf(const RecipientFinal& event, std::string_view reason) {
+void PutFailure(const MailingEntry& entry, uint32_t recipient, const RecipientFinal& event,
+                std::string_view reason, Tables& tables) {
   rows::FailureRow row;
   row.set_address(event.address);
   row.set_queue_id(event.message.queue_id.ToString());
@@ -70,7 +71,11 @@ rows::FailureRow FailureOf(const RecipientFinal& event, std::string_view reason)
   row.set_text(BoundedText(event.reply.text, kFailureTextBytesMax));
   row.set_remote(BoundedText(event.reply.remote, kFailureTextBytesMax));
   row.set_ended_us(absl::ToUnixMicros(event.at));
-  return row;
+  const bool cancelled = event.end == RecipientEnd::kRemoved &&
+                         entry.state.phase() == command::MailingState::CANCELLED;
+  tables.Put(FailureKey(entry.id, cancelled ? kCancelledKeyTime : row.ended_us(),
+                        event.message.queue_id, recipient),
+             EncodeRow(row));
 }
 
 command::MailingDefinition CampaignOf(const command::Envelope& first, int64_t now_us) {
@@ -288,12 +293,30 @@ void MailingLedger::CountRecipient(MailingEntry& entry, const rows::MessageRow& 
   if (reason == kUnknownUserReason) stats.set_unknown_users(stats.unknown_users() + 1);
   if (event.end != RecipientEnd::kRemoved) {
     CountReason(reason, event.reply, stats);
-  } else if (entry.state.phase() == command::MailingState::CANCELLED ||
-             ReadStateVersion(tables_).value_or(0) < kCampaignPartsStateVersion) {
+  } else if (ReadStateVersion(tables_).value_or(0) < kCampaignPartsStateVersion) {
     return;
+  } else if (entry.state.phase() == command::MailingState::CANCELLED && !HasTemplate(message)) {
+    return;  // It is a dead letter, and a cancelled campaign may receive mail without end.
   }
-  tables_.Put(FailureKey(entry.id, now_us, event.message.queue_id, recipient),
-              EncodeRow(FailureOf(event, reason)));
+  PutFailure(entry, recipient, event, reason, tables_);
+}
+
+void MailingLedger::OnCancelled(MailingEntry& entry, const command::ExpandBatch& part,
+                                int64_t now_us) {
+  const auto count = static_cast<uint64_t>(part.recipients_size());
+  CountEnded(RecipientEnd::kRemoved, count, entry.stats.mutable_counts());
+  AddProgress(now_us / 1'000'000, 0, count, &entry.stats);
+  RecipientFinal event;
+  event.end = RecipientEnd::kRemoved;
+  event.at = absl::FromUnixMicros(now_us);
+  event.reply.text = kCancelledMailingText;
+  for (const MailingEntry* const one : Counting(entry.id.text())) {
+    for (int i = 0; i < part.recipients_size(); ++i) {
+      event.message.queue_id = *QueueId::Parse(part.queue_ids(i));
+      event.address = part.recipients(i).address();
+      PutFailure(*one, 0, event, RecipientEndName(event.end), tables_);
+    }
+  }
 }
 
 void MailingLedger::OnBatchesChanged(const MailingEntry& part, int64_t added, bool cancelled,

@@ -22,6 +22,8 @@ namespace holdfast::queue {
 
 struct MailingEntry;  // mailing_entry.h
 
+inline constexpr char kCancelledMailingText[] = "The mailing was cancelled";
+
 // Whether the message's bodies are the template of a mailing, whose row owns them.
 inline bool HasTemplate(const rows::MessageRow& message) {
   return message.envelope().has_variables();
@@ -45,6 +47,8 @@ class MailingLedger {
   // The batches of a mailing have gained recipients, or lost them by expansion or cancellation.
   // Counts that in its campaign, if any.
   void OnBatchesChanged(const MailingEntry& part, int64_t added, bool cancelled, int64_t now_us);
+  // Counts and records recipients of a cancelled mailing that have not become messages.
+  void OnCancelled(MailingEntry& entry, const command::ExpandBatch& part, int64_t now_us);
   void OnMessageEnded(const QueueId& id, const rows::MessageRow& message);
   // Of feedback that was not recorded before. Does nothing if the group lacks its mailing.
   void OnFeedback(const command::Feedback& feedback);

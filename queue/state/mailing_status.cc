@@ -129,10 +129,13 @@ absl::StatusOr<MailingStatus> ReadMailingStatus(GroupReaders groups, const Queue
 }
 
 absl::StatusOr<FailurePage> ListFailures(GroupReaders groups, const QueueId& mailing,
-                                         size_t page_size, std::string_view page_token) {
+                                         size_t page_size, std::string_view page_token,
+                                         bool with_cancelled) {
   KeyRange range = PrefixRange(FailuresPrefix(mailing));
   const size_t prefix_bytes = range.from.size();
   range.from.append(page_token);
+  if (!with_cancelled) range.to = FailureKey(mailing, kCancelledKeyTime, QueueId(), 0);
+  if (range.from >= range.to) return FailurePage();
   // One more than the page holds, whose key is the next token.
   std::map<std::string, std::string> first;
   for (const TablesReader* const reader : groups) {

@@ -33,10 +33,11 @@ struct MailingStatus {
 absl::StatusOr<MailingStatus> ReadMailingStatus(GroupReaders groups, const QueueId& mailing);
 
 struct FailurePage {
-  std::vector<rows::FailureRow> failures;  // The oldest first.
+  std::vector<rows::FailureRow> failures;  // The oldest first, and cancelled ones last.
   std::string next_page_token;             // Binary. Empty: that was all.
 };
 absl::StatusOr<FailurePage> ListFailures(GroupReaders groups, const QueueId& mailing,
-                                         size_t page_size, std::string_view page_token = {});
+                                         size_t page_size, std::string_view page_token = {},
+                                         bool with_cancelled = false);
 
 }  // namespace holdfast::queue

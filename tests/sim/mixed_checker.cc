@@ -18,16 +18,16 @@ constexpr absl::Duration kUnrelatedDelayMax = absl::Minutes(1);
 constexpr absl::Duration kAfterRepairMax = absl::Minutes(16);
 constexpr absl::Duration kRetryWaitMax = absl::Minutes(72);  // The default, with its jitter.
 constexpr absl::Duration kFirstDigestMax = absl::Hours(1);
+constexpr absl::Duration kQuarantineMin = absl::Hours(30 * 24 - 1);
 // A day, less the time that the former digest may have been queued.
 constexpr absl::Duration kDigestDistanceMin = absl::Hours(23);
 constexpr std::string_view kDigestField = "\r\nX-Holdfast-Digest:";
 
-uint64_t SpamCountOf(std::string_view digest) {
-  constexpr std::string_view kName = " spam=";
-  const size_t at = digest.find(kName, digest.find(kDigestField));
+uint64_t DigestCountOf(std::string_view digest, std::string_view name) {
+  const size_t at = digest.find(name, digest.find(kDigestField));
   uint64_t count = 0;
   if (at == std::string_view::npos) return count;
-  std::from_chars(digest.data() + at + kName.size(), digest.data() + digest.size(), count);
+  std::from_chars(digest.data() + at + name.size(), digest.data() + digest.size(), count);
   return count;
 }
 
@@ -47,6 +47,7 @@ std::string MixedChecker::Refusal(const RemoteStep& step) {
   const auto found = recipients_.find(RecipientKey(step.sender, address));
   if (found == recipients_.end()) return parts_.hosts.Refusal(step, {});  // A probe.
   Recipient& recipient = found->second;
+  if (recipient.message->is_quarantined) Fail(found->first, "is attempted in quarantine");
   recipient.was_blocked |= parts_.hosts.Blocks(step);
   return parts_.hosts.Refusal(step, *recipient.message);
 }
@@ -76,6 +77,8 @@ void MixedChecker::OnAccepted(const queue::MessageFacts& facts) {
   for (const MixedMailbox& mailbox : message.to) {
     const std::string key = RecipientKey(facts.sender, mailbox.Address());
     recipients_[key] = {&message, mailbox, facts.queue_id, parts_.hosts.Expected(message, mailbox)};
+    recipients_[key].accepted = now();
+    if (message.is_quarantined) ExpectDigest(key);
     if (!checks_.delay) continue;
     parts_.shared.loop.After(kUnrelatedDelayMax, [this, key] {
       const Recipient& recipient = recipients_.at(key);
@@ -90,7 +93,9 @@ void MixedChecker::OnEnded(const std::string& key, const queue::RecipientFinal& 
   recipient.has_ended = true;
   recipient.last_reply = ended.reply.text;
   ++parts_.counts[std::string(queue::RecipientEndName(ended.end))];
+  if (recipient.message->is_quarantined) return OnQuarantineEnded(key);
   if (ended.end == queue::RecipientEnd::kDelivered) {
+    if (recipient.message->is_paused) ++parts_.counts["delivered after a mass failure"];
     if (recipient.expected == Delivery::kAfterRepair) ++parts_.counts["delivered after the repair"];
     if (recipient.was_blocked && !repaired_) ++parts_.counts["moved to another node"];
     return;
@@ -104,8 +109,22 @@ void MixedChecker::OnEnded(const std::string& key, const queue::RecipientFinal& 
   if (!checks_.reported || dsn == MixedMessage::Dsn::kDelivered) return;
   const std::optional<queue::rows::DeadLetter> letter = DeadLetterOf(recipient);
   if (!letter) return Fail(key, "has neither a DSN nor a dead letter");
-  if (dsn == MixedMessage::Dsn::kDeclined) return;
-  recipient.needs_digest = true;
+  if (dsn != MixedMessage::Dsn::kDeclined) ExpectDigest(key);
+}
+
+void MixedChecker::OnQuarantineEnded(const std::string& key) {
+  const Recipient& recipient = recipients_.at(key);
+  if (now() - recipient.accepted < kQuarantineMin) return Fail(key, "leaves the quarantine early");
+  if (recipient.needs_digest) return Fail(key, "is in no digest during its quarantine");
+  const std::optional<queue::rows::DeadLetter> letter = DeadLetterOf(recipient);
+  if (!letter || letter->end() != queue::rows::DeadLetter::QUARANTINED) {
+    return Fail(key, "has no dead letter after its quarantine");
+  }
+  ExpectDigest(key);
+}
+
+void MixedChecker::ExpectDigest(const std::string& key) {
+  recipients_.at(key).needs_digest = true;
   if (std::exchange(digest_is_due_, true)) return;
   parts_.shared.loop.After(kFirstDigestMax, [this, key] {
     if (!digest_at_) Fail(key, "is in no digest after an hour");
@@ -121,8 +140,16 @@ void MixedChecker::OnDigest(std::string_view content) {
   digest_at_ = now();
   ++parts_.counts["digests"];
   std::vector<Recipient*> spam;
+  uint64_t lapsed = DigestCountOf(content, "before the quarantine expired: ");
   for (auto& [key, recipient] : recipients_) {
-    if (!recipient.needs_digest || !DeadLetterOf(recipient)) continue;
+    const bool is_quarantined = recipient.message->is_quarantined;
+    if (is_quarantined && recipient.has_ended && lapsed > 0) {
+      --lapsed;
+      parts_.counts["expired quarantines"] += std::exchange(recipient.needs_digest, false);
+    }
+    if (!recipient.needs_digest ||
+        (is_quarantined ? recipient.has_ended : !DeadLetterOf(recipient)))
+      continue;
     const std::string line =
         format("{} from <{}> to <{}>", recipient.queue_id.text(),
                SenderOf(recipient.message->token), recipient.mailbox.Address());
@@ -133,7 +160,7 @@ void MixedChecker::OnDigest(std::string_view content) {
       spam.push_back(&recipient);
     }
   }
-  if (SpamCountOf(content) < spam.size()) return;
+  if (DigestCountOf(content, " spam=") < spam.size()) return;
   for (Recipient* recipient : spam) recipient->needs_digest = false;
   parts_.counts["counted in a digest"] += spam.size();
 }

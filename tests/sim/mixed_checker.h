@@ -7,6 +7,8 @@
 //   delay      mail for a working mailbox at a working domain is delivered within a minute, also if
 //              one node's address is blocked
 //   repair     waiting mail is delivered within 16 minutes of the repair, or at its next retry
+//   quarantine such mail is never attempted. A digest lists it, it becomes a dead letter after 30
+//              days, and a digest counts that
 //
 // It reads digests as the postmaster receives them. MailChecker counts the DSNs.
 // Threads: one. Lifetime: everything in Parts outlives it. Errors: go to the HostChecker.
@@ -68,11 +70,14 @@ class MixedChecker final : public RemoteScript {
     bool has_ended = false;
     bool needs_digest = false;
     std::string last_reply = "not attempted";
+    absl::Duration accepted = absl::ZeroDuration();
     absl::Duration next_retry = absl::ZeroDuration();
   };
 
   void OnAccepted(const queue::MessageFacts& facts);
   void OnEnded(const std::string& key, const queue::RecipientFinal& ended);
+  void OnQuarantineEnded(const std::string& key);
+  void ExpectDigest(const std::string& key);
   void OnDigest(std::string_view content);
   std::optional<queue::rows::DeadLetter> DeadLetterOf(const Recipient& recipient) const;
   void Fail(const std::string& key, std::string_view what) const;

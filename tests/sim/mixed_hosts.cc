@@ -51,6 +51,11 @@ MixedHosts::MixedHosts(uint64_t seed) {
   misconfigured_reply_ = reply;
   blocking_ = seed % kMixedServers;
   if (seed % 7 != 2) blocked_ = NodeId(rng.Between(1, kMixedNodes));
+  mass_failure_ = seed % 8 == 6;
+  if (!mass_failure_) return;
+  misconfigured_ = kMxServer * kDomainsPerServer;
+  misconfigured_reply_ = kUserIsUnknown;
+  blocking_ = 0;
 }
 
 bool MixedHosts::Blocks(const RemoteStep& step) const {
@@ -75,6 +80,8 @@ std::string MixedHosts::Refusal(const RemoteStep& step, const MixedMessage& mess
 
 MixedHosts::Delivery MixedHosts::Expected(const MixedMessage& message,
                                           const MixedMailbox& mailbox) const {
+  if (message.is_quarantined) return Delivery::kNotRequired;
+  if (message.is_paused) return Delivery::kAfterRepair;
   const bool is_misconfigured = mailbox.domain == misconfigured_;
   // A denial of relaying by an MX host is final.
   if (message.is_spam || (is_misconfigured && mailbox.server() == kMxServer)) {

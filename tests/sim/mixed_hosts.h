@@ -43,6 +43,9 @@ struct MixedMessage {
   std::vector<MixedMailbox> to;
   bool is_spam = false;
   Dsn dsn = Dsn::kDelivered;
+  bool is_quarantined = false;
+  bool is_bulk = false;
+  bool is_paused = false;  // It is sent during a pause that covers it.
 };
 
 class MixedHosts {
@@ -60,6 +63,8 @@ class MixedHosts {
   Delivery Expected(const MixedMessage& message, const MixedMailbox& mailbox) const;
   void Repair() { repaired_ = true; }
 
+  // Whether the misconfigured domain is found by MX, and calls every recipient unknown.
+  bool has_mass_failure() const { return mass_failure_; }
   size_t misconfigured_domain() const { return misconfigured_; }
   size_t blocking_server() const { return blocking_; }
   std::string Describe() const;
@@ -76,6 +81,7 @@ class MixedHosts {
   std::string misconfigured_reply_;
   size_t blocking_ = 0;
   NodeId blocked_;  // 0: all nodes.
+  bool mass_failure_ = false;
   bool repaired_ = false;
 };
 

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/outbound/suppression/suppressions.h"
 #include "node/replication/control/pauses.h"
 #include "queue/state/invariants.h"
 #include "smtp/stream/timer.h"
@@ -204,6 +205,11 @@ class MixedSim {
     const std::string content = format("Message-ID: {}\r\n\r\nText\r\n", facts.message_id);
     facts.bytes = facts.content.bytes = content.size();
     facts.content.ends_with_crlf = true;
+    if (message.is_bulk) envelope->stream = "bulk";
+    if (message.is_quarantined) {
+      facts.filtered.emplace().envelope = envelope;
+      facts.filtered->hold_reason = kMilterHoldReason;
+    }
     mixed_.OnSubmit(message);
     mail_.OnSubmit(token, addresses, content);
     if (message.dsn != MixedMessage::Dsn::kDelivered) mail_.ExpectNoDsn(token);
@@ -220,12 +226,55 @@ class MixedSim {
   void SendMail() {
     if (is_idle()) return SendLittleMail();
     if (has_crashes()) Disturb();
+    if (hosts_.has_mass_failure()) return SendBulkMail();
     for (int sent = 0; sent < kMixedMessages; ++sent) {
+      if (has_crashes() && sent % 20 == 0) {
+        Submit({.to = {{mail_rng_.Below(kMixedDomains), 0}}, .is_quarantined = true});
+      }
       // The blocking server gets more than its share, because a pause needs several refusals.
       const size_t server =
           mail_rng_.OneIn(4) ? hosts_.blocking_server() : mail_rng_.Below(kMixedServers);
       Submit(DrawMessage(server * kDomainsPerServer + mail_rng_.Below(kDomainsPerServer)));
       RunFor(absl::Seconds(3) * mail_rng_.Unit());
+    }
+  }
+
+  static bool PausesBulkMail(MailNode& node) {
+    const auto pauses = node.state().policy.Current()->pauses();
+    return pauses != nullptr && std::ranges::any_of(pauses->all(), [&node](const node::Pause& one) {
+             return one.mail.stream == node::kBulkStreams && one.Holds(node.clock().Now());
+           });
+  }
+
+  static bool SuppressesNobody(MailNode& node) {
+    const auto page =
+        node::ListSuppressions(node.tables().reader(), {}, "", SIZE_MAX, node.clock().Now());
+    return page.ok() && page->rows.empty();
+  }
+
+  // A list for the domain that knows nobody. During the pause, its first addresses get mail again.
+  void SendBulkMail() {
+    constexpr size_t kBouncesMax = 40;
+    const auto send = [this](size_t domain, size_t number, bool is_paused) {
+      Submit({.to = {{domain, kMailboxesPerDomain + number}},
+              .dsn = MixedMessage::Dsn::kDeclined,
+              .is_bulk = true,
+              .is_paused = is_paused});
+      RunFor(absl::Seconds(3));
+    };
+    const size_t broken = hosts_.misconfigured_domain();
+    for (size_t number = 0; number < kMixedMessages / 2; ++number) send(broken, number, false);
+    if (counts_["bounced"] > kBouncesMax ||
+        !Await(absl::Minutes(30), [this] { return All(PausesBulkMail); })) {
+      return checker_.Fail(
+          format("bulk mail is not paused in time: {} bounces", counts_["bounced"]));
+    }
+    if (!Await(absl::Minutes(30), [this] { return All(SuppressesNobody); })) {
+      return checker_.Fail("the suppressions of a mass failure are not withdrawn");
+    }
+    for (size_t number = 0; number < 10; ++number) {
+      send(broken, number, true);
+      send(broken + 1, number, false);
     }
   }
 

@@ -14,7 +14,7 @@ namespace holdfast::raft_test {
 
 struct MixedSimOptions {
   // Divided by four, a remainder of 0 gives a nearly idle run. A remainder of 2 adds crashes and
-  // leader changes, and then delays are not checked.
+  // leader changes, and then delays are not checked. Every other such seed has a mass failure.
   uint64_t seed = 1;
   bool trace = false;
   // These show that each check can fail.

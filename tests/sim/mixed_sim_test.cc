@@ -25,11 +25,30 @@ TEST_F(MixedSimTest, NoMailIsLostOrHeldUp) {
     for (const auto& [what, count] : result.counts) sum[what] += count;
   }
   for (const char* what :
-       {"bounced", "expired", "delivered after the repair", "moved to another node",
-        "listed in a digest", "counted in a digest", "pauses ended by a trial", "crashes",
-        "snapshots of the control group", "snapshots of a queue group"}) {
+       {"bounced", "expired", "expired quarantines", "delivered after the repair",
+        "moved to another node", "listed in a digest", "counted in a digest",
+        "pauses ended by a trial", "crashes", "snapshots of the control group",
+        "snapshots of a queue group"}) {
     EXPECT_GT(sum[what], 0u) << what;
   }
+}
+
+TEST_F(MixedSimTest, AMassFailurePausesBulkMailAndSuppressesNobody) {
+  MixedSimResult result = RunMixedSim({.seed = 6});
+  EXPECT_EQ(result.error, "");
+  for (const char* what :
+       {"delivered after a mass failure", "crashes", "snapshots of the control group"}) {
+    EXPECT_GT(result.counts[what], 0u) << what;
+  }
+}
+
+TEST_F(MixedSimTest, FindsAMassFailureWithoutAPause) {
+  ExpectError({.seed = 6, .level = 3, .checks = {.reported = false}}, "is not paused in time");
+}
+
+TEST_F(MixedSimTest, FindsAQuarantineThatEndsEarly) {
+  ExpectError({.seed = 2, .more_policy = "dead_letters { quarantine_expiry: \"1m\" }"},
+              "leaves the quarantine early");
 }
 
 TEST_F(MixedSimTest, FindsMailThatIsNotKept) {

@@ -299,6 +299,7 @@ void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
   if (facts.paused_until <= now) return;
   SetTimestamp(facts.paused_until, look->mutable_paused_until());
   look->set_pause_reason(facts.pause_reason);
+  look->set_pause_is_tested(facts.pause_is_tested);
 }
 
 }  // namespace

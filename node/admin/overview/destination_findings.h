@@ -34,6 +34,7 @@ struct DestinationFacts {
   bool primary_is_down = false;                  // Of a hosted domain; reported separately.
   absl::Time paused_until = absl::InfinitePast();
   std::string pause_reason;
+  bool pause_is_tested = false;
   std::shared_ptr<const std::vector<smtp::ReplyRule>> reply_rules;  // May be null.
 };
 

@@ -180,6 +180,7 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
                                     admin::OverviewResponse* response) const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   if (policy->pauses() == nullptr) return;
+  SummarizePathFaults(*policy->pauses(), now, response);
   std::map<std::string_view, DestinationFacts*> by_name;
   for (DestinationFacts& one : *destinations) by_name.emplace(one.name, &one);
   for (const Pause& pause : policy->pauses()->all()) {
@@ -189,6 +190,7 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
       waiting += one->waiting;
       if (pause.until <= one->paused_until) return;
       one->paused_until = pause.until;
+      one->pause_is_tested = pause.is_tested();
       one->pause_reason = pause.Because();
     };
     const std::string& place = pause.mail.place;
@@ -244,7 +246,7 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
   // Pauses, primaries, and nodes that are silent or cannot lead, already have concerns.
   for (const admin::ClusterNode& node : cluster.nodes()) left.erase(node.cannot_lead());
   for (const std::string& pause : PauseWarnings(*policy, now)) left.erase(pause);
-  for (const std::string& one : SilentNodeWarnings(cluster)) left.erase(one);
+  for (const std::string& one : MemberWarnings(cluster)) left.erase(one);
   for (const std::string& one : parts_.outages.Warnings()) left.erase(one);
   const auto add = [&](const std::vector<std::string>& some, std::string_view subject,
                        admin::Mood mood) {
@@ -329,7 +331,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   for (admin::Concern& one : *pauses.mutable_concerns()) {
     // A pause by the guard is already reported for its primary.
     const auto same = [&one](const admin::Concern& other) {
-      return other.command() == one.command();
+      return other.command() == one.command() && !one.subject().starts_with("node ");
     };
     if (std::none_of(response.concerns().begin(), response.concerns().end(), same)) {
       *response.add_concerns() = std::move(one);

@@ -44,8 +44,7 @@ TEST(StandingConcernsTest, APauseSaysHowToEndIt) {
   pause.mail.place = "*";
   EXPECT_EQ(ConcernOf(pause, 0, now).command(), "holdfast destination resume --all");
   pause.mail.sender = "@shop.test";
-  EXPECT_EQ(ConcernOf(pause, 0, now).command(),
-            "holdfast destination resume --sender '@shop.test'");
+  EXPECT_EQ(ConcernOf(pause, 0, now).command(), "holdfast destination resume --sender @shop.test");
 }
 
 TEST(StandingConcernsTest, TheHeadlineNamesTheCauseOfItsMood) {

@@ -331,7 +331,8 @@ class HostedService final : public admin::Hosted::Service {
   absl::Status Edit(const grpc::ServerContext& context, const admin::RecipientsEditRequest& request,
                     bool add, admin::RecipientsChangeResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const HostedCall call, BeginChange(context, request.reason()));
-    return EditRecipients(parts_.tables, *parts_.policy.Current(), call, request, add, response);
+    return EditRecipients(parts_.tables, *parts_.policy.Current(), call, request, add, response,
+                          parts_.hooks.verifier());
   }
 
   absl::Status Check(const admin::RecipientsCheckRequest& request,

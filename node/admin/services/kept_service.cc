@@ -14,10 +14,12 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
 #include "node/backup_mx/hosted/recipient_resolver.h"
+#include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/redelivery.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/groups/queue_readers.h"
 #include "proto/hosted.pb.h"
 #include "proto/kept.grpc.pb.h"
 #include "queue/state/command_codec.h"
@@ -70,9 +72,9 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
                         admin::KeptShowResponse* response) override {
     return Answer(Show(*request, response), response);
   }
-  grpc::Status KeptList(grpc::ServerContext* context, const admin::KeptListRequest* request,
+  grpc::Status KeptList(grpc::ServerContext*, const admin::KeptListRequest* request,
                         admin::KeptListResponse* response) override {
-    return Answer(ListCopies(CallOf(*context), *request, response), response);
+    return Answer(ListKept(*request, response), response);
   }
   grpc::Status RedeliverBegin(grpc::ServerContext* context,
                               const admin::RedeliverBeginRequest* request,
@@ -118,7 +120,6 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     absl::Time last_step;
     std::set<std::string> primaries;
   };
-  // kOutOfRange: it wants no more, and has set the page's cursor to the first copy that it left.
   using TakePage = std::function<absl::Status(GroupId, MailPage&)>;
 
   void AddMetrics(MetricRegistry& registry) const {
@@ -180,10 +181,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
       const GroupId group = ids_[position];
       HOLDFAST_ASSIGN_OR_RETURN(MailPage page,
                                 SelectMail(KeptRows(groups_, group).reader, selection, cursor));
-      const absl::Status taken = take(group, page);
+      HOLDFAST_RETURN_IF_ERROR(take(group, page));
       cursor = page.cursor;
-      if (absl::IsOutOfRange(taken)) break;
-      HOLDFAST_RETURN_IF_ERROR(taken);
       if (page.done && ++position == ids_.size()) return std::string();
       if (parts_.clock.Now() >= until) break;
     }
@@ -225,27 +224,15 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return selection;
   }
 
-  absl::Status ListCopies(const AdminCall& call, const admin::KeptListRequest& request,
-                          admin::KeptListResponse* response) const {
+  absl::Status ListKept(const admin::KeptListRequest& request,
+                        admin::KeptListResponse* response) const {
     HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
     const uint32_t wanted = request.page_size() == 0
                                 ? kListedCopiesDefault
                                 : std::min(request.page_size(), kListedCopiesMax);
-    const auto list = [&](GroupId group, MailPage& page) {
-      const KeptRows rows(groups_, group);
-      for (const SelectedMail& mail : page.mail) {
-        for (size_t i = 0; i < mail.copies.size(); ++i) {
-          if (std::cmp_equal(response->copies_size(), wanted)) {
-            page.cursor = queue::EncodeCopyKey(mail.KeyOf(i));
-            return absl::OutOfRangeError("the page is full");
-          }
-          *response->add_copies() = DescribeCopy(rows.reader, mail, i);
-        }
-      }
-      return absl::OkStatus();
-    };
-    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_next_page_token(),
-                              ForEachPage(selection, request.page_token(), WorkUntil(call), list));
+    const QueueReaders readers(groups_, static_cast<uint32_t>(ids_.size()));
+    HOLDFAST_ASSIGN_OR_RETURN(*response,
+                              ListCopies(readers.all(), selection, wanted, request.page_token()));
     return absl::OkStatus();
   }
 

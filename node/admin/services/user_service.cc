@@ -163,6 +163,22 @@ absl::Status CheckLength(const std::string& password) {
                     "the password is too short: use {} characters or more", kCharactersMin);
 }
 
+// This node's replicas may lack a mailing or webhook that another node has accepted.
+absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call) {
+  constexpr absl::Duration kWaitMax = absl::Seconds(15);
+  if (!parts.level.Speaks(queue::kMailingStateVersion)) return absl::OkStatus();
+  std::vector<GroupId> groups;
+  for (uint32_t group = 0; group <= parts.queue_groups; ++group) groups.emplace_back(group);
+  const std::vector<LateGroup> late =
+      parts.fresh.Wait(groups, std::min(kWaitMax, (call.deadline - parts.clock.Now()) * 3 / 4));
+  if (late.empty()) return absl::OkStatus();
+  return MakeStatus(
+      absl::StatusCode::kUnavailable,
+      "nothing was changed: the mailings and webhooks of this name cannot be checked, because "
+      "group {} is not available ({}); try again, or use another node",
+      late.front().group.value(), late.front().reason);
+}
+
 // A former user's webhook would get the new user's events, and the new user would see the messages
 // that a former user's mailing has yet to create.
 absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& name) {
@@ -275,6 +291,7 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
                       "permissions, or `holdfast user passwd {0}` for its password",
                       name);
   }
+  HOLDFAST_RETURN_IF_ERROR(AwaitUserMail(parts_, call));
   HOLDFAST_RETURN_IF_ERROR(CheckFormerUser(parts_, name));
   HOLDFAST_RETURN_IF_ERROR(TakeRights(request.rights(), &open.user));
   HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
@@ -402,6 +419,7 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
   }
   // Without the record, nothing else would keep a suspended user's mailings from starting.
   if (FindUser(*parts_.records.Current(), name).value_or(record::User()).stopped()) {
+    HOLDFAST_RETURN_IF_ERROR(AwaitUserMail(parts_, call));
     UserMailingAction hold;
     hold.verb = command::ChangeMailing::PAUSE;
     hold.user = name;

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/groups/fresh_rows.h"
 #include "node/replication/records/record_store.h"
 
 namespace grpc {
@@ -18,7 +19,6 @@ class Service;
 namespace holdfast::node {
 
 class FeatureLevel;
-class Groups;
 
 struct UserServiceParts {
   RecordStore& records;
@@ -27,6 +27,7 @@ struct UserServiceParts {
   const Clock& clock;
   Groups& groups;
   const FeatureLevel& level;
+  FreshRows fresh;
   uint32_t queue_groups = 0;
 };
 

@@ -27,6 +27,7 @@ class HostedDomainState;
 namespace holdfast::node {
 
 class PolicySnapshot;
+class TableBatch;
 
 // An address that is in no list of a domain whose profile has `verify: ASK_PRIMARY`.
 struct UnknownRecipient {
@@ -49,6 +50,11 @@ class RecipientVerifier {
   // Called off the io threads, on a thread that may read tables but must not wait for the network.
   // Calls `done` exactly once, on any thread, within about ten seconds; also at shutdown.
   virtual void Verify(UnknownRecipient recipient, std::function<void(RecipientVerdict)> done) = 0;
+  // Adds the changes that end the confirmation of a ListKey(). False: it has none. Reads tables.
+  virtual bool Forget(const std::string& /*domain*/, const std::string& /*key*/,
+                      TableBatch* /*batch*/) {
+    return false;
+  }
 };
 
 class DomainQuota {

@@ -351,14 +351,16 @@ absl::Status ListLoad::Commit(absl::Time deadline) {
 
 absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
                             const HostedCall& call, const admin::RecipientsEditRequest& request,
-                            bool add, admin::RecipientsChangeResponse* response) {
+                            bool add, admin::RecipientsChangeResponse* response,
+                            RecipientVerifier* verifier) {
   if (request.addresses().empty() || request.addresses_size() > kEditedAddressesMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "expected 1 to {} addresses; use `holdfast recipients import` for more",
                       kEditedAddressesMax);
   }
   TableBatch batch;
-  for (const auto& [domain, keys] : ReadEditedAddresses(policy, request, response)) {
+  const auto edited = ReadEditedAddresses(policy, request, response);
+  for (const auto& [domain, keys] : edited) {
     HOLDFAST_ASSIGN_OR_RETURN(const admin::RecipientListChange change,
                               EditList(tables.reader(), domain, keys, add, &batch));
     CountListChange(change, change.added() + change.removed() > 0, response);
@@ -375,7 +377,14 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
       AddHostedProblem(response, domain, *warning, 0, /*needs_force=*/true);
     }
   }
-  if (batch.empty() || response->problem_count() > 0) return absl::OkStatus();
+  if (response->problem_count() > 0) return absl::OkStatus();
+  for (const auto& [domain, keys] : edited) {
+    for (const std::string& key : keys) {
+      if (add || verifier == nullptr || !verifier->Forget(domain, key, &batch)) continue;
+      response->set_confirmations_ended(response->confirmations_ended() + 1);
+    }
+  }
+  if (batch.empty()) return absl::OkStatus();
   const int others = request.addresses_size() - 1;
   batch.SetAudit({call.actor, add ? "recipients add" : "recipients remove", call.reason,
                   format("{}{}", Trimmed(request.addresses(0)),

@@ -28,6 +28,7 @@
 
 #include "base/status.h"
 #include "node/backup_mx/hosted/domain_editor.h"
+#include "node/backup_mx/hosted/hosted_hooks.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/tables/table_load.h"
 #include "node/replication/tables/table_store.h"
@@ -81,8 +82,10 @@ class ListLoad {
 };
 
 // Adds addresses to the recipient lists of their domains, or removes them, in one command.
+// A removal also ends their confirmations in `verifier`, so that the primary is asked again.
 absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
                             const HostedCall& call, const admin::RecipientsEditRequest& request,
-                            bool add, admin::RecipientsChangeResponse* response);
+                            bool add, admin::RecipientsChangeResponse* response,
+                            RecipientVerifier* verifier = nullptr);
 
 }  // namespace holdfast::node

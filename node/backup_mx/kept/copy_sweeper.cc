@@ -20,6 +20,8 @@ using KeptPeriod = queue::rows::KeptTotalsRow::Period;
 constexpr absl::Duration kPassInterval = absl::Seconds(1);
 constexpr size_t kCopiesPerPass = 500;
 constexpr uint64_t kRoundBytesMin = uint64_t{4} << 20;
+// About the size of the rows of a dead letter. Small spam to many recipients also takes space.
+constexpr uint64_t kLetterRowBytes = 500;
 
 // Copies that ended before this time have expired.
 int64_t ExpiredBefore(const KeptPeriod& period, absl::Time now) {
@@ -31,11 +33,8 @@ constexpr int kUnreportedRank = 3;
 
 // Copies with a lower rank are evicted first.
 int EvictionRank(const KeptPeriod& period) {
+  if (queue::IsJunk(period.category())) return kJunkRank;
   switch (period.category()) {
-    case queue::rows::COPY_SPAM:
-    case queue::rows::COPY_NEVER_KNOWN:
-    case queue::rows::COPY_REPORTED_JUNK:
-      return kJunkRank;
     case queue::rows::COPY_DSN_PENDING:
       return 2;
     case queue::rows::COPY_UNREPORTED:
@@ -92,11 +91,10 @@ void CopySweeper::ConsiderEviction() {
   for (const Group& group : groups_) {
     if (!group.totals.periods().empty()) kept_bytes += group.totals.content_bytes();
     evicted_bytes += group.totals.evicted_bytes();
-    uint64_t by_recipient = 0;
+    junk_bytes += group.totals.junk_bytes();
     for (const KeptPeriod& period : group.totals.periods()) {
-      if (EvictionRank(period) == kJunkRank) by_recipient += period.bytes();
+      if (EvictionRank(period) == kJunkRank) junk_bytes += period.copies() * kLetterRowBytes;
     }
-    junk_bytes += std::min(by_recipient, group.totals.content_bytes());
   }
   const absl::Duration now = parts_.clock.SinceBoot();
   if (std::exchange(evicted_bytes_, evicted_bytes) != evicted_bytes) {
@@ -167,9 +165,8 @@ void CopySweeper::Evict() {
     if (count == kCopiesPerPass || (round_bytes_ == 0 && !shares)) break;
     const auto& [group, key] = found;
     const auto copy = queue::ReadCopy(GroupReader(*group->rows), key);
-    if (copy.ok() && (!shares || round_only_junk_)) {
-      round_bytes_ -= std::min(round_bytes_, copy->content_bytes());
-    }
+    if (copy.ok() && !shares) round_bytes_ -= std::min(round_bytes_, copy->content_bytes());
+    if (round_only_junk_) round_bytes_ -= std::min(round_bytes_, kLetterRowBytes);
     // The rows here may show the copy for a moment after the leader has dropped it.
     round_from_ = {order.first, order.second + 1};
     chosen[group].push_back(key);

@@ -17,6 +17,7 @@ constexpr absl::Duration kSurveyPauseMax = absl::Minutes(10);
 constexpr absl::Duration kSurveyPausePerStep = absl::Milliseconds(250);
 constexpr absl::Duration kSurveyPausePerDomain = absl::Milliseconds(1);
 constexpr int kAudiencesPerStep = 16;
+constexpr uint64_t kBacklogRecipientsMin = 100;
 
 // A reader keeps its first error, so each step has new ones.
 struct SurveyReaders {
@@ -49,10 +50,17 @@ void DeadLetterDuties::Begin() {
   pause_ = kSurveyPauseMin + kSurveyPausePerDomain * options.policy->hosted_domains()->size();
   const std::shared_ptr<const PrimaryIndex> index = parts_.outages.Index();
   for (const auto& [name, primary] : index->primaries) {
+    const std::shared_ptr<const PrimaryState> state = parts_.outages.StateOf(name);
     for (const HostedDomain* domain : primary.domains) {
-      const absl::Duration age = options.now - parts_.outages.WaitingOf(domain->name).oldest;
-      if (age >= domain->profile->expiry - ExpiryWarningOf(*domain))
-        options.aging.push_back(domain->name);
+      const QueuedMail waiting = parts_.outages.WaitingOf(domain->name);
+      if (waiting.recipients == 0) continue;
+      // The backlog of an outage or pause may be large, and does not wait for single mailboxes.
+      const bool is_backlog =
+          parts_.outages.IsUnreachable(*domain) || state->PauseFor(domain->name) != nullptr ||
+          (state->phase == PrimaryPhase::kReturning && waiting.recipients > kBacklogRecipientsMin);
+      const absl::Duration age = options.now - waiting.oldest;
+      if (!is_backlog || age >= domain->profile->expiry - ExpiryWarningOf(*domain))
+        options.hosted.push_back(domain->name);
     }
   }
   survey_.emplace(SurveyReaders(rows_).groups, std::move(options));

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_notice.h"
+#include "queue/dsn/text_lines.h"
 
 namespace holdfast::node {
 
@@ -13,12 +14,14 @@ UndeliveredCounts& UndeliveredCounts::operator+=(const UndeliveredCounts& other)
   quarantine_expired += other.quarantine_expired;
   quarantined += other.quarantined;
   expiring += other.expiring;
+  never_known += other.never_known;
+  mailbox_full += other.mailbox_full;
   return *this;
 }
 
 std::string UndeliveredCounts::ToString() const {
-  return format("unreported={} spam={} quarantined={} expiring={}", unreported, spam,
-                quarantined + quarantine_expired, expiring);
+  return format("unreported={} spam={} quarantined={} expiring={} mailbox_full={}", unreported,
+                spam, quarantined + quarantine_expired, expiring, mailbox_full);
 }
 
 std::string RecipientCountText(uint64_t count) {
@@ -52,6 +55,10 @@ DeadLetterStatus::DeadLetterStatus(MetricRegistry& registry) {
                             "Recipients in hosted domains whose mail expires within "
                             "`expiry_warning`, in the whole cluster.",
                             read(&Totals::expiring));
+  registry.AddGaugeFunction("holdfast_mailbox_full_recipients",
+                            "Recipients in hosted domains whose mail is deferred because the "
+                            "mailbox is full, in the whole cluster.",
+                            read(&Totals::mailbox_full));
   registry.AddGaugeFunction(
       "holdfast_unreported_evicted_timestamp_seconds",
       "When the cluster last evicted an unreported dead letter for lack of disk space; 0: never.",
@@ -98,6 +105,14 @@ std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
       format("in hosted domains expires soon, the first at {}",
              OutageTimeText(totals.first_expiry)),
       format("queue list --destination {}", totals.first_expiry_domain));
+  if (totals.mailbox_full > 0) {
+    std::string mailbox = queue::CleanText(totals.full_mailbox, /*utf8=*/true);
+    std::erase(mailbox, '`');  // The overview offers quoted text as a command.
+    warnings.push_back(format(
+        "mail for {} is deferred because a mailbox is full, such as {}; free space or raise the "
+        "quota at the primary; run `holdfast queue retry --destination {}`",
+        RecipientCountText(totals.mailbox_full), mailbox, totals.full_mailbox_domain));
+  }
   add(now - totals.last_eviction < absl::Hours(24) ? totals.evicted : 0,
       format("in total is lost: no sender was told, and the copies were evicted for lack of disk "
              "space, the "

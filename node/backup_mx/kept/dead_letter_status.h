@@ -3,7 +3,7 @@
 // itself be undeliverable. Each node counts the mail of the whole cluster.
 // Threads:  thread-safe.
 // Lifetime: the registry is not read after it is destroyed.
-// Limits:   the counts are a few seconds old; older while much mail is held or about to expire.
+// Limits:   the counts are a few seconds old; older while much held or hosted mail is queued.
 #pragma once
 
 #include <absl/time/time.h>
@@ -23,18 +23,19 @@ struct UndeliveredCounts {
   uint64_t unreported = 0;  // Without the next two.
   uint64_t spam = 0;
   uint64_t quarantine_expired = 0;
+  uint64_t never_known = 0;  // A part of `unreported`.
   // Queued mail.
   uint64_t quarantined = 0;
   uint64_t expiring = 0;
+  uint64_t mailbox_full = 0;  // In hosted domains, by the last reply.
 
   UndeliveredCounts& operator+=(const UndeliveredCounts& other);
-  // "unreported=2 spam=0 quarantined=1 expiring=0".
+  // "unreported=2 spam=0 quarantined=1 expiring=0 mailbox_full=0".
   std::string ToString() const;
 };
 
 struct UndeliveredTotals : UndeliveredCounts {
   uint64_t dead_letters = 0;
-  uint64_t never_known = 0;  // A part of `unreported`.
   // As in command::LossCounts.
   uint64_t evicted = 0;
   uint64_t unkept = 0;
@@ -42,6 +43,9 @@ struct UndeliveredTotals : UndeliveredCounts {
   absl::Time last_eviction = absl::UnixEpoch();
   absl::Time first_expiry = absl::InfiniteFuture();
   std::string first_expiry_domain;
+  // One of the full mailboxes.
+  std::string full_mailbox;
+  std::string full_mailbox_domain;
 };
 
 // "1 recipient", "2 recipients".

@@ -37,11 +37,13 @@ class DeadLettersTest : public ::testing::Test {
     command::Result result = command::RESULT_BOUNCED;
     uint32_t dsn = 0;
     bool spam = false;
+    bool never_known = false;
     uint32_t keep_seconds = 7 * kDay;
     std::string text = "no such user";
   };
   void End(uint32_t id, const Ending& ending) {
-    queue::testing::AttemptSpec spec{.id = id, .at = ++second_, .results = {ending.result}};
+    queue::testing::AttemptSpec spec{
+        .id = id, .at = ++second_, .next = second_, .results = {ending.result}};
     if (ending.dsn != 0) {
       spec.notices = {{.id = ending.dsn, .sender = "", .to = {"a@sender.test"}, .is_notice = true}};
     }
@@ -50,6 +52,7 @@ class DeadLettersTest : public ::testing::Test {
     said.set_keep_seconds(ending.keep_seconds);
     said.set_text(ending.text);
     said.mutable_failure()->set_spam(ending.spam);
+    said.mutable_failure()->set_never_known(ending.never_known);
     ASSERT_TRUE(rows_.Apply(command, ending.dsn == 0 ? 0 : 1).verdict.ok());
   }
   void Fail(uint32_t id, const Ending& ending, const std::string& to = "b@one.test") {
@@ -80,7 +83,7 @@ class DeadLettersTest : public ::testing::Test {
     Lines lines;
     const MailPage page = *SelectMail(rows_.tables(), all, "");
     for (const SelectedMail& mail : page.mail) {
-      const admin::KeptCopy copy = DescribeCopy(rows_.tables(), mail, 0);
+      const admin::KeptCopy copy = *DescribeCopy(rows_.tables(), all, mail.source);
       lines.push_back(format("{}/{}", copy.outcome(), copy.dsn()));
     }
     return lines;
@@ -273,6 +276,67 @@ TEST_F(DeadLettersTest, HostedMailIsReportedTwoDaysBeforeItExpires) {
   rows_.Enqueue({.at = second_});
   EXPECT_TRUE(NextDigests(27 * kDay).empty());
   EXPECT_TRUE(Has(NextDigests(kDay)["one@ops.test"], TestId(1).text()));
+}
+
+TEST_F(DeadLettersTest, AFullHostedMailboxIsReportedDailyWhileItsMailWaits) {
+  const Ending full{.result = command::RESULT_DEFERRED,
+                    .text = "Quota exceeded (mailbox for user is full)"};
+  Fail(1, {.result = command::RESULT_DEFERRED, .text = "Try later"}, "busy@two.test");
+  Fail(2, full, "b@far.test");
+  EXPECT_TRUE(NextDigests().empty());
+  Fail(3, full);
+  Fail(4, full);
+  auto digests = NextDigests();
+  ASSERT_EQ(digests.size(), 2u);
+  for (const auto& [contact, text] : digests) {
+    EXPECT_TRUE(Has(text, "<b@one.test>: 2 queued") && Has(text, "retry --destination one.test"))
+        << text;
+  }
+  EXPECT_TRUE(NextDigests().empty());
+  EXPECT_EQ(DigestsAfter(kDay).size(), 2u);
+  for (const uint32_t id : {3, 4}) rows_.Outcome({.id = id, .attempt = 2, .at = second_});
+  EXPECT_TRUE(NextDigests(kDay).empty());
+}
+
+TEST_F(DeadLettersTest, TheDigestsCommandSkipsGuessedAddressesAndSaysSo) {
+  Fail(1, {});
+  Fail(2, {.never_known = true}, "guess@one.test");
+  EXPECT_TRUE(Has(NextDigests()["one@ops.test"], "The redelivery skips 1 recipient"));
+  selection_.set_unreported(true);
+  selection_.add_domains("one.test");
+  EXPECT_EQ(Redeliver(100), 1u);
+  selection_.add_include("never-known");
+  EXPECT_EQ(Redeliver(200), 1u);
+  EXPECT_EQ(queue::ReadMessage(rows_.tables(), TestId(201))->envelope().recipients(0).address(),
+            "guess@one.test");
+}
+
+TEST_F(DeadLettersTest, MailThatWasRemovedDuringItsFinalDotIsRedeliveredOnlyOnRequest) {
+  Fail(1, {});
+  selection_.set_all(true);
+  selection_.set_failed(true);
+  EXPECT_EQ(Redeliver(100), 1u);
+  rows_.Enqueue({.id = 2});
+  rows_.Enqueue({.id = 3});
+  for (const uint32_t id : {2, 101}) ASSERT_TRUE(rows_.Intent({.id = id}).verdict.ok());
+  for (const uint32_t id : {2, 3, 101}) ASSERT_TRUE(Remove(id).ok());
+  selection_.set_removed(true);
+  EXPECT_EQ(Redeliver(200), 1u);
+  selection_.add_include("in-doubt");
+  EXPECT_EQ(Redeliver(300), 2u);
+}
+
+TEST_F(DeadLettersTest, ALetterThatAnotherMailboxHasReceivedStaysButIsNotUnreported) {
+  Fail(1, {});
+  selection_.set_unreported(true);
+  job_.set_to("successor@two.test");
+  EXPECT_EQ(Redeliver(100), 1u);
+  End(101, {});
+  EXPECT_EQ(Redeliver(200), 1u);
+  Deliver(201);
+  EXPECT_EQ(Redeliver(300), 0u);
+  EXPECT_TRUE(NextDigests().empty());
+  EXPECT_EQ(Copies(), Lines{"bounced/impossible"});
 }
 
 TEST(DeadLetterPolicyTest, NeedsLevelFourAndValidDurations) {

@@ -18,7 +18,7 @@ constexpr absl::Duration kWarningLeadMin = absl::Seconds(2);
 bool NeedsDigest(const command::DigestState& last, const DigestAudience& audience) {
   const command::LossCounts& losses = audience.losses;
   return IsNewSince(last, audience.marks) || audience.counts.expiring > 0 ||
-         audience.counts.quarantined > last.quarantined() ||
+         audience.counts.mailbox_full > 0 || audience.counts.quarantined > last.quarantined() ||
          losses.evicted() > last.losses().evicted() || losses.unkept() > last.losses().unkept() ||
          losses.mailing_failures() > last.losses().mailing_failures();
 }

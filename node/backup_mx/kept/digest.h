@@ -2,9 +2,9 @@
 // Decides when the postmaster or a hosted domain's contact gets a digest of undelivered mail.
 //
 // A digest needs something that the last one to that address did not cover, or mail that expires
-// soon. One command schedules it, `digest_delay` ahead and no sooner than `digest_interval` after
-// the last one; a second command creates it. Both name the version of the replicated state that
-// they replace, so a change of leader neither repeats nor postpones a digest.
+// soon or waits for a full mailbox. One command schedules it, `digest_delay` ahead and no sooner
+// than `digest_interval` after the last one; a second command creates it. Both name the version of
+// the replicated state that they replace, so a new leader neither repeats nor postpones a digest.
 //
 // Threads: pure functions.
 #pragma once

@@ -4,11 +4,12 @@
 #include <tuple>
 #include <vector>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_notice.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "queue/dsn/text_lines.h"
 #include "queue/state/rows.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
@@ -18,14 +19,6 @@ constexpr size_t kDigestListedMax = 100;
 
 std::string DigestValue(std::string_view text) {
   return queue::CleanText(text.substr(0, queue::kLetterReasonBytesMax), /*utf8=*/false);
-}
-
-// A destination may be an address literal.
-std::string DigestShellWord(std::string_view destination) {
-  std::string word = DigestValue(destination);
-  if (word.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") == word.npos) return word;
-  std::erase(word, '\'');
-  return format("'{}'", word);
 }
 
 class DigestText {
@@ -46,7 +39,8 @@ class DigestText {
     for (const std::string& name : audience_.domains) {
       const DomainSurvey& domain = in_.survey.domains().at(name);
       const UndeliveredCounts& counts = domain.counts;
-      if (counts.unreported + counts.quarantined + counts.expiring == 0) continue;
+      if (counts.unreported + counts.quarantined + counts.expiring + counts.mailbox_full == 0)
+        continue;
       ranked.emplace_back(counts.expiring == 0, !IsNewSince(last, domain.marks), name);
     }
     std::sort(ranked.begin(), ranked.end());
@@ -73,11 +67,14 @@ class DigestText {
     const UndeliveredCounts& counts = audience_.counts;
     add(counts.unreported, "Failed, and the sender was not told",
         {"kept list --unreported", "redeliver --failed --unreported"});
+    add(counts.never_known, "Of these, to unknown and possibly guessed addresses",
+        {"redeliver --failed --unreported --include never-known"});
     add(counts.spam, "Refused as spam", {"kept list --unreported --cause content"});
     add(counts.quarantined, "Quarantined", {"queue list --state held"});
     add(counts.quarantine_expired, "Not released before the quarantine expired",
         {"kept list --quarantined", "redeliver --quarantined ID"});
     add(counts.expiring, "Expiring soon", {"queue summary"});
+    add(counts.mailbox_full, "Deferred because the mailbox is full", {});
     add(next.evicted() - last.evicted(),
         "Lost, because unreported copies were evicted from a full disk",
         {"events --since 2d --types evicted"});
@@ -89,7 +86,7 @@ class DigestText {
 
   void AddDomain(const std::string& name, size_t listed_max) {
     const DomainSurvey& domain = in_.survey.domains().at(name);
-    const std::string word = DigestShellWord(name);
+    const std::string word = ShellWord(DigestValue(name));
     out_ += format("\r\n== {} ==\r\n", DigestValue(name));
     const auto add = [&](uint64_t count, std::string_view what, const auto& list,
                          const std::string& advice) {
@@ -108,6 +105,7 @@ class DigestText {
         format("Raise the profile's expiry, or repair the cause and run:\r\n  holdfast queue retry "
                "--destination {}",
                word));
+    AddFullMailboxes(domain, word, listed_max);
     add(
         domain.counts.unreported, "Unreported", [&] { AddLetters(name, domain); },
         format("Repair the cause, and run:\r\n  holdfast redeliver --failed --unreported --domain "
@@ -115,12 +113,34 @@ class DigestText {
                "To erase this mail instead, which also ends the warning:\r\n  holdfast kept purge "
                "--unreported --domain {0}",
                word));
+    if (domain.counts.never_known > 0) {
+      queue::AppendWrapped(format("The redelivery skips {} whose address was never listed or "
+                                  "verified. If these mailboxes exist, add --include never-known.",
+                                  RecipientCountText(domain.counts.never_known)),
+                           0, out_);
+    }
     add(
         domain.counts.quarantined, "In quarantine",
         [&] {
           for (const auto& [at, unit] : domain.quarantined) AddUnit(unit, "held since", at);
         },
         "To deliver a message, run:\r\n  holdfast queue release ID");
+  }
+
+  void AddFullMailboxes(const DomainSurvey& domain, const std::string& word, size_t listed_max) {
+    uint64_t unlisted = domain.counts.mailbox_full;
+    if (!AddHeading(unlisted, "Mailbox full")) return;
+    for (const auto& [address, mailbox] : domain.full_mailboxes) {
+      if (listed_max-- == 0) break;
+      unlisted -= mailbox.messages;
+      out_ += format("  <{}>: {} queued, first expiry {}\r\n", DigestValue(address),
+                     mailbox.messages, OutageTimeText(mailbox.first_expiry));
+    }
+    if (unlisted > 0) out_ += format("  and {} more\r\n", unlisted);
+    out_ += format(
+        "Free space or raise the quota. Then wait for the next retry, or run:\r\n"
+        "  holdfast queue retry --destination {}\r\n",
+        word);
   }
 
   void AddRecipient(const queue::QueueId& id, std::string_view sender, std::string_view address,
@@ -187,54 +207,33 @@ std::string AddDigestMail(const DigestInput& input, const DigestAudience& audien
   const PolicySnapshot& policy = *input.survey.options().policy;
   const std::string& postmaster = policy.settings().postmaster_address;
   const std::string& written = audience.contact.empty() ? postmaster : audience.contact;
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const smtp::PathResult to = smtp::ParseMailbox(written, rules);
-  if (!to.path || to.path->domain_key.empty()) return "";
-  const std::string address = smtp::AsciiMailbox(*to.path).value_or(written);
+  const std::optional<command::Recipient> to = OwnMailRecipient(written);
+  if (!to) return "";
   const std::string mail_name = DigestValue(
       policy.settings().mail_name.empty() ? input.hostname : policy.settings().mail_name);
-  command::Enqueue& enqueue = *digest->add_notices()->mutable_enqueue();
-  command::Envelope& envelope = *enqueue.mutable_envelope();
-  envelope.set_message_id(format("<{}@{}>", digest->queue_id(), mail_name));
+  const std::string message_id = format("<{}@{}>", digest->queue_id(), mail_name);
   std::string content;
   const auto field = [&content](std::string_view name, std::string_view value) {
     queue::AppendField(name, value, content);
   };
   field("From", format("Mail Delivery System <MAILER-DAEMON@{}>", mail_name));
-  field("To", format("<{}>", address));
+  field("To", format("<{}>", to->address()));
   if (!postmaster.empty() && queue::IsAscii(postmaster))
     field("Reply-To", format("<{}>", postmaster));
   field("Subject", format("Digest of undelivered mail at {}", mail_name));
   field("Date", absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", input.now, absl::UTCTimeZone()));
-  field("Message-ID", envelope.message_id());
+  field("Message-ID", message_id);
   field("Auto-Submitted", "auto-generated");
   field("X-Holdfast-Digest", digest->summary());
   field("MIME-Version", "1.0");
   field("Content-Type", "text/plain; charset=us-ascii");
   content += "\r\n";
-  envelope.set_header_bytes(content.size());
   content += DigestText(input, audience).Write(last, digest->state(), mail_name);
 
-  envelope.set_content_bytes(content.size());
-  envelope.set_is_notice(true);
-  envelope.set_is_digest(true);
-  if (!queue::IsAscii(address)) {
-    envelope.set_smtputf8(true);
-    envelope.set_utf8_headers(true);
-    envelope.set_has_8bit(true);
-    envelope.set_body_kind(command::BODY_8BITMIME);
-  }
-  command::Recipient& recipient = *envelope.add_recipients();
-  recipient.set_address(address);
-  recipient.set_destination(to.path->domain_key);
-  recipient.set_notify(command::NOTIFY_NEVER);
-  enqueue.set_queue_id(digest->queue_id());
-  enqueue.set_accepted_us(absl::ToUnixMicros(input.now));
-  enqueue.set_due_us(enqueue.accepted_us());
-  const RetrySettings& retry = policy.DestinationFor(to.path->domain_key).retry;
-  enqueue.set_expires_us(absl::ToUnixMicros(input.now + retry.null_sender_expiry));
-  enqueue.set_body_count(1);
+  command::Enqueue& enqueue = *digest->add_notices()->mutable_enqueue();
+  enqueue = EnqueueOwnMail({digest->queue_id(), message_id, *to, content, input.now,
+                            policy.DestinationFor(to->destination()).retry.null_sender_expiry});
+  enqueue.mutable_envelope()->set_is_digest(true);
   return content;
 }
 

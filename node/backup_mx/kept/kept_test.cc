@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/text.h"
+#include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/copy_sweeper.h"
 #include "node/backup_mx/kept/redelivery.h"
 #include "node/replication/groups/fake_groups.h"
@@ -45,18 +46,20 @@ class KeptQueue : public TestQueue {
   }
 
   // An unreported dead letter.
-  void Fail(uint32_t id, bool spam, uint64_t bytes = 5 * kMiB) {
+  void Fail(uint32_t id, bool spam, uint64_t bytes = 5 * kMiB,
+            const std::vector<std::string>& to = {"b@one.test"}) {
     command::Command command;
     command.mutable_raise_state_version()->set_version(queue::kDeadLetterStateVersion);
     Apply(command);
-    command = queue::testing::MakeEnqueue({.id = id});
+    command = queue::testing::MakeEnqueue({.id = id, .to = to});
     command.mutable_enqueue()->mutable_envelope()->set_content_bytes(bytes);
     Apply(command, 1);
     command = queue::testing::MakeOutcome(
-        {.id = id, .at = 1.0 * id, .results = {command::RESULT_BOUNCED}});
-    auto& said = *command.mutable_outcomes()->mutable_attempts(0)->mutable_recipients(0);
-    said.set_keep_seconds(3600);
-    said.mutable_failure()->set_spam(spam);
+        {.id = id, .at = 1.0 * id, .results = std::vector(to.size(), command::RESULT_BOUNCED)});
+    for (auto& said : *command.mutable_outcomes()->mutable_attempts(0)->mutable_recipients()) {
+      said.set_keep_seconds(3600);
+      said.mutable_failure()->set_spam(spam);
+    }
     ASSERT_TRUE(Apply(command).verdict.ok());
   }
 
@@ -157,6 +160,39 @@ TEST(MailSelectionTest, AGapInOneDomainMakesTheSelectionIncomplete) {
                                 {{"two.test", 5'000'000, TestId(5), "a@two.test"}}));
   EXPECT_EQ(why(5), "copies of two.test up to 1970-01-01T00:00:05Z have expired or were evicted");
   EXPECT_EQ(why(6), "");
+}
+
+TEST(CopyListingTest, PagesOfAnySizeListAllGroupsAndDomainsByTime) {
+  std::array<KeptQueue, 2> queues;
+  const queue::TablesReader* const groups[] = {&queues[0].tables(), &queues[1].tables()};
+  Found expected;
+  for (uint32_t id = 1; id <= 200; ++id) {
+    // Two domains and two addresses have each time.
+    const std::string domain = id % 2 == 0 ? "one.test" : "two.test";
+    const uint32_t second = id / 2;
+    const std::vector<std::string> to = {"a@" + domain, "b@" + domain};
+    KeptQueue& rows = queues[id % 3 % 2];
+    rows.Enqueue({.id = id, .to = to});
+    rows.End(id, second, std::vector(2, command::RESULT_DELIVERED), id % 5 == 0 ? 60 : 3600);
+    if (second < 5 || second >= 95) continue;
+    for (const std::string& address : to) expected.push_back(format("{} {}", second, address));
+  }
+  for (MailSelection selection : {MailSelection(), OfDomains({"one.test", "two.test"})}) {
+    selection.since_us = 5'000'000;
+    selection.until_us = 95'000'000;
+    for (const size_t page_size : {7, 1000}) {
+      Found listed;
+      admin::KeptListResponse page;
+      do {
+        page = *ListCopies(groups, selection, page_size, page.next_page_token());
+        for (const admin::KeptCopy& one : page.copies()) {
+          listed.push_back(format("{} {}", one.ended().seconds(), one.recipient()));
+        }
+      } while (!page.next_page_token().empty());
+      EXPECT_EQ(listed, expected);
+    }
+  }
+  EXPECT_FALSE(ListCopies(groups, {}, 1, "x").ok());
 }
 
 TEST(RedeliveryTest, QueuesEachCopyOnceAndWithoutDsns) {
@@ -305,13 +341,26 @@ TEST_F(CopySweeperTest, SpamIsLimitedAlthoughTheDiskHasRoom) {
   KeptQueue& rows = groups_.queues[1];
   for (uint32_t id = 1; id <= 8; ++id) rows.Fail(id, /*spam=*/id > 1, /*bytes=*/1000);
   PolicySettings settings = policy_.Current()->settings();
-  settings.dead_letters.spam_bytes_max = 2000;
+  settings.dead_letters.spam_bytes_max = 3000;
   policy_.Publish(std::make_shared<PolicySnapshot>(1, settings));
   groups_.leader.here = true;
   Run(30);
   MailSelection failed;
   failed.kind = MailSelection::Kind::kFailed;
   EXPECT_EQ(rows.Select(failed), (Found{"1 b@one.test", "7 b@one.test", "8 b@one.test"}));
+}
+
+TEST_F(CopySweeperTest, SpamToSeveralRecipientsCountsOnce) {
+  KeptQueue& rows = groups_.queues[1];
+  for (uint32_t id = 1; id <= 3; ++id) {
+    rows.Fail(id, /*spam=*/true, 400 * kMiB, {"a@one.test", "b@one.test", "c@one.test"});
+  }
+  groups_.leader.here = true;
+  Run(30);
+  MailSelection failed;
+  failed.kind = MailSelection::Kind::kFailed;
+  EXPECT_EQ(rows.Select(failed).size(), 2u);
+  EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->junk_bytes(), 800 * kMiB);
 }
 
 TEST(BytesToEvictTest, IsBoundedAndLargeEnoughForTheStoreToReclaim) {

@@ -104,14 +104,6 @@ bool HasTime(const MailSelection& selection, int64_t us) {
   return us >= selection.since_us && us < selection.until_us;
 }
 
-// False: no copy of this category is selected.
-bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory category) {
-  if (selection.unreported && category < queue::rows::COPY_UNREPORTED) return false;
-  if (category == queue::rows::COPY_REMOVED) return selection.removed;
-  if (category == queue::rows::COPY_QUARANTINED) return selection.quarantined;
-  return selection.kind != SelectedKind::kNone;
-}
-
 bool HasCopy(const MailSelection& selection, const FoundCopy& copy) {
   const auto& [key, row] = copy;
   const bool has_kind = selection.kind == SelectedKind::kKept ||
@@ -354,6 +346,13 @@ void NoteOldest(int64_t us, KeptReach* reach) {
 
 }  // namespace
 
+bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory category) {
+  if (selection.unreported && category < queue::rows::COPY_UNREPORTED) return false;
+  if (category == queue::rows::COPY_REMOVED) return selection.removed;
+  if (category == queue::rows::COPY_QUARANTINED) return selection.quarantined;
+  return selection.kind != SelectedKind::kNone;
+}
+
 bool SelectsDeadLetters(const admin::KeptSelection& selection) {
   return selection.removed() || selection.quarantined() || selection.unreported() ||
          !selection.queue_ids().empty() || !selection.sender().empty() ||
@@ -366,15 +365,23 @@ queue::CopyKey SelectedMail::KeyOf(size_t copy) const {
   return key;
 }
 
-admin::KeptCopy DescribeCopy(const queue::TablesReader& rows, const SelectedMail& mail,
-                             size_t copy) {
-  const queue::CopyKey key = mail.KeyOf(copy);
-  const queue::rows::CopyRow& row = mail.copies[copy];
+absl::StatusOr<admin::KeptCopy> DescribeCopy(const queue::TablesReader& rows,
+                                             const MailSelection& selection,
+                                             const queue::CopyKey& key) {
+  const absl::Status unselected = absl::NotFoundError("");
+  if (!selection.domains.empty() &&
+      !std::ranges::binary_search(selection.domains, key.destination)) {
+    return unselected;
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::CopyRow row, queue::ReadCopy(rows, key));
+  if (!HasCopy(selection, {key, row})) return unselected;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto content, queue::ReadSharedContent(rows, row.content()));
+  if (!HasEnvelope(selection, content.envelope())) return unselected;
   admin::KeptCopy out;
   out.set_queue_id(key.queue_id.ToString());
-  out.set_sender(mail.content.envelope().sender());
+  out.set_sender(content.envelope().sender());
   out.set_recipient(key.address);
-  out.set_user(mail.content.envelope().auth_user());
+  out.set_user(content.envelope().auth_user());
   out.set_bytes(row.content_bytes());
   out.mutable_ended()->set_seconds(key.ended_us / 1'000'000);
   out.mutable_kept_until()->set_seconds(out.ended().seconds() + row.keep_seconds());
@@ -387,6 +394,8 @@ admin::KeptCopy DescribeCopy(const queue::TablesReader& rows, const SelectedMail
   out.set_cause(letter.cause().name());
   out.set_reason(letter.reason());
   out.set_ended_by(letter.ended_by());
+  out.set_in_doubt(letter.in_doubt());
+  out.set_redirected_to(letter.redirected_to());
   out.set_unreported(queue::IsUnreported(letter));
   return out;
 }

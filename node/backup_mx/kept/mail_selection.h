@@ -51,6 +51,8 @@ struct MailSelection {
   std::string failed_in_job;
 };
 
+// False: no copy of this category is selected.
+bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory category);
 // Whether it has a field that needs feature level 4.
 bool SelectsDeadLetters(const admin::KeptSelection& selection);
 
@@ -80,9 +82,10 @@ struct MailPage {
 absl::StatusOr<MailPage> SelectMail(const queue::TablesReader& rows, const MailSelection& selection,
                                     std::string_view cursor);
 
-// Describes one of the mail's copies.
-admin::KeptCopy DescribeCopy(const queue::TablesReader& rows, const SelectedMail& mail,
-                             size_t copy);
+// kNotFound: the copy is gone, or is not selected.
+absl::StatusOr<admin::KeptCopy> DescribeCopy(const queue::TablesReader& rows,
+                                             const MailSelection& selection,
+                                             const queue::CopyKey& key);
 
 // How far back the copies of a selection's domains reach, over the groups that were added.
 struct KeptReach {

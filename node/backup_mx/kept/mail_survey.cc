@@ -6,6 +6,7 @@
 
 #include "node/outbound/bounce/expiry.h"
 #include "queue/state/rows.h"
+#include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 namespace {
@@ -13,6 +14,7 @@ namespace {
 constexpr int kSurveyRowsPerStep = 500;
 // What other work costs, measured in rows.
 constexpr int kRowsPerSeek = 5;
+constexpr int kRowsPerReply = 2;
 constexpr int kRecipientsPerRow = 10;
 
 template <typename Examples>
@@ -49,12 +51,12 @@ void MailSurvey::AddTotals(size_t group, const queue::rows::KeptTotalsRow& kept)
   queue::rows::UnreportedRow unreported;
   for (const queue::rows::KeptTotalsRow::Period& period : kept.periods()) {
     if (period.category() != queue::rows::COPY_ORDINARY) totals_.dead_letters += period.copies();
-    if (period.category() == queue::rows::COPY_NEVER_KNOWN) totals_.never_known += period.copies();
     if (period.category() < queue::rows::COPY_UNREPORTED) continue;
     queue::CountUnreported(period.category(), static_cast<int64_t>(period.copies()), &unreported);
     unreported.set_sequence(kept.sequence());
   }
-  totals_ += {unreported.failed(), unreported.spam(), unreported.quarantined()};
+  totals_ +=
+      {unreported.failed(), unreported.spam(), unreported.quarantined(), unreported.never_known()};
   totals_.evicted += kept.losses().evicted();
   totals_.unkept += kept.losses().unkept();
   totals_.mailing_failures += kept.losses().mailing_failures();
@@ -68,10 +70,10 @@ MailSurvey::Lapsed MailSurvey::Step(const SurveyedGroups& groups) {
   Lapsed lapsed;
   for (rows_left_ = kSurveyRowsPerStep; rows_left_ > 0 && !done(); rows_left_ -= kRowsPerSeek) {
     if (scans_.empty()) {
-      const auto range = queue::ListRange(queue::UnitList::kReady, options_.aging.back());
-      options_.aging.pop_back();
+      const auto range = queue::ListRange(queue::UnitList::kReady, options_.hosted.back());
+      options_.hosted.pop_back();
       for (size_t group = 0; group < groups.size(); ++group) {
-        scans_.push_back({Scan::Kind::kAging, group, range});
+        scans_.push_back({Scan::Kind::kHosted, group, range});
       }
       continue;
     }
@@ -91,7 +93,7 @@ bool MailSurvey::ScanUnreported(const queue::TablesReader& rows, Scan& scan) {
     scan.rest.from = name;
     DomainSurvey* const domain = DomainOf(name);
     if (domain == nullptr) continue;
-    domain->counts += {row.failed(), row.spam(), row.quarantined()};
+    domain->counts += {row.failed(), row.spam(), row.quarantined(), row.never_known()};
     domain->marks.sequences[scan.group] = row.sequence();
   }
   return rows_left_ > 0;
@@ -105,10 +107,10 @@ bool MailSurvey::ScanUnits(const queue::TablesReader& rows, Scan& scan, Lapsed* 
     const auto unit = queue::ReadUnit(rows, key);
     if (!message.ok() || !unit.ok()) return;  // It ended after the scan began.
     rows_left_ -= message->envelope().recipients_size() / kRecipientsPerRow;
-    if (scan.kind == Scan::Kind::kAging) {
+    if (scan.kind == Scan::Kind::kHosted) {
       queue::MessageView view;
       view.row = *std::move(message);
-      return AddIfExpiring({scan.group, key}, *unit, view);
+      return AddHosted({scan.group, key}, *unit, view);
     }
     if (!queue::IsQuarantined(*message) || message->envelope().is_digest()) return;
     AddQuarantined({scan.group, key}, *unit, message->held_us());
@@ -137,11 +139,43 @@ void MailSurvey::AddQuarantined(const DomainSurvey::Unit& unit, const queue::row
   AddSurveyExample(absl::FromUnixMicros(held_us), unit, domain->quarantined);
 }
 
-void MailSurvey::AddIfExpiring(const DomainSurvey::Unit& unit, const queue::rows::UnitRow& row,
-                               const queue::MessageView& message) {
+void MailSurvey::AddFullMailboxes(const queue::rows::UnitRow& row,
+                                  const command::Envelope& envelope, absl::Time expiry) {
+  for (const queue::rows::RecipientRow& one : row.recipients()) {
+    const command::Recipient& recipient = envelope.recipients(static_cast<int>(one.recipient()));
+    // Rerouted mail is not for this domain, whose contact must not see it.
+    if (one.end() != queue::rows::RecipientRow::OPEN || one.code() == 0 ||
+        recipient.destination() != row.destination()) {
+      continue;
+    }
+    rows_left_ -= kRowsPerReply;
+    smtp::ReplyFacts reply =
+        smtp::RecordedReply(one.code(), one.enhanced(), one.text(), row.last_remote());
+    reply.configured = true;
+    const smtp::ReplyMeaning meaning =
+        smtp::ClassifyReply(reply, options_.policy->settings().reply_rules);
+    if (meaning.cause != smtp::ReplyCause::kMailboxFull) continue;
+    // The lowest address, so that all nodes and surveys name the same one.
+    if (totals_.mailbox_full++ == 0 || recipient.address() < totals_.full_mailbox) {
+      totals_.full_mailbox = recipient.address();
+      totals_.full_mailbox_domain = row.destination();
+    }
+    DomainSurvey& domain = domains_[row.destination()];
+    ++domain.counts.mailbox_full;
+    auto& mailboxes = domain.full_mailboxes;
+    DomainSurvey::FullMailbox& mailbox = mailboxes[recipient.address()];
+    ++mailbox.messages;
+    mailbox.first_expiry = std::min(mailbox.first_expiry, expiry);
+    if (mailboxes.size() > kSurveyExamplesMax) mailboxes.erase(std::prev(mailboxes.end()));
+  }
+}
+
+void MailSurvey::AddHosted(const DomainSurvey::Unit& unit, const queue::rows::UnitRow& row,
+                           const queue::MessageView& message) {
   const HostedDomain* const hosted = options_.policy->Hosted(row.destination());
   if (hosted == nullptr || message.row.envelope().is_notice()) return;
   const absl::Time expiry = ExpiryOf(message, row.destination(), *options_.policy);
+  AddFullMailboxes(row, message.row.envelope(), expiry);
   if (expiry - ExpiryWarningOf(*hosted) > options_.now) return;
   totals_.expiring += row.recipients_open();
   if (expiry < totals_.first_expiry) {

@@ -1,6 +1,6 @@
 // node/backup_mx/kept/mail_survey.h
 // MailSurvey finds what a digest reports, in this node's rows of all queue groups: unreported dead
-// letters, quarantined mail, and hosted mail that expires soon.
+// letters, quarantined mail, and hosted mail that expires soon or waits for a full mailbox.
 //
 //   MailSurvey survey(groups, options);
 //   while (!survey.done()) survey.Step(groups);
@@ -55,6 +55,11 @@ struct DomainSurvey {
   // first).
   std::multimap<absl::Time, Unit, std::greater<>> quarantined;
   std::multimap<absl::Time, Unit> expiring;
+  struct FullMailbox {
+    uint64_t messages = 0;
+    absl::Time first_expiry = absl::InfiniteFuture();
+  };
+  std::map<std::string, FullMailbox> full_mailboxes;  // By address; at most kSurveyExamplesMax.
 };
 
 // How long before its expiry hosted mail is reported. Never from the moment of its arrival.
@@ -65,8 +70,8 @@ class MailSurvey {
   struct Options {
     std::shared_ptr<const PolicySnapshot> policy;
     absl::Time now;
-    // The hosted domains that may have mail that expires soon.
-    std::vector<std::string> aging = {};
+    // The hosted domains whose queued mail is read.
+    std::vector<std::string> hosted = {};
     // False: domains() lacks the dead letters.
     bool for_digests = true;
   };
@@ -75,7 +80,7 @@ class MailSurvey {
 
   MailSurvey(const SurveyedGroups& groups, Options options);
 
-  bool done() const { return scans_.empty() && options_.aging.empty(); }
+  bool done() const { return scans_.empty() && options_.hosted.empty(); }
   Lapsed Step(const SurveyedGroups& groups);
 
   const Options& options() const { return options_; }
@@ -85,7 +90,7 @@ class MailSurvey {
 
  private:
   struct Scan {
-    enum class Kind { kUnreported, kHeld, kAging };
+    enum class Kind { kUnreported, kHeld, kHosted };
     Kind kind;
     size_t group;
     queue::KeyRange rest = {};  // With kUnreported, `from` is the last destination.
@@ -97,8 +102,10 @@ class MailSurvey {
   bool ScanUnits(const queue::TablesReader& rows, Scan& scan, Lapsed* lapsed);
   void AddQuarantined(const DomainSurvey::Unit& unit, const queue::rows::UnitRow& row,
                       int64_t held_us);
-  void AddIfExpiring(const DomainSurvey::Unit& unit, const queue::rows::UnitRow& row,
-                     const queue::MessageView& message);
+  void AddFullMailboxes(const queue::rows::UnitRow& row, const command::Envelope& envelope,
+                        absl::Time expiry);
+  void AddHosted(const DomainSurvey::Unit& unit, const queue::rows::UnitRow& row,
+                 const queue::MessageView& message);
   // Null: there are too many.
   DomainSurvey* DomainOf(const std::string& name);
 

@@ -33,6 +33,8 @@ absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* pl
     plan->skips_dsns = selection.domains.empty() && !selection.unreported;
     plan->skips_spam =
         (selection.domains.empty() || selection.unreported) && selection.cause.empty();
+    plan->skips_never_known =
+        selection.unreported && selection.cause.empty() && selection.recipient.empty();
   }
   for (const std::string& kind : asked.include()) {
     if (kind == "dsn") {
@@ -41,8 +43,13 @@ absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* pl
       plan->skips_spam = false;
     } else if (kind == "told") {
       plan->skips_told = false;
+    } else if (kind == "never-known") {
+      plan->skips_never_known = false;
+    } else if (kind == "in-doubt") {
+      plan->skips_in_doubt = false;
     } else {
-      return absl::InvalidArgumentError("invalid --include: expected told, spam or dsn");
+      return absl::InvalidArgumentError(
+          "invalid --include: expected told, spam, dsn, never-known or in-doubt");
     }
   }
   return absl::OkStatus();
@@ -71,6 +78,10 @@ bool SkipsCopy(const queue::TablesReader& rows, const RedeliveryPlan& plan,
     skipped->set_spam(skipped->spam() + 1);
   } else if (plan.skips_told && queue::IsSenderTold(letter)) {
     skipped->set_told(skipped->told() + 1);
+  } else if (plan.skips_never_known && letter.cause().never_known()) {
+    skipped->set_never_known(skipped->never_known() + 1);
+  } else if (plan.skips_in_doubt && letter.in_doubt()) {
+    skipped->set_in_doubt(skipped->in_doubt() + 1);
   } else {
     return false;
   }

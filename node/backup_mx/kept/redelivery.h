@@ -28,6 +28,8 @@ struct RedeliveryPlan {
   bool skips_dsns = false;
   bool skips_spam = false;
   bool skips_told = false;
+  bool skips_never_known = false;
+  bool skips_in_doubt = true;
   std::shared_ptr<const RecordSnapshot> users = nullptr;  // Null: none is suspended.
 };
 

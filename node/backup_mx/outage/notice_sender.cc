@@ -5,33 +5,15 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/backup_mx/outage/outage_notice.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "proto/command.pb.h"
 #include "queue/dsn/text_lines.h"
 #include "queue/state/command_codec.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kNoticeRetry = absl::Seconds(1);
-
-// A locally generated message from the null sender, which never causes a DSN.
-void SetNoticeEnvelope(const OutageMessage& message, const std::string& address,
-                       const std::string& destination, command::Envelope* envelope) {
-  command::Recipient& recipient = *envelope->add_recipients();
-  recipient.set_address(address);
-  recipient.set_destination(destination);
-  recipient.set_notify(command::NOTIFY_NEVER);
-  envelope->set_is_notice(true);
-  envelope->set_message_id(message.message_id);
-  envelope->set_content_bytes(message.bytes.size());
-  envelope->set_header_bytes(message.header_bytes);
-  if (queue::IsAscii(message.bytes)) return;
-  envelope->set_has_8bit(true);
-  envelope->set_body_kind(command::BODY_8BITMIME);
-  envelope->set_smtputf8(true);
-  envelope->set_utf8_headers(true);
-}
 
 // The reason of the domain's pause or fault; empty if it has neither.
 std::string ObstacleOf(const PrimaryState& state, const HostedDomain& domain) {
@@ -79,14 +61,12 @@ std::optional<NoticeSender::Job> NoticeSender::Tick() {
 }
 
 bool NoticeSender::Propose(const std::string& address, const Contact& contact) {
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const smtp::PathResult to = smtp::ParseMailbox(address, rules);
-  if (!to.path || to.path->domain_key.empty()) return false;
+  const std::optional<command::Recipient> to = OwnMailRecipient(address);
+  if (!to) return false;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const PolicySettings& settings = policy->settings();
   const NoticeAddressing addressing{
-      job_->primary, smtp::AsciiMailbox(*to.path).value_or(address),
+      job_->primary, to->address(),
       settings.mail_name.empty() ? parts_.hostname : settings.mail_name,
       queue::IsAscii(settings.postmaster_address) ? settings.postmaster_address : ""};
   std::vector<NoticeDomain> domains;
@@ -103,14 +83,9 @@ bool NoticeSender::Propose(const std::string& address, const Contact& contact) {
   const absl::Time now = parts_.clock.Now();
   command::Command command;
   command.set_policy_version(policy->version());
-  command::Enqueue& enqueue = *command.mutable_enqueue();
-  enqueue.set_queue_id(id.ToString());
-  enqueue.set_accepted_us(absl::ToUnixMicros(now));
-  enqueue.set_due_us(enqueue.accepted_us());
-  enqueue.set_expires_us(absl::ToUnixMicros(
-      now + policy->DestinationFor(to.path->domain_key).retry.null_sender_expiry));
-  enqueue.set_body_count(1);
-  SetNoticeEnvelope(message, addressing.contact, to.path->domain_key, enqueue.mutable_envelope());
+  *command.mutable_enqueue() =
+      EnqueueOwnMail({id.ToString(), message.message_id, *to, message.bytes, now,
+                      policy->DestinationFor(to->destination()).retry.null_sender_expiry});
   absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
   HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   const GroupId group{1 + static_cast<uint32_t>(NameHash(id.text()) % parts_.queue_groups)};

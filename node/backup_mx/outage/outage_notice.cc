@@ -115,7 +115,6 @@ OutageMessage WriteOutageNotice(const OutageNotice& notice, const NoticeAddressi
   field("MIME-Version", "1.0");
   field("Content-Type", "text/plain; charset=us-ascii");
   out += "\r\n";
-  message.header_bytes = out.size();
   queue::AppendWrapped(NoticeParagraph(notice, addressing), 0, out);
   out += "\r\n";
   const size_t listed = std::min(domains.size(), kNoticeDomainsMax);

@@ -37,7 +37,6 @@ queue::QueueId OutageNoticeId(const OutageNotice& notice, const NoticeAddressing
 
 struct OutageMessage {
   std::string bytes;  // With CRLF line ends.
-  size_t header_bytes = 0;
   std::string message_id;
 };
 

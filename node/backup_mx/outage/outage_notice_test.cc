@@ -20,7 +20,7 @@ TEST(OutageNoticeTest, ListsABoundedNumberOfDomainsAndKeepsARemotesWordsInTheBod
   const OutageMessage message =
       WriteOutageNotice(DownNotice("421 no\r\n.\r\nBcc: <x@y.test>"),
                         {"[mail.test]", "admin@else.test", "relay.test", ""}, domains);
-  const std::string header = message.bytes.substr(0, message.header_bytes);
+  const std::string header = message.bytes.substr(0, message.bytes.find("\r\n\r\n") + 4);
   EXPECT_NE(header.find("Subject: Mail server down: mail for 2000 domains"), std::string::npos);
   EXPECT_NE(header.find("Auto-Submitted: auto-generated\r\n"), std::string::npos);
   EXPECT_NE(message.bytes.find("  d99.test: 7 queued messages\r\n  and 1900 more\r\n"),

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_notice.h"
 #include "node/outbound/limits/destination_limits.h"
@@ -21,8 +22,7 @@ constexpr size_t kPrimaryWarningsMax = 5;
 std::string ResumeCommandFor(const PrimaryState& state, const HostedDomain& domain) {
   if (!state.paused()) return format("holdfast destination resume {}", domain.name);
   const std::string next_hop = HostPortName(domain.route->host, domain.route->port);
-  return next_hop.starts_with('[') ? format("holdfast destination resume --next-hop '{}'", next_hop)
-                                   : format("holdfast destination resume --next-hop {}", next_hop);
+  return format("holdfast destination resume --next-hop {}", ShellWord(next_hop));
 }
 
 void SetOutageTimestamp(absl::Time time, google::protobuf::Timestamp* stamp) {
@@ -174,10 +174,10 @@ std::vector<PrimaryProblem> OutageStatus::Problems() const {
     const std::shared_ptr<const PrimaryState> state = StateOf(name);
     // A primary that was paused while it answered has had no outage.
     if (state->down() && state->stalled_since != kNotYet) {
-      problems.push_back({name, "", true, state->down_since, state->last_error});
+      problems.push_back({name, "", true, state->down_since, state->last_error, primary.next_hop});
     }
     for (const auto& [domain, fault] : state->faults) {
-      problems.push_back({name, domain, false, fault.since, fault.reason});
+      problems.push_back({name, domain, false, fault.since, fault.reason, primary.next_hop});
     }
   }
   return problems;

@@ -71,6 +71,7 @@ struct PrimaryProblem {
   bool is_outage = false;
   absl::Time since;
   std::string reason;
+  std::string next_hop;  // As in PrimaryDomains.
 };
 
 // A primary and its domains, in alphabetical order.

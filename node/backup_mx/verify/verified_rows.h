@@ -1,11 +1,11 @@
 // node/backup_mx/verify/verified_rows.h
 // The rows that recipient verification keeps in the replicated tables, and the buffer in which
-// changes wait to be written in batches. Both tables have one list for each domain.
+// changes wait to be written in batches. Each table has one list for each domain.
 //
-//   table              key                                value
-//   verified           local part, unquoted, lower case   "SECONDS" or "SECONDS SPELLING"
-//   runtime/catch_all  "check"                            "SECONDS 0|1 PRIMARY"
-//   runtime/catch_all  "deleted/SLOT", from level 4 on    "SECONDS LOCAL_PART"
+//   table                      key                                value
+//   verified                   local part, unquoted, lower case   "SECONDS" or "SECONDS SPELLING"
+//   runtime/catch_all          "check"                            "SECONDS 0|1 PRIMARY"
+//   runtime/deleted_mailboxes  number of a slot; from level 4 on  "SECONDS LOCAL_PART"
 //
 // Threads: values and pure functions; UnwrittenRows is thread-compatible.
 // Errors:  a value that cannot be decoded counts as absent.
@@ -25,6 +25,7 @@ namespace holdfast::node {
 inline constexpr std::string_view kVerifiedTable = "verified";
 inline constexpr std::string_view kCatchAllTable = "runtime/catch_all";
 inline constexpr std::string_view kCatchAllCheckKey = "check";
+inline constexpr std::string_view kDeletedMailboxesTable = "runtime/deleted_mailboxes";
 
 struct VerifiedRowKey {
   std::string_view table;  // One of the constants above.

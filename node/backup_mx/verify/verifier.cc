@@ -22,8 +22,8 @@ constexpr absl::Duration kDeletedMailboxLifetime = absl::Hours(30 * 24);
 constexpr uint64_t kDeletedMailboxSlots = 4096;
 
 VerifiedRowKey DeletedMailboxKey(const std::string& domain, const std::string& local_part) {
-  return {kCatchAllTable, domain,
-          format("deleted/{}", NameHash(local_part) % kDeletedMailboxSlots)};
+  return {kDeletedMailboxesTable, domain,
+          std::to_string(NameHash(local_part) % kDeletedMailboxSlots)};
 }
 
 void AddDeletedMailboxes(absl::Time now, VerifiedRowChanges* rows) {
@@ -33,6 +33,16 @@ void AddDeletedMailboxes(absl::Time now, VerifiedRowChanges* rows) {
     deleted[DeletedMailboxKey(row.domain, row.key)] = ConfirmedAddress{now, row.key}.Encode("");
   }
   rows->merge(deleted);
+}
+
+void AddRowChanges(const VerifiedRowChanges& rows, TableBatch* batch) {
+  for (const auto& [row, value] : rows) {
+    if (value) {
+      batch->Put(row.table, row.domain, row.key, *value);
+    } else {
+      batch->Delete(row.table, row.domain, row.key);
+    }
+  }
 }
 
 ProbeQueue::Parts ProbeQueuePartsOf(const Verifier::Parts& parts) {
@@ -170,6 +180,18 @@ void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVe
         });
 }
 
+bool Verifier::Forget(const std::string& domain, const std::string& key, TableBatch* batch) {
+  const VerifiedRowKey row{kVerifiedTable, domain, key};
+  if (!ReadRow(row)) return false;
+  VerifiedRowChanges rows{{row, std::nullopt}};
+  if (parts_.level.Speaks(kPrimaryFaultsLevel)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
+  AddRowChanges(rows, batch);
+  MutexLock lock(mutex_);
+  // A confirmation that is not written yet would restore the row.
+  if (unwritten_.Find(row) != nullptr) unwritten_.Add(std::move(rows));
+  return true;
+}
+
 void Verifier::Probe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
                      ProbePlan plan, ProbeDone done) {
   PrimaryProbeTask task{domain.name, policy, ProbeSenderOf(*policy, *domain.profile)};
@@ -300,13 +322,7 @@ void Verifier::WriteRows() {
   TableBatch batch;
   {
     MutexLock lock(mutex_);
-    for (const auto& [row, value] : unwritten_.TakeBatch(kVerifiedRowsPerBatchMax)) {
-      if (value) {
-        batch.Put(row.table, row.domain, row.key, *value);
-      } else {
-        batch.Delete(row.table, row.domain, row.key);
-      }
-    }
+    AddRowChanges(unwritten_.TakeBatch(kVerifiedRowsPerBatchMax), &batch);
   }
   if (batch.empty()) return;
   writing_ = true;

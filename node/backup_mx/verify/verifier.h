@@ -63,6 +63,7 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   explicit Verifier(Parts parts, const VerificationOptions& options = {});
 
   void Verify(UnknownRecipient recipient, std::function<void(RecipientVerdict)> done) override;
+  bool Forget(const std::string& domain, const std::string& key, TableBatch* batch) override;
   void Describe(const HostedDomain& domain, absl::Time deadline, admin::HostedDomainState* state,
                 std::vector<std::string>* notes) override;
 

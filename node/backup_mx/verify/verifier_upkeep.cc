@@ -244,7 +244,7 @@ std::vector<LocalPart> Verifier::ReadDue(const VerificationFacts& facts, size_t*
 void Verifier::DropUnhosted(const PolicySnapshot& policy) {
   std::set<std::string> unhosted;
   TableBatch batch;
-  for (const std::string_view table : {kVerifiedTable, kCatchAllTable}) {
+  for (const std::string_view table : {kVerifiedTable, kCatchAllTable, kDeletedMailboxesTable}) {
     const auto visit = [&](const TableList& list) {
       if (policy.Hosted(list.name) != nullptr) return absl::OkStatus();
       unhosted.insert(list.name);

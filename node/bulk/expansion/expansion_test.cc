@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "node/bulk/expansion/mailing_planner.h"
+#include "node/bulk/expansion/user_mailings.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/invariants.h"
@@ -38,12 +39,8 @@ class ExpansionTest : public ::testing::Test {
   };
 
   ExpansionTest() {
-    command::Command raise;
-    raise.mutable_raise_state_version()->set_version(queue::kMailingStateVersion);
-    for (uint32_t i = 0; i < kTestGroups; ++i) {
-      readers_.push_back(&groups_[i].rows);
-      Apply(GroupId(i + 1), {raise, {}});
-    }
+    for (const Group& group : groups_) readers_.push_back(&group.rows);
+    Raise(queue::kMailingStateVersion);
     definition_.set_id(id_.ToString());
     definition_.set_name("News\r\nBcc: x@y.test");
     definition_.set_created_us(absl::ToUnixMicros(now_));
@@ -55,6 +52,12 @@ class ExpansionTest : public ::testing::Test {
     definition_.mutable_envelope()->set_bulk(true);
   }
   void TearDown() override { CheckGroups(); }
+
+  void Raise(uint32_t version) {
+    command::Command raise;
+    raise.mutable_raise_state_version()->set_version(version);
+    for (uint32_t i = 0; i < kTestGroups; ++i) Apply(GroupId(i + 1), {raise, {}});
+  }
 
   void CheckGroups() {
     for (const Group& group : groups_) {
@@ -130,6 +133,7 @@ class ExpansionTest : public ::testing::Test {
     input.group = group;
     input.mailing = id_;
     input.now = now_;
+    input.may_expand = has_room_;
     input.mail_name = "relay.test";
     input.is_suspended = [this](const std::string&) { return suspended_; };
     input.next_queue_id = [this] { return NextId(); };
@@ -223,6 +227,7 @@ class ExpansionTest : public ::testing::Test {
   queue::QueueIdGenerator ids_{NodeId(1), 0};
   command::MailingDefinition definition_;
   bool suspended_ = false;
+  bool has_room_ = true;
   std::array<Group, kTestGroups> groups_;
   std::vector<const queue::TablesReader*> readers_;
   std::map<GroupId, std::optional<QueueId>> swept_to_;
@@ -345,6 +350,54 @@ TEST_F(ExpansionTest, CancelEndsAllButAttemptsWithAnIntent) {
   EXPECT_EQ(Counts(), "260 0 1 0 0 0 259");
   EXPECT_EQ(Status().stats.in_doubt(), 1u);
   EXPECT_EQ(Messages(/*summaries=*/true).size(), 1u);
+}
+
+TEST_F(ExpansionTest, CancelRecordsQueuedAndUnexpandedRecipientsApartFromTheFailures) {
+  Raise(queue::kCampaignPartsStateVersion);
+  AddBatch(0, 250);
+  AddBatch(1, 10);
+  Start(2);
+  Apply(GroupOf(0), Plan(GroupOf(0)).steps.at(0).proposal);
+  End(Messages().at(0), command::RESULT_DELIVERED);
+  End(Messages().at(0), command::RESULT_BOUNCED);
+  const MailingPlan late_expansion = Plan(GroupOf(0));
+  Change(ChangeMailing::CANCEL);
+  EXPECT_EQ(Apply(GroupOf(0), late_expansion.steps.at(0).proposal), Code::kOk);
+  EXPECT_EQ(Apply(GroupOf(0), late_expansion.steps.at(0).proposal), Code::kAlreadyExists);
+  EXPECT_EQ(Messages().size(), 198u);
+  Lead();
+  EXPECT_EQ(Counts(), "260 0 1 1 0 0 258");
+  EXPECT_EQ(queue::ListFailures(readers_, id_, 1000)->failures.size(), 1u);
+  const queue::FailurePage all = *queue::ListFailures(readers_, id_, 1000, "", true);
+  std::set<std::string> addresses;
+  for (const queue::rows::FailureRow& row : all.failures) addresses.insert(row.address());
+  EXPECT_EQ(addresses.size(), 259u);
+  now_ += 31 * kDay;
+  Lead();
+  EXPECT_TRUE(queue::ListFailures(readers_, id_, 1, "", true)->failures.empty());
+}
+
+TEST_F(ExpansionTest, CancelAlsoEndsWithAFullDisk) {
+  Raise(queue::kCampaignPartsStateVersion);
+  AddBatch(0, 3);
+  Start(1);
+  has_room_ = false;
+  Change(ChangeMailing::CANCEL);
+  Lead();
+  EXPECT_EQ(Counts(), "3 0 0 0 0 0 3");
+}
+
+TEST_F(ExpansionTest, ACleanUpOfOldMailSparesAMailingThatWasScheduledLongAgo) {
+  AddBatch(0, 1);
+  Start(1, 7 * kDay);
+  UserMailingAction remove;
+  remove.verb = ChangeMailing::CANCEL;
+  EXPECT_TRUE(IsAffectedBy(remove, Status(), now_ + 3 * kDay));
+  remove.age_min = absl::Seconds(10);
+  EXPECT_TRUE(IsAffectedBy(remove, Status(), now_ + 3 * kDay)) << "after a confirmation";
+  remove.age_min = kDay;
+  EXPECT_FALSE(IsAffectedBy(remove, Status(), now_ + 3 * kDay));
+  EXPECT_TRUE(IsAffectedBy(remove, Status(), now_ + 9 * kDay));
 }
 
 TEST_F(ExpansionTest, AnOperatorsPauseReplacesTheOwners) {
@@ -483,6 +536,7 @@ TEST_F(ExpansionTest, ACampaignIsCountedAndStoppedInEveryGroup) {
 }
 
 TEST_F(ExpansionTest, ACampaignCountsPausesAndCancelsItsParts) {
+  Raise(queue::kCampaignPartsStateVersion);
   const QueueId campaign = *QueueId::Parse("Z000000000000001");
   definition_.mutable_envelope()->set_mailing(campaign.ToString());
   definition_.mutable_envelope()->set_campaign("May");
@@ -513,6 +567,7 @@ TEST_F(ExpansionTest, ACampaignCountsPausesAndCancelsItsParts) {
   }
   id_ = campaign;
   EXPECT_EQ(Counts(), "1800 0 800 200 0 0 800");
+  EXPECT_EQ(queue::ListFailures(readers_, id_, 2000, "", true)->failures.size(), 1000u);
 }
 
 TEST_F(ExpansionTest, TheMailingOfASuspendedUserWaits) {

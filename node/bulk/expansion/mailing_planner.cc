@@ -80,6 +80,7 @@ class MailingPlanner {
   bool FollowHome();
   bool Decide();
   bool CancelWithCampaign();
+  bool RecordCancelled(const queue::NumberedBatch& batch);
   bool PauseIfHarmful(const queue::MailingStatus& status);
 
   void Finish(const queue::MailingStatus& status);
@@ -205,12 +206,22 @@ bool MailingPlanner::PauseIfHarmful(const queue::MailingStatus& status) {
 void MailingPlanner::Finish(const queue::MailingStatus& status) {
   Change finish = OwnChange(Change::FINISH);
   std::vector<std::string> bodies;
-  if (auto summary = MakeSummaryMail(status, in_.next_queue_id(), in_.mail_name, in_.now)) {
-    summary->enqueue.set_expires_us(absl::ToUnixMicros(in_.now + in_.expiry));
+  if (auto summary =
+          MakeSummaryMail(status, in_.next_queue_id(), in_.mail_name, in_.now, in_.expiry)) {
     *finish.add_notices()->mutable_enqueue() = std::move(summary->enqueue);
     bodies.push_back(std::move(summary->content));
   }
   Propose(home_, queue::ChangeCommand(id_, std::move(finish), in_.now), std::move(bodies));
+}
+
+// A cancellation must also end with a full disk or a lost batch. Then a sweep drops the batch.
+bool MailingPlanner::RecordCancelled(const queue::NumberedBatch& batch) {
+  if (queue::ReadStateVersion(rows_).value_or(0) < queue::kCampaignPartsStateVersion ||
+      batch.number >= state_.batches() || !in_.may_expand) {
+    return false;
+  }
+  Expand(batch);
+  return !plan_.steps.empty();
 }
 
 void MailingPlanner::Advance() {
@@ -228,6 +239,7 @@ void MailingPlanner::Advance() {
 
   const auto next = queue::ListBatches(rows_, id_, stats_.next_batch(), 1);
   const bool has_batch = next.ok() && !next->empty();
+  if (cancelled && has_batch && RecordCancelled(next->front())) return;
   std::vector<queue::QueueId> messages;
   if (sweeps) {
     messages = queue::ListMailingMessages(rows_, id_, swept_to_, queue::kSweptPerCommandMax);

@@ -4,8 +4,8 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "queue/dsn/text_lines.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
@@ -59,50 +59,30 @@ std::string SummaryText(const queue::MailingStatus& status, absl::Time now) {
 
 std::optional<SummaryMail> MakeSummaryMail(const queue::MailingStatus& status,
                                            const std::string& queue_id,
-                                           const std::string& mail_name, absl::Time now) {
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const smtp::PathResult to = smtp::ParseMailbox(status.definition.summary_to(), rules);
-  if (status.state.batches() == 0 || !to.path || to.path->domain_key.empty()) return std::nullopt;
-  const std::string address = smtp::AsciiMailbox(*to.path).value_or(status.definition.summary_to());
+                                           const std::string& mail_name, absl::Time now,
+                                           absl::Duration expiry) {
+  const std::optional<command::Recipient> to = OwnMailRecipient(status.definition.summary_to());
+  if (status.state.batches() == 0 || !to) return std::nullopt;
   const std::string domain = queue::CleanText(mail_name, /*utf8=*/false);
 
   SummaryMail mail;
-  command::Envelope& envelope = *mail.enqueue.mutable_envelope();
-  envelope.set_message_id(format("<{}@{}>", queue_id, domain));
+  const std::string message_id = format("<{}@{}>", queue_id, domain);
   const auto field = [&mail](std::string_view name, std::string_view value) {
     queue::AppendField(name, value, mail.content);
   };
   field("Date", absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", now, absl::UTCTimeZone()));
   field("From", format("Mail Delivery System <MAILER-DAEMON@{}>", domain));
-  field("To", format("<{}>", address));
+  field("To", format("<{}>", to->address()));
   field("Subject", format("Summary of mailing {}: {} of {} delivered", status.definition.id(),
                           status.stats.counts().delivered(), status.stats.counts().accepted()));
-  field("Message-ID", envelope.message_id());
+  field("Message-ID", message_id);
   field("Auto-Submitted", "auto-generated");
   field("MIME-Version", "1.0");
   field("Content-Type", "text/plain; charset=utf-8");
   field("Content-Transfer-Encoding", "quoted-printable");
   mail.content += "\r\n";
-  envelope.set_header_bytes(mail.content.size());
   queue::AppendQuotedPrintable(SummaryText(status, now), mail.content);
-
-  envelope.set_content_bytes(mail.content.size());
-  envelope.set_is_notice(true);
-  if (!queue::IsAscii(address)) {
-    envelope.set_smtputf8(true);
-    envelope.set_utf8_headers(true);
-    envelope.set_has_8bit(true);
-    envelope.set_body_kind(command::BODY_8BITMIME);
-  }
-  command::Recipient& recipient = *envelope.add_recipients();
-  recipient.set_address(address);
-  recipient.set_destination(to.path->domain_key);
-  recipient.set_notify(command::NOTIFY_NEVER);
-  mail.enqueue.set_queue_id(queue_id);
-  mail.enqueue.set_accepted_us(absl::ToUnixMicros(now));
-  mail.enqueue.set_due_us(mail.enqueue.accepted_us());
-  mail.enqueue.set_body_count(1);
+  mail.enqueue = EnqueueOwnMail({queue_id, message_id, *to, mail.content, now, expiry});
   return mail;
 }
 

@@ -14,13 +14,14 @@
 namespace holdfast::node {
 
 struct SummaryMail {
-  command::Enqueue enqueue;  // Without `expires_us`.
+  command::Enqueue enqueue;
   std::string content;
 };
 
 // nullopt: the mailing was never started, or its definition has no valid address for the summary.
 std::optional<SummaryMail> MakeSummaryMail(const queue::MailingStatus& status,
                                            const std::string& queue_id,
-                                           const std::string& mail_name, absl::Time now);
+                                           const std::string& mail_name, absl::Time now,
+                                           absl::Duration expiry);
 
 }  // namespace holdfast::node

@@ -15,6 +15,8 @@ constexpr std::string_view kHeldWithUser = "held with its user's mail: ";
 // A lower age comes from the command line's confirmation, which spares mail that arrives meanwhile.
 constexpr absl::Duration kCleanUpAgeMin = absl::Minutes(5);
 
+}  // namespace
+
 bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& mailing,
                   absl::Time now) {
   const command::MailingState& state = mailing.state;
@@ -37,8 +39,6 @@ bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& m
   // The owner could end these pauses.
   return state.actor() == queue::kQueueActor || state.actor().starts_with("user:");
 }
-
-}  // namespace
 
 absl::StatusOr<std::vector<queue::MailingStatus>> OpenMailingsOf(const Groups& groups,
                                                                  uint32_t queue_groups,

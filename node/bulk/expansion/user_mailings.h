@@ -38,6 +38,10 @@ struct UserMailingAction {
   bool dry_run = false;
 };
 
+// Whether the action changes this open mailing of its user.
+bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& mailing,
+                  absl::Time now);
+
 // Returns the mailings that it has changed, as they were before.
 absl::StatusOr<std::vector<queue::MailingStatus>> ActOnUserMailings(Groups& groups,
                                                                     uint32_t queue_groups,

@@ -14,6 +14,7 @@
 #include "node/config/stream_settings.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
+#include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -86,13 +87,15 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
   }
   if (const std::shared_ptr<const Pauses> pauses = ReadPauses(*parts.records.Current())) {
     restraints.pause_of = [pauses, now, &envelope](const std::string& destination) -> std::string {
-      std::vector<const Pause*> found =
-          pauses->OfMailer({envelope.sender(), envelope.auth_user()}, destination);
+      std::vector<const Pause*> found = pauses->OfMailer(
+          {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)}, destination);
       found.push_back(pauses->HoldingAt(PausedKind::kDestination, destination, now));
       for (const Pause* const pause : found) {
         if (pause == nullptr || !pause->Holds(now)) continue;
         return format("delivery is paused until {}: {}",
-                      absl::FormatTime("%Y-%m-%d %H:%M:%SZ", pause->until, absl::UTCTimeZone()),
+                      pause->is_tested() ? "a trial succeeds"
+                                         : absl::FormatTime("%Y-%m-%d %H:%M:%SZ", pause->until,
+                                                            absl::UTCTimeZone()),
                       pause->reason);
       }
       return "";
@@ -177,8 +180,9 @@ absl::Status Mailings::Failures(const MailingCaller& caller,
   HOLDFAST_ASSIGN_OR_RETURN(const queue::QueueId id, ParseMailingId(request.id()));
   HOLDFAST_RETURN_IF_ERROR(
       FindCurrentMailing(*store_, caller, id, response->mutable_late_groups()).status());
-  HOLDFAST_ASSIGN_OR_RETURN(const queue::FailurePage page,
-                            queue::ListFailures(MailingRows(*parts_).all(), id, limit, token));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const queue::FailurePage page,
+      queue::ListFailures(MailingRows(*parts_).all(), id, limit, token, request.removed()));
   for (const queue::rows::FailureRow& row : page.failures) {
     if (row.end() == queue::rows::RecipientRow::REMOVED && !request.removed()) continue;
     *response->add_failures() = MailingFailureOf(row);

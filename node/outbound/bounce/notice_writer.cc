@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/outbound/bounce/backscatter.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "node/outbound/bounce/reply_topic.h"
 #include "node/outbound/bounce/returned_content.h"
 #include "node/replication/groups/body_compression.h"
@@ -132,16 +133,13 @@ std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& messag
                                                 const PolicySnapshot& policy,
                                                 absl::Time now) const {
   const command::Envelope& envelope = message.row.envelope();
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const smtp::PathResult to = smtp::ParseMailbox(plan.to, rules);
-  if (!to.path || to.path->domain_key.empty()) {
+  const std::optional<command::Recipient> to = OwnMailRecipient(plan.to);
+  if (!to) {
     Log(LogLevel::kWarn, "notice_not_addressable",
         {{"queue_id", message.queue_id.text()}, {"to", plan.to}});
     return std::nullopt;
   }
-  // An address that has an ASCII form is served over every host.
-  const std::string address = smtp::AsciiMailbox(*to.path).value_or(plan.to);
+  const std::string& address = to->address();
   queue::ReportFacts report;
   report.kind = plan.kind;
   report.reporting_mta = hostname_;
@@ -169,26 +167,9 @@ std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& messag
   queue::Report text = queue::BuildReport(report);
 
   MadeNotice made;
-  command::Enqueue& enqueue = made.enqueue;
-  enqueue.set_queue_id(report.notice_id);
-  enqueue.set_accepted_us(absl::ToUnixMicros(now));
-  enqueue.set_due_us(enqueue.accepted_us());
-  const RetrySettings& retry = policy.DestinationFor(to.path->domain_key).retry;
-  enqueue.set_expires_us(absl::ToUnixMicros(now + retry.null_sender_expiry));
-  enqueue.set_body_count(1);
-  command::Envelope& out = *enqueue.mutable_envelope();
-  command::Recipient& recipient = *out.add_recipients();
-  recipient.set_address(address);
-  recipient.set_destination(to.path->domain_key);
-  recipient.set_notify(command::NOTIFY_NEVER);
-  out.set_is_notice(true);
-  out.set_message_id(text.message_id);
-  out.set_content_bytes(text.bytes.size());
-  out.set_header_bytes(text.header_bytes);
-  out.set_has_8bit(text.has_8bit);
-  if (text.has_8bit) out.set_body_kind(command::BODY_8BITMIME);
-  out.set_smtputf8(text.needs_smtputf8);
-  out.set_utf8_headers(text.needs_smtputf8);
+  made.enqueue =
+      EnqueueOwnMail({report.notice_id, text.message_id, *to, text.bytes, now,
+                      policy.DestinationFor(to->destination()).retry.null_sender_expiry});
   made.body = std::make_shared<const std::string>(std::move(text.bytes));
   return made;
 }

@@ -142,6 +142,10 @@ void PrintOverviewNodes(const admin::OverviewResponse& overview, std::ostream& o
   nodes.Print(out);
 }
 
+std::string PauseEndText(const admin::DestinationLook& destination) {
+  return destination.pause_is_tested() ? "a trial succeeds" : TimeText(destination.paused_until());
+}
+
 void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.destinations().empty()) return;
   Table table({{"DESTINATION"},
@@ -154,7 +158,7 @@ void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ost
   for (const admin::DestinationLook& one : overview.destinations()) {
     std::string answer = CellText(one.last_answer(), kAnswerMax);
     if (HasTime(one.paused_until())) {
-      answer = format("paused until {}: {}", TimeText(one.paused_until()),
+      answer = format("paused until {}: {}", PauseEndText(one),
                       CellText(one.pause_reason(), kAnswerMax));
     }
     table.AddRow({one.destination(), CountText(one.waiting()), AgeText(one.oldest(), overview.at()),

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <ostream>
+#include <string>
 
 #include "proto/overview.pb.h"
 
@@ -15,5 +16,8 @@ void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out);
 void PrintOverviewQueue(const admin::OverviewResponse& overview, std::ostream& out);
 void PrintOverviewNodes(const admin::OverviewResponse& overview, std::ostream& out);
 void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ostream& out);
+
+// What follows "paused until".
+std::string PauseEndText(const admin::DestinationLook& destination);
 
 }  // namespace holdfast::cli

@@ -77,8 +77,7 @@ void AddDetails(const Look& one, size_t width, std::vector<ScreenLine>& lines) {
   AddWrapped("Reason", one.last_answer(), width, lines);
   AddWrapped("Meaning", one.meaning(), width, lines);
   if (!one.has_paused_until()) return;
-  AddWrapped("Paused", format("until {}: {}", TimeText(one.paused_until()), one.pause_reason()),
-             width, lines);
+  AddWrapped("Paused", format("until {}: {}", PauseEndText(one), one.pause_reason()), width, lines);
 }
 
 }  // namespace

@@ -5,8 +5,10 @@
 
 import json
 import re
+import shlex
 import sys
 import tempfile
+import threading
 
 import cases
 import harness
@@ -162,10 +164,81 @@ def expiry_is_announced_while_the_primary_works():
         wait_output(world.node, "status", "expires soon")
 
 
+def run_advised(node, text, command, *flags):
+    """Runs the command line in `text` that begins with `command`."""
+    return node.cli(*shlex.split(re.search(f"holdfast ({command}[^`\r\n]*)", text)[1]), *flags).stdout
+
+
+def the_advice_recovers_only_wanted_mail():
+    replies = {"alice": "552 5.2.2 Quota exceeded", "guess": "550 5.1.1 User unknown", "left": REFUSAL}
+    answers = {"RCPT": lambda session: replies.get(re.search(r"<(\w+)", session.last["RCPT"])[1])}
+    with scripted_smtp.Host(answers=answers) as primary, scripted_smtp.Host() as outside, World(
+            policy=SOON, domains=(), postfix_primary=False, routes={"*": outside.hop}, retry_waits=("1h",)) as world:
+        node = world.node
+        world.host(DOMAIN, "--contact", CONTACT, primary=primary.hop)
+        accept(world, ALICE, "full")
+        for address in (CONTACT, POSTMASTER):
+            digest = wait_digest(outside, address, "mailbox_full=1", f"<{ALICE}>: 1 queued", "raise the quota")
+        for command in ("status", "overview"):
+            wait_output(node, command, rf"such\s+as\s+{ALICE}")
+        expect_equal(node.metric("holdfast_mailbox_full_recipients"), 1, "the metric")
+        del replies["alice"]
+        run_advised(node, digest, "queue retry")
+        cases.wait_until(lambda: node.metric("holdfast_mailbox_full_recipients") == 0, SECONDS, "no warning", 0.3)
+
+        for name in ("guess", "left"):
+            accept(world, f"{name}@{DOMAIN}", name)
+        said = run_advised(node, wait_digest(outside, POSTMASTER, "unreported=2"), "redeliver")
+        expect("queued 1 message" in said and "--include never-known" in said, said)
+        wait_output(node, "kept jobs", "done with failures")
+        node.cli("redeliver", "--unreported", "--deliver-to", ALICE)
+        wait_output(node, "kept list --failed", "bounced.*guess.*\n.*redirected.*left")
+        expect_equal((len(copies(node, "--unreported")), primary.delivered()), (1, [ALICE, ALICE]), "in the end")
+
+
+def removal_during_the_final_dot_is_not_repeated():
+    at_dot, removed = threading.Event(), threading.Event()
+
+    def dot(_):
+        at_dot.set()
+        removed.wait(SECONDS)
+    with scripted_smtp.Host(answers={"DOT": dot}) as slow, World(
+            domains=(), postfix_primary=False, routes={"*": slow.hop}) as world:
+        queue_id = accept(world, "a@far.test", "slow", source=TRUSTED)
+        expect(at_dot.wait(SECONDS), "the final dot")
+        world.node.cli("queue", "remove", queue_id)
+        removed.set()
+        said = world.node.cli("redeliver", "--removed").stdout
+        expect("queued 0 messages" in said and "--include in-doubt" in said, said)
+        wait_output(world.node, "kept list --removed", "in-doubt")
+        expect("queued 1" in world.node.cli("redeliver", "--removed", "--include", "in-doubt").stdout, "on request")
+
+
+def actions_say_how_they_end():
+    with scripted_smtp.Host(answers={"RCPT": "554 5.7.1 Relay access denied"}) as wrong, \
+            scripted_smtp.Host(answers={"MAIL": "421 4.3.2 Shutting down"}) as down, World(
+            profile='down_after: "1s" probe_interval: "1s"', domains=(), postfix_primary=False,
+            routes={"far.test": wrong.hop}) as world:
+        node = world.node
+        world.host(DOMAIN, primary=down.hop)
+        accept(world, ALICE, "waiting")
+        for number in range(5):
+            accept(world, f"r{number}@far.test", f"refused{number}", source=TRUSTED)
+        wait_output(node, "overview", r"far\.test +5 .*paused until a trial succeeds")
+        wait_output(node, "action list", "outage")
+        said = run_advised(node, node.cli("action", "list").stdout, "queue retry", "--dry-run")
+        expect(" 1 message" in said, f"only the primary's mail: {said}")
+        node.cli("queue", "remove", "--all", "--yes")
+        wait_output(node, "action list", "next trial +with the next message")
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [
         ("unreported mail is recovered", unreported_mail_is_recovered),
         ("removed mail is restored", removed_mail_is_restored),
+        ("the advice recovers only wanted mail", the_advice_recovers_only_wanted_mail),
+        ("removal during the final dot is not repeated", removal_during_the_final_dot_is_not_repeated),
+        ("actions say how they end", actions_say_how_they_end),
         ("a suspended user is skipped", a_suspended_user_is_skipped),
         ("a quarantine is reported and expires", quarantine_is_reported_and_expires),
         ("expiry is announced while the primary works", expiry_is_announced_while_the_primary_works)]))

@@ -233,6 +233,11 @@ def changing_primary():
         cases.wait_until(lambda: 'holdfast_unreported_recipients{kind="failed"} 1' in node.http("/metrics")[1],
                          2 * SECONDS, "the mail for the deleted mailbox is reported as that of a known recipient", 0.3)
 
+        primary.users.remove("ann")
+        expect_reply(node, "ann@one.test", "250")
+        expect("ended 1 confirmation" in node.cli("recipients", "remove", "Ann@one.test").stdout, "the removal")
+        expect_reply(node, "ann@one.test", "550")
+
         primary.answers["RCPT"] = lambda session: "550 Wer?" if "+" in session.last["RCPT"] else scripted_smtp.SILENCE
         expect_reply(node, "nobody+x@one.test", "550")
 

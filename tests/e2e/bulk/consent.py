@@ -170,6 +170,9 @@ def actions_on_a_user_cover_scheduled_mailings(world):
                          ("queue remove --user stolen --yes", "cancelled")):
         world.node.cli(*words.split())
         expect_equal(mailings.status(world.node, mailing)["state"], state, words)
+    ends(world, mailing)
+    for flags, listed in (((), False), (("--removed",), True)):
+        expect_equal("a@stolen.test" in world.node.cli("mailing", "failures", mailing, *flags).stdout, listed, flags)
 
 
 def a_new_user_sees_nothing_of_a_former_one(world):
@@ -271,10 +274,18 @@ def a_broken_receiver_suppresses_nobody(world):
     settle(world)
     waiting = start(world, [*people, "a@elsewhere.test"])
     world.wait_for("a@elsewhere.test")
+    eventually(lambda: "until a trial succeeds" in str(mailings.status(world.node, waiting)), True)
     world.sink.refuse("co.test", None)
     expect_equal(single(world, people[0]), "delivered", "transactional mail")
     world.node.cli("destination", "resume", "co.test", "--user", "shop", check=False)  # A trial may be first.
     expect_equal(ends(world, waiting), {"delivered": 21}, "after the repair")
+
+
+def a_node_that_may_be_behind_adds_no_user(world):
+    for node in world.running()[1:]:
+        node.kill()
+    said = world.node.cli("--timeout", "4", "user", "add", "late", check=False).stderr
+    expect("mailings and webhooks of this name cannot be checked" in said, said)
 
 
 def main():
@@ -286,7 +297,7 @@ def main():
                      actions_on_a_user_cover_scheduled_mailings, a_new_user_sees_nothing_of_a_former_one,
                      requests_with_one_campaign_are_one_mailing, failed_and_removed_rows_can_be_sent_again,
                      a_bad_list_is_paused_and_stays_suppressed, a_gateway_that_bounces_everybody_suppresses_nobody,
-                     a_broken_receiver_suppresses_nobody):
+                     a_broken_receiver_suppresses_nobody, a_node_that_may_be_behind_adds_no_user):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 

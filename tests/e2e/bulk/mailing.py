@@ -95,16 +95,20 @@ def dry_run_and_warnings(world):
 
 
 def second_run(world):
-    world.add_user("slow", "--limit", "260/1h")
+    world.add_user("slow", "--limit", "260/1h", "--message-bytes-max", "5000")
     people = addresses("twice", 300)
-    command = (world, list_of(people), "twice", "--user", "slow")
-    expect("repeat the command" in refusal(*command), "the list is over the limit")
+    rows = "email,note\n" + "".join(f"{one},{'long ' * 2000 if one == people[-1] else 'short'}\n" for one in people)
+    command = (world, rows, "twice", "--user", "slow")
+    expect("repeat the command" in refusal(*command, text="{{note}}"), "the list is over the limit")
     draft, = world.node.cli_json("mailing", "list", "--user", "slow")["mailings"]
     expect_equal((draft["state"], draft["counts"]["accepted"], copies(world, "twice")), ("draft", 0, {}), "so far")
-    # Enough only if the refused run has used none of the limit.
+    # Enough only if the refused run has used none of the limit, and the stored batch counts once.
     world.node.cli("user", "change", "slow", "--limit", "310/1h")
+    expect("the limit is 5000" in refusal(*command, text="{{note}}"), "the last row is too large")
+    expect_equal((status(world.node, draft["id"])["counts"]["accepted"], copies(world, "twice")), (250, {}), "a batch")
+    world.node.cli("user", "change", "slow", "--message-bytes-max", "50000")
     for _ in range(2):
-        mailing = send(*command)["mailing"]
+        mailing = send(*command, text="{{note}}")["mailing"]
         expect_equal((mailing["id"], mailing["state"]), (draft["id"], "finished"), "the mailing")
     expect_equal(copies(world, "twice"), collections.Counter(people), "copies")
     command = (world, list_of(["again@x.example"]), "again")

@@ -300,7 +300,8 @@ function showDestinations(destinations, now) {
     const reason = one.pause_reason ? `: ${one.pause_reason}` : "";
     showMood(row.querySelector(".mark"), one.mood);
     say(row.querySelector(".subject"), one.destination);
-    say(row.querySelector(".paused"), paused ? `paused until ${time(paused)}${reason}` : "");
+    const end = paused && (one.pause_is_tested ? "a trial succeeds" : time(paused));
+    say(row.querySelector(".paused"), paused ? `paused until ${end}${reason}` : "");
     const values = [count(one.waiting), oldest ? duration(secondsBetween(oldest, now)) : "\u2013",
       count(one.delivered), count(one.deferred), count(one.bounced)];
     values.forEach((value, i) => say(row.cells[i + 1], value));

@@ -1,4 +1,4 @@
-#include "node/runtime/cluster/announcements.h"
+#include "node/runtime/actions/announcements.h"
 
 #include <gtest/gtest.h>
 

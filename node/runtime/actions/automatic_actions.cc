@@ -1,11 +1,10 @@
-#include "node/runtime/cluster/automatic_actions.h"
-
-#include <absl/strings/str_replace.h>
+#include "node/runtime/actions/automatic_actions.h"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/replication/groups/group_tables.h"
@@ -19,13 +18,6 @@ namespace {
 
 constexpr size_t kActionEvidenceBytesMax = 700;
 constexpr size_t kActionMailingsPerRead = 100;
-
-// Names come from mail, and operators paste the commands into a shell.
-std::string ShellArgument(const std::string& text) {
-  const bool is_plain =
-      text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_@:") == std::string::npos;
-  return is_plain ? text : format("'{}'", absl::StrReplaceAll(text, {{"'", "'\\''"}}));
-}
 
 AutomaticAction NewAction(const char* kind, const std::string& subject, int64_t since_us,
                           const std::string& evidence, const std::string& command) {
@@ -51,10 +43,10 @@ AutomaticAction ActionOfPause(const Pause& pause) {
   const PausedMail& mail = pause.mail;
   std::string command =
       format("destination resume {}{}", mail.kind == PausedKind::kNextHop ? "--next-hop " : "",
-             ShellArgument(mail.place));
+             ShellWord(mail.place));
   if (!mail.source.empty()) command += format(" --source {}", mail.source);
-  if (!mail.sender.empty()) command += format(" --sender {}", ShellArgument(mail.sender));
-  if (!mail.user.empty()) command += format(" --user {}", ShellArgument(mail.user));
+  if (!mail.sender.empty()) command += format(" --sender {}", ShellWord(mail.sender));
+  if (!mail.user.empty()) command += format(" --user {}", ShellWord(mail.user));
   AutomaticAction action = NewAction(ActionKindOf(mail), mail.Text(),
                                      absl::ToUnixMicros(pause.from), pause.reason, command);
   action.set_user(mail.user);
@@ -71,7 +63,7 @@ void AutomaticActions::ReadUsers() {
     if (!user || !user->stopped() || !user->stopped_by_itself()) continue;
     users_.push_back(NewAction("user_suspension", format("user {}", row.name), user->stopped_us(),
                                user->stopped_reason(),
-                               format("user resume {}", ShellArgument(row.name))));
+                               format("user resume {}", ShellWord(row.name))));
     users_.back().set_user(row.name);
   }
 }
@@ -138,11 +130,12 @@ std::vector<AutomaticAction> AutomaticActions::List() {
   for (const PrimaryProblem& one : parts_.outages.Problems()) {
     // These end with a delivery, so the command is the one that causes attempts.
     const bool is_whole = one.domain.empty();
-    actions.push_back(NewAction(
-        one.is_outage ? "outage" : "route_fault",
-        format("primary {}{}{}", one.primary, is_whole ? "" : " of ", one.domain),
-        absl::ToUnixMicros(one.since), one.reason,
-        is_whole ? "queue retry --all" : format("queue retry --destination {}", one.domain)));
+    actions.push_back(
+        NewAction(one.is_outage ? "outage" : "route_fault",
+                  format("primary {}{}{}", one.primary, is_whole ? "" : " of ", one.domain),
+                  absl::ToUnixMicros(one.since), one.reason,
+                  is_whole ? format("queue retry --next-hop {}", ShellWord(one.next_hop))
+                           : format("queue retry --destination {}", one.domain)));
   }
   std::stable_sort(actions.begin(), actions.end(),
                    [](const auto& a, const auto& b) { return a.since_us() < b.since_us(); });

@@ -1,4 +1,4 @@
-// node/runtime/cluster/automatic_actions.h
+// node/runtime/actions/automatic_actions.h
 // AutomaticActions lists what the cluster has decided by itself and still applies: pauses, faults
 // of routes, outages, paused mailings and suspended users. It reads this node's replicas, so the
 // code that decides an action need not report it.

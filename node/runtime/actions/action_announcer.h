@@ -1,4 +1,4 @@
-// node/runtime/cluster/action_announcer.h
+// node/runtime/actions/action_announcer.h
 // ActionAnnouncer keeps the metric of automatic actions. On the control group's leader it also
 // announces their beginnings and ends (announcements.h), from feature level 4 on. It first stores
 // what is to be announced and then proposes it, so a new leader neither loses nor repeats anything.
@@ -19,7 +19,7 @@
 #include "node/common/metrics.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/tables/table_store.h"
-#include "node/runtime/cluster/automatic_actions.h"
+#include "node/runtime/actions/automatic_actions.h"
 
 namespace holdfast::node {
 

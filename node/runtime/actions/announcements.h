@@ -1,4 +1,4 @@
-// node/runtime/cluster/announcements.h
+// node/runtime/actions/announcements.h
 // Decides which beginnings and ends of automatic actions are announced when, and writes the events
 // and the mail. Their ids follow from the stored state, so proposing them again has no effect.
 // Threads: pure functions.
@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "node/runtime/cluster/automatic_actions.h"
+#include "node/runtime/actions/automatic_actions.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
 

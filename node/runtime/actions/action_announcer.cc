@@ -1,4 +1,4 @@
-#include "node/runtime/cluster/action_announcer.h"
+#include "node/runtime/actions/action_announcer.h"
 
 #include <algorithm>
 #include <memory>
@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/replication/groups/group_tables.h"
-#include "node/runtime/cluster/announcements.h"
+#include "node/runtime/actions/announcements.h"
 #include "node/security/auth/users.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/queue_state.h"

@@ -1,4 +1,4 @@
-#include "node/runtime/cluster/announcements.h"
+#include "node/runtime/actions/announcements.h"
 
 #include <algorithm>
 #include <set>
@@ -8,8 +8,8 @@
 #include "node/backup_mx/outage/outage_notice.h"
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/common/json_string.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "queue/dsn/text_lines.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
@@ -133,47 +133,26 @@ std::optional<AnnouncementMail> WriteAnnouncementMail(const record::Announcement
                                                       const PolicySnapshot& policy,
                                                       const std::string& hostname) {
   const PolicySettings& settings = policy.settings();
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const smtp::PathResult to = smtp::ParseMailbox(settings.postmaster_address, rules);
-  if (!state.mail_pending() || !to.path || to.path->domain_key.empty()) return std::nullopt;
-  const std::string address = smtp::AsciiMailbox(*to.path).value_or(settings.postmaster_address);
+  const std::optional<command::Recipient> to = OwnMailRecipient(settings.postmaster_address);
+  if (!state.mail_pending() || !to) return std::nullopt;
   const std::string& name = settings.mail_name.empty() ? hostname : settings.mail_name;
   const absl::Time date = absl::FromUnixMicros(state.mailed_us());
   AnnouncementMail mail;
   mail.command.set_policy_version(policy.version());
-  command::Enqueue& enqueue = *mail.command.mutable_enqueue();
-  enqueue.set_queue_id(AnnouncementId(state.mailed_us(), "mail").ToString());
-  enqueue.set_accepted_us(state.mailed_us());
-  enqueue.set_due_us(state.mailed_us());
-  enqueue.set_expires_us(absl::ToUnixMicros(
-      date + policy.DestinationFor(to.path->domain_key).retry.null_sender_expiry));
-  enqueue.set_body_count(1);
-  command::Envelope& envelope = *enqueue.mutable_envelope();
-  envelope.set_is_notice(true);
-  envelope.set_is_digest(true);  // Its failure must cause no further mail.
-  envelope.set_message_id(format("<{}@{}>", enqueue.queue_id(), name));
-  command::Recipient& recipient = *envelope.add_recipients();
-  recipient.set_address(address);
-  recipient.set_destination(to.path->domain_key);
-  recipient.set_notify(command::NOTIFY_NEVER);
+  const std::string queue_id = AnnouncementId(state.mailed_us(), "mail").ToString();
+  const std::string message_id = format("<{}@{}>", queue_id, name);
   mail.content = format(
       "From: Mail Delivery System <MAILER-DAEMON@{0}>\r\nTo: <{1}>\r\n"
       "Subject: Holdfast: automatic actions at {0} ({2} in force)\r\n"
       "Date: {3}\r\nMessage-ID: {4}\r\nAuto-Submitted: auto-generated\r\n"
       "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=us-ascii\r\n\r\n",
-      name, address, state.in_force_size(),
-      absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", date, absl::UTCTimeZone()),
-      envelope.message_id());
-  envelope.set_header_bytes(mail.content.size());
+      name, to->address(), state.in_force_size(),
+      absl::FormatTime("%a, %d %b %Y %H:%M:%S +0000", date, absl::UTCTimeZone()), message_id);
   AppendAnnouncements(state, mail.content);
-  envelope.set_content_bytes(mail.content.size());
-  if (!queue::IsAscii(mail.content)) {
-    envelope.set_has_8bit(true);
-    envelope.set_body_kind(command::BODY_8BITMIME);
-    envelope.set_smtputf8(true);
-    envelope.set_utf8_headers(true);
-  }
+  command::Enqueue& enqueue = *mail.command.mutable_enqueue();
+  enqueue = EnqueueOwnMail({queue_id, message_id, *to, mail.content, date,
+                            policy.DestinationFor(to->destination()).retry.null_sender_expiry});
+  enqueue.mutable_envelope()->set_is_digest(true);  // Its failure must cause no further mail.
   return mail;
 }
 

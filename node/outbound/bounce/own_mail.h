@@ -1,0 +1,30 @@
+// node/outbound/bounce/own_mail.h
+// The envelope of mail that the cluster writes itself: DSNs, digests, summaries of mailings, and
+// notifications. It has the null sender and one recipient, and never causes a DSN.
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+// Its address is in ASCII if there is such a form. nullopt: `address` is not valid.
+std::optional<command::Recipient> OwnMailRecipient(const std::string& address);
+
+struct OwnMail {
+  std::string queue_id;
+  std::string message_id;
+  command::Recipient to;     // From OwnMailRecipient().
+  std::string_view content;  // Header and body. The caller proposes it as the one body.
+  absl::Time now;
+  absl::Duration expiry;
+};
+command::Enqueue EnqueueOwnMail(const OwnMail& mail);
+
+}  // namespace holdfast::node
