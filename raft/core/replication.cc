@@ -189,7 +189,15 @@ bool RaftCore::Impl::CommittedInOwnTerm() const {
 
 void RaftCore::Impl::HandleAppend(Message message) {
   if (message.index < log.committed()) {
-    if (ContradictsCommitted(log, message)) return Drop();
+    if (ContradictsCommitted(log, message)) {
+      // The sender's host needs a response to compare histories. Rejecting `message.index` instead
+      // would make the sender retry without a pause.
+      return Send({.type = MessageType::kAppendResponse,
+                   .to = message.from,
+                   .index = log.committed(),
+                   .reject = true,
+                   .reject_hint = message.index});
+    }
     // An old message. If the response could commit anything, the leader compares its term.
     const bool ahead =
         log.committed() > std::max(message.commit, message.index + message.entries.size());

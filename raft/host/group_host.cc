@@ -568,8 +568,8 @@ void GroupHost::PeerUnreachable(NodeId peer) {
   impl_->WithReplicas([peer](Replica& replica) { replica.PeerUnreachable(peer); });
 }
 
-void GroupHost::PeerClosed(NodeId peer) {
-  impl_->WithReplicas([peer](Replica& replica) { replica.PeerClosed(peer); });
+void GroupHost::PeerClosed(NodeId peer, bool elect_early) {
+  impl_->WithReplicas([=](Replica& replica) { replica.PeerClosed(peer, elect_early); });
 }
 
 absl::Status GroupHost::FillBodies(GroupId group, Message& message) const {

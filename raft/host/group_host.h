@@ -153,7 +153,8 @@ struct ProposeResult {
 // A point at which reading the state machine's rows sees every answer given before the read was
 // asked for, by any leader (thesis 6.4). `asked_at` is older than the moment at which a majority
 // confirmed that this node led: until asked_at plus the least election timeout no other leader can
-// have been elected, unless this one handed leadership over itself.
+// have been elected, unless this one handed leadership over itself. An early election
+// (PeerClosed()) is the exception: its winner has by then led for less than that timeout.
 struct ReadPoint {
   LogIndex index{};
   absl::Duration asked_at;  // Clock::SinceBoot().
@@ -229,7 +230,9 @@ class GroupHost {
   // Messages to `peer` were lost, of whatever group.
   void PeerUnreachable(NodeId peer);
   // All connections of `peer` to this node are gone; what it had sent has been received.
-  void PeerClosed(NodeId peer);
+  // `elect_early`: in the groups that it leads, vote and campaign at once. Allow that only if every
+  // member, once elected, waits before it does anything that a lease excludes; see ReadPoint.
+  void PeerClosed(NodeId peer, bool elect_early = false);
   // PeerHandler::FillBodies() for the transport: any thread, reads the store.
   absl::Status FillBodies(GroupId group, Message& message) const;
 

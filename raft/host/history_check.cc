@@ -14,7 +14,8 @@ namespace {
 // A stamp is this prefix and one or more marks of 20 bytes. A context holds 4 KiB.
 constexpr std::string_view kStampPrefix = "H1";
 constexpr size_t kTermStartsMax = 128;
-constexpr absl::Duration kCompareInterval = absl::Seconds(1);
+// The first stamp of a peer is the one that matters, and a read may delay heartbeats.
+constexpr absl::Duration kCompareInterval = absl::Seconds(30);
 
 bool CarriesStamp(MessageType type) {
   return type == MessageType::kAppend || type == MessageType::kAppendResponse ||
@@ -39,7 +40,7 @@ void HistoryCheck::History::NoteTerm(LogIndex index, Term term) {
 
 std::optional<HistoryCheck::Mark> HistoryCheck::Read(GroupId group, LogIndex index) const {
   const absl::StatusOr<std::vector<Entry>> entries = store_.ReadEntries(group, index, index + 1, 0);
-  // A truncated or unreadable entry is no evidence.
+  // A truncated entry is no evidence.
   if (!entries.ok() || entries->empty()) return std::nullopt;
   return Mark{index, entries->front().term, Crc32c(entries->front().command)};
 }

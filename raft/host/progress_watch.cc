@@ -14,6 +14,9 @@ constexpr size_t kProbePaddingBytes = 4096;
 constexpr int kProbeIntervalElections = 2;
 // Enough for several elections among the others.
 constexpr int kLeaderlessElectionsMax = 6;
+// Apply is the same work on all nodes, so a long step is rarely the leader's fault, unless its own
+// log has stalled behind its followers'.
+constexpr int kApplyTimeouts = 4;
 
 // For a fault that probes do not reveal.
 constexpr absl::Duration kStallBackoffMin = absl::Minutes(1);
@@ -50,11 +53,15 @@ void ProgressWatch::SampleLinks(const std::vector<GroupStatus>& groups, const Bu
   std::map<NodeId, Link> before = std::exchange(links_, {});
   for (const GroupStatus& status : groups) {
     for (const auto& [node, member] : status.members) {
-      if (node == self_ || links_.contains(node)) continue;
-      // Both samples need a backlog: the handshake of a new connection is no progress.
-      const std::optional<uint64_t> earlier = before[node].delivered;
-      const std::optional<uint64_t> delivered = bulk(node);
-      links_[node] = {delivered, earlier && delivered && *delivered > *earlier};
+      if (node == self_) continue;
+      if (!links_.contains(node)) {
+        // Both samples need a backlog: the handshake of a new connection is no progress.
+        const std::optional<uint64_t> earlier = before[node].delivered;
+        const std::optional<uint64_t> delivered = bulk(node);
+        links_[node] = {delivered, earlier && delivered && *delivered > *earlier};
+      }
+      // The connection keeps its order. If a new entry has passed, no older one waits for it.
+      if (member.match > groups_[status.group].end) links_[node].moving = false;
     }
   }
 }
@@ -72,6 +79,7 @@ void ProgressWatch::SampleGroup(const GroupStatus& status) {
   // Followers may have stored more than the leader.
   LogIndex end = status.last;
   for (const auto& [node, member] : status.members) end = std::max(end, member.match);
+  group.end = end;
   group.commit.Update(status.commit, status.commit < end, interval_);
   for (const auto& [node, member] : status.members) {
     // The time that a member is down does not count against it when it returns.
@@ -93,11 +101,12 @@ std::string ProgressWatch::Fault(const GroupStatus& status) const {
   const auto works = [&](NodeId node) {
     return IsActiveMember(status, node) && !IsStalled(status, node);
   };
-  const bool applies = group.applied.waited < timeout_;
+  const absl::Duration apply_timeout = (IsStalled(status, self_) ? 1 : kApplyTimeouts) * timeout_;
+  const bool applies = group.applied.waited < apply_timeout;
   if (applies && (group.commit.waited < timeout_ || HoldsForQuorum(status, works))) return "";
   return holdfast::format("group {} has {} nothing for {}, although entries are waiting",
                           status.group.value(), applies ? "committed" : "applied",
-                          absl::FormatDuration(timeout_));
+                          absl::FormatDuration(applies ? timeout_ : apply_timeout));
 }
 
 bool ProgressWatch::OthersHaveQuorum(const GroupStatus& status) const {

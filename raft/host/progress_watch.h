@@ -62,6 +62,7 @@ class ProgressWatch {
   };
   struct Group {
     Term led_term = 0;  // 0: not the leader.
+    LogIndex end = 0;   // Of the log.
     std::map<NodeId, Index> matches;
     Index commit;
     Index applied;

@@ -47,6 +47,24 @@ TEST_F(ProgressWatchTest, ANarrowLinkToAQuorumIsProgress) {
   EXPECT_TRUE(watch_.IsStalled(group_, NodeId{3}));
 }
 
+TEST_F(ProgressWatchTest, TheTrafficOfAnotherGroupHidesNoStall) {
+  GroupStatus busy = group_;
+  busy.group = GroupId{7};
+  for (int sample = 0; sample < 20; ++sample) {
+    busy.applied = busy.commit = ++busy.last;
+    for (auto& [node, member] : busy.members) member.match = busy.last;
+    watch_.Sample({group_, busy}, [this](NodeId) { return ++bytes_; });
+  }
+  EXPECT_TRUE(watch_.IsStalled(group_, NodeId{2}));
+  EXPECT_FALSE(watch_.IsStalled(busy, NodeId{2}));
+}
+
+TEST_F(ProgressWatchTest, ApplyGetsLongerWhileTheLogIsWritten) {
+  for (auto& [node, member] : group_.members) member.match = group_.commit = group_.last;
+  EXPECT_FALSE(ResignsWithin(30));
+  EXPECT_TRUE(ResignsWithin(3));
+}
+
 TEST_F(ProgressWatchTest, ReconnectingIsNoProgress) {
   bulk_ = [this](NodeId) { return ++bytes_ / 2 % 2 == 0 ? std::optional(bytes_) : std::nullopt; };
   EXPECT_TRUE(ResignsWithin(9));

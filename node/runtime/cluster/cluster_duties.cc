@@ -45,7 +45,14 @@ void ClusterDuties::Tick() {
   if (!std::exchange(ticked_, true) && parts_.health.store_only()) parts_.queues.SetPassive(true);
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_balance_) return;
+  if (now < next_balance_) {
+    if (!parts_.health.store_only()) return;
+    // Mail waits for as long as this node leads its group.
+    for (const raft::GroupStatus& group : groups) {
+      if (group.leading) HandOverLed({group});
+    }
+    return;
+  }
   next_balance_ = now + kBalanceInterval;
   LookAround(groups, now);
   if (parts_.room.alone()) return;

@@ -103,7 +103,7 @@ def fork_history(cluster):
     first, second, third = cluster.nodes
     accepted = send(first, "common", 4)
     second.kill()
-    shutil.copytree(second.data, second.directory / "copy")
+    shutil.copytree(second.data, second.directory / "copy", ignore=shutil.ignore_patterns("*.sock"))
     third.kill()
     second.spawn()
     accepted += send(first, "old", 24)
