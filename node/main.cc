@@ -6,9 +6,11 @@
 
 #include "node/common/version.h"
 #include "node/config/config_reader.h"
+#include "node/config/memory_limit.h"
 #include "node/config/process.h"
 #include "node/daemon.h"
 #include "node/runtime/store/recover.h"
+#include "node/runtime/store/salvage.h"
 
 namespace {
 
@@ -27,6 +29,13 @@ constexpr char kRecoverExamples[] = R"(Examples:
 
 See docs/runbooks/lost-majority.md first.)";
 
+constexpr char kSalvageExamples[] = R"(Examples:
+  holdfastd salvage --config /etc/holdfast/node.textproto --into node2-mail
+  holdfastd salvage --data /mnt/old-disk/holdfast --into node2-mail
+
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 done, but the store is damaged.
+`holdfast queue import` queues the files. See docs/runbooks/salvage.md.)";
+
 constexpr int kBadConfiguration = 2;
 
 // Upgrade tests build stand-ins for older releases, which support fewer feature levels.
@@ -35,6 +44,41 @@ constexpr holdfast::node::LevelRange kLevels{1, HOLDFAST_LEVEL_MAX_OF_TEST};
 #else
 constexpr holdfast::node::LevelRange kLevels = holdfast::node::kBuildLevels;
 #endif
+
+CLI::App* AddRecover(CLI::App& app, holdfast::node::RecoverOptions& recovery) {
+  CLI::App* const recover = app.add_subcommand(
+      "recover",
+      "Recover from a permanent loss of quorum: show this stopped node's data, or make it the "
+      "cluster's only member");
+  recover->fallthrough();
+  recover->footer(kRecoverExamples);
+  recover->add_flag("--accept-loss", recovery.accept_loss,
+                    "continue with this node's data; mail stored only on other nodes is lost");
+  recover
+      ->add_option("--yes-i-accept-loss", recovery.yes_accept_loss,
+                   "the cluster's id, to confirm without a prompt")
+      ->type_name("CLUSTER_ID");
+  recover
+      ->add_option("--beside", recovery.others,
+                   "another survivor's `position` line, to see whose log is longer")
+      ->type_name("LINE");
+  return recover;
+}
+
+CLI::App* AddSalvage(CLI::App& app, holdfast::node::SalvageOptions& options) {
+  CLI::App* const salvage = app.add_subcommand(
+      "salvage", "Write a stopped node's mail to files, even if its store is damaged");
+  salvage->fallthrough();
+  salvage->footer(kSalvageExamples);
+  salvage
+      ->add_option("--data", options.data_dir,
+                   "the data directory, which is only read; default: that of the node file")
+      ->type_name("DIR");
+  salvage->add_option("--into", options.into, "a new or empty directory for the files")
+      ->type_name("DIR")
+      ->required();
+  return salvage;
+}
 
 }  // namespace
 
@@ -51,28 +95,17 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(kLevels.min, kLevels.max))
       ->needs("--check");
   app.set_version_flag("--version", holdfast::node::kVersion);
-  CLI::App* const recover = app.add_subcommand(
-      "recover",
-      "Recover from a permanent loss of quorum: show this stopped node's data, or make it the "
-      "cluster's only member");
-  recover->fallthrough();
-  recover->footer(kRecoverExamples);
   holdfast::node::RecoverOptions recovery;
-  recover->add_flag("--accept-loss", recovery.accept_loss,
-                    "continue with this node's data; mail stored only on other nodes is lost");
-  recover
-      ->add_option("--yes-i-accept-loss", recovery.yes_accept_loss,
-                   "the cluster's id, to confirm without a prompt")
-      ->type_name("CLUSTER_ID");
-  recover
-      ->add_option("--beside", recovery.others,
-                   "another survivor's `position` line, to see whose log is longer")
-      ->type_name("LINE");
+  const CLI::App* const recover = AddRecover(app, recovery);
+  holdfast::node::SalvageOptions salvaging;
+  const CLI::App* const salvage = AddSalvage(app, salvaging);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kBadConfiguration;
   }
+
+  if (!salvaging.data_dir.empty()) return RunSalvage(salvaging, std::cout, std::cerr);
 
   holdfast::node::FileText file;
   if (!config_file.empty()) file = holdfast::node::ReadConfigFile(config_file);
@@ -80,7 +113,8 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "%s\n", problem.ToString(config_file).c_str());
   }
   if (!file.problems.empty()) return kBadConfiguration;
-  const auto config = holdfast::node::ReadNodeConfig(file.text, {.to_run = !check});
+  const auto config = holdfast::node::ReadNodeConfig(
+      file.text, {.to_run = !check, .memory_limit_bytes = holdfast::node::ReadMemoryLimit()});
   const std::string name = config_file.empty() ? "(defaults)" : config_file;
   std::fputs(config.ProblemText(name).c_str(), stderr);
   if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
@@ -88,6 +122,10 @@ int main(int argc, char** argv) {
   if (check) {
     std::printf("%s: ok\n", name.c_str());
     return 0;
+  }
+  if (salvage->parsed()) {
+    salvaging.data_dir = config.settings.data_dir;
+    return RunSalvage(salvaging, std::cout, std::cerr);
   }
   if (recover->parsed()) {
     return holdfast::node::RunRecover(config.settings, recovery, {std::cin, std::cout, std::cerr});

@@ -491,6 +491,7 @@ void AddQueue(CLI::App& app, Session& session) {
   AddQueueShow(queue, session);
   AddWhy(*queue, session);
   AddCat(*queue, session);
+  AddQueueImport(*queue, session);
   for (const Action& action : kActions) AddAction(queue, action, session);
 }
 

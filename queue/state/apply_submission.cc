@@ -184,6 +184,7 @@ void ApplyStep::AcceptMessage(const command::Enqueue& enqueue, std::vector<BodyR
   if (enqueue.held()) {
     message.set_held(true);
     message.set_held_reason(BoundedText(enqueue.held_reason(), kAuditTextBytesMax));
+    message.set_held_by(BoundedText(enqueue.held_by(), kAuditTextBytesMax));
     message.set_held_us(enqueue.accepted_us());
     totals.set_held_messages(totals.held_messages() + 1);
   }
@@ -224,7 +225,8 @@ void ApplyStep::AddUnits(const QueueId& id, MessageRow& message, int64_t due_us)
     ledger_.ChangeUnit({id, i}, nullptr, &units[i], message.accepted_us());
   }
   if (message.held()) {
-    result_.events.push_back(MessageHeld{FactsOf(id, message), message.held_reason(), ""});
+    result_.events.push_back(
+        MessageHeld{FactsOf(id, message), message.held_reason(), message.held_by()});
   }
 }
 

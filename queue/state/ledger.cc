@@ -99,7 +99,7 @@ void Ledger::Leave(const UnitKey& key, const rows::UnitRow& unit) {
   const bool counted = count > 0 && row.recipients() >= unit.recipients_open() &&
                        RemoveAge(unit.accepted_us(), unit.recipients_open(), &row);
   // Not when the tables failed: the row may then be one of zeroes, in a batch that is refused.
-  HOLDFAST_CHECK(counted || !tables_.status().ok())
+  HOLDFAST_CHECK(counted || tables_.MayLackRows())
       << "destination " << unit.destination() << " has not counted unit " << key.ToString();
   if (!counted) return;
   SetCount(place.list, count - 1, &row);

@@ -26,7 +26,7 @@ class CounterRow {
   uint64_t Sum(uint64_t count, int64_t change) const {
     const int64_t sum = static_cast<int64_t>(count) + change;
     // If the tables have failed, the row is all zeroes and the batch is refused.
-    HOLDFAST_CHECK(sum >= 0 || !tables_.status().ok()) << "a subqueue has not counted a unit";
+    HOLDFAST_CHECK(sum >= 0 || tables_.MayLackRows()) << "a subqueue has not counted a unit";
     return static_cast<uint64_t>(std::max<int64_t>(sum, 0));
   }
 

@@ -40,6 +40,8 @@ class TablesReader {
 
   // The first error of any Get or Scan so far; kept for good.
   virtual absl::Status status() const = 0;
+  // Rows may be missing, so a counter that disagrees with them is no bug.
+  virtual bool MayLackRows() const { return !status().ok(); }
 };
 
 // Get and Scan see what was put and deleted before through the same object.

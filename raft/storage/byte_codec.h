@@ -44,6 +44,16 @@ class ByteReader {
     }
     return value;
   }
+  // Seven bits in each byte, the lowest first, as in RocksDB's files.
+  uint64_t Varint() {
+    uint64_t value = 0;
+    for (int shift = 0; shift < 64; shift += 7) {
+      const uint64_t byte = LittleEndian(1);
+      value |= (byte & 0x7F) << shift;
+      if (byte < 0x80) break;
+    }
+    return value;
+  }
   // The next `bytes` bytes; empty when there are fewer (and ok() is false from then on).
   std::string_view Take(uint64_t bytes) {
     if (!ok_ || bytes > rest_.size()) {

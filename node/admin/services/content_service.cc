@@ -26,6 +26,17 @@ class ContentService final : public admin::Looks::Service {
     return ToGrpc(Cat(CallOf(*context), *request, *writer));
   }
 
+  grpc::Status QueueImport(grpc::ServerContext* context,
+                           grpc::ServerReader<admin::QueueImportRequest>* reader,
+                           admin::QueueImportResponse* response) override {
+    const auto read = [reader](admin::QueueImportRequest* next) { return reader->Read(next); };
+    const absl::Status status = import_.Import(CallOf(*context), read, response);
+    if (!absl::IsInvalidArgument(status)) return Answer(status, response);
+    response->set_result(admin::QueueImportResponse::REFUSED);
+    response->set_refusal(std::string(Message(status)));
+    return Answer(absl::OkStatus(), response);
+  }
+
  private:
   absl::Status Cat(const AdminCall& call, admin::QueueCatRequest request,
                    grpc::ServerWriter<admin::QueueCatPart>& writer) const {
@@ -61,6 +72,7 @@ class ContentService final : public admin::Looks::Service {
   }
 
   const ContentServiceParts parts_;
+  MailImport import_{parts_.import};
 };
 
 }  // namespace

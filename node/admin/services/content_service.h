@@ -1,6 +1,6 @@
 // node/admin/services/content_service.h
-// The admin service that shows message content (proto/looks.proto). A request that cannot be
-// recorded in the audit log is refused.
+// The admin service that shows and imports message content (proto/looks.proto). A request that
+// cannot be recorded in the audit log is refused.
 // Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
 #pragma once
 
@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "node/admin/core/node_backend.h"
+#include "node/admin/services/mail_import.h"
 #include "node/admin/services/stored_mail.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/groups/groups.h"
@@ -24,6 +25,7 @@ struct ContentServiceParts {
   Groups& groups;
   const FeatureLevel& level;
   const Clock& clock;
+  MailImport::Parts import;
 };
 
 std::unique_ptr<grpc::Service> MakeContentService(const ContentServiceParts& parts);

@@ -22,7 +22,15 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
       MakeRouteService({parts.relay.queues(), parts.policy, parts.clock, parts.node}));
   services->push_back(MakeHistoryService({parts.history, fresh, parts.relay.queues().size()}));
   services->push_back(MakeAuditService({parts.relay.control(), parts.clock, fresh}));
-  services->push_back(MakeContentService({parts.backend, mail, groups, parts.level, parts.clock}));
+  const MailImport::Parts import{
+      {groups, parts.room, parts.clock, parts.node, parts.relay.queues().size()},
+      parts.level,
+      parts.policy,
+      parts.health,
+      [&relay = parts.relay] { return relay.submit().NextQueueId(); },
+      parts.compress_bodies};
+  services->push_back(
+      MakeContentService({parts.backend, mail, groups, parts.level, parts.clock, import}));
   services->push_back(MakeExplainService(
       {parts.backend, explainer, mail, groups, parts.room, parts.questions, parts.clock},
       parts.room.gate()));

@@ -38,6 +38,8 @@ struct DiagnosticParts {
   const RecordHolder& records;
   const Clock& clock;
   NodeId node;
+  NodeHealth& health;
+  bool compress_bodies = true;
   History* history = nullptr;  // Null: it is switched off.
 };
 

@@ -44,4 +44,11 @@ absl::StatusOr<raft::Body> DecompressBody(raft::Body stored, uint32_t uncompress
                     uncompressed_bytes);
 }
 
+std::string DecompressIfPossible(std::string_view stored) {
+  const auto buffer = std::make_unique_for_overwrite<char[]>(kCompressibleBytesMax);
+  const int bytes = LZ4_decompress_safe(stored.data(), buffer.get(),
+                                        static_cast<int>(stored.size()), kCompressibleBytesMax);
+  return bytes > 0 ? std::string(buffer.get(), bytes) : std::string(stored);
+}
+
 }  // namespace holdfast::node

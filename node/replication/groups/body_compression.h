@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "base/status.h"
@@ -24,5 +25,7 @@ raft::Body CompressBody(std::string_view content);
 // Returns `stored` itself if `uncompressed_bytes` is 0. It never allocates or
 // writes more than that size. kDataLoss: `stored` does not expand to exactly that size.
 absl::StatusOr<raft::Body> DecompressBody(raft::Body stored, uint32_t uncompressed_bytes);
+// For a body whose row is lost. Returns `stored` if it is not an LZ4 block.
+std::string DecompressIfPossible(std::string_view stored);
 
 }  // namespace holdfast::node

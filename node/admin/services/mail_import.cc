@@ -1,0 +1,319 @@
+#include "node/admin/services/mail_import.h"
+
+#include <google/protobuf/util/json_util.h>
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/config/stream_settings.h"
+#include "node/replication/groups/body_compression.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/groups/queue_readers.h"
+#include "node/runtime/store/salvage_files.h"
+#include "proto/queue_rows.pb.h"
+#include "queue/state/command_codec.h"
+#include "queue/state/keys.h"
+#include "queue/state/rows.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kImportLevel = 4;
+constexpr absl::Duration kImportsRememberedFor = absl::Hours(30 * 24);
+constexpr absl::Duration kImportAuditInterval = absl::Minutes(10);
+constexpr absl::Duration kImportLeaderWait = absl::Seconds(10);
+constexpr size_t kImportedPieceBytesMax = size_t{1} << 20;
+constexpr uint64_t kImportedBytesMax = uint64_t{4} << 30;
+// They take the place of the user in idempotency keys. No user's name has a line break.
+constexpr std::string_view kImportedScope = "\nimported";
+constexpr std::string_view kOriginalScope = "\noriginal";
+
+const std::string& OriginalIdOf(const salvage::Mail& mail) {
+  return mail.envelope().original_id().empty() ? mail.queue_id() : mail.envelope().original_id();
+}
+
+// Apply validates the addresses.
+absl::StatusOr<salvage::Mail> ParseSalvagedMail(const std::string& json) {
+  salvage::Mail mail;
+  if (const auto parsed = google::protobuf::util::JsonStringToMessage(json, &mail); !parsed.ok()) {
+    const std::string why(parsed.message());
+    return absl::InvalidArgumentError(
+        format("not an envelope file of this release: {}", why.substr(0, why.find('\n'))));
+  }
+  const command::Envelope& envelope = mail.envelope();
+  std::string parameters = envelope.envid();
+  for (const command::Recipient& one : envelope.recipients()) parameters += one.orcpt();
+  const std::pair<bool, const char*> faults[] = {
+      {mail.format() != kSalvageFormat, "the file has an unknown format"},
+      {mail.kept(), "kept copies are not queued"},
+      {!queue::QueueId::Parse(mail.queue_id()) || !queue::QueueId::Parse(OriginalIdOf(mail)),
+       "the queue id is invalid"},
+      {envelope.recipients().empty(), "the envelope has no recipients"},
+      {envelope.content_bytes() == 0 || envelope.content_bytes() > kImportedBytesMax ||
+           envelope.header_bytes() > envelope.content_bytes(),
+       "the envelope has an invalid size"},
+      {std::any_of(parameters.begin(), parameters.end(), [](unsigned char c) { return c <= ' '; }),
+       "the envelope has an invalid envid or orcpt"}};
+  for (const auto& [found, text] : faults) {
+    if (found) return absl::InvalidArgumentError(text);
+  }
+  // Such a hold says that the content is lost, but only whole content is imported.
+  if (mail.hold().actor() == "store") mail.clear_hold();
+  return mail;
+}
+
+command::Command AbandonImport(const std::string& queue_id, absl::Time now) {
+  command::Command command;
+  command.mutable_abandon()->set_queue_id(queue_id);
+  command.mutable_abandon()->set_reason("the message was not imported");
+  command.mutable_abandon()->set_stamped_us(absl::ToUnixMicros(now));
+  return command;
+}
+
+bool IsQueuedOrEnded(const queue::TablesReader& rows, const std::string& queue_id) {
+  const queue::QueueId id = *queue::QueueId::Parse(queue_id);
+  queue::rows::RememberedRow row;
+  return rows.Get(queue::MessageKey(id)) ||
+         (queue::DecodeRow(rows.Get(queue::RememberedKey(id)).value_or(""), &row).ok() &&
+          row.why() == queue::rows::RememberedRow::ENDED);
+}
+
+void DescribeImport(const salvage::Mail& mail, const PolicySettings& policy,
+                    admin::QueueImportResponse* response) {
+  response->set_result(admin::QueueImportResponse::QUEUED);
+  response->set_held(ImportedMessage(mail, policy, absl::UnixEpoch()).held());
+  response->set_uncommitted(mail.uncommitted());
+  response->set_in_doubt(!mail.in_doubt().empty());
+  const std::string& stream = mail.envelope().stream();
+  if (stream != kApiStream && FindStream(policy, stream) == nullptr) {
+    response->set_unknown_stream(stream);
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<salvage::Mail> MergeSalvagedMail(const admin::QueueImportRequest& request) {
+  HOLDFAST_ASSIGN_OR_RETURN(salvage::Mail mail, ParseSalvagedMail(request.envelope()));
+  if (!mail.damage().empty()) return absl::InvalidArgumentError("the content is damaged");
+  auto& recipients = *mail.mutable_envelope()->mutable_recipients();
+  std::set<std::string> in_doubt(mail.in_doubt().begin(), mail.in_doubt().end());
+  for (const std::string& json : request.other_envelopes()) {
+    const absl::StatusOr<salvage::Mail> other = ParseSalvagedMail(json);
+    if (!other.ok() || other->queue_id() != mail.queue_id() ||
+        (other->damage().empty() && other->content_crc32c() != mail.content_crc32c())) {
+      continue;
+    }
+    std::set<std::string_view> remaining;
+    for (const auto& one : other->envelope().recipients()) remaining.insert(one.address());
+    const auto has_ended = [&](const auto& one) { return !remaining.contains(one.address()); };
+    recipients.erase(std::remove_if(recipients.begin(), recipients.end(), has_ended),
+                     recipients.end());
+    in_doubt.insert(other->in_doubt().begin(), other->in_doubt().end());
+    if (!mail.has_hold() && other->has_hold()) *mail.mutable_hold() = other->hold();
+    mail.set_uncommitted(mail.uncommitted() && other->uncommitted());
+  }
+  mail.clear_in_doubt();
+  for (const command::Recipient& one : recipients) {
+    if (in_doubt.contains(one.address())) mail.add_in_doubt(one.address());
+  }
+  return mail;
+}
+
+command::Enqueue ImportedMessage(const salvage::Mail& mail, const PolicySettings& policy,
+                                 absl::Time now) {
+  command::Enqueue enqueue;
+  command::Envelope& envelope = *enqueue.mutable_envelope() = mail.envelope();
+  envelope.set_original_id(OriginalIdOf(mail));
+  if (envelope.has_redelivery()) {
+    // Its source is in the other cluster. A redelivery causes no DSN.
+    envelope.clear_redelivery();
+    for (auto& one : *envelope.mutable_recipients()) one.set_notify(command::NOTIFY_NEVER);
+  }
+  // The lifetime restarts, or mail from a long outage would expire at its first deferral.
+  enqueue.set_accepted_us(absl::ToUnixMicros(now));
+  enqueue.set_due_us(std::max(enqueue.accepted_us(), envelope.release_us()));
+  const RetrySettings& retry = policy.destinations.at("*").retry;
+  enqueue.set_expires_us(
+      absl::ToUnixMicros(absl::FromUnixMicros(enqueue.due_us()) +
+                         (envelope.sender().empty() ? retry.null_sender_expiry : retry.expiry)));
+  if (mail.has_hold()) {
+    enqueue.set_held(true);
+    enqueue.set_held_reason(mail.hold().reason());
+    enqueue.set_held_by(mail.hold().actor());
+  } else if (!mail.in_doubt().empty() && policy.in_doubt_policy != InDoubtPolicy::kRetry) {
+    enqueue.set_held(true);
+    enqueue.set_held_reason("in doubt: it may have been delivered before it was salvaged");
+    enqueue.set_held_by("salvage");
+  }
+  return enqueue;
+}
+
+absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
+                                admin::QueueImportResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kImportLevel));
+  admin::QueueImportRequest request;
+  if (!read(&request)) return absl::InvalidArgumentError("the request is empty");
+  if (const absl::Status reason = CheckReason(request.reason(), /*required=*/false); !reason.ok()) {
+    return absl::FailedPreconditionError(reason.message());
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const salvage::Mail mail, MergeSalvagedMail(request));
+  response->set_result(admin::QueueImportResponse::ENDED);
+  if (mail.envelope().recipients().empty()) return absl::OkStatus();
+
+  const IdempotencyClaim claim = ClaimOf(kImportedScope, mail);
+  HOLDFAST_ASSIGN_OR_RETURN(auto earlier, keys_.Find(claim, call.deadline));
+  if (!earlier && !request.again()) {
+    HOLDFAST_ASSIGN_OR_RETURN(const bool has_original, HasOriginal(mail, call.deadline));
+    response->set_result(admin::QueueImportResponse::ORIGINAL_FOUND);
+    if (has_original) return absl::OkStatus();
+  }
+  if (!earlier) {
+    HOLDFAST_RETURN_IF_ERROR(Audit(call, request.reason()));
+    const absl::StatusOr<std::string> id = Enqueue(mail, claim, read, call.deadline);
+    if (id.ok()) {
+      Log(LogLevel::kInfo, "message_imported",
+          {{"queue_id", *id}, {"original_id", OriginalIdOf(mail)}});
+      response->set_queue_id(*id);
+      DescribeImport(mail, parts_.policy.Current()->settings(), response);
+      return absl::OkStatus();
+    }
+    if (!absl::IsAlreadyExists(id.status())) return id.status();
+    // A concurrent import has queued it.
+    HOLDFAST_ASSIGN_OR_RETURN(earlier, keys_.Find(claim, call.deadline));
+    if (!earlier) return id.status();
+  }
+  response->set_result(admin::QueueImportResponse::IMPORTED_BEFORE);
+  response->set_queue_id(*earlier);
+  return absl::OkStatus();
+}
+
+// The checksum distinguishes messages to which two clusters have given the same id.
+IdempotencyClaim MailImport::ClaimOf(std::string_view scope, const salvage::Mail& mail) const {
+  IdempotencyClaim claim =
+      keys_.Claim(scope, format("{} {}", OriginalIdOf(mail), mail.content_crc32c()), "");
+  claim.keep_for = kImportsRememberedFor;
+  return claim;
+}
+
+absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Time deadline) const {
+  const IdempotencyKeys::Parts& cluster = parts_.cluster;
+  const IdempotencyClaim claim = ClaimOf(kOriginalScope, mail);
+  HOLDFAST_ASSIGN_OR_RETURN(const auto earlier, keys_.Find(claim, deadline));
+  if (earlier) return true;
+  const GroupId group(std::clamp(mail.group(), 1U, cluster.queue_groups));
+  const FreshRows fresh({cluster.groups, cluster.peers, cluster.clock, cluster.self});
+  if (const auto late = fresh.Wait({group}, kImportLeaderWait); !late.empty()) {
+    return absl::UnavailableError(format("group {}: {}", group.value(), late[0].reason));
+  }
+  const QueueReaders readers(cluster.groups, cluster.queue_groups);
+  bool found = false;
+  for (const queue::TablesReader* rows : readers.all()) {
+    found = found || IsQueuedOrEnded(*rows, OriginalIdOf(mail));
+    HOLDFAST_RETURN_IF_ERROR(rows->status());
+  }
+  if (!found) return false;
+  // A group forgets an ended message after an hour. This command has no effect but its key.
+  command::Command command = AbandonImport(parts_.next_queue_id(), cluster.clock.Now());
+  AttachIdempotencyKey(claim, "", cluster.clock.Now(), &command);
+  const absl::Status status = Propose(claim.group, std::move(command), nullptr, deadline);
+  if (!status.ok() && !absl::IsAlreadyExists(status)) return status;
+  return true;
+}
+
+absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
+                                                const IdempotencyClaim& claim, const Reader& read,
+                                                absl::Time deadline) const {
+  HOLDFAST_RETURN_IF_ERROR(parts_.health.MayAccept());
+  const auto disk = parts_.health.disk().TryReserve(mail.envelope().content_bytes());
+  if (!disk) return absl::ResourceExhaustedError("insufficient storage for this message");
+  const absl::Time now = parts_.cluster.clock.Now();
+  const std::string id = parts_.next_queue_id();
+  command::Command command;
+  command::Enqueue& enqueue = *command.mutable_enqueue();
+  enqueue = ImportedMessage(mail, parts_.policy.Current()->settings(), now);
+  enqueue.set_queue_id(id);
+  enqueue.set_body_count(1);
+  AttachIdempotencyKey(claim, id, now, &command);
+  const auto last = ProposeChunks(mail, claim.group, read, deadline, &enqueue);
+  const absl::Status status =
+      last.ok() ? Propose(claim.group, command, *last, deadline) : last.status();
+  if (status.ok()) return id;
+  if (enqueue.chunk_count() > 0) {
+    // If this fails too, the group's leader frees the chunks later.
+    Propose(claim.group, AbandonImport(id, now), nullptr, deadline).IgnoreError();
+  }
+  return status;
+}
+
+absl::StatusOr<raft::Body> MailImport::ProposeChunks(const salvage::Mail& mail, GroupId group,
+                                                     const Reader& read, absl::Time deadline,
+                                                     command::Enqueue* enqueue) const {
+  raft::Body last;
+  uint64_t bytes = 0;
+  uint32_t crc32c = 0;
+  for (admin::QueueImportRequest next; bytes <= mail.envelope().content_bytes() && read(&next);) {
+    const std::string& piece = next.content();
+    if (piece.empty() || piece.size() > kImportedPieceBytesMax) {
+      return absl::InvalidArgumentError("a piece of content must have 1 byte to 1 MiB");
+    }
+    if (last != nullptr) {
+      command::Command command;
+      command.mutable_chunk()->set_queue_id(enqueue->queue_id());
+      command.mutable_chunk()->set_ordinal(enqueue->chunk_count());
+      command.mutable_chunk()->set_stamped_us(absl::ToUnixMicros(parts_.cluster.clock.Now()));
+      enqueue->set_chunk_count(enqueue->chunk_count() + 1);
+      HOLDFAST_RETURN_IF_ERROR(Propose(group, std::move(command), last, deadline));
+    }
+    bytes += piece.size();
+    crc32c = Crc32c(piece, crc32c);
+    last = parts_.compress_bodies ? CompressBody(piece) : nullptr;
+    enqueue->add_uncompressed_bytes(last == nullptr ? 0 : static_cast<uint32_t>(piece.size()));
+    if (last == nullptr) last = std::make_shared<const std::string>(piece);
+  }
+  if (bytes != mail.envelope().content_bytes() || crc32c != mail.content_crc32c()) {
+    return absl::InvalidArgumentError(
+        "the content does not match the size and checksum in the envelope file");
+  }
+  return last;
+}
+
+absl::Status MailImport::Propose(GroupId group, command::Command command, raft::Body body,
+                                 absl::Time deadline) const {
+  const IdempotencyKeys::Parts& cluster = parts_.cluster;
+  HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version,
+                            queue::ReadStateVersion(GroupReader(*cluster.groups.Rows(group))));
+  if (version < kImportLevel) {
+    return absl::UnavailableError("the queue is not at feature level 4 yet");
+  }
+  command.set_policy_version(parts_.policy.Current()->version());
+  raft::Proposal proposal;
+  HOLDFAST_ASSIGN_OR_RETURN(proposal.command, queue::EncodeCommand(std::move(command)));
+  if (body != nullptr) proposal.bodies.push_back(std::move(body));
+  return ProposeAndWait(cluster.groups, cluster.clock, group, std::move(proposal), deadline).status;
+}
+
+// A record for each message would displace the rest of the audit log.
+absl::Status MailImport::Audit(const AdminCall& call, const std::string& reason) {
+  const IdempotencyKeys::Parts& cluster = parts_.cluster;
+  const AuditNote note{call.Audited(), "queue import", reason,
+                       format("salvaged mail, through node {}", cluster.self.value()),
+                       cluster.clock.Now()};
+  MutexLock lock(mutex_);
+  if (note.actor == audited_.actor && note.reason == audited_.reason &&
+      note.begun < audited_.begun + kImportAuditInterval) {
+    return absl::OkStatus();
+  }
+  HOLDFAST_RETURN_IF_ERROR(WriteAudit(cluster.groups, cluster.clock, note, call.deadline));
+  audited_ = note;
+  return absl::OkStatus();
+}
+
+}  // namespace holdfast::node
