@@ -104,6 +104,10 @@ absl::StatusOr<std::optional<ListedBody>> BodyLister::Next() {
       rest->Seek(from_);
       status = rest->status();
     }
+    // A damaged table hides many intact bodies, whose messages must not be held as lost.
+    if (!status.ok() && status.ToString().find(".sst") != std::string::npos) {
+      return engine_.CheckRead(status, "listing bodies");
+    }
     HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, "listing bodies"));
   }
   if (page_.empty()) return std::nullopt;

@@ -232,6 +232,14 @@ TEST_F(FileDamageTest, VerificationFindsDamageAnywhereInATable) {
   EXPECT_TRUE(absl::IsCancelled(store_->VerifyFiles([](uint64_t) { return false; }).status()));
 }
 
+TEST_F(FileDamageTest, ADamagedTableOfBodiesIsFatal) {
+  Stop();
+  const std::string path = Damage(".sst", BodyDiskKey(1, Key(1)));
+  Start();
+  ExpectNames(store_->ReadBody(Key(3)).status(), path);
+  EXPECT_EQ(world_.fatal_errors().size(), 1u);
+}
+
 TEST_F(FileDamageTest, ReadingADamagedRowIsFatalAndNamesTheFile) {
   Stop();
   world_.options().block_cache_bytes = 0;
