@@ -20,14 +20,17 @@ class EarlyElection {
  public:
   static constexpr int kTicksBetweenVoters = 2;
 
-  EarlyElection(NodeId self, GroupId group, std::vector<NodeId> voters, NodeId lost_leader)
-      : self_(self), order_(std::move(voters)) {
+  EarlyElection(NodeId self, GroupId group, std::vector<NodeId> voters, NodeId lost_leader,
+                Term term)
+      : self_(self), term_(term), order_(std::move(voters)) {
     std::erase(order_, lost_leader);
     if (order_.empty()) return;
     const auto first = static_cast<ptrdiff_t>(group.value() % order_.size());
     std::rotate(order_.begin(), order_.begin() + first, order_.end());
   }
 
+  // The lost leader's.
+  Term term() const { return term_; }
   // Returns the ticks since the leader was lost.
   int Tick() { return ++ticks_; }
 
@@ -40,7 +43,11 @@ class EarlyElection {
   // Takes a request for a vote or pre-vote; `last` is the end of this replica's log. False: ignore
   // the request, because its sender will yield to this replica.
   bool Admit(const Message& request, Role role, LogIndex last) {
-    if (request.index < last) return true;
+    if (request.index < last) {
+      // The log may have grown since this replica granted the pre-vote.
+      if (request.type == MessageType::kVote) yielded_ = false;
+      return true;
+    }
     const bool is_ahead = role == Role::kCandidate || (role == Role::kPreCandidate && !yielded_ &&
                                                        RankOf(self_) < RankOf(request.from));
     if (is_ahead && request.type == MessageType::kPreVote && request.index == last) return false;
@@ -54,6 +61,7 @@ class EarlyElection {
   }
 
   NodeId self_;
+  Term term_;
   std::vector<NodeId> order_;
   int ticks_ = 0;
   bool yielded_ = false;

@@ -192,7 +192,13 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
 bool Replica::Withheld(const Message& message) {
   if (message.type != MessageType::kVote && message.type != MessageType::kPreVote) return false;
   if (message.from == left_behind_) return true;
-  if (early_) return !early_->Admit(message, core_.role(), core_.Status().last);
+  if (early_) {
+    // The leader may have reconnected since the pre-vote, but the candidate's term will depose it.
+    if (message.type == MessageType::kVote && message.term > core_.term()) {
+      (void)core_.ForgetLeader();
+    }
+    return core_.leader() == kNoNode && !early_->Admit(message, core_.role(), core_.Status().last);
+  }
   return votes_withheld_ticks_ > 0 && message.context != kTransferContext;
 }
 
@@ -227,13 +233,14 @@ void Replica::PeerClosed(NodeId peer, bool elect_early) {
   leader_watch_.Closed(peer);
   if (!elect_early || peer != core_.leader() || !HasLostLeader()) return;
   if (!core_.ForgetLeader().ok()) return;
-  early_.emplace(options_.self, group_, conf_state_.voters, peer);
+  early_.emplace(options_.self, group_, conf_state_.voters, peer, core_.term());
   CampaignEarly();
   PayDebts();
 }
 
 void Replica::CampaignEarly() {
-  if (early_ && early_->IsDue(core_.role())) (void)core_.Campaign();  // A drained node refuses.
+  if (!early_ || core_.leader() != kNoNode) return;
+  if (early_->IsDue(core_.role())) (void)core_.Campaign();  // A drained node refuses.
 }
 
 absl::Status Replica::TransferLeadership(NodeId target) {
@@ -408,7 +415,7 @@ void Replica::FollowLeadership() {
     if (stands_back_ticks_ > 0) StandBack(0);
     last_leader_ = core_.leader();
     left_behind_ = kNoNode;
-    early_.reset();
+    if (early_ && early_->term() != term) early_.reset();
   }
   leader_watch_.Follow(core_.role(), core_.leader(), term);
   if (announced_term_ != 0 && (!leads || term != announced_term_)) {

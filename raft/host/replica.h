@@ -246,7 +246,7 @@ class Replica {
   std::map<NodeId, int> silent_ticks_;  // Of a leader: since each member was heard from.
 
   LeaderWatch leader_watch_;
-  std::optional<EarlyElection> early_;  // Until there is a leader, or for one election timeout.
+  std::optional<EarlyElection> early_;  // Until a new leader is known, or an election timeout.
   NodeId last_leader_;                  // Until its term is left.
   Term durable_term_ = 0;
   std::vector<LeaveCallback> leaving_;

@@ -94,6 +94,10 @@ class HostChecker {
                absl::Duration until);
   // A node learns at that time that a peer's connections have closed, and may vote early.
   void OnEarlyVoter(absl::Duration at) { last_early_voter_ = std::max(last_early_voter_, at); }
+  // It may do so for an election timeout, which it counts in ticks.
+  void OnPause(absl::Duration until) {
+    if (now_ <= last_early_voter_ + election_timeout_) OnEarlyVoter(until);
+  }
   void SetElectionTimeout(absl::Duration least) { election_timeout_ = least; }
   // Leases are looked at with this clock.
   void SetNow(absl::Duration now) { now_ = now; }

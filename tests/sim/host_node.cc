@@ -286,6 +286,7 @@ void HostNode::FinishStop() {
 void HostNode::PauseUntil(absl::Duration time) {
   shared_.trace.Note("pauses", {id().value()});
   paused_until_ = time;
+  shared_.checker.OnPause(time);
 }
 
 void HostNode::Wake(Lane lane) {

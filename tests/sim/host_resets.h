@@ -22,6 +22,8 @@ class HostResets {
     const std::vector<std::unique_ptr<HostNode>>& nodes;
     HostNetwork& network;
     std::function<bool()> is_over;
+    // Called repeatedly around a reset, to make the leader depend on its lease.
+    std::function<void(HostNode&, GroupId)> use_lease = [](HostNode&, GroupId) {};
   };
 
   HostResets(const SimShared& shared, uint64_t seed, Cluster cluster)
@@ -30,7 +32,8 @@ class HostResets {
   void Begin();
 
  private:
-  void ResetLeader();
+  void ChooseLeader();
+  void Reset(NodeId leader);
 
   const SimShared shared_;
   Random rng_;

@@ -119,7 +119,9 @@ void HostSim::BeginResets() {
   network_->AllowEarlyElections();
   checker_->SetElectionTimeout(host_options_.tick * host_options_.election_ticks);
   resets_ = std::make_unique<HostResets>(
-      Shared(), options_.seed, HostResets::Cluster{nodes_, *network_, [this] { return healing_; }});
+      Shared(), options_.seed,
+      HostResets::Cluster{nodes_, *network_, [this] { return healing_; },
+                          [this](HostNode& node, GroupId group) { workload_->Read(node, group); }});
   resets_->Begin();
 }
 

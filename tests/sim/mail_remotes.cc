@@ -64,7 +64,8 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   void OnWrite(std::string_view bytes) {
     peer_.TakeWritten();
     // The dot of a tunnel is another node's, and may be late. The account of repeats checks it.
-    if (bytes == ".\r\n" && !is_pooled) {
+    const bool with_content = remotes_.checks_short_mail_ && bytes.ends_with("\r\n.\r\n");
+    if ((bytes == ".\r\n" || with_content) && !is_pooled) {
       remotes_.checker_.OnDot(client_.node, client_.boot_id, sender_, told_recipients_);
     }
     arrives_ = std::max(arrives_, remotes_.loop_.now() + remotes_.UpTo(temper().delay_max));

@@ -93,6 +93,8 @@ class MailRemotes {
   void Follow(RemoteScript& script) { script_ = &script; }
   // From now on all are reliable; but what is bad for good stays so: see IsBad().
   void Heal();
+  // Also reports the dots to the checker that are written together with their content.
+  void CheckShortMail() { checks_short_mail_ = true; }
   // All take up to so long for a line.
   void SlowDown(absl::Duration delay_max);
   // Between a message's end and the answer to it pass so much more.
@@ -141,6 +143,7 @@ class MailRemotes {
   SimTrace& trace_;
   Random& luck_;
   MailChecker& checker_;
+  bool checks_short_mail_ = false;
   std::vector<RemoteTemper> tempers_;
   RemoteScript* script_ = nullptr;
   std::map<NodeId, OutboundBlock> blocked_;

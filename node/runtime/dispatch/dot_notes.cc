@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -60,6 +61,7 @@ class DotNotes::Witness final : public DotWitness {
   ~Witness() override { notes_->Release(slot_); }
 
   void BeforeDot() override {
+    if (std::exchange(dot_pending_, true)) return;
     DotNote pending = note_;
     pending.uncertain = true;
     notes_->Write(slot_, pending);
@@ -74,6 +76,7 @@ class DotNotes::Witness final : public DotWitness {
       if (one.outcome != smtp::OutcomeClass::kDelivered) continue;
       AddDelivery(task.recipients[positions[i]].index, one.answer, host);
     }
+    dot_pending_ = false;
     note_.dsn_passed_on |= result.dsn_passed_on;
     note_.answered_us = absl::ToUnixMicros(now);
     notes_->Write(slot_, note_);
@@ -99,6 +102,7 @@ class DotNotes::Witness final : public DotWitness {
   const std::shared_ptr<DotNotes> notes_;
   const uint32_t slot_;
   DotNote note_;  // Of the transactions that have ended.
+  bool dot_pending_ = false;
 };
 
 std::shared_ptr<DotNotes> DotNotes::Open(const std::string& path, const Options& options) {
@@ -165,12 +169,13 @@ void DotNotes::Inherit(uint64_t inode, absl::Time changed) {
 }
 
 void DotNotes::Stamp() {
-  reinterpret_cast<DotNotesHeader*>(memory_)->written_us = absl::ToUnixMicros(options_.now());
+  int64_t& written_us = reinterpret_cast<DotNotesHeader*>(memory_)->written_us;
+  std::atomic_ref<int64_t>{written_us} = absl::ToUnixMicros(options_.now());
 }
 
+// Without the mutex: a slot has one writer, and a write to a mapped page can block.
 void DotNotes::Write(uint32_t slot, const DotNote& note) {
   char* const bytes = memory_ + DotSlotOffset(slot);
-  MutexLock lock(mutex_);
   std::memcpy(bytes, &note, sizeof note);
   const uint32_t checksum = Crc32c({bytes, sizeof note});
   std::memcpy(bytes + sizeof note, &checksum, sizeof checksum);

@@ -86,7 +86,7 @@ class DotNotes : public std::enable_shared_from_this<DotNotes> {
   void Inherit(uint64_t inode, absl::Time changed);
   void Write(uint32_t slot, const DotNote& note);
   void Release(uint32_t slot);
-  void Stamp() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Stamp();
 
   const Options options_;
   char* const memory_;

@@ -23,6 +23,7 @@ class DotNotesTest : public testing::Test {
     SetPolicy("");
     queue::testing::MessageSpec message;
     message.to = {"a@one.test", "b@one.test"};
+    message.at = 1;
     EXPECT_TRUE(queue_.Enqueue(message).verdict.ok());
     EXPECT_TRUE(queue_.Intent(spec_).verdict.ok());
     task_.group = kGroup;

@@ -66,7 +66,8 @@ def others_lead_and_the_restarted_node_settles():
             return sum(bool(group.get("leading")) for node in others
                        for group in (node.status() or {}).get("groups", []))
 
-        cases.wait_until(lambda: led() == cluster_module.QUEUE_GROUPS + 1, ELECTION_SECONDS - 1,
+        # They led eight queue groups, and perhaps the control group.
+        cases.wait_until(lambda: led() > 9, ELECTION_SECONDS - 1,
                          "new leaders before the election timeout")
         victim.start()
         cases.wait_until(cluster.queue_empty, 60, "the rest is delivered without the wait for mail in doubt")

@@ -80,6 +80,20 @@ TEST_F(EarlyElectionTest, OneResetConnectionDeposesNoLeader) {
   EXPECT_EQ(cluster_.host(first_).Status(kGroup)->term, term);
 }
 
+TEST_F(EarlyElectionTest, ALeaderThatReconnectsAfterThePreVoteDoesNotStallTheElection) {
+  const Term term = cluster_.host(leader_).Status(kGroup)->term;
+  cluster_.CutOff(leader_);
+  cluster_.lose = [&](NodeId, NodeId to, const Message& message) {
+    if (to == second_ && message.type == MessageType::kVote) {
+      cluster_.host(to).Receive(
+          kGroup, {.type = MessageType::kHeartbeat, .to = to, .from = leader_, .term = term});
+    }
+    return false;
+  };
+  Close({first_, second_});
+  EXPECT_EQ(LeaderAfter(1), first_);
+}
+
 TEST_F(EarlyElectionTest, AReplacedLeaderNeitherReadsNorCommits) {
   cluster_.CutOff(leader_);
   Close({first_, second_});
