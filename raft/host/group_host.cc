@@ -29,6 +29,19 @@ bool BringsBodies(const Message& message) {
   });
 }
 
+// A node that is cut off from a divergent leader must compare its history with that leader's
+// followers too. They ignore its pre-votes, but reject an outdated one, and that carries a stamp.
+void RequestStamps(NodeId self, const GroupStatus& status, const Divergences& diverged,
+                   std::vector<GroupMessage>& requests) {
+  const auto differs = [&diverged](NodeId voter) { return diverged.contains(voter); };
+  if (status.leader != kNoNode || std::ranges::none_of(status.voters, differs)) return;
+  for (const NodeId voter : status.voters) {
+    if (voter == self) continue;
+    requests.push_back(
+        {status.group, {.type = MessageType::kPreVote, .to = voter, .from = self, .term = 1}});
+  }
+}
+
 }  // namespace
 
 std::vector<GroupSeed> SeedsOfCluster(const std::vector<NodeId>& voters, uint32_t queue_groups) {
@@ -299,8 +312,9 @@ void GroupHost::Impl::TickReplicas() {
 }
 
 void GroupHost::Impl::WatchProgress() {
-  ProgressWatch::Actions actions = progress_.Sample(
-      statuses_.All(), [this](NodeId peer) { return transport_.BulkProgress(peer); });
+  const std::vector<GroupStatus> groups = statuses_.All();
+  ProgressWatch::Actions actions =
+      progress_.Sample(groups, [this](NodeId peer) { return transport_.BulkProgress(peer); });
   for (const GroupId group : actions.resign) {
     Log(LogLevel::kWarn, "resigns",
         {{"group", group.value()},
@@ -309,6 +323,9 @@ void GroupHost::Impl::WatchProgress() {
          {"advice", "see docs/runbooks/stalled-replication.md"}});
     Find(group)->Resign();
     changed_.insert(group);
+  }
+  for (const GroupStatus& status : groups) {
+    RequestStamps(options_.self, status, history_.diverged(), actions.probes);
   }
   // Not through the outbox, which keeps only one append without entries.
   for (GroupMessage& probe : actions.probes) {

@@ -59,8 +59,10 @@ TEST_P(DivergenceTest, IsReportedAndBothHistoriesAreKept) {
   Run(200);
 
   const NodeId leader = cluster_.AwaitLeader();
-  EXPECT_TRUE(cluster_.host(keeper).Health().diverged.contains(leader) ||
-              cluster_.host(leader).Health().diverged.contains(keeper));
+  for (const NodeId node : {reverted, absent}) {
+    EXPECT_TRUE(cluster_.host(keeper).Health().diverged.contains(node) ||
+                cluster_.host(node).Health().diverged.contains(keeper));
+  }
   EXPECT_EQ(cluster_.host(leader).Status(kGroup)->members[keeper].match, 0u);
   EXPECT_NE(cluster_.Row(keeper, "command old 0"), "");
   EXPECT_EQ(cluster_.Row(keeper, "command new 0"), "");
