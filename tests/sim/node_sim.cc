@@ -91,7 +91,6 @@ NodeSim::NodeSim(const NodeSimOptions& options)
     return (members_ != nullptr && members_->Apart(a, b)) ||
            (levels_ != nullptr && levels_->Apart(a, b));
   });
-  DrawResets();
   DrawWipes();
   DrawBadDisks();
   clocks_drift_ = options.seed >= NodeSimOptions::kDriftFromSeed && clock_luck_.OneIn(3);
@@ -618,6 +617,7 @@ void NodeSim::Settle() {
 }
 
 NodeSimResult NodeSim::Run() {
+  DrawResets();
   if (partial_kind_ != PartialKind::kNone) {
     partial_ = std::make_unique<PartialFailure>(
         PartialFailure::Parts{Shared(), nodes_, *network_, *remotes_, *clients_, *mail_checker_,
