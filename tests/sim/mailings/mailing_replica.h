@@ -35,6 +35,7 @@ struct MailingCoverage {
   uint64_t expanded = 0;
   uint64_t refused_intents = 0;
   uint64_t in_doubt = 0;
+  uint64_t recorded_cancellations = 0;
   uint64_t damaged_batches = 0;
   std::map<queue::RecipientEnd, uint64_t> ends;
 };

@@ -20,6 +20,7 @@
 #include "base/text.h"
 #include "queue/queue_view.h"
 #include "queue/state/invariants.h"
+#include "queue/state/keys.h"
 #include "tests/sim/host_network.h"
 #include "tests/sim/mailings/mailing_replica.h"
 
@@ -33,7 +34,8 @@ using queue::QueueId;
 class MailingSim {
  public:
   MailingSim(uint64_t seed, MailingCoverage& coverage, MailingFault fault = MailingFault::kNone)
-      : rng_(seed),
+      : version_(seed % 2 == 0 ? queue::kCampaignPartsStateVersion : queue::kMailingStateVersion),
+        rng_(seed),
         checker_(
             voters_, [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).durable(); },
             [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).disk().now(); },
@@ -135,9 +137,9 @@ class MailingSim {
     const MailingNodeRows rows(node);
     const absl::Time now = node.clock().Now();
     for (uint32_t i = 1; i <= kMailingGroups; ++i) {
-      if (*queue::ReadStateVersion(rows.Of(GroupId(i))) < queue::kMailingStateVersion) {
+      if (*queue::ReadStateVersion(rows.Of(GroupId(i))) < version_) {
         command::Command raise;
-        raise.mutable_raise_state_version()->set_version(queue::kMailingStateVersion);
+        raise.mutable_raise_state_version()->set_version(version_);
         return Propose(GroupId(i), {raise, {}});
       }
       if (node.host().LeadershipOf(GroupId(i)).leading) Deliver(node, GroupId(i), rows, now);
@@ -339,6 +341,15 @@ class MailingSim {
       checker_.Fail("a recipient is skipped");
     }
     world_.coverage.in_doubt += status->stats.in_doubt();
+    const QueueId mailing = *QueueId::Parse(id);
+    if (version_ < queue::kCampaignPartsStateVersion || status->state.batches() == 0) return;
+    const auto page =
+        queue::ListFailures(account_.readers(), mailing, accepted, "", /*with_cancelled=*/true);
+    // Each mailing has a damaged batch, which a cancellation may drop without failure rows.
+    if (counts.delivered() + page->failures.size() < tally.queued.size()) {
+      checker_.Fail(format("an unsent recipient of {} has no failure row", id));
+    }
+    world_.coverage.recorded_cancellations += counts.cancelled();
   }
 
   void CheckMailing(const Upload& upload) {
@@ -368,11 +379,17 @@ class MailingSim {
       (void)node.store().WriteRows(GroupId(i));  // A failure shows as different rows.
       const raft::SimGroup& stored = node.disk().now().groups.at(GroupId(i));
       if (stored.current_rows() != rows.rows()) checker_.Fail("the rows differ");
-      if (!stored.bodies.empty()) checker_.Fail(format("node {} keeps bodies", node.id().value()));
+      // The messages of a cancelled campaign are dead letters, with one body each.
+      const auto kept = queue::PrefixRange(queue::FamilyPrefix(queue::KeyFamily::kSharedContent));
+      const size_t letters =
+          rows.Scan(kept.from, kept.to, SIZE_MAX, [](auto, auto) { return true; }).rows;
+      if (stored.bodies.size() != letters)
+        checker_.Fail(format("node {} keeps bodies", node.id().value()));
     }
   }
 
   const std::vector<NodeId> voters_ = {NodeId(1), NodeId(2), NodeId(3)};
+  const uint32_t version_;
   Random rng_;
   SimLoop loop_;
   SimTrace trace_{loop_, false};
@@ -402,6 +419,7 @@ TEST(MailingSimTest, NobodyIsSkippedOrExpandedTwice) {
   EXPECT_GT(coverage.refused_intents, 100u);
   EXPECT_GT(coverage.damaged_batches, 10u);
   EXPECT_GT(coverage.in_doubt, 100u);
+  EXPECT_GT(coverage.recorded_cancellations, 0u);
   EXPECT_EQ(coverage.ends.size(), 5u);
 }
 
@@ -409,7 +427,7 @@ TEST(MailingSimTest, FindsSnapshotsWithoutTemplates) {
   SetLogLevel(LogLevel::kError);
   MailingCoverage coverage;
   std::string error;
-  for (uint64_t seed = 1; seed <= 4 && error.empty(); ++seed) {
+  for (uint64_t seed = 1; seed <= 32 && error.empty(); ++seed) {
     error = MailingSim(seed, coverage, MailingFault::kSnapshotsWithoutTemplates).Run();
   }
   EXPECT_NE(error.find("lacks the template"), std::string::npos) << error;
