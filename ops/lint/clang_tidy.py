@@ -89,6 +89,7 @@ def run_once(root: pathlib.Path, sources: list[str], young: set[str]) -> set[str
         unit.write_text(PRELUDE + "".join(f'#include "{source}"\n' for source in sources))
         flags = [*(root / "compile_flags.txt").read_text().split(), "-w", "-ferror-limit=0", "-fno-spell-checking"]
         run = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", str(unit), "--", *flags], cwd=root,
+                             env={"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ},  # As in .bazelrc.
                              check=False, capture_output=True, text=True)
     found = set()
     for path, line, text in DIAGNOSTIC.findall(run.stdout):
