@@ -86,9 +86,12 @@ nav:
   - Runbooks:
       - Rolling upgrade: runbooks/upgrade.md
       - Loss of quorum: runbooks/lost-majority.md
+      - Salvage mail: runbooks/salvage.md
       - Rolling restart: runbooks/rolling-restart.md
       - Lost node: runbooks/lost-node.md
       - Replace a node: runbooks/replace-a-node.md
+      - Stalled replication: runbooks/stalled-replication.md
+      - Divergent replicas: runbooks/divergent-replicas.md
       - Data loss on a node: runbooks/amnesia.md
       - Full disk: runbooks/full-disk.md
       - Overloaded node: runbooks/overloaded-node.md
@@ -148,8 +151,10 @@ nav:
       - Load and limits: design/load-and-limits.md
       - Consensus: design/consensus.md
       - Failover on partial failure: design/failover.md
+      - Fast failover: design/fast-failover.md
       - Membership: design/membership.md
       - Storage: design/storage.md
+      - Salvage: design/salvage.md
       - Administration: design/administration.md
       - Remote operations: design/remote-operations.md
       - Build and tests: design/build-and-tests.md

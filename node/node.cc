@@ -19,8 +19,10 @@
 #include "node/replication/peers/peer_links.h"
 #include "node/replication/peers/removed_file.h"
 #include "node/replication/records/stored_secret.h"
+#include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/store/amnesia.h"
+#include "node/runtime/store/divergence_file.h"
 #include "node/runtime/store/free_space.h"
 
 namespace holdfast::node {
@@ -233,6 +235,8 @@ absl::Status Node::Impl::MakeRelay() {
   options.restarted = restarted_;
   options.seed_policy_text = seed_policy_text_;
   options.first_level = first_level_;
+  options.dot_notes = DotNotes::Open(settings_.data_dir + "/dots.notes",
+                                     {2 * settings_.attempts.connections_max, ReadKernelBootId()});
   options.on_begun = [this] { ForgetFirstLevel(settings_); };
   relay_ =
       std::make_unique<Relay>(settings_, state_,
@@ -287,15 +291,16 @@ void Node::Impl::StartInboundChecks() {
 }
 
 absl::Status Node::Impl::StartGroups() {
+  raft::GroupHostOptions host_options = HostOptionsOf(settings_);
+  HOLDFAST_RETURN_IF_ERROR(UseDivergenceFile(settings_.data_dir, &host_options));
   // Whatever they do for many messages together, a sync or a packet, costs as much as for one.
   constexpr auto kOthersFirst = ThreadContext::Haste::kOthersFirst;
   raft_context_ = std::make_unique<ThreadContext>("hf-raft", kContextTasksMax, kOthersFirst);
   storage_context_ = std::make_unique<ThreadContext>("hf-storage", kContextTasksMax, kOthersFirst);
   apply_context_ = std::make_unique<ThreadContext>("hf-apply", kContextTasksMax);
   host_ = std::make_unique<raft::GroupHost>(
-      HostOptionsOf(settings_),
-      raft::GroupHostContexts{*raft_context_, *storage_context_, *apply_context_}, *store_,
-      room_.transport(), clock_,
+      host_options, raft::GroupHostContexts{*raft_context_, *storage_context_, *apply_context_},
+      *store_, room_.transport(), clock_,
       [this](GroupId group) -> raft::StateMachine& { return relay_->Machine(group); });
   MakeLoadWatch();
   HOLDFAST_RETURN_IF_ERROR(history_.Start(settings_, *store_, room_, state_.level, clock_));
@@ -360,6 +365,7 @@ void Node::Impl::OnTick() {
   if (!settings_.store_only) InspectSecrets();
   state_.health.SetSlowLink(
       SlowLinkWarning(room_.peers(), room_.beats().All(), settings_.timing.election_min));
+  state_.health.SetDuplicateNode(room_.DuplicateWarning());
   inbound_->Tick();
   filters_->Tick();
   domains_->Tick();

@@ -29,6 +29,8 @@ enum class NodeMutation : uint8_t {
   kNoForwarding = 15,         // No question is forwarded through a third node.
   kNoRouteProbe = 16,         // No node probes the next hops that another one cannot reach.
   kFollowClockJumps = 17,     // A node uses the system clock without a GuardedClock.
+  // Found by resets of connections (tests/sim/host_resets.h).
+  kSettleWithinLease = 30,  // A new leader does not wait for the previous one's lease to end.
 };
 
 }  // namespace holdfast::node

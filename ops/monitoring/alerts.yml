@@ -70,6 +70,42 @@ groups:
             {{- range query (printf "max(holdfast_nodes_may_fail{job=%q})" $labels.job) }} {{ .Value }}{{ end }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
 
+      - alert: HoldfastReplicasDiverged
+        expr: max by (job) (holdfast_peers_diverged) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Nodes of {{ $labels.job }} have different histories, and some accepted mail may not be delivered. Keep all data directories.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/divergent-replicas.md
+
+      - alert: HoldfastReplicationStalled
+        expr: >-
+          max by (job, node) (avg_over_time(holdfast_replication_stalled[3m])) > 0.5
+          unless on (job) max by (job) (holdfast_peers_diverged) > 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Node {{ $labels.node }} of {{ $labels.job }} is running, but its replication is stalled. It does not count towards fault tolerance.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/stalled-replication.md
+
+      # Stalled and unreachable nodes have their own alerts.
+      - alert: HoldfastReplicationLag
+        expr: >-
+          max by (job, node) (holdfast_replication_lag_entries) > 1000
+          unless max by (job, node) (avg_over_time(holdfast_replication_stalled[3m])) > 0.5
+          unless avg by (job, node) (holdfast_peer_heard) < 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Node {{ $labels.node }} of {{ $labels.job }} is {{ $value }} log entries behind. Check its disk and its links.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/stalled-replication.md
+
       - alert: HoldfastOverloaded
         expr: sum by (job) (holdfast_overloaded) > 0
         for: 10m
@@ -89,6 +125,36 @@ groups:
           summary: >-
             The mail queue's disk on {{ $labels.instance }} has {{ $value | humanize1024 }}B free. The node refuses mail when only the reserve is left.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/full-disk.md
+
+      - alert: HoldfastStoreDamaged
+        expr: holdfast_scrub_unrepaired > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The store of {{ $labels.instance }} has damage that could not be repaired. Run `holdfast cluster scrub --watch`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/damaged-body.md
+
+      - alert: HoldfastStoreRepaired
+        expr: increase(holdfast_scrub_repaired_total[1d]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A scrub has repaired damaged data on {{ $labels.instance }}. Check its disk.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/damaged-body.md
+
+      - alert: HoldfastScrubBehind
+        expr: holdfast_scrub_behind == 1 unless holdfast_scrub_unrepaired > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The scrub of {{ $labels.instance }} fails or is too slow, so damage may go unnoticed.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/damaged-body.md
 
       - alert: HoldfastClockOff
         expr: abs(holdfast_clock_ahead_seconds) > 5
@@ -238,6 +304,15 @@ groups:
             Mail for a hosted domain expires soon. See `holdfast status`.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
 
+      - alert: HoldfastHostedMailboxFull
+        expr: max by (job) (holdfast_mailbox_full_recipients) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Mail for a hosted domain waits for a full mailbox. See `holdfast status`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
       - alert: HoldfastUnreportedEvicted
         expr: time() - max by (job) (holdfast_unreported_evicted_timestamp_seconds > 0) < 86400
         labels:
@@ -246,6 +321,15 @@ groups:
           summary: >-
             Failed mail was evicted from a full disk, and its sender was not told.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
+      - alert: HoldfastMailingPaused
+        expr: max by (job) (holdfast_automatic_actions{kind="mailing_pause"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A mailing has paused itself, and waits to be resumed or cancelled. See `holdfast action list`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/automatic-actions.md
 
       - alert: HoldfastRelayRefused
         expr: max by (job) (holdfast_automatic_actions{kind=~"address_pause|route_fault"}) > 0

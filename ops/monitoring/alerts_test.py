@@ -172,11 +172,36 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "one does not answer Prometheus": (unwatched(), [
         Alert("HoldfastNodeNotWatched", WARNING,
               "Prometheus gets no answer from mx2:7080, although its peers reach it. Mail is flowing.")]),
+    "a replica lags": (World().put("holdfast_replication_lag_entries", 5000, node=2), [
+        Alert("HoldfastReplicationLag", WARNING,
+              "Node 2 of holdfast is 5000 log entries behind. Check its disk and its links.", {"node": "2"})]),
+    "a dead node lags": (World(3, (3,)).put("holdfast_replication_lag_entries", 5000, node=3), [missing(3)]),
+    "a replica is stalled": (
+        World().put("holdfast_replication_lag_entries", 5000, node=2).put("holdfast_replication_stalled", 1, node=2), [
+            Alert("HoldfastReplicationStalled", CRITICAL,
+                  "Node 2 of holdfast is running, but its replication is stalled. It does not count towards fault "
+                  "tolerance.", {"node": "2"})]),
+    "histories differ": (World().put("holdfast_peers_diverged", 1).put("holdfast_replication_stalled", 1, node=1), [
+        Alert("HoldfastReplicasDiverged", CRITICAL,
+              "Nodes of holdfast have different histories, and some accepted mail may not be delivered. Keep all "
+              "data directories.")]),
     "one can't keep up": (World().put("holdfast_overloaded", 1, 2), [
         Alert("HoldfastOverloaded", WARNING,
               "Overloaded nodes of holdfast: 1. Their groups move to other nodes.")]),
     "a disk fills up": (World().put("holdfast_disk_free_bytes", 5 * GIB, 2), [disk(5)]),
     "a disk is full": (full_disk(), [disk(1)]),
+    "a store is damaged": (World().put("holdfast_scrub_unrepaired", 1, 2), [
+        Alert("HoldfastStoreDamaged", CRITICAL,
+              "The store of mx2:7080 has damage that could not be repaired. Run `holdfast cluster scrub --watch`.",
+              node(2))]),
+    "a store was repaired": (World().put("holdfast_scrub_repaired_total", "0x30 1x270", 2), [
+        Alert("HoldfastStoreRepaired", WARNING,
+              "A scrub has repaired damaged data on mx2:7080. Check its disk.",
+              node(2))]),
+    "a scrub fails": (World().put("holdfast_scrub_behind", 1, 2), [
+        Alert("HoldfastScrubBehind", WARNING,
+              "The scrub of mx2:7080 fails or is too slow, so damage may go unnoticed.",
+              node(2))]),
     "a clock is wrong": (World().put("holdfast_clock_ahead_seconds", -75, 2).put("holdfast_ready", 0, 2), [
         Alert("HoldfastClockOff", WARNING,
               "The clock of mx2:7080 is 1m 15s off the other nodes'. At 30 seconds the node refuses mail.",
@@ -225,6 +250,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "hosted mail is about to expire": (World().put("holdfast_expiring_recipients", 1), [
         Alert("HoldfastHostedMailExpiring", WARNING,
               "Mail for a hosted domain expires soon. See `holdfast status`.")]),
+    "a hosted mailbox is full": (World().put("holdfast_mailbox_full_recipients", 1), [
+        Alert("HoldfastHostedMailboxFull", WARNING,
+              "Mail for a hosted domain waits for a full mailbox. See `holdfast status`.")]),
     "unreported mail is evicted": (World().put("holdfast_unreported_evicted_timestamp_seconds", 60), [
         Alert("HoldfastUnreportedEvicted", WARNING,
               "Failed mail was evicted from a full disk, and its sender was not told.")]),
@@ -248,6 +276,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "a primary denies relaying": (World().put("holdfast_primary_refused_domains", 2, None, **PRIMARY), [
         Alert("HoldfastPrimaryRefusesMail", CRITICAL,
               "The primary [mail.example] answers, but refuses queued mail. Domains: 2.", PRIMARY)]),
+    "a mailing has paused itself": (World().put("holdfast_automatic_actions", 1, kind="mailing_pause"), [
+        Alert("HoldfastMailingPaused", WARNING,
+              "A mailing has paused itself, and waits to be resumed or cancelled. See `holdfast action list`.")]),
     "one node is blocklisted": (World().put("holdfast_automatic_actions", 1, kind="address_pause"), [
         Alert("HoldfastRelayRefused", WARNING,
               "A next hop refuses this relay or one of its addresses. See `holdfast action list`.")]),

@@ -194,7 +194,7 @@ class RaftCore {
   // kFailedPrecondition: does not lead.
   absl::Status Resign();
 
-  // A follower enters the next term without giving its vote: whatever a leader of the present term
+  // A follower or pre-candidate enters the next term without a vote: whatever a leader of this term
   // still sends is refused from now on. It stands for election no sooner and no later than it would
   // have otherwise. The host sees to it that it doesn't vote sooner either: nobody is known to lead
   // any more, so no lease holds its vote back. kFailedPrecondition: leads, or stands for election.

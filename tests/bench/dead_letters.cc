@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "node/backup_mx/kept/mail_selection.h"
+#include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/mail_survey.h"
 #include "node/replication/groups/group_tables.h"
 #include "queue/state/queue_state.h"
@@ -112,14 +112,10 @@ void TimeFirstPage(const queue::TablesReader& rows, const admin::KeptSelection& 
   const MailSelection selection = *ResolveSelection(asked, *PolicyHolder().Current());
   const absl::Time begin = absl::Now();
   admin::KeptListResponse response;
-  for (MailPage page; !page.done && response.copies_size() < 100;) {
-    page = *SelectMail(rows, selection, std::string(page.cursor));
-    for (const SelectedMail& mail : page.mail) {
-      for (size_t i = 0; i < mail.copies.size(); ++i) {
-        *response.add_copies() = DescribeCopy(rows, mail, i);
-      }
-    }
-  }
+  const queue::TablesReader* const groups[] = {&rows};
+  do {
+    response = *ListCopies(groups, selection, 100, response.next_page_token());
+  } while (response.copies().empty() && !response.next_page_token().empty());
   fmt::print("first page of {}: {} copies in {:.1f} ms\n", SelectionText(asked),
              response.copies_size(), absl::ToDoubleMilliseconds(absl::Now() - begin));
 }

@@ -17,7 +17,7 @@
 #include "node/outbound/limits/destination_limits.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
-#include "node/runtime/cluster/automatic_actions.h"
+#include "node/runtime/actions/automatic_actions.h"
 #include "node/security/auth/users.h"
 #include "proto/pauses.grpc.pb.h"
 #include "proto/record.pb.h"

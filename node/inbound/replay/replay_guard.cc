@@ -141,6 +141,13 @@ void ReplayGuard::FollowLinks(const std::vector<NodeId>& peers, absl::Duration n
        FindBrokenLinks(options_.questions.self, peers, beats, started_, now)) {
     via[node] = link.via;
   }
+  // A node that cannot replicate is treated like one that is down. It accepts nothing new, and the
+  // new leaders of its groups decide what it had proposed.
+  for (const NodeId peer : peers) {
+    const auto heard = beats.find(peer);
+    if (heard == beats.end() || !heard->second.beat.groups().empty()) continue;
+    if (heard->second.beat.fitness().cannot_replicate()) via[peer] = NodeId{};
+  }
   MutexLock lock(mutex_);
   via_ = std::move(via);
 }

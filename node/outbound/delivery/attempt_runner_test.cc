@@ -51,7 +51,7 @@ class NoStore final : public raft::Store {
   bool GarbagePending(GroupId) const override { return false; }
   bool DeadBodiesPending(GroupId) const override { return false; }
   absl::StatusOr<bool> CollectGarbage(GroupId, const std::optional<std::vector<raft::BodyKey>>&,
-                                      size_t) override {
+                                      size_t, const raft::BodyRange&) override {
     return nothing_;
   }
   absl::Status Witness() override { return nothing_; }

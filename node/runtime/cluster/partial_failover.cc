@@ -6,6 +6,7 @@ namespace holdfast::node {
 
 std::string PartialFailover::Fault(const raft::GroupStatus& group, const LeaderFaults& faults,
                                    absl::Duration now) const {
+  if (faults.cannot_replicate) return "this node cannot replicate";
   if (faults.no_secrets) return "this node cannot read the cluster's secrets";
   if (!faults.outbound.lost_path.empty()) return "this node has no outbound path";
   for (const auto& [node, since] : unreachable_since_) {

@@ -30,6 +30,7 @@ struct LeaderFaults {
   bool no_secrets = false;
   OutboundState outbound;
   std::set<NodeId> unreachable;
+  bool cannot_replicate = false;
 };
 
 struct FailoverMove {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "node/config/memory_budgets.h"
 
 namespace holdfast::node {
 namespace {
@@ -69,6 +70,11 @@ raft::GroupHostOptions HostOptionsOf(const NodeSettings& settings) {
   options.self = settings.node_id;
   options.commit_timeout = timing.commit_timeout;
   options.greetings = true;
+  options.inbox_bytes_max = ScaledBudget(settings, options.inbox_bytes_max, 40 << 20);
+  options.undecided_bytes_max = ScaledBudget(settings, options.undecided_bytes_max, 64 << 20);
+  options.log_cache_bytes_max = ScaledBudget(settings, options.log_cache_bytes_max, 256 << 10);
+  options.storage_batch_bytes_max =
+      ScaledBudget(settings, options.storage_batch_bytes_max, 4 << 20);
   return options;
 }
 

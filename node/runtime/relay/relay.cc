@@ -13,7 +13,7 @@
 #include "node/outbound/feedback/mass_failure_watch.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/groups/group_service.h"
-#include "node/runtime/cluster/action_announcer.h"
+#include "node/runtime/actions/action_announcer.h"
 #include "node/runtime/relay/node_options.h"
 
 namespace holdfast::node {
@@ -97,6 +97,8 @@ QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdg
   options.lease = edges.peers.alone() ? absl::InfiniteDuration()
                                       : settings.timing.election_min * 0.8 - settings.timing.tick;
   options.mutation = relay.mutation;
+  options.election_min = settings.timing.election_min;
+  options.dot_notes = relay.dot_notes;
   options.watch_intents = relay.watch_intents;
   return options;
 }

@@ -86,6 +86,7 @@ struct RelayOptions {
   Context* table_reads = nullptr;  // See TableStore::Parts::reads.
   // See QueueGroups::Options.
   std::function<std::unique_ptr<IntentRecorder>(IntentRecorder&)> watch_intents = nullptr;
+  std::shared_ptr<DotNotes> dot_notes;
 };
 
 class Relay {
