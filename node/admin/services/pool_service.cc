@@ -11,6 +11,7 @@
 #include "node/admin/core/admin_views.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/pools/pools.h"
+#include "node/outbound/pools/shared_addresses.h"
 #include "node/replication/control/pauses.h"
 #include "node/runtime/dispatch/queue_groups.h"
 #include "proto/pools.grpc.pb.h"
@@ -83,7 +84,8 @@ class PoolService final : public admin::Pools::Service {
     const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
     if (pauses == nullptr) return;
     for (const Pause& pause : pauses->records()) {
-      if (pause.mail.source != ip || !pause.test || !pause.Holds(parts_.clock.Now())) continue;
+      if (WithoutNode(pause.mail.source) != ip || !pause.test || !pause.Holds(parts_.clock.Now()))
+        continue;
       const auto found = std::find_if(receivers->begin(), receivers->end(), [&](const auto& one) {
         return one.receiver() == pause.test->receiver && !one.has_paused_until();
       });

@@ -267,7 +267,10 @@ const smtp::NextHop* AttemptConversation::NextUnasked() const {
 
 std::string AttemptConversation::Identity() const {
   std::string identity = IdentityOf(route_);
-  if (task_->source != nullptr) identity += task_->source->Identity();
+  if (task_->source == nullptr) return identity;
+  identity += task_->source->Identity();
+  // Several nodes can have the same address and host name.
+  if (task_->source->tunnel != nullptr) identity += format(" on {}", task_->source->holder.value());
   return identity;
 }
 

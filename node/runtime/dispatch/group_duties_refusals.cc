@@ -16,6 +16,8 @@ namespace holdfast::node {
 
 std::optional<AttemptReport> GroupDuties::JudgeSource(AttemptTask& task,
                                                       const AttemptReport& heard) {
+  if (heard.broken_at) parts_.sources->NoteEndpoint(heard.broken_at->hop.endpoint.address);
+  if (const auto ip = smtp::IpAddress::Parse(heard.host.local)) parts_.sources->NoteEndpoint(*ip);
   parts_.trials.OnDone(task, heard);
   std::optional<WideRefusals::Verdict> wide = parts_.refusals.Judge(task, heard);
   if (wide) {

@@ -9,13 +9,14 @@
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
+#include "node/outbound/pools/shared_addresses.h"
 
 namespace holdfast::node {
 
 struct PathSample {
   std::shared_ptr<const PolicySnapshot> policy;
   std::string destination;
-  std::string receiver;
+  MailPath path;
   StageProbe probe;
   std::vector<Source> sources;
   std::string why;
@@ -62,7 +63,10 @@ std::shared_ptr<const AttemptTask> EnvelopeCopyOf(const AttemptTask& task) {
   copy->transaction = task.transaction;
   copy->policy = task.policy;
   copy->source = std::make_shared<Source>();
-  if (task.source) copy->source->ip = task.source->ip;
+  if (task.source) {
+    copy->source->ip = task.source->ip;
+    copy->source->holder = task.source->holder;
+  }
   return copy;
 }
 
@@ -73,7 +77,7 @@ PausedMail PausedMailOf(const PathKey& key) {
 // A name may resolve to a host that exists on each node, or only on this one.
 bool IsOnThisMachine(const AttemptStage& stage, const std::string& source) {
   const smtp::IpAddress& target = stage.hop.endpoint.address;
-  const std::optional<smtp::IpAddress> from = smtp::IpAddress::Parse(source);
+  const std::optional<smtp::IpAddress> from = smtp::IpAddress::Parse(WithoutNode(source));
   return target.IsLinkLocal() || (target.IsLoopback() && !(from && from->IsLoopback()));
 }
 
@@ -152,6 +156,7 @@ void PathMonitor::ReviewInDoubt() {
 void PathMonitor::OnSlow(const SlowAttempt& slow) {
   const AttemptTask& task = *slow.task;
   const smtp::Phase phase = slow.stage.phase;
+  parts_.sources.NoteEndpoint(slow.stage.hop.endpoint.address);
   const View view = ViewOf(task);
   if (slow.silent == absl::ZeroDuration()) {
     // A narrow link: one connection may starve while others still make progress.
@@ -179,20 +184,23 @@ void PathMonitor::OnSlow(const SlowAttempt& slow) {
 
 void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt) {
   if (attempt.delivered == 0) return;
-  const size_t hash = DeliveryHash(attempt.local, attempt.remote);
-  Delivery& last = deliveries_[hash % kDeliveriesMax];
-  if (last.hash != hash) last = {hash};
   const absl::Duration took = attempt.ended - attempt.started;
   // The other node's clock may be ahead.
   const absl::Time started = std::min(attempt.started, parts_.clock.Now() - took);
-  last.any = std::max(last.any, started);
-  if (took < kStallAfter) last.prompt = std::max(last.prompt, started);
+  const size_t of_address = DeliveryHash(attempt.local, attempt.remote);
+  // The second entry is read if nodes share the address. An outcome names only its leader.
+  for (const size_t hash : {of_address, of_address + attempt.attempt.node_id}) {
+    Delivery& last = deliveries_[hash % kDeliveriesMax];
+    if (last.hash != hash) last = {hash};
+    last.any = std::max(last.any, started);
+    if (took < kStallAfter) last.prompt = std::max(last.prompt, started);
+  }
 }
 
-PathMonitor::Delivery PathMonitor::LastDelivery(const Source& source,
+PathMonitor::Delivery PathMonitor::LastDelivery(const MailPath& path, const Source& source,
                                                 const AttemptStage& stage) const {
-  const size_t hash =
-      DeliveryHash(source.For(stage.hop.endpoint.address)->ToString(), stage.remote);
+  size_t hash = DeliveryHash(source.For(stage.hop.endpoint.address)->ToString(), stage.remote);
+  if (IsSharedName(SourceEntry::NameOn(path, source))) hash += source.holder.value();
   const Delivery& last = deliveries_[hash % kDeliveriesMax];
   return last.hash == hash ? last : Delivery();
 }
@@ -203,13 +211,14 @@ std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
   std::vector<Source> chosen(1);
   std::set<NodeId> nodes = {view.path.HolderOf(view.path.used)};
   for (const Source& source : parts_.sources.SourcesOf(view.task)) {
-    const std::string address = source.ip->ToString();
+    const std::string address = SourceEntry::NameOn(view.path, source);
     if (!source.For(stage.hop.endpoint.address) || std::ranges::count(view.open, address) == 0) {
       continue;
     }
+    const Delivery last = LastDelivery(view.path, source, stage);
     if (address == view.path.used) {
-      if (!after_dot || LastDelivery(source, stage).any < *stage.dot_sent) chosen.front() = source;
-    } else if (!after_dot || LastDelivery(source, stage).prompt > *stage.dot_sent) {
+      if (!after_dot || last.any < *stage.dot_sent) chosen.front() = source;
+    } else if (!after_dot || last.prompt > *stage.dot_sent) {
       if (nodes.insert(source.holder).second) chosen.push_back(source);
     }
   }
@@ -231,7 +240,7 @@ bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std
   const PathReach reach = ReachOf(task, stage.phase);
   sample->policy = task.policy;
   sample->destination = task.destination;
-  sample->receiver = view.path.receiver;
+  sample->path = view.path;
   sample->probe.hop = stage.hop;
   sample->probe.phase = stage.phase;
   smtp::Transaction& transaction = sample->probe.transaction;
@@ -258,7 +267,8 @@ void PathMonitor::Probe(const PathOrder& order) {
     if (result == StageResult::kUnanswered && parts_.sources.TunnelFailed(source, started)) {
       result = StageResult::kInconclusive;
     } else if (result == StageResult::kInconclusive && order.source != 0 &&
-               LastDelivery(source, order.sample->stage).prompt > started - kComparedFor) {
+               LastDelivery(order.sample->path, source, order.sample->stage).prompt >
+                   started - kComparedFor) {
       result = StageResult::kPassed;  // Greylisting refuses the probe, but not the witness's mail.
     }
     check_.OnProbe(order, result, parts_.clock.SinceBoot());
@@ -283,7 +293,7 @@ void PathMonitor::BeginPause(const PathFinding& finding) {
   test.destination = sample.destination;
   test.sender = sample.probe.transaction.reverse_path;
   test.route = BackoffKey(sample.route(), sample.destination);
-  test.receiver = mail.place == "*" ? mail.place : sample.receiver;
+  test.receiver = mail.place == "*" ? mail.place : sample.path.receiver;
   test.failing_node = sample.sources.front().holder.value();
   // If the fault is back soon after a trial, that message may have been too small to show it.
   const bool is_back = former != nullptr && former->IsOnProbation(parts_.clock.Now());

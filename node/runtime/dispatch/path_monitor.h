@@ -83,7 +83,8 @@ class PathMonitor {
                bool asks_outbound);
   // The attempt's source, and one witness for each other node; empty if either is missing.
   std::vector<Source> SourcesToCompare(const View& view, const AttemptStage& stage) const;
-  Delivery LastDelivery(const Source& source, const AttemptStage& stage) const;
+  Delivery LastDelivery(const MailPath& path, const Source& source,
+                        const AttemptStage& stage) const;
   void Probe(const PathOrder& order);
   void BeginPause(const PathFinding& finding);
   void RetryDeferred();

@@ -7,6 +7,7 @@
 #include "node/config/stream_settings.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/pools.h"
+#include "node/outbound/pools/shared_addresses.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -117,14 +118,32 @@ MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>&
   const std::optional<std::string> pool = PoolFor(mail, site.value_or(NextHopSite()));
   if (!pool) return path;
   path.pooled = !pool->empty();
-  for (const SourceSelector::Candidate& one : SourceSelector::Candidates(
-           *mail.policy->settings().pools, *pool, *parts_.pools.holders().Current())) {
-    path.addresses.push_back(one.address.ip.ToString());
-    path.holders.push_back(one.holder);
-    if (!path.pooled && one.holder == parts_.self) path.own = path.addresses.back();
+  const auto add = [&](std::string name, NodeId holder) {
+    if (!path.pooled && holder == parts_.self) path.own = name;
+    path.addresses.push_back(std::move(name));
+    path.holders.push_back(holder);
+  };
+  const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
+  for (const SourceSelector::Candidate& one :
+       SourceSelector::Candidates(*mail.policy->settings().pools, *pool, *claims)) {
+    add(one.address.ip.ToString(), one.holder);
+  }
+  if (!path.pooled && beyond_loopback_) {
+    for (const auto& [ip, holder] : SharedAddresses(*claims)) {
+      add(SharedName(ip, holder.node), holder.node);
+    }
   }
   if (!path.pooled && path.own.empty()) return {path.destination, path.hop, path.receiver};
   return path;
+}
+
+std::string SourceEntry::NameOn(const MailPath& path, const Source& source) {
+  std::string plain = source.ip->ToString();
+  const NodeId holder = path.HolderOf(plain);
+  if (path.pooled || holder == source.holder) return plain;
+  const std::string shared = SharedName(*source.ip, source.holder);
+  // If the source's node has stopped, the plain name may now be that of another node.
+  return holder != NodeId{} || path.HolderOf(shared) != NodeId{} ? shared : plain;
 }
 
 MailPath SourceEntry::PathOf(const AttemptTask& task) {
@@ -132,17 +151,24 @@ MailPath SourceEntry::PathOf(const AttemptTask& task) {
       task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender, {}};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
   MailPath path = PathTo(mail, parts_.next_hops.SiteOf(route, mail.destination));
-  path.used = task.source && task.source->ip ? task.source->ip->ToString() : path.own;
+  path.used = task.source && task.source->ip ? NameOn(path, *task.source) : path.own;
   return path;
 }
 
-void SourceEntry::Attach(Source* source) {
+bool SourceEntry::Attach(Source* source) {
   source->is_local = source->holder == parts_.self;
   if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
-  if (!source->request.pool.empty()) return;
+  if (!source->request.pool.empty()) return true;
   const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
-  if (const auto* const holder = UsableHolder(claims->own, *source->ip))
-    source->ipv6 = holder->ipv6;
+  const auto found = claims->own.find(*source->ip);
+  if (found == claims->own.end()) return false;
+  for (const AddressHolder& holder : found->second) {
+    if (holder.node != source->holder) continue;
+    source->ehlo_name = holder.hostname;
+    source->ipv6 = holder.ipv6;
+    return true;
+  }
+  return false;
 }
 
 std::vector<Source> SourceEntry::SourcesOf(const AttemptTask& task) {
@@ -160,6 +186,13 @@ std::vector<Source> SourceEntry::SourcesOf(const AttemptTask& task) {
     source.ehlo_name = one.address.ehlo_name;
     source.holder = one.holder;
     source.request.pool = *pool;
+    Attach(&source);
+  }
+  if (!pool->empty()) return sources;
+  for (const auto& [ip, holder] : SharedAddresses(*parts_.pools.holders().Current())) {
+    Source& source = sources.emplace_back();
+    source.ip = ip;
+    source.holder = holder.node;
     Attach(&source);
   }
   return sources;
@@ -209,14 +242,12 @@ void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* 
   if (!std::ranges::all_of(next, has_failed)) std::erase_if(next, has_failed);
   // The same for each retry, because of greylisting.
   const size_t turn = std::hash<std::string>()(mail.destination) + parts_.self.value();
-  const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(next[turn % next.size()]);
-  const std::shared_ptr<const AddressClaims> claims = parts_.pools.holders().Current();
-  const AddressHolder* const holder = ip ? UsableHolder(claims->own, *ip) : nullptr;
-  if (holder == nullptr) return;
-  source->ip = ip;
-  source->ehlo_name = holder->hostname;
-  source->holder = holder->node;
-  Attach(source);
+  const std::string& name = next[turn % next.size()];
+  Source chosen = *source;
+  chosen.ip = smtp::IpAddress::Parse(WithoutNode(name));
+  chosen.holder = path.HolderOf(name);
+  if (!chosen.ip || chosen.holder == NodeId{}) return;
+  if (Attach(&chosen)) *source = std::move(chosen);
 }
 
 std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const NextHopSite& site) {
@@ -249,7 +280,14 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   const Pause* blocking = nullptr;
   if (source->history.blocked_size() > 0 || source->history.unanswered_node() != 0 ||
       (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
-    Restrict(mail, PathTo(mail, site), *source, &*request, &blocking);
+    const MailPath path = PathTo(mail, site);
+    Restrict(mail, path, *source, &*request, &blocking);
+    // The selector neither chooses nor limits shared addresses.
+    const std::vector<std::string>& next = request->preferred;
+    if (IsSharedName(path.own) || (!next.empty() && std::ranges::all_of(next, IsSharedName))) {
+      ChooseNode(mail, site, source);
+      return absl::OkStatus();
+    }
   }
   if (slots_.size() >= kSlotsRememberedMax) slots_.clear();
   SlotUse& slot = slots_[mail.slot.Name()];

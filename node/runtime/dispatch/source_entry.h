@@ -44,7 +44,12 @@ class SourceEntry {
   // Fills the source's `outcome`. Returns the report to record instead, if the mail is to be tried
   // from another address.
   std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report);
+  // For either end of an attempt's connection. Until one is beyond loopback, nodes with a shared
+  // address (shared_addresses.h) are assumed to be on one machine, and are on no path.
+  void NoteEndpoint(const smtp::IpAddress& ip) { beyond_loopback_ |= !ip.IsLoopback(); }
   MailPath PathOf(const AttemptTask& task);
+  // The name on `path` of a source that has an address.
+  static std::string NameOn(const MailPath& path, const Source& source);
   // How to connect from each address of PathOf(), without reserving any of its allowance.
   std::vector<Source> SourcesOf(const AttemptTask& task);
   // Whether a tunnel through the holder of this source has failed since then.
@@ -72,8 +77,9 @@ class SourceEntry {
   // Which addresses pauses and earlier refusals leave. If none, `*blocking` is set to the pause.
   void Restrict(const Mail& mail, const MailPath& path, const Source& source,
                 SourceRequest* request, const Pause** blocking) const;
-  // Completes a source whose address and holder are chosen.
-  void Attach(Source* source);
+  // Completes a source whose address and holder are chosen. Outside pools it sets the EHLO name.
+  // False: the holder no longer claims the address.
+  bool Attach(Source* source);
   // For mail to which the limits of addresses do not apply.
   void ChooseNode(const Mail& mail, const NextHopSite& site, Source* source);
   // nullopt: no pool applies to this mail.
@@ -83,6 +89,7 @@ class SourceEntry {
 
   const Parts parts_;
   std::map<std::string, SlotUse> slots_;  // The address that each slot used last.
+  bool beyond_loopback_ = false;
 };
 
 }  // namespace holdfast::node

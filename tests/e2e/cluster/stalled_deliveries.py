@@ -11,6 +11,7 @@ import os
 import pathlib
 import shlex
 import shutil
+import subprocess
 import sys
 import tempfile
 import threading
@@ -28,13 +29,16 @@ import tools
 from cases import expect, expect_equal, wait_until
 
 PATIENCE = 150
-PORTS = {"mtu": 25, "tarpit": 2501, "auth": 2502, "dot": 2503, "slow": 2504, "expiry": 2505, "lmtp": 2506, "back": 2507}
+PORTS = {"mtu": 25, "tarpit": 2501, "auth": 2502, "dot": 2503, "slow": 2504, "expiry": 2505, "lmtp": 2506, "back": 2507,
+         "nat": 2508, "nat-expiry": 2509}
+SHARED_ADDRESS = "172.17.0.2"
 POLICY = f"""
 trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@back.test"
 routes {{ destination: "auth.test" next_hop: "[{netns.HUB}]:{PORTS['auth']}"
          login {{ user: "relay" password_secret: "provider" }} }}
 destinations {{ destination: "mtu.test" retry {{ waits: "5s" waits: "1h" }} }}
 destinations {{ destination: "expiry.test" retry {{ expiry: "0s" }} }}
+destinations {{ destination: "nat-expiry.test" retry {{ expiry: "0s" }} }}
 """
 
 
@@ -163,6 +167,33 @@ def a_trial_ends_the_pause_after_the_repair(world):
     wait_until(lambda: world.send(2, "mtu") and not world.pauses("mtu"), PATIENCE, "the end of the pause", 1)
 
 
+def put_behind_nat(host):
+    """Links.heal() and the faults of this host would remove the rule."""
+    for command in (f"ip addr add {SHARED_ADDRESS}/32 dev eth0",
+                    "nft add table ip behind_nat",
+                    "nft 'add chain ip behind_nat out { type nat hook postrouting priority 100; }'",
+                    f"nft add rule ip behind_nat out ip saddr {SHARED_ADDRESS} snat to {host.address}",
+                    f"ip route add default via {netns.HUB} src {SHARED_ADDRESS}"):
+        subprocess.run([*host.enter, *shlex.split(command)], check=True)
+
+
+def nodes_with_the_same_local_address_are_told_apart(world):
+    def holders(node):
+        return [len(one["node_ids"]) for one in node.cli_json("pool", "list")["pools"][-1]["addresses"]]
+    for number in world.cluster.numbers():
+        put_behind_nat(world.links.host(number))
+    wait_until(lambda: all(holders(node) == [3] for node in world.cluster.nodes), PATIENCE, "one address for all", 0.5)
+    world.hosts["nat"].answers["RCPT"] = lambda session: scripted_smtp.RESET if node_of(session) == 2 else None
+    world.hosts["nat-expiry"].answers["DOT"] = lambda session: scripted_smtp.RESET if node_of(session) == 1 else None
+    sent = world.send(2, "nat", 4)
+    world.wait_delivered("nat-expiry", world.send(1, "nat-expiry"))
+    world.wait_delivered("nat", sent)
+    pause = world.wait_blamed(2, "nat")
+    expect(f"{SHARED_ADDRESS}@2" in pause["subject"], pause["subject"])
+    world.node.cli(*shlex.split(pause["command"])[1:])
+    wait_until(lambda: not world.pauses("nat"), PATIENCE, "the listed command ends the pause", 1)
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
@@ -178,6 +209,8 @@ def main():
             for case, running in [(case, pool.submit(case, world)) for case in together]:
                 counter.run(case.__name__.replace("_", " "), running.result)
         counter.run("a trial ends the pause after the repair", a_trial_ends_the_pause_after_the_repair, world)
+        counter.run("nodes with the same local address are told apart",
+                    nodes_with_the_same_local_address_are_told_apart, world)
     return counter.finish()
 
 
