@@ -126,9 +126,14 @@ void GroupDuties::OnLeaderChange(bool leads) {
 void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   views_.OnEvents(events);
   if (parts_.outages != nullptr) parts_.outages->OnEvents(group_, events);
+  const queue::AttemptRecorded* recorded = nullptr;
   for (const queue::Event& event : events) {
-    const auto* recorded = std::get_if<queue::AttemptRecorded>(&event);
-    if (recorded != nullptr) parts_.paths->OnRecorded(*recorded);
+    // The events of an attempt's recipients follow its own, and have the size of the message.
+    if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) recorded = attempt;
+    const auto* ended = std::get_if<queue::RecipientFinal>(&event);
+    if (ended != nullptr && recorded != nullptr) {
+      parts_.paths->OnRecorded(*std::exchange(recorded, nullptr), ended->message.bytes);
+    }
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
     const auto* asked = std::get_if<queue::AttemptsAsked>(&event);

@@ -182,7 +182,7 @@ void PathMonitor::OnSlow(const SlowAttempt& slow) {
   if (asks_outbound || (fits_outbound && !is_compared)) parts_.outbound.OnStall(task, why);
 }
 
-void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt) {
+void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t bytes) {
   if (attempt.delivered == 0) return;
   const absl::Duration took = attempt.ended - attempt.started;
   // The other node's clock may be ahead.
@@ -193,7 +193,7 @@ void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt) {
     Delivery& last = deliveries_[hash % kDeliveriesMax];
     if (last.hash != hash) last = {hash};
     last.any = std::max(last.any, started);
-    if (took < kStallAfter) last.prompt = std::max(last.prompt, started);
+    if (took < kStallAfter) last.prompt.Add(bytes, started);
   }
 }
 
@@ -218,7 +218,8 @@ std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
     const Delivery last = LastDelivery(view.path, source, stage);
     if (address == view.path.used) {
       if (!after_dot || last.any < *stage.dot_sent) chosen.front() = source;
-    } else if (!after_dot || last.prompt > *stage.dot_sent) {
+    } else if (!after_dot ||
+               last.prompt.LastAsLargeAs(view.task.transaction.content_bytes) > *stage.dot_sent) {
       if (nodes.insert(source.holder).second) chosen.push_back(source);
     }
   }
@@ -267,8 +268,8 @@ void PathMonitor::Probe(const PathOrder& order) {
     if (result == StageResult::kUnanswered && parts_.sources.TunnelFailed(source, started)) {
       result = StageResult::kInconclusive;
     } else if (result == StageResult::kInconclusive && order.source != 0 &&
-               LastDelivery(order.sample->path, source, order.sample->stage).prompt >
-                   started - kComparedFor) {
+               LastDelivery(order.sample->path, source, order.sample->stage)
+                       .prompt.LastAsLargeAs(0) > started - kComparedFor) {
       result = StageResult::kPassed;  // Greylisting refuses the probe, but not the witness's mail.
     }
     check_.OnProbe(order, result, parts_.clock.SinceBoot());

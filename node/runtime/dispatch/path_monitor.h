@@ -18,6 +18,7 @@
 #include <absl/time/time.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -55,8 +56,8 @@ class PathMonitor {
 
   // For every attempt. Returns whether it failed on a paused address, and is to be repeated now.
   bool OnAttempt(const AttemptTask& task, const AttemptReport& report);
-  // For the attempts of all nodes.
-  void OnRecorded(const queue::AttemptRecorded& attempt);
+  // For the attempts of all nodes that have ended a recipient. `bytes`: the size of the message.
+  void OnRecorded(const queue::AttemptRecorded& attempt, uint64_t bytes);
   // See ExpiryGuard::Judge(). Sets `task.refusals`.
   std::optional<ExpiryGuard::Delay> DelayExpiry(AttemptTask& task, const AttemptReport& report);
   // Call at every tick of the node.
@@ -69,11 +70,11 @@ class PathMonitor {
     GroupId group;
     std::string queue_id;
   };
-  // When the last delivery from one address to one host began, and the last prompt one.
+  // When the last delivery from one address to one host began, and the last prompt ones.
   struct Delivery {
     size_t hash = 0;
     absl::Time any = absl::InfinitePast();
-    absl::Time prompt = absl::InfinitePast();
+    PromptDeliveries prompt = {};
   };
 
   View ViewOf(const AttemptTask& task) const;
