@@ -1,4 +1,6 @@
 // `holdfast pool ...` and `holdfast policy providers`: source addresses of mail in streams.
+#include <absl/time/clock.h>
+#include <absl/time/time.h>
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -18,7 +20,10 @@ namespace {
 
 std::string PoolReceiverText(const admin::PoolReceiverState& state) {
   if (state.has_paused_until()) {
-    return format("paused until {}: {}", TimeText(state.paused_until()), state.reason());
+    // A tested pause reports the time of its next trial, which then waits for a message.
+    const bool is_due = absl::FromUnixSeconds(state.paused_until().seconds()) <= absl::Now();
+    return format("paused until {}: {}",
+                  is_due ? "a trial succeeds" : TimeText(state.paused_until()), state.reason());
   }
   if (state.rate_percent() < 100) {
     return format("throttled to {} %: {}", state.rate_percent(), state.reason());
