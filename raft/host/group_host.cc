@@ -31,14 +31,16 @@ bool BringsBodies(const Message& message) {
 
 // A node that is cut off from a divergent leader must compare its history with that leader's
 // followers too. They ignore its pre-votes, but reject an outdated one, and that carries a stamp.
-void RequestStamps(NodeId self, const GroupStatus& status, const Divergences& diverged,
-                   std::vector<GroupMessage>& requests) {
-  const auto differs = [&diverged](NodeId voter) { return diverged.contains(voter); };
-  if (status.leader != kNoNode || std::ranges::none_of(status.voters, differs)) return;
+// The same request tells a divergent peer of the finding, so that both sides store it.
+void ExchangeStamps(NodeId self, const GroupStatus& status, const HistoryCheck& history,
+                    std::vector<GroupMessage>& requests) {
+  const auto differs = [&history](NodeId voter) { return history.diverged().contains(voter); };
+  if (std::ranges::none_of(status.voters, differs)) return;
   for (const NodeId voter : status.voters) {
-    if (voter == self) continue;
-    requests.push_back(
-        {status.group, {.type = MessageType::kPreVote, .to = voter, .from = self, .term = 1}});
+    if (voter == self || (status.leader != kNoNode && !differs(voter))) continue;
+    Message request{.type = MessageType::kPreVote, .to = voter, .from = self, .term = 1};
+    history.Stamp(status.group, request);
+    requests.push_back({status.group, std::move(request)});
   }
 }
 
@@ -324,14 +326,16 @@ void GroupHost::Impl::WatchProgress() {
     Find(group)->Resign();
     changed_.insert(group);
   }
+  std::erase_if(actions.probes, [this](const GroupMessage& probe) {
+    return history_.diverged().contains(probe.message.to);
+  });
   for (const GroupStatus& status : groups) {
-    RequestStamps(options_.self, status, history_.diverged(), actions.probes);
+    ExchangeStamps(options_.self, status, history_, actions.probes);
   }
   // Not through the outbox, which keeps only one append without entries.
   for (GroupMessage& probe : actions.probes) {
     const NodeId to = probe.message.to;
-    if (amnesiac_ || history_.diverged().contains(to)) continue;
-    transport_.Send(to, probe.group, std::move(probe.message));
+    if (!amnesiac_) transport_.Send(to, probe.group, std::move(probe.message));
   }
   PublishHealth();
 }

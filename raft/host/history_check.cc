@@ -13,6 +13,8 @@ namespace {
 
 // A stamp is this prefix and one or more marks of 20 bytes. A context holds 4 KiB.
 constexpr std::string_view kStampPrefix = "H1";
+// Replaces the stamp for a peer that has diverged. Often only one of the two can see the evidence.
+constexpr std::string_view kDivergenceNotice = "D1";
 constexpr size_t kTermStartsMax = 128;
 // The first stamp of a peer is the one that matters, and a read may delay heartbeats.
 constexpr absl::Duration kCompareInterval = absl::Seconds(30);
@@ -68,6 +70,10 @@ void HistoryCheck::OnCommitted(GroupId group, const std::vector<Entry>& entries)
 
 void HistoryCheck::Stamp(GroupId group, Message& message) const {
   if (!CarriesStamp(message.type) || !message.context.empty()) return;
+  if (diverged_.contains(message.to)) {
+    message.context = kDivergenceNotice;
+    return;
+  }
   const auto add = [&message](const Mark& mark) {
     AppendLittleEndian(mark.index, 8, message.context);
     AppendLittleEndian(mark.term, 8, message.context);
@@ -96,7 +102,12 @@ std::optional<HistoryCheck::Mark> HistoryCheck::FindContradiction(GroupId group,
 }
 
 bool HistoryCheck::Check(GroupId group, Message& message, absl::Duration now) {
-  if (!CarriesStamp(message.type) || !message.context.starts_with(kStampPrefix)) return true;
+  if (!CarriesStamp(message.type)) return true;
+  if (message.context == kDivergenceNotice) {
+    diverged_[message.from] = holdfast::format("see the log of node {}", message.from.value());
+    return false;
+  }
+  if (!message.context.starts_with(kStampPrefix)) return true;
   const std::string stamp = std::exchange(message.context, {});
   ByteReader reader(std::string_view(stamp).substr(kStampPrefix.size()));
   while (true) {

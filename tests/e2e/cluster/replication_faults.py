@@ -130,9 +130,13 @@ def the_mail_of_two_histories_is_saved(links):
             wait_says(node, "overview", "their histories differ", "divergent-replicas.md")
         expect_no_tolerance(second, 1, "nodes 1 and 2 have different histories")
         cases.expect_equal(first.http("/readyz")[0], 503, "/readyz of node 1")
-        cases.expect(any((node.data / "diverged").exists() for node in cluster.nodes), "the finding is stored")
+        wait(lambda: all((node.data / "diverged").exists() for node in cluster.nodes), "all store the finding", first)
 
         first.terminate()
+        second.kill()
+        second.spawn()
+        wait(lambda: second.ready() and cluster.all_led(second), "node 2 is back", second)
+        wait_says(second, "overview", "their histories differ")
         saved = str(cluster.directory / "saved")
         subprocess.run([harness.find_binary("node/holdfastd"), "salvage", "--data", str(first.data), "--into", saved],
                        check=True, capture_output=True)

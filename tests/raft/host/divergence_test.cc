@@ -60,8 +60,8 @@ TEST_P(DivergenceTest, IsReportedAndBothHistoriesAreKept) {
 
   const NodeId leader = cluster_.AwaitLeader();
   for (const NodeId node : {reverted, absent}) {
-    EXPECT_TRUE(cluster_.host(keeper).Health().diverged.contains(node) ||
-                cluster_.host(node).Health().diverged.contains(keeper));
+    EXPECT_TRUE(cluster_.host(keeper).Health().diverged.contains(node));
+    EXPECT_TRUE(cluster_.host(node).Health().diverged.contains(keeper));
   }
   EXPECT_EQ(cluster_.host(leader).Status(kGroup)->members[keeper].match, 0u);
   EXPECT_NE(cluster_.Row(keeper, "command old 0"), "");
