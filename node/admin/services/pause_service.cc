@@ -15,6 +15,7 @@
 #include "node/config/primary.h"
 #include "node/config/written_names.h"
 #include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/pools/shared_addresses.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
 #include "node/runtime/actions/automatic_actions.h"
@@ -182,9 +183,10 @@ class PauseService final : public admin::Pauses::Service {
   absl::Status End(const AdminCall& call, const admin::PauseEndRequest& request) {
     HOLDFAST_ASSIGN_OR_RETURN(PausedMail mail, ReadMail(request.place()));
     if (!request.source_address().empty()) {
-      const auto source = smtp::IpAddress::Parse(request.source_address());
+      const std::string_view address = WithoutNode(request.source_address());
+      const auto source = smtp::IpAddress::Parse(address);
       if (!source) return absl::InvalidArgumentError("invalid source: expected an IP address");
-      mail.source = source->ToString();
+      mail.source = source->ToString() + request.source_address().substr(address.size());
     }
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = records_.Current();

@@ -7,7 +7,6 @@
 #include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_status.h"
-#include "node/outbound/pools/shared_addresses.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/auth/users.h"
 #include "queue/state/mailings.h"
@@ -45,10 +44,7 @@ AutomaticAction ActionOfPause(const Pause& pause) {
   std::string command =
       format("destination resume {}{}", mail.kind == PausedKind::kNextHop ? "--next-hop " : "",
              ShellWord(mail.place));
-  // The option takes only an IP address. Without it, the command ends all pauses of that place.
-  if (!mail.source.empty() && !IsSharedName(mail.source)) {
-    command += format(" --source {}", mail.source);
-  }
+  if (!mail.source.empty()) command += format(" --source {}", mail.source);
   if (!mail.sender.empty()) command += format(" --sender {}", ShellWord(mail.sender));
   if (!mail.user.empty()) command += format(" --user {}", ShellWord(mail.user));
   AutomaticAction action = NewAction(ActionKindOf(mail), mail.Text(),
