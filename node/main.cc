@@ -80,6 +80,14 @@ CLI::App* AddSalvage(CLI::App& app, holdfast::node::SalvageOptions& options) {
   return salvage;
 }
 
+int RefuseConfiguration(const CLI::App& salvage) {
+  if (salvage.parsed()) {
+    std::fputs("holdfastd: to salvage without a node file, name the data directory with --data\n",
+               stderr);
+  }
+  return kBadConfiguration;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -112,13 +120,13 @@ int main(int argc, char** argv) {
   for (const auto& problem : file.problems) {
     std::fprintf(stderr, "%s\n", problem.ToString(config_file).c_str());
   }
-  if (!file.problems.empty()) return kBadConfiguration;
+  if (!file.problems.empty()) return RefuseConfiguration(*salvage);
   const auto config = holdfast::node::ReadNodeConfig(
       file.text, {.to_run = !check, .memory_limit_bytes = holdfast::node::ReadMemoryLimit()});
   const std::string name = config_file.empty() ? "(defaults)" : config_file;
   std::fputs(config.ProblemText(name).c_str(), stderr);
   if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
-  if (!config.ok()) return kBadConfiguration;
+  if (!config.ok()) return RefuseConfiguration(*salvage);
   if (check) {
     std::printf("%s: ok\n", name.c_str());
     return 0;

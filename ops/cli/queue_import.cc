@@ -11,10 +11,12 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/utf16.h"
 #include "base/utf8.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/looks.grpc.pb.h"
+#include "proto/mailing.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -39,6 +41,15 @@ std::string ReadUpTo(std::istream& file, size_t bytes_max) {
   return bytes;
 }
 
+// An editor may have saved the file in UTF-16 or with a byte order mark.
+std::string ReadEnvelopeFile(std::istream& file) {
+  constexpr std::string_view kMark = "\uFEFF";
+  const std::string bytes = ReadUpTo(file, kEnvelopeFileBytesMax);
+  std::string text = FromUtf16(bytes).value_or(bytes);
+  if (text.starts_with(kMark)) text.erase(0, kMark.size());
+  return text;
+}
+
 class QueueImportRun {
  public:
   QueueImportRun(Session& session, const QueueImportArguments& arguments)
@@ -52,7 +63,11 @@ class QueueImportRun {
     result_.set_remaining(static_cast<uint32_t>(messages_.size()));
     for (const auto& [id, folders] : messages_) {
       if (!Import(id, folders)) {
-        session_.err() << "The import is incomplete. Repeat it: no message is queued twice.\n";
+        session_.err()
+            << "The import is incomplete. "
+            << (arguments_.again
+                    ? "A repeat with --again also queues the messages that were delivered since.\n"
+                    : "Repeat it: no message is queued twice.\n");
         break;
       }
       result_.set_remaining(result_.remaining() - 1);
@@ -64,6 +79,7 @@ class QueueImportRun {
       Warn(format("no export has a whole copy of {} in damaged/",
                   CountOf(damaged_.size(), "message")));
     }
+    if (result_.remaining() == 0) AdviseOnMailings();
     Print();
   }
 
@@ -90,7 +106,13 @@ class QueueImportRun {
 
   bool Find(const Path& path) {
     std::error_code error;
-    if (path.extension() == ".json" && std::filesystem::is_regular_file(path, error)) {
+    const Path resolved = std::filesystem::canonical(path, error);
+    if (error) {
+      session_.Fail(format("cannot read {}: {}", Shown(path.string()), error.message()));
+      return false;
+    }
+    if ((path.extension() == ".json" || path.extension() == ".eml") &&
+        std::filesystem::is_regular_file(path, error)) {
       messages_[path.stem()].push_back(path.parent_path());
       return true;
     }
@@ -98,6 +120,13 @@ class QueueImportRun {
       session_.Fail("--again needs the .json files of single messages");
       return false;
     }
+    const bool is_inside =
+        resolved.filename() == "messages" && !std::filesystem::exists(path / "messages", error);
+    return FindInExport(is_inside ? resolved.parent_path() : path);
+  }
+
+  bool FindInExport(const Path& path) {
+    std::error_code error;
     const Path folder = path / "messages";
     for (const auto& id : Names(folder, {".json", ".eml"}, error)) messages_[id].push_back(folder);
     if (error) {
@@ -108,8 +137,8 @@ class QueueImportRun {
     if (!std::filesystem::exists(path / "report.json", error)) {
       Warn(format("{} has no report.json, so that export is incomplete", path.string()));
     }
-    if (!Names(path / "mailings", {".csv"}, error).empty()) {
-      Warn("mailings are not imported; send the lists in mailings/ with `holdfast mailing send`");
+    for (const auto& list : Names(path / "mailings", {".csv"}, error)) {
+      mailings_.insert(list.substr(0, list.find('.')));
     }
     for (const auto& id : Names(path / "damaged", {".json"}, error)) {
       damaged_[id].push_back(path / "damaged");
@@ -117,6 +146,45 @@ class QueueImportRun {
     std::ifstream ended(path / "ended.txt");
     for (std::string id; ended >> id;) ended_.insert(id);
     return true;
+  }
+
+  void AdviseOnMailings() {
+    session_.AllowSeconds(kImportSecondsPerMessage);
+    for (const std::string& id : mailings_) {
+      admin::GetMailingRequest request;
+      request.set_id(MendUtf8(id));
+      admin::MailingResponse response;
+      const grpc::Status status =
+          session_.Ask(&admin::Mailings::Stub::GetMailing, request, &response);
+      if (status.ok()) {
+        Warn(
+            format("this cluster has mailing {0} ({1}), so do not send its lists in mailings/; see "
+                   "`holdfast mailing status {0}`",
+                   id, response.mailing().state()));
+      } else if (status.error_code() == grpc::StatusCode::NOT_FOUND) {
+        Warn(
+            format("mailing {} is not in this cluster, and is not imported; unless it was sent "
+                   "since, send its list in mailings/ with `holdfast mailing send`",
+                   id));
+      } else {
+        session_.Fail(
+            format("cannot look up mailing {}: {}; repeat the import before you send its list",
+                   Shown(id), Shown(status.error_message())));
+      }
+    }
+  }
+
+  void AdviseOnSkipped(const std::string& id, const Response& response) {
+    if (response.held()) {
+      Warn(
+          format("{} is held in an export, but not in this cluster; to hold it, run `holdfast "
+                 "queue hold {} --reason salvage`",
+                 id, response.queue_id()));
+    }
+    if (arguments_.again && response.result() == Response::IMPORTED_BEFORE) {
+      Warn(format("{} is still queued as {}; to replace that message, remove it first", id,
+                  response.queue_id()));
+    }
   }
 
   // Tries each export's copy until one is accepted. False: the import cannot continue.
@@ -132,10 +200,11 @@ class QueueImportRun {
       Response response;
       if (!Send(id, folder, with_envelope, &response)) return false;
       if (response.result() != Response::REFUSED) {
+        if (response.result() != Response::QUEUED) AdviseOnSkipped(id, response);
         Count(response);
         return true;
       }
-      Warn(format("{}: {}", (Path(folder) / id).string(), response.refusal()));
+      Warn(format("{}.json: {}", (Path(folder) / id).string(), response.refusal()));
     }
     session_.Fail(format("{} is not imported", Shown(id)));
     result_.add_refused(MendUtf8(id));
@@ -158,7 +227,7 @@ class QueueImportRun {
     for (const std::string& one : folders) {
       std::ifstream file = open(one, ".json");
       *(one == folder ? first.mutable_envelope() : first.add_other_envelopes()) =
-          ReadUpTo(file, kEnvelopeFileBytesMax);
+          ReadEnvelopeFile(file);
     }
     std::ifstream content = open(folder, ".eml");
     if (!response->refusal().empty()) return true;
@@ -183,6 +252,7 @@ class QueueImportRun {
     }
     if (what == Response::ORIGINAL_FOUND) result_.set_original_found(result_.original_found() + 1);
     if (what == Response::ENDED) result_.set_ended(result_.ended() + 1);
+    if (what != Response::QUEUED) return;
     if (response.held()) result_.set_held(result_.held() + 1);
     if (response.uncommitted()) result_.set_uncommitted(result_.uncommitted() + 1);
     if (response.in_doubt()) result_.set_in_doubt(result_.in_doubt() + 1);
@@ -211,6 +281,7 @@ class QueueImportRun {
   const QueueImportArguments& arguments_;
   std::map<std::string, std::vector<std::string>> messages_;  // The folders that have each id.
   std::set<std::string> ended_;
+  std::set<std::string> mailings_;
   std::map<std::string, std::vector<std::string>> damaged_;
   std::set<std::string> warned_;
   admin::QueueImportResult result_;
@@ -225,7 +296,7 @@ void AddQueueImport(CLI::App& queue, Session& session) {
   verb->add_option("PATH", arguments->paths, "directories of exports, or .json files of messages")
       ->required();
   verb->add_flag("--again", arguments->again,
-                 "queue the named .json files even if this cluster has or had the originals");
+                 "queue the named .json files unless an imported copy is still queued");
   verb->add_option("--reason", arguments->reason, "recorded in the audit log");
   verb->footer(
       "The cluster remembers the original queue ids for 30 days, so an import can be repeated.\n"

@@ -10,6 +10,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import smtplib
 import subprocess
@@ -53,6 +54,7 @@ def export(data, into, code=0):
     run = run_salvage("--data", data, "--into", into)
     expect_equal(run.returncode, code, f"the exit code after {run.stderr}")
     expect(state() == before, "the data directory has changed")
+    expect(f"queue import {shlex.quote(str(into))} " in run.stdout, run.stdout)
     return {path.stem: json.loads(path.read_text()) for path in into.glob("messages/*.json")}
 
 
@@ -125,9 +127,9 @@ def mail_of_a_damaged_old_store_is_signed_and_keeps_its_signatures():
             with smtplib.SMTP("127.0.0.1", relay.smtp_port, "client.test", SECONDS) as client:
                 client.sendmail(signed.sender, signed.recipients, content)
             relay.kill()
-            export(relay.data, folder / "signed")
+            export(relay.data, folder / "signed mail")
             with harness.node_with_sink() as (last, sink):
-                imported(last, folder / "signed")
+                imported(last, folder / "signed mail")
                 credentials.expect_signed(dataclasses.replace(site, provider=sink), signed.identity, old.dkim_records)
 
 
@@ -163,6 +165,8 @@ def envelopes_holds_and_schedules_are_kept_and_ids_expire():
         source.start()
         both = folder / "first", folder / "second"
         expect_equal(imported(source, *both), {"original_found": 6}, "into its own cluster")
+        warnings = source.cli("queue", "import", *map(str, both)).stderr
+        expect(f"queue hold {doubtful} " in warnings and f"queue hold {held} " not in warnings, warnings)
         files = folder.glob("*/messages/*.json")
         expect_equal(imported(source, *files, "--again"), {"queued": 3, "imported_before": 3}, "--again")
         for days, result in ((29.9, "imported_before"), (30.1, "queued")):
@@ -244,6 +248,28 @@ def an_interrupted_import_of_two_exports_delivers_once():
             expect(sink.find(name)[-1].content == stored.read_bytes(), f"the content of {name} has changed")
 
 
+def expect_replacements(node, path):
+    for _ in range(2):
+        expect_equal(imported(node, path, "--again"), {"imported_before": 1}, "while a copy is queued")
+        entry, = node.cli_json("queue", "list")["messages"]
+        expect_equal(entry["destination"], "two.test", "the destination of the edited address")
+        node.cli("queue", "remove", entry["queue_id"], "--purge", "--reason", "a test")
+        cases.wait_until(lambda: node.queue()["recipients"] == 0, SECONDS, "the copy is removed")
+        expect_equal(imported(node, path), {"imported_before": 1}, "without --again")
+        expect_equal(imported(node, path, "--again"), {"queued": 1}, "the replacement")
+
+
+def expect_advice_on_mailings(node, out, unknown):
+    people = out / f"mailings/{unknown}.csv"
+    people.parent.mkdir(exist_ok=True)
+    people.write_text("email\na@one.test\n")
+    known = node.cli_json("mailing", "send", "--list", str(people), "--text", str(people), "--sender", "a@shop.invalid",
+                          "--subject", "s", "--at", "2h")["mailing"]["id"]
+    shutil.copy(people, people.with_name(f"{known}.in-doubt.csv"))
+    advice = node.cli("queue", "import", str(out)).stderr
+    expect(f"has mailing {known} (" in advice and f"mailing {unknown} is not in this cluster" in advice, advice)
+
+
 def wrong_input_is_refused():
     def refused(run, text):
         expect(run.returncode == 1 and text in run.stderr, f"expected `{text}`: {run}")
@@ -258,6 +284,7 @@ def wrong_input_is_refused():
         refused(run_salvage("--data", node.data, "--into", folder / "out"), "is not empty")
         refused(run_salvage("--data", node.data, "--into", node.data / "out"), "outside the data directory")
         refused(run_salvage("--data", folder, "--into", folder / "other"), "cannot read")
+        expect("--data" in run_salvage("--config", folder / "none", "--into", folder / "other").stderr, "the hint")
         node.program = "node/holdfastd"
         node.start()
         refused(node.cli("queue", "import", str(folder / "out"), check=False), "feature level 4")
@@ -267,7 +294,7 @@ def wrong_input_is_refused():
         refused(node.cli("queue", "import", str(folder), check=False), "holdfastd salvage")
         refused(node.cli("queue", "import", str(folder / "out"), "--again", check=False), "single messages")
         path = folder / f"out/messages/{name}.json"
-        for changes, text in (({"format": 2}, "unknown format"), ({"other": 1}, "not an envelope file"),
+        for changes, text in (({"format": 2}, "unknown format"), ({"other": 1}, ".json: not an envelope file"),
                               ({"kept": True}, "kept copies"), ({"damage": "x"}, "is damaged"),
                               ({"content_crc32c": good["content_crc32c"] ^ 1}, "checksum"),
                               ({"envelope": good["envelope"] | {"sender": "a\r\nb"}}, "not an address"),
@@ -276,8 +303,12 @@ def wrong_input_is_refused():
             refused(node.cli("queue", "import", str(folder / "out"), check=False), text)
         path.unlink()
         refused(node.cli("queue", "import", str(folder / "out"), check=False), "cannot read the .json file")
-        path.write_text(json.dumps(good))
-        expect_equal(imported(node, folder / "out"), {"queued": 1}, "the corrected file")
+        good["envelope"]["recipients"][0]["address"] = "a@Two.test"
+        path.write_text(json.dumps(good), encoding="utf-16")
+        expect_equal(imported(node, path.parent), {"queued": 1}, "the corrected file")
+        path.write_text(json.dumps(good), encoding="utf-8-sig")
+        expect_replacements(node, path.with_suffix(".eml"))
+        expect_advice_on_mailings(node, folder / "out", unknown=name)
 
 
 CASES = (the_stores_of_each_release_are_exported, mail_of_a_damaged_old_store_is_signed_and_keeps_its_signatures,

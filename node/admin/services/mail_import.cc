@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -34,6 +35,7 @@ constexpr uint64_t kImportedBytesMax = uint64_t{4} << 30;
 // They take the place of the user in idempotency keys. No user's name has a line break.
 constexpr std::string_view kImportedScope = "\nimported";
 constexpr std::string_view kOriginalScope = "\noriginal";
+constexpr std::string_view kReplacedScope = "\nreplaced";
 
 const std::string& OriginalIdOf(const salvage::Mail& mail) {
   return mail.envelope().original_id().empty() ? mail.queue_id() : mail.envelope().original_id();
@@ -64,6 +66,12 @@ absl::StatusOr<salvage::Mail> ParseSalvagedMail(const std::string& json) {
   for (const auto& [found, text] : faults) {
     if (found) return absl::InvalidArgumentError(text);
   }
+  for (command::Recipient& one : *mail.mutable_envelope()->mutable_recipients()) {
+    if (one.destination().empty()) one.set_destination(ImpliedDestination(one.address()));
+    if (one.destination().empty()) {
+      return absl::InvalidArgumentError("a recipient is not an address");
+    }
+  }
   // Such a hold says that the content is lost, but only whole content is imported.
   if (mail.hold().actor() == "store") mail.clear_hold();
   return mail;
@@ -83,6 +91,58 @@ bool IsQueuedOrEnded(const queue::TablesReader& rows, const std::string& queue_i
   return rows.Get(queue::MessageKey(id)) ||
          (queue::DecodeRow(rows.Get(queue::RememberedKey(id)).value_or(""), &row).ok() &&
           row.why() == queue::rows::RememberedRow::ENDED);
+}
+
+absl::Status CatchUpForImport(const IdempotencyKeys::Parts& cluster, GroupId group) {
+  const FreshRows fresh({cluster.groups, cluster.peers, cluster.clock, cluster.self});
+  const auto late = fresh.Wait({group}, kImportLeaderWait);
+  if (late.empty()) return absl::OkStatus();
+  return absl::UnavailableError(format("group {}: {}", group.value(), late[0].reason));
+}
+
+enum class QueuedCopy { kAbsent, kWaiting, kHeld };
+
+absl::StatusOr<QueuedCopy> FindQueuedCopy(const IdempotencyKeys::Parts& cluster,
+                                          const std::string& queue_id) {
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(queue_id);
+  if (!id) return absl::DataLossError("the record of an import has an invalid queue id");
+  const QueueReaders readers(cluster.groups, cluster.queue_groups);
+  for (const queue::TablesReader* rows : readers.all()) {
+    const std::optional<std::string> value = rows->Get(queue::MessageKey(*id));
+    HOLDFAST_RETURN_IF_ERROR(rows->status());
+    if (!value) continue;
+    queue::rows::MessageRow row;
+    HOLDFAST_RETURN_IF_ERROR(queue::DecodeRow(*value, &row));
+    return row.held() ? QueuedCopy::kHeld : QueuedCopy::kWaiting;
+  }
+  return QueuedCopy::kAbsent;
+}
+
+// The id of the imported copy that is still queued. If there is none, `claim` becomes the key for
+// the next copy, which is derived from the id of the last one.
+FirstAnswer FindQueuedImport(const IdempotencyKeys::Parts& cluster, const IdempotencyKeys& keys,
+                             absl::Time deadline, IdempotencyClaim* claim) {
+  while (true) {
+    HOLDFAST_ASSIGN_OR_RETURN(auto id, keys.Find(*claim, deadline));
+    if (!id) return id;
+    HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, claim->group));
+    HOLDFAST_ASSIGN_OR_RETURN(const QueuedCopy copy, FindQueuedCopy(cluster, *id));
+    if (copy != QueuedCopy::kAbsent) return id;
+    *claim = keys.Claim(kReplacedScope, *id, "");
+    claim->keep_for = kImportsRememberedFor;
+  }
+}
+
+// Sets `held` if the message is queued as `queue_id` without the export's hold. The hold is not
+// applied, because an operator may have released the message since.
+absl::Status DescribeSkippedImport(const IdempotencyKeys::Parts& cluster, const salvage::Mail& mail,
+                                   const std::string& queue_id,
+                                   admin::QueueImportResponse* response) {
+  response->set_queue_id(queue_id);
+  if (!mail.has_hold()) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(const QueuedCopy copy, FindQueuedCopy(cluster, queue_id));
+  response->set_held(copy == QueuedCopy::kWaiting);
+  return absl::OkStatus();
 }
 
 void DescribeImport(const salvage::Mail& mail, const PolicySettings& policy,
@@ -167,12 +227,19 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
   response->set_result(admin::QueueImportResponse::ENDED);
   if (mail.envelope().recipients().empty()) return absl::OkStatus();
 
-  const IdempotencyClaim claim = ClaimOf(kImportedScope, mail);
+  IdempotencyClaim claim = ClaimOf(kImportedScope, mail);
   HOLDFAST_ASSIGN_OR_RETURN(auto earlier, keys_.Find(claim, call.deadline));
+  if (earlier && (request.again() || mail.has_hold())) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto queued,
+                              FindQueuedImport(parts_.cluster, keys_, call.deadline, &claim));
+    if (queued || request.again()) earlier = queued;
+  }
   if (!earlier && !request.again()) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool has_original, HasOriginal(mail, call.deadline));
     response->set_result(admin::QueueImportResponse::ORIGINAL_FOUND);
-    if (has_original) return absl::OkStatus();
+    if (has_original) {
+      return DescribeSkippedImport(parts_.cluster, mail, OriginalIdOf(mail), response);
+    }
   }
   if (!earlier) {
     HOLDFAST_RETURN_IF_ERROR(Audit(call, request.reason()));
@@ -190,8 +257,7 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
     if (!earlier) return id.status();
   }
   response->set_result(admin::QueueImportResponse::IMPORTED_BEFORE);
-  response->set_queue_id(*earlier);
-  return absl::OkStatus();
+  return DescribeSkippedImport(parts_.cluster, mail, *earlier, response);
 }
 
 // The checksum distinguishes messages to which two clusters have given the same id.
@@ -208,10 +274,7 @@ absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Ti
   HOLDFAST_ASSIGN_OR_RETURN(const auto earlier, keys_.Find(claim, deadline));
   if (earlier) return true;
   const GroupId group(std::clamp(mail.group(), 1U, cluster.queue_groups));
-  const FreshRows fresh({cluster.groups, cluster.peers, cluster.clock, cluster.self});
-  if (const auto late = fresh.Wait({group}, kImportLeaderWait); !late.empty()) {
-    return absl::UnavailableError(format("group {}: {}", group.value(), late[0].reason));
-  }
+  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, group));
   const QueueReaders readers(cluster.groups, cluster.queue_groups);
   bool found = false;
   for (const queue::TablesReader* rows : readers.all()) {

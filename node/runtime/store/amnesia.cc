@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/shell_word.h"
 #include "node/config/small_file.h"
 
 namespace holdfast::node {
@@ -19,7 +20,7 @@ std::string DamageAdvice(const std::string& data_dir) {
       "(`holdfast cluster replace`, or `holdfast cluster join --replaces`). Otherwise save the "
       "stopped node's mail with `holdfastd salvage --data {} --into DIR` "
       "(docs/runbooks/damaged-body.md)",
-      data_dir);
+      ShellWord(data_dir));
 }
 
 absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir) {

@@ -221,7 +221,8 @@ bool Confirm(const Survivor& survivor, const RecoverOptions& options,
       "after LAST ENTRY above in each group. Their senders got a 250 and will not resend them.\n"
       "POSSIBLY DELIVERED TWICE: mail that the other nodes delivered without this node's "
       "knowledge.\n"
-      "The data directories of nodes {2} must never be used again: empty them, and let the nodes\n"
+      "The data directories of nodes {2} must never be used again. If they are readable, export\n"
+      "their mail with `holdfastd salvage` first. Then empty them, and let the nodes\n"
       "join under new ids. If a quorum (majority) of the old nodes can still be started, stop "
       "here.\n",
       survivor.identity.node.value(), id, NodesText(survivor.others));

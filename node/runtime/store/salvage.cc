@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/crc32c.h"
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/replication/groups/body_compression.h"
@@ -248,6 +249,10 @@ bool GroupSalvage::Write(salvage::Mail mail, const BodyRows& bodies) {
     bytes += piece->size();
     mail.set_content_crc32c(Crc32c(*piece, mail.content_crc32c()));
   }
+  // Only rerouted recipients keep a destination, so that an edited address is routed by its domain.
+  for (command::Recipient& one : *mail.mutable_envelope()->mutable_recipients()) {
+    if (one.destination() == ImpliedDestination(one.address())) one.clear_destination();
+  }
   mail.set_format(kSalvageFormat);
   mail.set_group(group_.value());
   std::string name = format("{}/{}", mail.kept() ? "kept" : "messages", mail.queue_id());
@@ -320,7 +325,7 @@ int RunSalvage(const SalvageOptions& options, std::ostream& out, std::ostream& e
       "To queue the whole messages in a cluster: holdfast queue import {} --reason TEXT\n",
       report->messages(), report->held(), report->uncommitted(), report->in_doubt(),
       report->mailing_recipients(), report->kept(), report->damaged(), report->fragments(),
-      options.into);
+      ShellWord(options.into));
   if (report->problems().empty()) return 0;
   for (int i = 0; i < std::min(report->problems_size(), kProblemsShownMax); ++i) {
     err << format("damage: {}\n", report->problems(i));

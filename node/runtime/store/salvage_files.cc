@@ -11,6 +11,8 @@
 #include <string>
 #include <utility>
 
+#include "node/config/sender_key.h"
+
 namespace holdfast::node {
 
 SalvageFiles::SalvageFiles(std::filesystem::path directory, const std::filesystem::path& source)
@@ -77,6 +79,11 @@ void SalvageFiles::Sync() {
   if (!Check(directory >= 0, "")) return;
   Check(syncfs(directory) == 0, "");
   close(directory);
+}
+
+std::string ImpliedDestination(std::string_view address) {
+  const auto key = SenderKey(address);
+  return key && !address.starts_with('@') ? key->substr(key->rfind('@') + 1) : "";
 }
 
 }  // namespace holdfast::node

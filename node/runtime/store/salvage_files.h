@@ -41,4 +41,8 @@ class SalvageFiles {
   absl::Status status_;
 };
 
+// The destination of a recipient for which an envelope file has none: the domain of its address.
+// Empty if the address is invalid.
+std::string ImpliedDestination(std::string_view address);
+
 }  // namespace holdfast::node

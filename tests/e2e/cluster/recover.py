@@ -60,6 +60,7 @@ def a_majority_is_lost(world):
     for typed, arguments in (("yes\n", ()), ("", ("--yes-i-accept-loss", "other"))):
         refused = recover(last, "--accept-loss", *arguments, typed=typed)
         cases.expect(refused.returncode == 1 and "PERMANENTLY LOST" in refused.stdout, refused.stdout + refused.stderr)
+        cases.expect("holdfastd salvage" in refused.stdout, refused.stdout)
     done = recover(last, "--accept-loss", typed="trial\n")
     cases.expect(done.returncode == 0 and "begins with this node" in done.stdout, done.stdout + done.stderr)
     world.cluster.nodes = [last]
