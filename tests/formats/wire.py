@@ -46,6 +46,12 @@ READ_PAST = {
     "holdfast.peer_call.Request: field 22": "a probe: an older node refuses it as unknown, and is then not counted",
     "holdfast.peer_call.Answer: field 22": "the answer, to those who asked",
     "holdfast.peer_call.ShareAsk: field 9": "for how long a node has asked in vain: an older one estimates it",
+    "holdfast.peer.Hello: field 9": "the process ID: an older node does not detect clones",
+    "holdfast.peer.Hello: field 10": "an announced address: an older node keeps the one that it knows",
+    "holdfast.peer_call.Hello: field 20": "whether that address may be adopted: the same",
+    "holdfast.peer_call.Fitness: field 20": "stalled replication: an older node follows `recovering`",
+    "holdfast.peer_call.Fitness: field 22": "the backoff after it: the same",
+    "holdfast.peer_call.Member: field 5": "a stalled replica, for `cluster status` of other nodes",
 }
 
 
