@@ -140,7 +140,12 @@ TEST(NodeSimTest, FindsMailboxesThatAreLostWithoutAnOutage) {
   NodeSimOptions options;
   options.tables = NodeSimOptions::Tables::kHostWithoutOutage;
   options.seconds = 60;
-  EXPECT_NE(RunNodeSim(options).error.find("exists, but"), std::string::npos);
+  // In some seeds the cluster pauses the primary in time.
+  std::string error;
+  for (options.seed = 1; options.seed <= 10 && error.empty(); ++options.seed) {
+    error = RunNodeSim(options).error;
+  }
+  EXPECT_NE(error.find("exists, but"), std::string::npos) << error;
 }
 
 TEST(NodeSimTest, TunnelsRepeatOnlyMailInDoubt) {
