@@ -21,3 +21,7 @@ local_repository(
     name = "remote_coverage_tools",
     path = "ops/bazel/coverage_tools",
 )
+
+load("//ops/bazel/precompiled:package_versions.bzl", "package_versions")
+
+package_versions(name = "package_versions")

@@ -6,6 +6,8 @@ files by glob. docs/design/build-and-tests.md has the reasons.
 `--define per_file=node/outbound/delivery` compiles that directory file by file, and `--define per_file=all` every directory.
 """
 
+load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
+
 _WARNINGS = [
     "-Wall",
     "-Wextra",
@@ -15,6 +17,8 @@ _WARNINGS = [
     # g++ 12 takes a source behind `#line` for a header, and warns of coroutine frames with file-local types.
     "-Wno-subobject-linkage",
 ]
+
+_GTEST_MAIN = "//ops/bazel:gtest_main"
 
 # For code that runs once for each operator's command: it compiles faster, and its speed does not matter.
 LIGHT_OPTIMIZATION = select({
@@ -45,9 +49,17 @@ def unity_srcs(name, srcs):
         "//conditions:default": [name + "_unity.cc"] + [src for src in srcs if src not in joined],
     })
 
-def holdfast_cc_library(name, srcs = [], copts = [], **kwargs):
+def _cc_target(rule, name, srcs, copts = None, deps = [], **kwargs):
+    # A precompiled header fits only the options with which it was compiled.
+    if copts == None:
+        header = ("asio" if "//ops/bazel:asio" in deps else "common") + ("_gtest" if _GTEST_MAIN in deps else "")
+        copts = precompiled_copts(header)
+        deps = deps + precompiled_deps(header)
+    rule(name = name, srcs = unity_srcs(name, srcs), copts = _WARNINGS + copts, deps = deps, **kwargs)
+
+def holdfast_cc_library(name, srcs = [], **kwargs):
     """A library of the files that it names."""
-    native.cc_library(name = name, srcs = unity_srcs(name, srcs), copts = _WARNINGS + copts, **kwargs)
+    _cc_target(native.cc_library, name, srcs, **kwargs)
 
 def holdfast_cc_package(name, exclude = [], private = [], generated = [], **kwargs):
     """The library of a directory: all its headers and sources except tests.
@@ -66,34 +78,26 @@ def holdfast_cc_package(name, exclude = [], private = [], generated = [], **kwar
         **kwargs
     )
 
-def holdfast_cc_binary(name, srcs, copts = [], **kwargs):
-    native.cc_binary(name = name, srcs = unity_srcs(name, srcs), copts = _WARNINGS + copts, **kwargs)
+def holdfast_cc_binary(name, srcs, **kwargs):
+    _cc_target(native.cc_binary, name, srcs, **kwargs)
 
-def holdfast_cc_test(name, srcs, copts = [], deps = [], size = "small", **kwargs):
+def holdfast_cc_test(name, srcs, deps = [], size = "small", **kwargs):
     """A GoogleTest binary of the files that it names. It has GoogleTest's main unless a source defines one."""
-    native.cc_test(
-        name = name,
-        srcs = unity_srcs(name, srcs),
-        size = size,
-        copts = _WARNINGS + copts,
-        deps = deps + ["//ops/bazel:gtest_main"],
-        **kwargs
-    )
+    _cc_target(native.cc_test, name, srcs, size = size, deps = deps + [_GTEST_MAIN], **kwargs)
 
 def holdfast_cc_package_test(name, exclude = [], size = "medium", **kwargs):
     """The test binary of a directory: all its *_test.cc except those of `exclude`."""
     holdfast_cc_test(name = name, srcs = native.glob(["*_test.cc"], exclude = exclude), size = size, **kwargs)
 
-def holdfast_cc_fuzzer(name, corpus, copts = [], deps = [], **kwargs):
+def holdfast_cc_fuzzer(name, corpus, deps = [], **kwargs):
     """A parser's fuzzer, three targets from one source.
 
     NAME is the libFuzzer binary, and NAME_run the test that runs it for a while (--config=fuzz; `ops/dev fuzz`).
     NAME_corpus_test gives it each input of the corpus once, in any build.
     `corpus` is a glob of seeds, all in the folder corpus/NAME of the package.
     """
-    native.cc_binary(
+    holdfast_cc_binary(
         name = name,
-        copts = _WARNINGS + copts,
         linkopts = ["-fsanitize=fuzzer"],
         tags = ["fuzz", "manual"],
         testonly = True,
@@ -108,10 +112,10 @@ def holdfast_cc_fuzzer(name, corpus, copts = [], deps = [], **kwargs):
         data = [":" + name] + corpus,
         tags = ["fuzz", "manual"],
     )
-    native.cc_test(
+    _cc_target(
+        native.cc_test,
         name = name + "_corpus_test",
         size = "small",
-        copts = _WARNINGS + copts,
         args = [native.package_name() + "/corpus/" + name],
         data = corpus,
         deps = deps + ["//ops/bazel:corpus_main"],

@@ -1,5 +1,6 @@
 """proto3 files to C++ by the system's protoc: a genrule and a library. Generated code is exempt from -Werror."""
 
+load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
 load(":holdfast.bzl", "LIGHT_OPTIMIZATION", "unity_srcs")
 
 def holdfast_proto(name, deps = [], grpc = False, visibility = None):
@@ -28,9 +29,9 @@ def holdfast_proto(name, deps = [], grpc = False, visibility = None):
         name = name,
         srcs = [name + ".pb.cc"],
         hdrs = [name + ".pb.h"],
-        copts = ["-w"],
+        copts = ["-w"] + precompiled_copts("common"),
         visibility = visibility,
-        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"],
+        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common"),
     )
 
 def holdfast_grpc_stubs(name, protos, visibility = None):

@@ -1,0 +1,21 @@
+"""The versions of the packages whose headers are precompiled, so that an upgrade causes a rebuild.
+
+clang refuses a precompiled header whose sources have changed. The versions are read when Bazel's server starts.
+"""
+
+# GoogleTest is left out: it is installed after the first build, which would be repeated.
+_PACKAGES = [
+    "libabsl-dev",
+    "libboost1.81-dev",
+    "libc6-dev",
+    "libfmt-dev",
+    "libprotobuf-dev",
+    "libstdc++6",
+    "linux-libc-dev",
+]
+
+def _package_versions_impl(ctx):
+    ctx.file("versions.txt", ctx.execute(["dpkg-query", "--show"] + _PACKAGES).stdout, executable = False)
+    ctx.file("BUILD.bazel", 'exports_files(["versions.txt"])', executable = False)
+
+package_versions = repository_rule(implementation = _package_versions_impl, local = True)
