@@ -168,16 +168,24 @@ void PeerRoom::FollowMoves() {
   }
   const std::vector<raft::PeerAddress> moved = addresses_.Tick(*transport_, std::move(views));
   if (moved.empty()) return;
-  std::string text;
   {
     MutexLock lock(mutex_);
     for (const raft::PeerAddress& peer : moved) book_.Move(peer.node, peer.address);
+  }
+  if (saver_ == nullptr) saver_ = std::make_unique<ThreadContext>("hf-addresses", 1);
+  (void)saver_->TryPost([this] { SaveMoves(); });  // A task that is waiting saves this move too.
+  UpdatePeers();
+}
+
+void PeerRoom::SaveMoves() {
+  std::string text;
+  {
+    MutexLock lock(mutex_);
     text = book_.SaveMoves();
   }
   if (absl::Status saved = WriteDurably(settings_.data_dir + kMovesFile, text); !saved.ok()) {
     Log(LogLevel::kWarn, "peer_addresses_not_saved", {{"reason", Message(saved)}});
   }
-  UpdatePeers();
 }
 
 void PeerRoom::OnRefusedAsDuplicate(NodeId by) {
@@ -504,6 +512,7 @@ void PeerRoom::AddCounters(MetricRegistry& registry) const {
 
 void PeerRoom::Stop() {
   addresses_.Stop();
+  saver_.reset();
   if (transport_ != nullptr) transport_->Stop();
 }
 

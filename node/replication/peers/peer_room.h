@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/context.h"
 #include "base/status.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
@@ -117,6 +118,7 @@ class PeerRoom final : public Peers {
   std::vector<raft::PeerAddress> PeerAddresses() const;
   void LoadMoves();
   void FollowMoves();
+  void SaveMoves();
   void OnRefusedAsDuplicate(NodeId by);
   peer_call::Forming SayForming();
 
@@ -143,6 +145,8 @@ class PeerRoom final : public Peers {
   absl::Duration next_beat_ = -absl::InfiniteDuration();
   std::atomic<bool> beat_soon_{false};
   std::atomic<uint64_t> calls_{0};
+  // Runs SaveMoves(), because a sync would delay Raft's clock. Started by the first move.
+  std::unique_ptr<ThreadContext> saver_;
 };
 
 }  // namespace holdfast::node
