@@ -1,6 +1,4 @@
 // `holdfast pool ...` and `holdfast policy providers`: source addresses of mail in streams.
-#include <absl/time/clock.h>
-#include <absl/time/time.h>
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -20,10 +18,9 @@ namespace {
 
 std::string PoolReceiverText(const admin::PoolReceiverState& state) {
   if (state.has_paused_until()) {
-    // A tested pause reports the time of its next trial, which then waits for a message.
-    const bool is_due = absl::FromUnixSeconds(state.paused_until().seconds()) <= absl::Now();
     return format("paused until {}: {}",
-                  is_due ? "a trial succeeds" : TimeText(state.paused_until()), state.reason());
+                  state.pause_is_tested() ? "a trial succeeds" : TimeText(state.paused_until()),
+                  state.reason());
   }
   if (state.rate_percent() < 100) {
     return format("throttled to {} %: {}", state.rate_percent(), state.reason());
@@ -104,7 +101,7 @@ void AddPool(CLI::App& app, Session& session) {
 
 void AddProviders(CLI::App& policy, Session& session) {
   CLI::App* const verb = policy.add_subcommand(
-      "providers", "Print starting limits for Google, Microsoft, Yahoo and Apple");
+      "providers", "Print starting limits for Google, Microsoft and other large providers");
   verb->footer(
       "Prints policy text and changes nothing. It needs no running node.\n"
       "Examples:\n"

@@ -93,7 +93,8 @@ class PoolService final : public admin::Pools::Service {
           found == receivers->end() ? receivers->emplace_back() : *found;
       if (state.receiver().empty()) state.set_rate_percent(100);
       state.set_receiver(pause.test->receiver);
-      SetTimestamp(pause.Opens(), state.mutable_paused_until());
+      SetTimestamp(pause.until, state.mutable_paused_until());
+      state.set_pause_is_tested(pause.is_tested());
       const bool is_whole = pause.mail.kind == PausedKind::kNextHop;
       state.set_reason(is_whole ? pause.reason
                                 : format("only for {}: {}", pause.mail.place, pause.reason));

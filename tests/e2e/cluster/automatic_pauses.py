@@ -4,10 +4,12 @@ Retry intervals are the default ones. `queue retry` brings a trial forward, so t
 """
 
 import contextlib
+import datetime
 import json
 import shlex
 import smtplib
 import sys
+import time
 
 import cases
 import cluster as cluster_module
@@ -159,6 +161,10 @@ def a_domains_own_block_list_spares_the_hosts_other_domains(world):
     wait_until(lambda: len(paused()) == 3, SECONDS, lambda: f"a pause for each domain: {paused()}", 0.5)
     world.host.wait_for(world.send(["lenient.test"], fields=stream))
     expect("only for strict0.test" in world.node.cli("pool", "list").stdout, "pool list lacks the pause")
+    ends = [datetime.datetime.fromisoformat(one["paused_until"]).timestamp()
+            for pool in world.node.cli_json("pool", "list")["pools"] for address in pool["addresses"]
+            for one in address["receivers"] if one["pause_is_tested"]]
+    expect(min(ends) > time.time() + SECONDS, f"pool list has the time of a trial: {ends}")
     world.end(paused()[0])
     world.host.rule = lambda *_: None
     world.settle()
