@@ -134,7 +134,7 @@ void Session::TellWhere() {
   if (json() || std::exchange(told_where_, true)) return;
   const std::optional<admin::ClusterStatusResponse> cluster = AskCluster();
   const std::string where = cluster ? WhereItHolds(*cluster) : "";
-  if (!where.empty()) err() << "note: applied " << where << '\n';
+  if (!where.empty()) err() << "note: committed " << where << '\n';
 }
 
 void Session::PreferLocalNode() {

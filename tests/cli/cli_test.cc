@@ -27,7 +27,7 @@ struct Ran {
 };
 
 constexpr char kWhere[] =
-    "note: applied on node 1; node 2 is unreachable and will catch up when it is back\n";
+    "note: committed by a quorum; node 2 is unreachable and will catch up when it is back\n";
 
 class CliTest : public ::testing::Test {
  protected:

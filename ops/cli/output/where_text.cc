@@ -31,11 +31,10 @@ std::string JoinedNodes(const std::vector<uint64_t>& nodes, std::string_view bet
 std::string WhereItHolds(const admin::ClusterStatusResponse& cluster) {
   if (cluster.nodes_size() < 2) return "";
   const Heard heard = HeardOf(cluster);
-  if (heard.silent.empty()) return format("on all {} nodes", heard.here.size());
+  if (heard.silent.empty()) return "by a quorum";
   const bool one = heard.silent.size() == 1;
-  return format("on {}; {} {} unreachable and will catch up when {} back",
-                JoinedNodes(heard.here, ", "), JoinedNodes(heard.silent, ", "), one ? "is" : "are",
-                one ? "it is" : "they are");
+  return format("by a quorum; {} {} unreachable and will catch up when {} back",
+                JoinedNodes(heard.silent, ", "), one ? "is" : "are", one ? "it is" : "they are");
 }
 
 std::string MissingMajority(const admin::ClusterStatusResponse& cluster) {

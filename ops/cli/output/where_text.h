@@ -9,8 +9,8 @@
 
 namespace holdfast::cli {
 
-// The nodes that have applied a committed change: "on nodes 1, 2; node 3 is unreachable and will
-// catch up when it is back". Empty for a single node.
+// Who has committed a change: "by a quorum; node 3 is unreachable and will catch up when it is
+// back". A recent heartbeat does not prove that a node has the change. Empty for a single node.
 std::string WhereItHolds(const admin::ClusterStatusResponse& cluster);
 
 // What to do if quorum is lost; otherwise empty.

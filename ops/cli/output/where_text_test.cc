@@ -18,13 +18,13 @@ admin::ClusterStatusResponse Cluster(std::string_view nodes) {
   return cluster;
 }
 
-TEST(WhereTextTest, AChangeIsAppliedOnReachableNodes) {
+TEST(WhereTextTest, OnlyAQuorumIsKnownToHaveAChange) {
   EXPECT_EQ(WhereItHolds(Cluster("1")), "");
-  EXPECT_EQ(WhereItHolds(Cluster("111")), "on all 3 nodes");
+  EXPECT_EQ(WhereItHolds(Cluster("111")), "by a quorum");
   EXPECT_EQ(WhereItHolds(Cluster("101")),
-            "on nodes 1, 3; node 2 is unreachable and will catch up when it is back");
+            "by a quorum; node 2 is unreachable and will catch up when it is back");
   EXPECT_EQ(WhereItHolds(Cluster("10101")),
-            "on nodes 1, 3, 5; nodes 2, 4 are unreachable and will catch up when they are back");
+            "by a quorum; nodes 2, 4 are unreachable and will catch up when they are back");
 }
 
 TEST(WhereTextTest, WithoutQuorumItNamesTheMissingNodes) {

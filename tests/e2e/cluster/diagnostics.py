@@ -62,7 +62,7 @@ def content_and_audit_on_every_node() -> None:
         for number in range(12):
             send(first, f"many{number}", f"user{number}@two.test", 200)
         said = second.cli("queue", "hold", "--destination", "two.test", "--reason", "spam run")
-        expect("held 12 messages (12 recipients)" in said.stdout and "on all 3 nodes" in said.stderr, f"{said}")
+        expect("held 12 messages (12 recipients)" in said.stdout and "by a quorum" in said.stderr, f"{said}")
         again = third.cli("queue", "hold", "--destination", "two.test", "--reason", "spam run").stdout
         expect("held 0 messages" in again, again)
         for node in cluster.nodes:
@@ -194,7 +194,7 @@ def without_a_majority() -> None:
             said = first.cli("destination", "pause", "one.test", "--for", "1h", "--reason", "x", check=False)
             return all(word in said.stderr for word in words)
 
-        wait_until(lambda: missing("on nodes 1, 2; node 3 is unreachable and will catch up"), SECONDS, "who lacks it")
+        wait_until(lambda: missing("by a quorum; node 3 is unreachable and will catch up"), SECONDS, "who lacks it")
         cluster.nodes[1].kill()
         wait_until(lambda: missing("no quorum: 1 of 3 nodes is reachable", "lost-majority"), SECONDS, "advice")
 
