@@ -1,5 +1,6 @@
 #include "node/admin/maintenance/cluster_scrub.h"
 
+#include <algorithm>
 #include <future>
 #include <map>
 #include <memory>
@@ -24,6 +25,14 @@ admin::NodeScrub ScrubOfAnswer(NodeId node, const absl::StatusOr<peer_call::Answ
   return scrub;
 }
 
+// A replaced node remains a peer for some seconds after it has left its last group.
+bool MayHaveReplica(NodeId node, const Groups& groups) {
+  return std::ranges::any_of(groups.Statuses(), [node](const raft::GroupStatus& group) {
+    return group.voters.empty() || std::ranges::count(group.voters, node) > 0 ||
+           std::ranges::count(group.learners, node) > 0;
+  });
+}
+
 }  // namespace
 
 void ServeScrubCalls(PeerGate& gate, Scrubber& scrubber) {
@@ -36,12 +45,14 @@ void ServeScrubCalls(PeerGate& gate, Scrubber& scrubber) {
              });
 }
 
-absl::Status AskScrubbers(Scrubber& local, Peers& peers, const admin::ScrubRequest& request,
-                          bool start, admin::ScrubResponse* response) {
+absl::Status AskScrubbers(Scrubber& local, Peers& peers, const Groups& groups,
+                          const admin::ScrubRequest& request, bool start,
+                          admin::ScrubResponse* response) {
   std::map<NodeId, std::future<admin::NodeScrub>> asked;
   const NodeId self(local.Report().node_id());
   for (const NodeId node : peers.nodes()) {
     if (request.node_id() != 0 && request.node_id() != node.value()) continue;
+    if (node != self && !MayHaveReplica(node, groups)) continue;
     const auto report = std::make_shared<std::promise<admin::NodeScrub>>();
     asked[node] = report->get_future();
     if (node == self) {

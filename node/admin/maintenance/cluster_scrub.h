@@ -12,8 +12,9 @@ namespace holdfast::node {
 // Answers the calls of other nodes. `scrubber` outlives the transport's Stop().
 void ServeScrubCalls(PeerGate& gate, Scrubber& scrubber);
 
-// A node that does not answer is listed with an error. kNotFound: the request names no member.
-absl::Status AskScrubbers(Scrubber& local, Peers& peers, const admin::ScrubRequest& request,
-                          bool start, admin::ScrubResponse* response);
+// A member that does not answer is listed with an error. kNotFound: the request names no member.
+absl::Status AskScrubbers(Scrubber& local, Peers& peers, const Groups& groups,
+                          const admin::ScrubRequest& request, bool start,
+                          admin::ScrubResponse* response);
 
 }  // namespace holdfast::node

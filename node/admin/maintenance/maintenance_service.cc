@@ -19,6 +19,7 @@
 #include "node/admin/maintenance/restart_lock.h"
 #include "node/common/cluster_health.h"
 #include "node/config/config_reader.h"
+#include "node/config/listen_check.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::node {
@@ -63,8 +64,8 @@ class MaintenanceService final : public admin::Maintenance::Service {
   }
   grpc::Status ScrubStart(grpc::ServerContext* context, const admin::ScrubRequest* request,
                           admin::ScrubResponse* response) override {
-    const absl::Status status =
-        AskScrubbers(parts_.scrubber, parts_.peers, *request, /*start=*/true, response);
+    const absl::Status status = AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, *request,
+                                             /*start=*/true, response);
     AdminCall call = CallOf(*context);
     call.deadline = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
     // A scrub must also work without a quorum, when the audit log cannot be written.
@@ -73,7 +74,8 @@ class MaintenanceService final : public admin::Maintenance::Service {
   }
   grpc::Status ScrubStatus(grpc::ServerContext*, const admin::ScrubRequest* request,
                            admin::ScrubResponse* response) override {
-    return Answer(AskScrubbers(parts_.scrubber, parts_.peers, *request, /*start=*/false, response),
+    return Answer(AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, *request,
+                               /*start=*/false, response),
                   response);
   }
 
@@ -119,24 +121,30 @@ class MaintenanceService final : public admin::Maintenance::Service {
                       response.lock().actor());
   }
 
+  // The current settings if this build cannot read the file, as with fields of a later version.
+  NodeSettings NextSettings() const {
+    if (parts_.config_file.empty()) return parts_.settings;
+    const FileText file = ReadConfigFile(parts_.config_file);
+    const auto next = ReadNodeConfig(file.text, {.check_files = false});
+    return file.problems.empty() && next.ok() ? next.settings : parts_.settings;
+  }
+
   absl::Status WouldStart(const std::string& version) const {
+    const NodeSettings next = NextSettings();
+    // First, and with its own code, because a local `node restart` needs only this result.
+    if (const absl::Status bound = CheckListenAddresses(next, &parts_.settings); !bound.ok()) {
+      return absl::AlreadyExistsError(bound.message());
+    }
     HOLDFAST_RETURN_IF_ERROR(CheckSupervised());
     HOLDFAST_RETURN_IF_ERROR(
         CheckInstalledProgram(version, parts_.config_file, parts_.level.agreed()));
-    if (parts_.config_file.empty()) return absl::OkStatus();
-    // A file with fields of a later version cannot be compared.
-    const auto next =
-        ReadNodeConfig(ReadConfigFile(parts_.config_file).text, {.check_files = false});
-    if (!next.ok() || MembershipOf(next.settings) == MembershipOf(parts_.settings)) {
-      return absl::OkStatus();
-    }
+    if (MembershipOf(next) == MembershipOf(parts_.settings)) return absl::OkStatus();
     return absl::FailedPreconditionError(
         "the node file changes node_id, data_dir or a Raft timer, so the node could not rejoin");
   }
 
-  // A removed node's certificate still administers until it is revoked, as in earlier releases. It
-  // must not obtain a secrets key that was rotated since.
-  absl::Status CheckNotRemoved(const AdminCall& call) const {
+  // Stricter than Authorize(): an id that the cluster has skipped gets no secrets key either.
+  absl::Status CheckMember(const AdminCall& call) const {
     absl::string_view name = call.actor;
     uint64_t id = 0;
     if (!absl::ConsumePrefix(&name, "tls:node_") || !absl::SimpleAtoi(name, &id)) {
@@ -208,7 +216,7 @@ class MaintenanceService final : public admin::Maintenance::Service {
   absl::Status ReadFiles(const AdminCall& call, admin::NodeFilesResponse* files) {
     const std::string& config = parts_.config_file;
     if (config.empty()) return absl::FailedPreconditionError("this node has no node file");
-    HOLDFAST_RETURN_IF_ERROR(CheckNotRemoved(call));
+    HOLDFAST_RETURN_IF_ERROR(CheckMember(call));
     HOLDFAST_RETURN_IF_ERROR(Audit(call, "node files", ""));
     HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_node_file(),
                               ContentOf(config, ReadConfigFile(config)));

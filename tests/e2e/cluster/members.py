@@ -128,6 +128,8 @@ def a_joined_directory_that_is_lost_stays_out(world):
     cases.expect("has begun before" in node.log_text(), node.log_tail())
     world.cluster.nodes.remove(node)
     join(world, world.node(1), 7, "--replaces", "6")
+    scrubbed = world.node(1).cli_json("cluster", "scrub", "--no-wait")["nodes"]
+    cases.expect_equal([int(one["node_id"]) for one in scrubbed], [1, 3, 7], "the nodes of a scrub")
     wait_votes(world, (1, 3, 7), world.node(1))
     return "exit 2; its successor votes"
 
