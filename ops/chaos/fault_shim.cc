@@ -2,6 +2,7 @@
 // Preloaded into holdfastd by ops/lib/chaos.py: a wall clock that jumps and a disk that is slow, as
 // a file says that the test maps and writes. Two int64, as the machine has them: what to add to the
 // wall clock in nanoseconds, and how long each sync of a file takes longer, in microseconds.
+// Two more are optional: an inode and an offset. A pread() that covers that byte fails with EIO.
 //
 //   LD_PRELOAD=fault_shim.so HOLDFAST_FAULTS=/tmp/faults holdfastd ...
 //
@@ -11,16 +12,19 @@
 //
 // Threads: any; the file is read with atomic loads.
 // Errors:  without the variable, or without the file, nothing is changed.
+#undef _FORTIFY_SOURCE  // It would define pread().
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdarg>
 #include <cstdint>
 #include <cstdlib>
@@ -35,6 +39,8 @@ constexpr int64_t kWallClockSeconds = 1'000'000'000;
 struct Faults {
   std::atomic<int64_t> wall_clock_ns;
   std::atomic<int64_t> sync_us;
+  std::atomic<uint64_t> bad_inode;
+  std::atomic<int64_t> bad_offset;
 };
 
 const Faults* faults = nullptr;
@@ -147,6 +153,18 @@ long syscall(long number, ...) noexcept {
     words[3] = reinterpret_cast<long>(&real);
   }
   return next_syscall(number, words[0], words[1], words[2], words[3], words[4], words[5]);
+}
+
+ssize_t pread(int file, void* buffer, size_t bytes, off_t offset) {
+  Find();
+  struct stat facts = {};
+  if (faults != nullptr && faults->bad_inode != 0 &&
+      static_cast<size_t>(faults->bad_offset - offset) < bytes && fstat(file, &facts) == 0 &&
+      facts.st_ino == faults->bad_inode) {
+    errno = EIO;
+    return -1;
+  }
+  return next_syscall(SYS_pread64, file, buffer, bytes, offset);
 }
 
 int fsync(int file) {

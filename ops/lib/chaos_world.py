@@ -38,13 +38,13 @@ def find_shim():
 
 
 class Faults:
-    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, and slow syncs."""
+    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, slow syncs, and a read error."""
 
     def __init__(self, path):
         self.path = path
-        path.write_bytes(bytes(16))
+        path.write_bytes(bytes(32))
         with open(path, "r+b") as file:
-            self._map = mmap.mmap(file.fileno(), 16)
+            self._map = mmap.mmap(file.fileno(), 32)
         self.jumps = [(0.0, 0.0)]  # (since when by our clock, seconds).
 
     def jump(self, seconds):
@@ -53,6 +53,10 @@ class Faults:
 
     def slow_syncs(self, seconds):
         struct.pack_into("q", self._map, 8, int(seconds * 1e6))
+
+    def fail_reads(self, inode: int, offset: int = 0) -> None:
+        """Inode 0 ends the fault."""
+        struct.pack_into("Qq", self._map, 16, inode, offset)
 
     def true_time(self, seen):
         """Seconds since 1970 of what the node's wall clock called `seen`."""

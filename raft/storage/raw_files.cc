@@ -6,6 +6,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
+#include <cstring>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -284,11 +286,19 @@ bool ApplyVersionEdit(std::string_view edit, RawManifest* manifest) {
 std::string RawFile::Read(uint64_t offset, uint64_t bytes) const {
   std::string out(std::min(bytes, size - std::min(offset, size)), '\0');
   const int descriptor = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (descriptor < 0) return out;
+  if (descriptor < 0) {
+    read_error.Update(RawDamageAt(offset, std::strerror(errno)));
+    return out;
+  }
   for (uint64_t done = 0; done < out.size();) {
     const uint64_t at = offset + done;
-    const ssize_t count = pread(descriptor, &out[done], out.size() - done, static_cast<off_t>(at));
-    done += count > 0 ? static_cast<uint64_t>(count) : kRawSectorBytes - at % kRawSectorBytes;
+    const uint64_t sector = std::min(out.size() - done, kRawSectorBytes - at % kRawSectorBytes);
+    // One bad sector may fail a whole read, so the rest is read sector by sector.
+    ssize_t count =
+        done == 0 ? pread(descriptor, out.data(), out.size(), static_cast<off_t>(at)) : 0;
+    if (count <= 0) count = pread(descriptor, &out[done], sector, static_cast<off_t>(at));
+    if (count < 0) read_error.Update(RawDamageAt(at, std::strerror(errno)));
+    done += count > 0 ? static_cast<uint64_t>(count) : sector;
   }
   close(descriptor);
   for (const uint64_t bit : corrections) {

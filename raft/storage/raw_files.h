@@ -24,11 +24,17 @@ struct RawFile {
   uint64_t size = 0;
   // The bits, by their number in the file, that ScanTableFile() found flipped.
   std::set<uint64_t> corrections = {};
+  // The first failure of Read() since the caller cleared it.
+  mutable absl::Status read_error = {};
 
   // Shorter at the end of the file. Unreadable sectors are returned as zeroes.
   std::string Read(uint64_t offset, uint64_t bytes) const;
   // The value at a RawRecord's offset, which in a write-ahead log may span several blocks.
   std::string ReadValue(uint64_t offset, uint64_t bytes) const;
+  // `read_error` in place of the `damage` that its zeroes have caused.
+  absl::Status CauseOf(const absl::Status& damage) const {
+    return damage.ok() || read_error.ok() ? damage : read_error;
+  }
 };
 
 // The views are valid during the visit.

@@ -101,6 +101,7 @@ void RawStore::Scan(const RawFile* manifest_file) {
   const absl::Status missing = absl::DataLossError("the file is missing");
   absl::StatusOr<RawManifest> read = missing;
   if (manifest_file != nullptr) read = ReadRawManifest(*manifest_file);
+  if (manifest_file != nullptr && !read.ok()) read = manifest_file->CauseOf(read.status());
   Report(manifest_file != nullptr ? manifest_file->path : "MANIFEST", read.status());
   const RawManifest manifest = read.value_or(RawManifest());
   for (const auto& [number, in_use] : manifest.tables) {
@@ -120,9 +121,9 @@ void RawStore::Scan(const RawFile* manifest_file) {
     } else if (file.path.ends_with(".log")) {
       has_log = true;
       if (number < manifest.first_log) continue;
-      Report(file.path, ScanWriteAheadLog(file, &next_sequence, add));
+      Report(file.path, file.CauseOf(ScanWriteAheadLog(file, &next_sequence, add)));
     } else if (!is_listed || manifest.tables.at(number)) {
-      const absl::Status status = ScanTableFile(file, add);
+      const absl::Status status = file.CauseOf(ScanTableFile(file, add));
       // A crash during a flush or compaction leaves an incomplete table that is not listed.
       if (is_listed || !read.ok()) Report(file.path, status);
     }
@@ -217,7 +218,9 @@ RawReplica RawStore::ReadReplica(GroupId group) {
     const std::string value = file.ReadValue(version.offset, version.bytes);
     uint64_t generation = 0;
     if (Crc32c(value) != version.crc32c) {
-      Report(file.path, absl::DataLossError(format("two reads at byte {} differ", version.offset)));
+      Report(
+          file.path,
+          file.CauseOf(absl::DataLossError(format("two reads at byte {} differ", version.offset))));
     } else if (ParseStateKey(key, parsed.group, generation)) {
       const absl::StatusOr<std::string_view> row = DecodeStateRow(value);
       Report(file.path, row.status());
@@ -257,11 +260,14 @@ absl::Status RawStore::ReadBody(const RawBody& body, std::string* bytes) const {
       if (bytes->empty()) problem = format("{:06}.blob is missing", copy.file);
       continue;
     }
+    file->second.read_error = absl::OkStatus();
     *bytes = file->second.ReadValue(copy.offset, copy.bytes);
     const bool is_intact = DecodeBody(copy.disk_key, *bytes).ok();
     bytes->erase(0, kFrameBytes);
     if (is_intact) return absl::OkStatus();
-    problem = format("wrong checksum at byte {} of {}", copy.offset, file->second.path);
+    const absl::Status cause =
+        file->second.CauseOf(absl::DataLossError(format("wrong checksum at byte {}", copy.offset)));
+    problem = format("{} of {}", holdfast::Message(cause), file->second.path);
   }
   return absl::DataLossError(problem);
 }
