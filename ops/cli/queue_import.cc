@@ -1,4 +1,7 @@
 // `holdfast queue import`: queues the messages that `holdfastd salvage` has written.
+#include <google/protobuf/struct.pb.h>
+#include <google/protobuf/util/json_util.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
@@ -50,6 +53,14 @@ std::string ReadEnvelopeFile(std::istream& file) {
   return text;
 }
 
+// Empty if the export's report is missing or does not say.
+std::string ClusterOfExport(const std::filesystem::path& path) {
+  std::ifstream file(path / "report.json", std::ios::binary);
+  google::protobuf::Struct report;
+  if (!google::protobuf::util::JsonStringToMessage(ReadEnvelopeFile(file), &report).ok()) return "";
+  return (*report.mutable_fields())["cluster_id"].string_value();
+}
+
 class QueueImportRun {
  public:
   QueueImportRun(Session& session, const QueueImportArguments& arguments)
@@ -63,11 +74,7 @@ class QueueImportRun {
     result_.set_remaining(static_cast<uint32_t>(messages_.size()));
     for (const auto& [id, folders] : messages_) {
       if (!Import(id, folders)) {
-        session_.err()
-            << "The import is incomplete. "
-            << (arguments_.again
-                    ? "A repeat with --again also queues the messages that were delivered since.\n"
-                    : "Repeat it: no message is queued twice.\n");
+        session_.err() << "The import is incomplete. Repeat it: no message is queued twice.\n";
         break;
       }
       result_.set_remaining(result_.remaining() - 1);
@@ -104,6 +111,21 @@ class QueueImportRun {
     return names;
   }
 
+  // Exports are merged by queue id, which is unique only within a cluster.
+  bool CheckCluster(const Path& folder) {
+    if (clusters_.contains(folder)) return true;
+    const std::string id = clusters_[folder] = ClusterOfExport(folder / "..");
+    for (const auto& [other, other_id] : clusters_) {
+      if (id.empty() || other_id.empty() || id == other_id) continue;
+      session_.Fail(
+          Shown(format("{} is from cluster {}, but {} is from cluster {}; import each cluster's "
+                       "exports separately",
+                       other, other_id, folder.string(), id)));
+      return false;
+    }
+    return true;
+  }
+
   bool Find(const Path& path) {
     std::error_code error;
     const Path resolved = std::filesystem::canonical(path, error);
@@ -114,7 +136,7 @@ class QueueImportRun {
     if ((path.extension() == ".json" || path.extension() == ".eml") &&
         std::filesystem::is_regular_file(path, error)) {
       messages_[path.stem()].push_back(path.parent_path());
-      return true;
+      return CheckCluster(path.parent_path());
     }
     if (arguments_.again) {
       session_.Fail("--again needs the .json files of single messages");
@@ -145,7 +167,7 @@ class QueueImportRun {
     }
     std::ifstream ended(path / "ended.txt");
     for (std::string id; ended >> id;) ended_.insert(id);
-    return true;
+    return CheckCluster(folder);
   }
 
   void AdviseOnMailings() {
@@ -182,8 +204,10 @@ class QueueImportRun {
                  id, response.queue_id()));
     }
     if (arguments_.again && response.result() == Response::IMPORTED_BEFORE) {
-      Warn(format("{} is still queued as {}; to replace that message, remove it first", id,
-                  response.queue_id()));
+      Warn(
+          format("{} is or was queued as {}; --again replaces a message only once, and only after "
+                 "it has left the queue",
+                 id, response.queue_id()));
     }
   }
 
@@ -224,6 +248,7 @@ class QueueImportRun {
     admin::QueueImportRequest first;
     first.set_reason(arguments_.reason);
     first.set_again(arguments_.again);
+    first.set_cluster_id(clusters_[folder]);
     for (const std::string& one : folders) {
       std::ifstream file = open(one, ".json");
       *(one == folder ? first.mutable_envelope() : first.add_other_envelopes()) =
@@ -280,6 +305,7 @@ class QueueImportRun {
   Session& session_;
   const QueueImportArguments& arguments_;
   std::map<std::string, std::vector<std::string>> messages_;  // The folders that have each id.
+  std::map<std::string, std::string> clusters_;               // The cluster id of each folder.
   std::set<std::string> ended_;
   std::set<std::string> mailings_;
   std::map<std::string, std::vector<std::string>> damaged_;
@@ -296,7 +322,7 @@ void AddQueueImport(CLI::App& queue, Session& session) {
   verb->add_option("PATH", arguments->paths, "directories of exports, or .json files of messages")
       ->required();
   verb->add_flag("--again", arguments->again,
-                 "queue the named .json files unless an imported copy is still queued");
+                 "queue the named .json files once more, unless they are still queued");
   verb->add_option("--reason", arguments->reason, "recorded in the audit log");
   verb->footer(
       "The cluster remembers the original queue ids for 30 days, so an import can be repeated.\n"

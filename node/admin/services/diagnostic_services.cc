@@ -28,7 +28,8 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
       parts.policy,
       parts.health,
       [&relay = parts.relay] { return relay.submit().NextQueueId(); },
-      parts.compress_bodies};
+      parts.compress_bodies,
+      parts.store.identity().cluster_id};
   services->push_back(
       MakeContentService({parts.backend, mail, groups, parts.level, parts.clock, import}));
   services->push_back(MakeExplainService(

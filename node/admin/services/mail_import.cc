@@ -118,19 +118,16 @@ absl::StatusOr<QueuedCopy> FindQueuedCopy(const IdempotencyKeys::Parts& cluster,
   return QueuedCopy::kAbsent;
 }
 
-// The id of the imported copy that is still queued. If there is none, `claim` becomes the key for
-// the next copy, which is derived from the id of the last one.
-FirstAnswer FindQueuedImport(const IdempotencyKeys::Parts& cluster, const IdempotencyKeys& keys,
-                             absl::Time deadline, IdempotencyClaim* claim) {
-  while (true) {
-    HOLDFAST_ASSIGN_OR_RETURN(auto id, keys.Find(*claim, deadline));
-    if (!id) return id;
-    HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, claim->group));
-    HOLDFAST_ASSIGN_OR_RETURN(const QueuedCopy copy, FindQueuedCopy(cluster, *id));
-    if (copy != QueuedCopy::kAbsent) return id;
-    *claim = keys.Claim(kReplacedScope, *id, "");
-    claim->keep_for = kImportsRememberedFor;
-  }
+GroupId SourceGroupOf(const IdempotencyKeys::Parts& cluster, const salvage::Mail& mail) {
+  return GroupId(std::clamp(mail.group(), 1U, cluster.queue_groups));
+}
+
+// `queue_id` if that message of `group` is queued.
+FirstAnswer IfStillQueued(const IdempotencyKeys::Parts& cluster, GroupId group,
+                          const std::string& queue_id) {
+  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, group));
+  HOLDFAST_ASSIGN_OR_RETURN(const QueuedCopy copy, FindQueuedCopy(cluster, queue_id));
+  return copy == QueuedCopy::kAbsent ? std::nullopt : std::optional(queue_id);
 }
 
 // Sets `held` if the message is queued as `queue_id` without the export's hold. The hold is not
@@ -227,14 +224,24 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
   response->set_result(admin::QueueImportResponse::ENDED);
   if (mail.envelope().recipients().empty()) return absl::OkStatus();
 
-  IdempotencyClaim claim = ClaimOf(kImportedScope, mail);
-  HOLDFAST_ASSIGN_OR_RETURN(auto earlier, keys_.Find(claim, call.deadline));
-  if (earlier && (request.again() || mail.has_hold())) {
-    HOLDFAST_ASSIGN_OR_RETURN(const auto queued,
-                              FindQueuedImport(parts_.cluster, keys_, call.deadline, &claim));
-    if (queued || request.again()) earlier = queued;
+  // Another cluster's id says nothing here, unless that cluster had imported the message itself.
+  const bool may_be_ours = request.cluster_id().empty() ||
+                           request.cluster_id() == parts_.cluster_id ||
+                           !mail.envelope().original_id().empty();
+  const IdempotencyClaim first = ClaimOf(kImportedScope, mail);
+  IdempotencyClaim replacement = ClaimOf(kReplacedScope, mail);
+  replacement.group = first.group;  // A lookup that finds nothing brings this group up to date.
+  const IdempotencyClaim& claim = request.again() ? replacement : first;
+  HOLDFAST_ASSIGN_OR_RETURN(auto earlier, keys_.Find(replacement, call.deadline));
+  if (!earlier) {
+    HOLDFAST_ASSIGN_OR_RETURN(earlier, keys_.Find(first, call.deadline));
+    if (request.again() && (earlier || may_be_ours)) {
+      const GroupId group = earlier ? first.group : SourceGroupOf(parts_.cluster, mail);
+      const std::string id = earlier.value_or(OriginalIdOf(mail));
+      HOLDFAST_ASSIGN_OR_RETURN(earlier, IfStillQueued(parts_.cluster, group, id));
+    }
   }
-  if (!earlier && !request.again()) {
+  if (!earlier && !request.again() && may_be_ours) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool has_original, HasOriginal(mail, call.deadline));
     response->set_result(admin::QueueImportResponse::ORIGINAL_FOUND);
     if (has_original) {
@@ -273,8 +280,7 @@ absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Ti
   const IdempotencyClaim claim = ClaimOf(kOriginalScope, mail);
   HOLDFAST_ASSIGN_OR_RETURN(const auto earlier, keys_.Find(claim, deadline));
   if (earlier) return true;
-  const GroupId group(std::clamp(mail.group(), 1U, cluster.queue_groups));
-  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, group));
+  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, SourceGroupOf(cluster, mail)));
   const QueueReaders readers(cluster.groups, cluster.queue_groups);
   bool found = false;
   for (const queue::TablesReader* rows : readers.all()) {

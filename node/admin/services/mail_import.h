@@ -45,6 +45,7 @@ class MailImport {
     NodeHealth& health;
     std::function<std::string()> next_queue_id;
     bool compress_bodies = true;
+    std::string cluster_id;
   };
   // Reads the next request of the call; false at the end.
   using Reader = std::function<bool(admin::QueueImportRequest*)>;
