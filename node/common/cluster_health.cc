@@ -34,16 +34,20 @@ bool Replicates(const admin::ClusterMember& member) { return member.active() && 
 int SpareVoters(const admin::ClusterGroup& group) {
   int voters = 0;
   int working = 0;
+  int damaged = 0;
   for (const admin::ClusterMember& member : group.members()) {
     if (member.learner()) continue;
     ++voters;
     working += Replicates(member) ? 1 : 0;
+    damaged += Replicates(member) && member.store_damaged() ? 1 : 0;
   }
-  return working - (voters / 2 + 1);
+  const int spare = working - (voters / 2 + 1);
+  return spare < 0 ? spare : std::max(spare - damaged, 0);
 }
 
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared) {
   for (const admin::ClusterNode& node : cluster.nodes()) {
+    if (node.store_damaged()) return format("node {} has a damaged store", node.node_id());
     const std::string problem = NodeProblem(node);
     if (node.node_id() == spared || problem.empty()) continue;
     return format("node {} {}", node.node_id(), problem);

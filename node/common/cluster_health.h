@@ -14,14 +14,15 @@ namespace holdfast::node {
 // The feature level from which a replicated lock allows only one restart at a time.
 inline constexpr uint32_t kRestartLockLevel = 3;
 
-// Whether the member counts towards fault tolerance: it responds and makes progress.
+// Whether the member responds and makes progress.
 bool Replicates(const admin::ClusterMember& member);
 
 // Further failures that leave the group a quorum; negative if it has none, or no reachable leader.
+// The failure of a member with a damaged store is expected, and is deducted.
 int SpareVoters(const admin::ClusterGroup& group);
 
 // Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
-// none.
+// none. Its damaged store still counts, because it may not start again.
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared);
 
 // Why a healthy cluster would refuse mail while `node` is down; empty if it would not.

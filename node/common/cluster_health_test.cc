@@ -51,6 +51,17 @@ TEST(ClusterHealth, AStalledReplicaPreventsTheRestartOfOtherNodes) {
   EXPECT_EQ(ClusterProblem(cluster, 2), "");
 }
 
+TEST(ClusterHealth, ADamagedStoreCountsOnlyForTheQuorumAndPreventsAllRestarts) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  for (const int index : {1, 2}) {
+    cluster.mutable_nodes(index)->set_store_damaged(true);
+    cluster.mutable_groups(0)->mutable_members(index)->set_store_damaged(true);
+    EXPECT_EQ(SpareVoters(cluster.groups(0)), 0);
+    EXPECT_EQ(ClusterProblem(cluster, 1), "node 2 has a damaged store");
+    EXPECT_EQ(ClusterProblem(cluster, 2), "node 2 has a damaged store");
+  }
+}
+
 TEST(ClusterHealth, ALaggingNodeHasNotCaughtUp) {
   admin::ClusterStatusResponse cluster = HealthyCluster(3);
   EXPECT_TRUE(HasCaughtUp(cluster, 2));

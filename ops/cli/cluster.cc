@@ -43,6 +43,10 @@ std::string LagText(const admin::ClusterGroup& group) {
 }
 
 void PrintReplicationFaults(const admin::ClusterNode& node, std::ostream& out) {
+  if (node.store_damaged()) {
+    out << format("node {} has a damaged store; see docs/runbooks/damaged-body.md\n",
+                  node.node_id());
+  }
   for (const uint64_t other : node.diverged_node_ids()) {
     if (other < node.node_id()) continue;
     out << format(

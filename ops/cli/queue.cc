@@ -76,18 +76,20 @@ struct Choice {
 };
 
 // An older node would ignore the condition, and select more messages than were meant.
-bool NodeSupports(const admin::QueueFilter& filter, Session& session) {
-  constexpr uint32_t kNextHopFilterBuild = 3;
-  if (filter.next_hop().empty()) return true;
+bool NodeHasBuild(uint32_t level, std::string_view need, Session& session) {
   admin::ClusterStatusResponse cluster;
   if (!session.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster)) return false;
   for (const admin::ClusterNode& node : cluster.nodes()) {
-    if (node.node_id() == cluster.node_id() && node.feature_level() >= kNextHopFilterBuild) {
+    if (node.node_id() == cluster.node_id() && node.feature_level() >= level) {
       return true;
     }
   }
-  session.Fail("--next-hop needs version 0.3.0 or later on this node; upgrade and restart it");
+  session.Fail(format("{} or later on this node; upgrade and restart it", need));
   return false;
+}
+
+bool NodeSupports(const admin::QueueFilter& filter, Session& session) {
+  return filter.next_hop().empty() || NodeHasBuild(3, "--next-hop needs version 0.3.0", session);
 }
 
 // ---- summary -----------------------------------------------------------------------------------
@@ -309,7 +311,7 @@ struct Action {
 
 constexpr Action kActions[] = {
     {"retry", "due now:", "Retry messages now", false, false, &Stub::QueueRetry},
-    {"flush", "due now:", "Retry all messages now, or the selected ones", false, false,
+    {"flush", "due now:", "Retry all or selected messages now, except scheduled ones", false, false,
      &Stub::QueueRetry},
     {"hold", "held", "Put messages on hold", true, false, &Stub::QueueHold},
     {"release", "released", "Release held messages", false, false, &Stub::QueueRelease},
@@ -462,6 +464,8 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
     for (const std::string& id : *ids) request->add_queue_ids(id);
     if (filtered) *request->mutable_filter() = filter;
     if (!NodeSupports(filter, session)) return;
+    request->set_skip_scheduled(filtered && verb->get_name() == "flush");
+    if (request->skip_scheduled() && !NodeHasBuild(4, "flush needs version 0.4.0", session)) return;
     if (!asks || ConfirmSelection(action, *request, session)) RunAction(action, *request, session);
   });
 }

@@ -17,9 +17,11 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest.mock
 
 import account
 import cases
+import chaos_world
 import cluster as cluster_module
 import credentials
 import harness
@@ -133,6 +135,37 @@ def mail_of_a_damaged_old_store_is_signed_and_keeps_its_signatures():
                 credentials.expect_signed(dataclasses.replace(site, provider=sink), signed.identity, old.dkim_records)
 
 
+def read_errors_are_named_and_cost_only_their_sector():
+    with scratch() as folder, harness.Node(NOWHERE) as node:
+        node.config.write_text(node.config.read_text().replace("storage {", "storage { compress_bodies: false"))
+        node.start()
+        lost, whole = (send(node, name, ["a@one.test"], 30_000) for name in ("unreadable", "whole"))
+        faults = chaos_world.Faults(folder / "faults")
+
+        def export_without(path, offset):
+            faults.fail_reads(path.stat().st_ino, offset)
+            with unittest.mock.patch.dict(os.environ, LD_PRELOAD=chaos_world.find_shim(),
+                                          HOLDFAST_FAULTS=str(faults.path)):
+                found = export(node.data, folder / path.name, code=3)
+            problems = json.loads((folder / path.name / "report.json").read_text())["problems"]
+            expect(any(path.name in one and "Input/output error at byte" in one for one in problems)
+                   and not any("checksum" in one for one in problems), f"{problems}")
+            return set(found)
+
+        def expect_one_lost(pattern):
+            path, = (one for one in node.data.glob(pattern) if b"unreadable" in one.read_bytes())
+            expect_equal(export_without(path, path.read_bytes().index(b"unreadable") + 15_000), {whole}, pattern)
+            expect(b"unreadable" in (folder / path.name / f"damaged/{lost}.damaged").read_bytes(), "its first sector")
+
+        node.kill()
+        expect_one_lost("store/*.log")
+        node.start()
+        node.terminate()
+        expect_one_lost("store/*.blob")
+        expect_equal(export_without(max(node.data.glob("store/MANIFEST-*")), 0), {lost, whole}, "the manifest")
+        export_without(max(node.data.glob("store/*.sst")), 0)
+
+
 def envelopes_holds_and_schedules_are_kept_and_ids_expire():
     with scratch() as folder, harness.Node(NOWHERE) as source, \
             harness.Node(dataclasses.replace(NOWHERE, in_doubt_then="IN_DOUBT_HOLD")) as target:
@@ -163,12 +196,20 @@ def envelopes_holds_and_schedules_are_kept_and_ids_expire():
         expect("in doubt" in second[doubtful]["hold"]["reason"], "the policy holds mail in doubt")
 
         source.start()
-        both = folder / "first", folder / "second"
-        expect_equal(imported(source, *both), {"original_found": 6}, "into its own cluster")
-        warnings = source.cli("queue", "import", *map(str, both)).stderr
+        both = str(folder / "first"), str(folder / "second")
+        mixed = source.cli("queue", "import", *both, check=False)
+        expect(mixed.returncode == 1 and "each cluster's exports separately" in mixed.stderr, f"{mixed}")
+        for one in both:
+            expect_equal(imported(source, one), {"original_found": 3}, "into its own cluster")
+        warnings = source.cli("queue", "import", both[1]).stderr
         expect(f"queue hold {doubtful} " in warnings and f"queue hold {held} " not in warnings, warnings)
-        files = folder.glob("*/messages/*.json")
-        expect_equal(imported(source, *files, "--again"), {"queued": 3, "imported_before": 3}, "--again")
+        for verb, ids in (("flush", {doubtful}), ("retry", {doubtful, later})):
+            expect_equal(set(source.cli_json("queue", verb, "--all", "--dry-run")["queue_ids"]), ids, verb)
+        source.cli("queue", "remove", held, "--purge", "--reason", "a test")
+        files = folder.glob("first/messages/*.json")
+        expect_equal(imported(source, *files, "--again"), {"queued": 1, "imported_before": 2}, "--again")
+        (folder / "first/report.json").write_text('{"cluster_id": "another"}')
+        expect_equal(imported(source, both[0]), {"queued": 2, "imported_before": 1}, "another cluster's equal ids")
         for days, result in ((29.9, "imported_before"), (30.1, "queued")):
             with sample.clock_at(time.time() + days * 86400):
                 target.start()
@@ -249,14 +290,14 @@ def an_interrupted_import_of_two_exports_delivers_once():
 
 
 def expect_replacements(node, path):
-    for _ in range(2):
+    for result in ("queued", "imported_before"):
         expect_equal(imported(node, path, "--again"), {"imported_before": 1}, "while a copy is queued")
         entry, = node.cli_json("queue", "list")["messages"]
         expect_equal(entry["destination"], "two.test", "the destination of the edited address")
         node.cli("queue", "remove", entry["queue_id"], "--purge", "--reason", "a test")
         cases.wait_until(lambda: node.queue()["recipients"] == 0, SECONDS, "the copy is removed")
         expect_equal(imported(node, path), {"imported_before": 1}, "without --again")
-        expect_equal(imported(node, path, "--again"), {"queued": 1}, "the replacement")
+        expect_equal(imported(node, path, "--again"), {result: 1}, "after the copy has left the queue")
 
 
 def expect_advice_on_mailings(node, out, unknown):
@@ -313,7 +354,7 @@ def wrong_input_is_refused():
 
 CASES = (the_stores_of_each_release_are_exported, mail_of_a_damaged_old_store_is_signed_and_keeps_its_signatures,
          envelopes_holds_and_schedules_are_kept_and_ids_expire, an_interrupted_import_of_two_exports_delivers_once,
-         wrong_input_is_refused)
+         read_errors_are_named_and_cost_only_their_sector, wrong_input_is_refused)
 
 if __name__ == "__main__":
     sample.enter_network()

@@ -42,6 +42,13 @@ bool Changes(QueueAction action, const queue::MessageView& message) {
   return action != QueueAction::kRelease || message.row.held();
 }
 
+// A message that `queue retry` has released early no longer waits for its release time.
+bool AwaitsRelease(const queue::MessageView& message, absl::Time now) {
+  return message.row.envelope().release_us() > absl::ToUnixMicros(now) &&
+         std::ranges::all_of(message.units,
+                             [](const auto& unit) { return unit.row.last_ended_us() == 0; });
+}
+
 // A copy without content cannot be delivered, and would keep replicas from completing a snapshot.
 bool HasLostContent(const FoundMessage& message) { return message.view.row.held_by() == "store"; }
 
@@ -79,6 +86,7 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
                             makers.Runs(group)));
     KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages);
     for (queue::MessageView& view : page.messages) {
+      if (request.skip_scheduled() && AwaitsRelease(view, parts_.clock.Now())) continue;
       if (Changes(action, view)) chosen->push_back({group, std::move(view)});
     }
     position.token = page.next_page_token;

@@ -83,6 +83,10 @@ std::vector<std::string> MemberWarnings(const admin::ClusterStatusResponse& clus
       warnings.push_back(
           format("node {} has stalled replication; see `holdfast cluster status`", node.node_id()));
     }
+    if (node.store_damaged() && node.node_id() != cluster.node_id()) {
+      warnings.push_back(format("node {} has a damaged store; see `holdfast cluster scrub --watch`",
+                                node.node_id()));
+    }
     if (node.state() != admin::SILENT || node.awaited()) continue;
     warnings.push_back(
         format("node {} does not answer; see `holdfast cluster status`", node.node_id()));

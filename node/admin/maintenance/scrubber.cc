@@ -23,6 +23,8 @@ constexpr absl::Duration kScrubIdlePoll = absl::Seconds(1);
 constexpr absl::Duration kListedCheckInterval = absl::Seconds(6);  // Over the mender's pause.
 constexpr absl::Duration kFetchPauseMax = absl::Minutes(10);
 constexpr absl::Duration kScrubRepeatAfter = absl::Hours(1);
+// Longer than the interval of status heartbeats plus the lifetime of a cached overview.
+constexpr absl::Duration kFindingsSpreadTime = absl::Milliseconds(2500);
 
 // Earlier findings stay, so that their alert does not end while the scrub runs.
 void ResetForNewScrub(absl::Time now, admin::NodeScrub& scrub) {
@@ -203,6 +205,11 @@ void Scrubber::RetryListed() {
 }
 
 void Scrubber::Finish(const absl::Status& status) {
+  if (parts_.settings.cluster && DamagedItemsOf(scrub_) > 0) {
+    // The operator's next command may go to another node, which must know of the damage by then.
+    Save();
+    if (!Wait(kFindingsSpreadTime)) return;
+  }
   const absl::Time now = parts_.clock.Now();
   absl::Time next =
       absl::FromUnixSeconds(scrub_.started().seconds()) + parts_.settings.storage.scrub_interval;
@@ -243,6 +250,7 @@ bool Scrubber::Wait(absl::Duration duration) {
 }
 
 void Scrubber::Publish() {
+  parts_.health.SetFileDamaged(!scrub_.damaged_files().empty());
   parts_.health.SetStoreDamage(
       DamagedItemsOf(scrub_) == 0
           ? ""

@@ -94,7 +94,7 @@ Votes Count(const Cluster& cluster, absl::Time now) {
     ++votes.all;
     votes.heard += indirect || node.state() != admin::SILENT;
     votes.replicating += (indirect || node.state() != admin::SILENT) && !node.stalled() &&
-                         ReplicatesInAllGroups(node, cluster);
+                         !node.store_damaged() && ReplicatesInAllGroups(node, cluster);
     votes.take_mail += indirect ? node.not_ready_reason().empty() : node.state() == admin::UP;
     votes.heard_at.push_back(HeardAt(node, cluster, now));
     if (node.store_only() && node.state() == admin::NOT_READY) {

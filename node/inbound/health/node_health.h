@@ -69,9 +69,15 @@ class NodeHealth {
   // The scrub has found damage that is not repaired. Only a warning.
   void SetStoreDamage(std::string what);
   std::string store_damage() const;
+  // That damage includes a file, so the node does not count towards fault tolerance.
+  void SetFileDamaged(bool damaged) { file_damaged_.store(damaged, std::memory_order_relaxed); }
+  bool file_damaged() const { return file_damaged_.load(std::memory_order_relaxed); }
   // Two processes have one node ID. Only a warning.
   void SetDuplicateNode(std::string why);
   std::string duplicate_node() const;
+  // The policy file has an edit that is not in effect. Only a warning.
+  void SetUnappliedPolicy(std::string why);
+  std::string unapplied_policy() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
   // that the milter does not filter, and still leads its groups.
   void SetFilterDown(std::string why);
@@ -104,6 +110,7 @@ class NodeHealth {
   std::atomic<bool> stopping_{false};
   std::atomic<bool> sessions_full_{false};
   std::atomic<bool> commits_stuck_{false};
+  std::atomic<bool> file_damaged_{false};
   mutable Mutex mutex_;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);
@@ -116,6 +123,7 @@ class NodeHealth {
   std::string slow_link_ ABSL_GUARDED_BY(mutex_);
   std::string store_damage_ ABSL_GUARDED_BY(mutex_);
   std::string duplicate_node_ ABSL_GUARDED_BY(mutex_);
+  std::string unapplied_policy_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -632,6 +632,7 @@ void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
   for (const auto& [node, evidence] : replication.diverged) fitness->add_diverged(node.value());
   fitness->set_cannot_replicate(!parts_.health.cannot_replicate().empty());
   fitness->set_stall_backoff(replication.backing_off);
+  fitness->set_store_damaged(parts_.health.file_damaged());
   if (fitness->cannot_replicate() || replication.backing_off) fitness->set_recovering(true);
   AddLastHeartbeats(parts_.room.beats().All(), parts_.clock.SinceBoot(), fitness);
   MutexLock lock(mutex_);

@@ -35,6 +35,7 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
                        beat.fitness().unreachable().empty() && !beat.store_only() &&
                        !beat.fitness().cannot_replicate() && !beat.fitness().stall_backoff());
   node->set_store_only(beat.store_only());
+  node->set_store_damaged(beat.fitness().store_damaged());
   node->set_admin_port(beat.admin_port());
   node->set_load_reason(beat.fitness().load_reason());
   node->set_clock_off(beat.fitness().clock_off());
@@ -165,6 +166,7 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
       const auto own = beats.find(NodeId{member.node_id()});
       one.set_stalled(member.stalled() ||
                       (own != beats.end() && own->second->fitness().cannot_replicate()));
+      one.set_store_damaged(own != beats.end() && own->second->fitness().store_damaged());
     }
   }
 }

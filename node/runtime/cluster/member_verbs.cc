@@ -156,7 +156,7 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
                         group.group());
     }
     std::vector<NodeId> voters;
-    std::set<NodeId> stalled;
+    std::set<NodeId> failing;
     for (const admin::ClusterMember& member : group.members()) {
       const NodeId one{member.node_id()};
       const auto row = row_of(one);
@@ -166,11 +166,11 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
                           one.value(), group.group());
       }
       if (!member.learner()) voters.push_back(one);
-      if (member.stalled()) stalled.insert(one);
+      if (member.stalled() || member.store_damaged()) failing.insert(one);
     }
     if (std::find(voters.begin(), voters.end(), node) == voters.end()) continue;
     votes = true;
-    const auto works = [&](NodeId other) { return IsAlive(other) && !stalled.contains(other); };
+    const auto works = [&](NodeId other) { return IsAlive(other) && !failing.contains(other); };
     HOLDFAST_RETURN_IF_ERROR(MayRemove(node, voters, works));
   }
   if (votes && std::ranges::all_of(status.nodes(), [node](const admin::ClusterNode& other) {

@@ -65,6 +65,8 @@ std::string DescribeFaultTolerance(const admin::ClusterStatusResponse& status) {
                   away.size() == 1 ? "is" : "are");
   } else if (least->all == 1) {
     text = "single node: no mail is accepted while it is down";
+  } else if (std::ranges::any_of(status.nodes(), &admin::ClusterNode::store_damaged)) {
+    text = "tolerates no further failure while a node has a damaged store";
   } else if (away.empty()) {
     text = format("tolerates no failure: all {} nodes must be up", least->all);
   } else {

@@ -88,6 +88,34 @@ def a_copy_that_returns_releases_the_message(world):
                                  for node in world.nodes), PATIENCE, "repaired and released", poll=0.5)
 
 
+def an_unreadable_body_is_repaired(world):
+    node = world.nodes[1]
+    path, offset = damage(node, "m2")
+    node.faults.fail_reads(path.stat().st_ino, offset)
+    code, reports, errors = scrub(node, "--node", "2")
+    node.faults.fail_reads(0)
+    expect_equal((code, numbers(reports, "repaired")), (0, [1]), errors)
+    wait_logged(node, f"{path}: Input/output error")
+
+
+def a_node_with_an_unreadable_table_does_not_count(world):
+    first, second, third = world.nodes
+    table = max(second.data.glob("store/*.sst")).stat()
+    second.faults.fail_reads(table.st_ino, table.st_size - 1)  # Only the scrub reads the footer of an open table.
+    code, _, errors = scrub(first)
+    second.faults.fail_reads(0)
+    expect(code == 1 and "cannot repair" in errors and "Input/output error" in errors, errors)
+    for node, command, text in ((third, "overview", "Another failure would lose quorum"),
+                                (third, "overview", "damage that is not repaired"),
+                                (third, "status", "node 2 has a damaged store"),
+                                (second, "cluster status", "tolerates no further failure")):
+        run = node.cli(*command.split(), check=False)
+        expect(text in run.stdout + run.stderr, f"{run}")
+    expect_equal(third.metric("holdfast_nodes_may_fail"), 0, "the metric")
+    expect_equal(scrub(first)[0], 0, "exit code once the table is readable")
+    cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 1, PATIENCE, "the node counts again")
+
+
 def two_damaged_copies_are_repaired_before_the_third_is_lost(world):
     first, second, third = world.nodes
     damage(second, "m1")
@@ -129,7 +157,8 @@ def main():
         # Each of these continues with the mail of the one before.
         with damage_world.started(links, 3, PLAIN) as world:
             for case in (reclaiming_space_repairs_from_a_peer, a_clean_stop_does_not_need_the_log,
-                         a_copy_that_returns_releases_the_message,
+                         a_copy_that_returns_releases_the_message, an_unreadable_body_is_repaired,
+                         a_node_with_an_unreadable_table_does_not_count,
                          two_damaged_copies_are_repaired_before_the_third_is_lost):
                 counter.run("three nodes: " + case.__name__.replace("_", " "), case, world)
     return counter.finish()
