@@ -137,7 +137,7 @@ AttemptPermits::Entry* AttemptPermits::Find(const LimitKey& key) {
 
 double AttemptPermits::ConnectionsAt(const Entry& entry, const DestinationLimits& limits,
                                      const Allowance& allowance) const {
-  return std::min<double>(allowance.connections,
+  return std::min<double>(allowance.connections - entry.probes,
                           entry.health.Concurrency(options_.health, limits.backoff.has_others));
 }
 
@@ -206,6 +206,33 @@ void AttemptPermits::TakeMessage(uint32_t asker, const PermitWant& want) {
 
 void AttemptPermits::GiveBackMessage(const LimitKey& key) {
   if (Entry* const entry = Find(key)) entry->tokens += 1;
+}
+
+bool AttemptPermits::TakeForProbe(std::span<const PermitWant> wants, bool sends_mail) {
+  for (const PermitWant& want : wants) {
+    Entry& entry = entries_.try_emplace(want.key, options_.health).first->second;
+    entry.limits = want.limits;
+    const Allowance allowance = allowance_for_(want.key, want.limits);
+    if (entry.probes > 0 && OpenAt(entry) + entry.probes > allowance.connections) return false;
+    if (!sends_mail || want.limits.rate_messages == 0) continue;
+    FillTokens(entry, allowance.messages);
+    if (entry.tokens + kRounding >= 0) continue;
+    entry.all.short_of_tokens = entry.priority.short_of_tokens = now_;
+    return false;
+  }
+  for (const PermitWant& want : wants) {
+    Entry& entry = *Find(want.key);
+    ++entry.probes;
+    if (sends_mail && want.limits.rate_messages > 0) entry.tokens -= 1;
+  }
+  return true;
+}
+
+void AttemptPermits::GiveBackProbe(const LimitKey& key) {
+  Entry* const entry = Find(key);
+  if (entry == nullptr || entry->probes == 0) return;
+  --entry->probes;
+  WakeFirst(*entry);
 }
 
 PermitWait::Why AttemptPermits::Lacks(Entry& entry, uint32_t asker, const PermitWant& want,
@@ -542,7 +569,7 @@ bool AttemptPermits::IsForgettable(const Entry& entry) const {
   if (entry.busy > 0 || !entry.wishes.empty() || entry.all.peak > 0 || entry.all.last_peak > 0) {
     return false;
   }
-  if (OpenAt(entry) > 0) return false;
+  if (OpenAt(entry) > 0 || entry.probes > 0) return false;
   if (!entry.health.IsForgettable(options_.health) &&
       now_ - entry.told_at < options_.health_lifetime) {
     return false;

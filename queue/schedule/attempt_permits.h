@@ -84,6 +84,11 @@ class AttemptPermits {
   bool MayTakeMessage(uint32_t asker, const PermitWant& want);
   void TakeMessage(uint32_t asker, const PermitWant& want);
   void GiveBackMessage(const LimitKey& key);
+  // Counts a probe's connection at each place, and a message if `sends_mail`. False: ask again.
+  // Stalled attempts may hold all permits, so probes ignore backoffs and may exceed the allowance
+  // by one connection and one message, which attempts then wait for.
+  bool TakeForProbe(std::span<const PermitWant> wants, bool sends_mail);
+  void GiveBackProbe(const LimitKey& key);
   // Whether attempts may be granted behind others now.
   void AllowBehind(bool allow) { allow_behind_ = allow; }
   // The asker, which has just been refused, would begin so many attempts there in all.
@@ -168,6 +173,7 @@ class AttemptPermits {
     DestinationLimits limits;
     std::vector<Slot> slots;
     uint32_t busy = 0;
+    uint32_t probes = 0;     // They have no slots.
     std::list<Wish> wishes;  // In the order of their turns.
     uint32_t served = 0;     // The asker that took a permit last, and since when its turn lasts.
     absl::Duration served_since = -absl::InfiniteDuration();

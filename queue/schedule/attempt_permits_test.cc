@@ -27,6 +27,32 @@ TEST(AttemptPermitsTest, SchedulersShareOneLimit) {
   EXPECT_EQ(permits.in_use(kA), 3u);
 }
 
+TEST(AttemptPermitsTest, ProbesExceedAConnectionLimitByOneAndAttemptsWait) {
+  AttemptPermits permits({}, nullptr);
+  const DestinationLimits limits = Limits(1);
+  const PermitWant wants[] = {{kA, limits}};
+  ASSERT_EQ(permits.Take(1, kA, limits, 1), 0u);
+  EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/false));
+  EXPECT_FALSE(permits.TakeForProbe(wants, /*sends_mail=*/false));
+  permits.GiveBack(kA, 0);
+  EXPECT_FALSE(permits.Take(1, kA, limits, 1));
+  permits.GiveBackProbe(kA);
+  EXPECT_TRUE(permits.Take(1, kA, limits, 1));
+}
+
+TEST(AttemptPermitsTest, AProbeThatSendsMailCountsAsAMessage) {
+  AttemptPermits permits({}, nullptr);
+  const DestinationLimits limits = Limits(20, 1);
+  const PermitWant wants[] = {{kA, limits}};
+  ASSERT_TRUE(permits.Take(1, kA, limits, 1));
+  EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/true));
+  EXPECT_FALSE(permits.TakeForProbe(wants, /*sends_mail=*/true));
+  EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/false));
+  permits.Advance(limits.rate_period);
+  EXPECT_FALSE(permits.Take(1, kA, limits, 1));
+  EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/true));
+}
+
 TEST(AttemptPermitsTest, TheLowestFreeSlotIsTakenAgain) {
   AttemptPermits permits({}, nullptr);
   for (int i = 0; i < 4; ++i) permits.Take(1, kA, Limits(4), 1);

@@ -9,6 +9,7 @@
 #include "smtp/client/client_transcript.h"
 #include "smtp/protocol/data_framing.h"
 #include "smtp/stream/host_demand.h"
+#include "smtp/stream/packet_size.h"
 #include "smtp/stream/tcp_stream.h"
 #include "smtp/stream/timer.h"
 
@@ -24,9 +25,6 @@ constexpr size_t kBytesAlwaysWithDot = 4 * 1024;
 constexpr size_t kBytesWithDotMax = 14 * 1024;
 constexpr size_t kDotAndFrameBytes = 128;
 
-// Content up to the first size fits the minimum MTU of IPv6; the second fills an Ethernet frame.
-constexpr uint64_t kSmallPacketBytes = 1100;
-constexpr uint64_t kFullPacketBytes = 1500;
 constexpr std::chrono::seconds kPacketSizeTrusted(1);
 
 // A malformed reply often still says why the server refuses, so this much of it is reported.
@@ -343,9 +341,13 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
   encoder.Finish(block);
   const bool acknowledged = NeedsAcknowledgement(content_bytes_sent + block.size());
   if (acknowledged || !GoesWithDot(block.size())) {
+    const bool is_test = acknowledged && !options.dot_waits_for_acknowledgement;
+    std::string tail = is_test ? SplitForPromptAck(&block) : std::string();
     absl::Status written = co_await WriteBlock(std::exchange(block, std::string()), until);
+    if (written.ok() && !tail.empty()) written = co_await WriteBlock(std::move(tail), until);
     if (written.ok()) {
-      written = co_await stream->WaitUntilSent(acknowledged);
+      const size_t except_bytes = is_test ? DelayedAckBytes(content_bytes_sent) : 0;
+      written = co_await stream->WaitUntilSent(acknowledged, except_bytes);
     }
     if (!written.ok()) {
       ClientStep failed = co_await OnContentFailed(std::move(written));
@@ -367,6 +369,16 @@ asio::awaitable<ClientStep> Connection::Impl::SendContent(BodySource& body, Fenc
 ClientProgress OpenStop::progress() const {
   if (stream_ == nullptr) return {};
   return {core_->phase(), stream_->TakenBytes()};
+}
+
+asio::awaitable<absl::StatusOr<std::unique_ptr<Stream>>> OpenStop::Connect(
+    Connector* connector, asio::any_io_executor executor, Endpoint to, ConnectOptions options) {
+  if (stopped_) co_return absl::UnavailableError("the attempt was cancelled locally");
+  options.cancel = &cancel_connect_;
+  absl::StatusOr<std::unique_ptr<Stream>> stream =
+      co_await connector->Connect(executor, to, options);
+  cancel_connect_ = nullptr;
+  co_return stream;
 }
 
 Connection::Connection(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -404,9 +416,10 @@ asio::awaitable<Connection::Opened> OpenHop(asio::any_io_executor executor, Conn
     nothing.failures.push_back(NothingWillDo(hop));
     co_return nothing;
   }
+  if (options.stop == nullptr) options.stop = std::make_shared<OpenStop>();
   for (int i = 1;; ++i) {
     absl::StatusOr<std::unique_ptr<Stream>> stream =
-        co_await connector->Connect(executor, hop.endpoint, connect);
+        co_await options.stop->Connect(connector, executor, hop.endpoint, connect);
     if (!stream.ok()) {
       Connection::Opened nothing;
       nothing.failures.push_back(NoConnection(hop, stream.status()));
@@ -416,7 +429,7 @@ asio::awaitable<Connection::Opened> OpenHop(asio::any_io_executor executor, Conn
     if (opened.connection != nullptr || i == kConnectionsPerHopMax) co_return opened;
     const SessionFailure& failure = opened.failures.back().failure;
     if (!failure.retry_without_tls && !failure.retry_with_helo) co_return opened;
-    if (options.stop != nullptr && options.stop->stopped()) co_return opened;
+    if (options.stop->stopped()) co_return opened;
     if (i == 1) continue;
     if (!options.settle_for_less) co_return opened;
     if (failure.retry_without_tls) options.core.no_tls = true;

@@ -19,6 +19,7 @@
 #include <absl/time/time.h>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -77,17 +78,22 @@ struct ClientProgress {
   friend bool operator==(const ClientProgress&, const ClientProgress&) = default;
 };
 
-// Ends an Open() under way: what it has connected is closed, and it connects to nobody more. Only a
-// TCP connect that waits for its answer still has its time.
+// Ends an Open() under way: its socket is closed, and it connects to nobody more.
 // Threads: the io context of the connection.
 class OpenStop {
  public:
   void Stop() {
     stopped_ = true;
+    if (cancel_connect_) cancel_connect_();
     if (stream_ != nullptr) stream_->Close();
   }
   bool stopped() const { return stopped_; }
   ClientProgress progress() const;
+  // Connector::Connect(), which fails as soon as Stop() is called.
+  asio::awaitable<absl::StatusOr<std::unique_ptr<Stream>>> Connect(Connector* connector,
+                                                                   asio::any_io_executor executor,
+                                                                   Endpoint to,
+                                                                   ConnectOptions options);
 
  private:
   friend class Connection;
@@ -99,6 +105,7 @@ class OpenStop {
   }
 
   bool stopped_ = false;
+  std::function<void()> cancel_connect_;
   Stream* stream_ = nullptr;
   const ClientCore* core_ = nullptr;
 };
@@ -119,8 +126,9 @@ struct ConnectionOptions {
   // sent it. That narrows the window in which a cut network can delay a dot, and costs up to the
   // remote's delayed-acknowledgement time (40 ms) for each message.
   bool dot_waits_for_acknowledgement = false;
-  // The same, but only for content that needs larger packets than the connection has carried in the
-  // last second. If the path drops them, the attempt stalls before its dot and can be cancelled.
+  // The test of packet_size.h precedes the fence if the content needs larger packets than the
+  // connection has carried in the last second. If the path drops them, the attempt stalls before
+  // its dot and can be cancelled.
   bool tests_packet_size = false;
   // A host that breaks the connection at the TLS handshake (under kMay) or at EHLO is tried once
   // more in the same way, for it may have had a bad moment. With this set, what follows then is

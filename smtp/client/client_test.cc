@@ -19,6 +19,7 @@
 #include "smtp/client/transaction.h"
 #include "smtp/dns/next_hop.h"
 #include "smtp/stream/asio.h"
+#include "smtp/stream/tcp_stream.h"
 #include "smtp/stream/test_certificate.h"
 #include "smtp/stream/tls_context.h"
 #include "tests/testing/await.h"
@@ -341,6 +342,24 @@ TEST_F(ClientTest, TheTextOfAMalformedReplyIsKept) {
   EXPECT_THAT(
       result.recipients[0].answer.ToString(),
       HasSubstr("classes: 450-4.7.1 slow down / 550 5.7.1 blocked using lists.example.net"));
+}
+
+TEST_F(ClientTest, AStopEndsAConnectThatGetsNoAnswer) {
+  // Linux drops SYNs while the accept queue is full.
+  asio::ip::tcp::acceptor full(io_, {asio::ip::address_v4::loopback(), 0});
+  full.listen(0);
+  asio::ip::tcp::socket queued(io_);
+  queued.connect(full.local_endpoint());
+  full.wait(asio::socket_base::wait_read);
+  options_.stop = std::make_shared<OpenStop>();
+  const NextHop hop{"mx.example", FromAsio(full.local_endpoint()), 0, false};
+  auto opening = Start(io_, Connection::Open(io_.get_executor(), {hop}, options_));
+  io_.poll();
+  EXPECT_FALSE(opening.done());
+  options_.stop->Stop();
+  io_.poll();
+  EXPECT_TRUE(opening.done());
+  EXPECT_EQ(opening.Get().connection, nullptr);
 }
 
 TEST_F(ClientTest, TriesTheNextHopAndReportsTheFirst) {

@@ -8,6 +8,7 @@
 #include <absl/status/statusor.h>
 #include <absl/time/time.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -21,6 +22,9 @@ struct ConnectOptions {
   absl::Duration timeout = absl::Seconds(30);
   std::optional<IpAddress> source;  // The address to bind; used only for its own family.
   StreamOptions stream;
+  // If set, Connect() stores a function here that makes it fail at once and frees its socket. The
+  // caller may run it on the executor, and clears it when Connect() returns.
+  std::function<void()>* cancel = nullptr;
 };
 
 class Connector {

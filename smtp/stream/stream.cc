@@ -264,7 +264,7 @@ asio::awaitable<absl::Status> Stream::Write(std::vector<std::string> parts) {
   co_return written;
 }
 
-asio::awaitable<absl::Status> Stream::WaitUntilSent(bool acknowledged) {
+asio::awaitable<absl::Status> Stream::WaitUntilSent(bool acknowledged, size_t except_bytes) {
   Timer timer(executor());
   absl::Duration pause = kSentPollFirst;
   while (true) {
@@ -272,6 +272,7 @@ asio::awaitable<absl::Status> Stream::WaitUntilSent(bool acknowledged) {
     if (!ready.ok()) co_return ready;
     absl::StatusOr<size_t> queued =
         acknowledged ? transport_->UnacknowledgedBytes() : transport_->UnsentBytes();
+    if (queued.ok() && *queued > 0 && *queued <= except_bytes) queued = transport_->UnsentBytes();
     if (!queued.ok()) co_return queued.status();
     if (*queued == 0) co_return absl::OkStatus();
     timer.expires_after(absl::ToChronoNanoseconds(pause));
@@ -280,7 +281,7 @@ asio::awaitable<absl::Status> Stream::WaitUntilSent(bool acknowledged) {
     auto [error] = co_await timer.async_wait(NoThrow());
     in_operation_ = false;
     if (error) co_return absl::CancelledError("the wait was cancelled");
-    pause = std::min(pause * 2, kSentPollMax);
+    pause = std::min(pause + pause / 4, kSentPollMax);
   }
 }
 

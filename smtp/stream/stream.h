@@ -85,8 +85,8 @@ class Stream {
   // needed for that. Nothing: what is left in `bytes` has to be given to Write().
   std::optional<absl::Status> TryWrite(std::string& bytes);
   // Waits until all written bytes were sent (`acknowledged`: and acknowledged by the peer's
-  // kernel), so that the next byte has no queue in front of it.
-  asio::awaitable<absl::Status> WaitUntilSent(bool acknowledged);
+  // kernel, but for the last `except_bytes`), so that the next byte has no queue in front of it.
+  asio::awaitable<absl::Status> WaitUntilSent(bool acknowledged, size_t except_bytes = 0);
   // Written bytes that the peer's kernel has acknowledged, under TLS with its frame.
   uint64_t TakenBytes() const { return transport_->TakenBytes(); }
   bool AllTaken() const { return transport_->UnacknowledgedBytes().value_or(0) == 0; }

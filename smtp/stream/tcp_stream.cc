@@ -248,6 +248,12 @@ asio::awaitable<absl::StatusOr<std::unique_ptr<Stream>>> ConnectTcp(asio::any_io
     boost::system::error_code ignored;
     attempt->socket.close(ignored);
   });
+  if (options.cancel != nullptr) {
+    *options.cancel = [socket = &attempt->socket] {
+      boost::system::error_code ignored;
+      socket->close(ignored);
+    };
+  }
   auto [error] = co_await attempt->socket.async_connect(ToAsio(to), NoThrow());
   attempt->done = true;
   attempt->timer.cancel();
@@ -255,6 +261,7 @@ asio::awaitable<absl::StatusOr<std::unique_ptr<Stream>>> ConnectTcp(asio::any_io
     co_return MakeStatus(absl::StatusCode::kUnavailable, "connect to {}: no answer within {} s",
                          to.ToString(), absl::ToInt64Seconds(options.timeout));
   }
+  if (!attempt->socket.is_open()) error = asio::error::operation_aborted;
   if (error) {
     co_return MakeStatus(absl::StatusCode::kUnavailable, "connect to {}: {}", to.ToString(),
                          error.message());

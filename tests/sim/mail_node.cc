@@ -406,10 +406,9 @@ void MailNode::CheckBounds() {
   bound("bytes of submissions", relay_->submit().memory_used_bytes(),
         cluster_.submission_memory_bytes);
   bound("attempts under way", relay_->queues().gate().running(), attempts.connections_max);
-  // A cancelled attempt leaves the gate at once, but the runner only when its connect has ended.
-  // Meanwhile attempts for other destinations can start and be cancelled too.
+  // The runner lets go of an attempt a moment after the gate.
   bound("attempts at the runner", relay_->queues().attempts_running(),
-        (cluster_.remotes.destinations() + 2) * attempts.connections_max);
+        2 * attempts.connections_max);
   bound("proposals at the router", relay_->groups().waiting(),
         node::ProposeRouterOptions().waiting_max);
 }

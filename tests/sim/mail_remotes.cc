@@ -231,10 +231,10 @@ class MailRemotes::SimConnector final : public smtp::Connector {
     const absl::Duration takes = mute ? std::min(options.timeout, remotes_.connect_timeout_)
                                       : remotes_.UpTo(2 * temper.delay_max);
     timer.expires_after(absl::ToChronoNanoseconds(takes));
-    auto [ignored] = co_await timer.async_wait(asio::as_tuple(asio::use_awaitable));
-    (void)ignored;
+    if (options.cancel != nullptr) *options.cancel = [&timer] { timer.cancel(); };
+    auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::use_awaitable));
     remotes_.blocked_attempts_ += blocked;
-    if (mute) co_return absl::UnavailableError("no answer");
+    if (mute || cancelled) co_return absl::UnavailableError("no answer");
     if (refused) co_return absl::UnavailableError("connection refused");
     const bool is_probe = options.timeout < node::AttemptSettings().connect_timeout;
     auto talk = std::make_shared<Talk>(remotes_, destination, client_, is_probe);

@@ -35,7 +35,7 @@ struct AttemptRunner::Lane {
     absl::Duration since;  // Clock::SinceBoot().
   };
   // A slot in use. One that was stopped as it looked for a connection, and was told of already, may
-  // still get it: the destination would see two.
+  // not have ended yet: the next one waits for it.
   struct Slot {
     uint32_t running = 0;
     uint32_t lingering = 0;      // Of these.
@@ -355,7 +355,7 @@ void AttemptRunner::AbortIn(Lane& lane, const Whom& whom) {
   for (auto& [number, one] : lane.under_way) {
     if (!whom(*one.task)) continue;
     if (!one.conversation->AbortBeforeDot() || !one.tell || !one.has_slot) continue;
-    // It may wait long for a host that does not answer; a stop must not.
+    // It may wait long for DNS or for credentials; a stop must not.
     ++lane.slots.at(one.task->slot.Name()).lingering;
     std::exchange(one.tell, nullptr)(one.conversation->ReportNow());
   }

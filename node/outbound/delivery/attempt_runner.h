@@ -63,8 +63,7 @@ struct AttemptRunnerOptions {
 };
 
 // A connection that an attempt leaves is open for no longer than this: unused, and then until its
-// QUIT is answered. Where an attempt was stopped while TCP connected, that connection may still
-// come, and is closed at once.
+// QUIT is answered.
 absl::Duration OpenAfterAttempt(const AttemptSettings& settings);
 
 class AttemptRunner {

@@ -260,6 +260,7 @@ boost::asio::awaitable<absl::StatusOr<std::unique_ptr<smtp::Stream>>> OpenTunnel
   }
   const smtp::IpAddress source = options.source.value_or(smtp::IpAddress());
   auto link = std::make_unique<TunnelLink>(client, holder, executor);
+  if (options.cancel != nullptr) *options.cancel = [open = link.get()] { open->Close(); };
   peer_call::Tunnel step;
   step.set_step(peer_call::Tunnel::CONNECT);
   step.set_source(source.ToString());

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "smtp/stream/connector.h"
+#include "smtp/stream/packet_size.h"
 
 namespace holdfast::node {
 
@@ -26,6 +27,7 @@ struct TunnelServer::Served {
   std::unique_ptr<smtp::Stream> stream;  // Null until it is connected.
   bool busy = false;                     // A step is running.
   bool dropped = false;
+  std::function<void()> cancel_connect;
   std::optional<peer_call::Tunnel> result;  // Of the last step, until it is sent.
   PeerAnswer reply;                         // Of the request that waits.
   absl::Duration asked;                     // Clock::SinceBoot().
@@ -36,7 +38,6 @@ namespace {
 constexpr absl::Duration kTunnelConnectTimeoutMax = absl::Minutes(10);
 constexpr absl::Duration kTunnelIdleAfter = absl::Seconds(1);
 // The first large writes wait for the target's acknowledgement: see tests_packet_size in client.h.
-constexpr size_t kTunnelSmallWriteBytes = 1100;
 constexpr uint64_t kTunnelTestedAfterBytes = 16 << 10;
 
 // The client has the deadlines of reads and writes, and closes the tunnel when one passes.
@@ -46,21 +47,28 @@ boost::asio::awaitable<void> RunTunnelStep(std::shared_ptr<TunnelServer::Served>
   peer_call::Tunnel result;
   absl::Status status;
   if (step.step() == peer_call::Tunnel::CONNECT) {
+    if (tunnel->dropped) co_return;
     smtp::ConnectOptions options;
     options.timeout = std::min(absl::Milliseconds(step.timeout_ms()), kTunnelConnectTimeoutMax);
     options.source = smtp::IpAddress::Parse(step.source());
     const smtp::Endpoint target = *smtp::Endpoint::Parse(step.target());
+    options.cancel = &tunnel->cancel_connect;
     auto stream = co_await connector->Connect(executor, target, options);
+    tunnel->cancel_connect = nullptr;
     status = stream.status();
     if (stream.ok() && !tunnel->dropped) tunnel->stream = *std::move(stream);
   } else if (step.step() == peer_call::Tunnel::WRITE) {
-    const bool acknowledged = step.payload().size() > kTunnelSmallWriteBytes &&
+    const size_t bytes = step.payload().size();
+    const bool acknowledged = bytes > smtp::kSmallPacketBytes &&
                               !tunnel->stream->peer().address.IsLoopback() &&
                               tunnel->stream->TakenBytes() < kTunnelTestedAfterBytes;
+    std::string tail = acknowledged ? smtp::SplitForPromptAck(step.mutable_payload()) : "";
     status = co_await tunnel->stream->Write(std::move(*step.mutable_payload()));
+    if (status.ok() && acknowledged) status = co_await tunnel->stream->Write(std::move(tail));
     if (status.ok()) {
       // If the connection breaks now, the bytes may have arrived. The next step reports it.
-      const absl::Status sent = co_await tunnel->stream->WaitUntilSent(acknowledged);
+      const absl::Status sent =
+          co_await tunnel->stream->WaitUntilSent(acknowledged, smtp::DelayedAckBytes(bytes));
       sent.IgnoreError();
     }
   } else {
@@ -157,6 +165,7 @@ void TunnelServer::Drop(const Key& key) {
   --open_;
   Served& tunnel = *removed.mapped();
   tunnel.dropped = true;
+  if (tunnel.cancel_connect) tunnel.cancel_connect();
   if (tunnel.stream != nullptr) tunnel.stream->Close();
   if (tunnel.reply != nullptr) {
     std::exchange(tunnel.reply, nullptr)(absl::AbortedError("the tunnel was closed"));

@@ -42,13 +42,9 @@ void PathCheck::OnFailure(const PathKey& key, PathFailure failure, absl::Duratio
   Path& path = paths_[key];
   path.last_failed = now;
   if (path.round) return;
-  const bool is_second_after_dot =
-      path.failure && path.failure->queue_id != failure.queue_id &&
-      std::min(path.reach.phase, failure.reach.phase) == smtp::Phase::kFinalDot;
   if (!path.failure) path.works_elsewhere = false;
   path.reach = failure.reach;
   path.failure = std::move(failure);
-  if (is_second_after_dot && now >= path.due) Confirm(key, path, 1, now);
 }
 
 void PathCheck::OnWork(const PathKey& key, const PathReach& reach, bool prompt,
@@ -77,10 +73,9 @@ void PathCheck::Order(const PathKey& key, Path& path, absl::Duration now,
                       std::vector<PathOrder>* orders) {
   Round& round = *path.round;
   round.number = ++turns_;
-  round.asked = now;
   const auto order = [&](size_t source, absl::Duration timeout) {
     ++round.running;
-    orders->push_back({key, round.number, source, timeout, path.failure->sample});
+    orders->push_back({key, round.number, source, timeout, path.failure->sample, now});
   };
   if (round.witness_took) return order(0, *round.witness_took + kSuspectAllowance);
   if (round.witness != 0) return order(round.witness, kWitnessTimeout);
@@ -99,6 +94,7 @@ std::vector<PathOrder> PathCheck::Next(absl::Duration now,
     rounds += path.round.has_value();
     if (path.round || !path.failure || now < path.due) continue;
     if (path.reach.phase < smtp::Phase::kFinalDot && may_probe(*path.failure)) due.push_back(&path);
+    if (path.reach.phase == smtp::Phase::kFinalDot) Confirm(key, path, 1, now);
   }
   worked_.clear();
   // Hosts that accept no connection are mostly down for all nodes.
@@ -114,12 +110,16 @@ std::vector<PathOrder> PathCheck::Next(absl::Duration now,
   return orders;
 }
 
-void PathCheck::OnProbe(const PathOrder& order, StageResult result, absl::Duration now) {
+bool PathCheck::Awaits(const PathOrder& order) const {
   const auto found = paths_.find(order.key);
-  if (found == paths_.end() || !found->second.round) return;
-  Path& path = found->second;
+  if (found == paths_.end() || !found->second.round) return false;
+  return found->second.round->number == order.round && found->second.round->running > 0;
+}
+
+void PathCheck::OnProbe(const PathOrder& order, StageResult result, absl::Duration now) {
+  if (!Awaits(order)) return;
+  Path& path = paths_.at(order.key);
   Round& round = *path.round;
-  if (round.number != order.round || round.running == 0) return;
   if (result != (order.source == 0 ? StageResult::kUnanswered : StageResult::kPassed)) {
     if (--round.running == 0) Close(path, now);
     return;
@@ -128,10 +128,10 @@ void PathCheck::OnProbe(const PathOrder& order, StageResult result, absl::Durati
   if (order.source == 0) {
     round.witness_took.reset();
     ++round.failures;
-    round.failed_for += now - round.asked;
+    round.failed_for += now - order.started;
   } else if (round.failures < kFailedProbes && round.failed_for < kFailedProbesFor) {
     round.witness = order.source;
-    round.witness_took = now - round.asked;
+    round.witness_took = now - order.started;
   } else {
     // The witness has the last turn, because the host may have gone down meanwhile.
     Confirm(order.key, path, order.source, now);

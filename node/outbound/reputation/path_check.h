@@ -1,6 +1,6 @@
 // node/outbound/reputation/path_check.h
 // PathCheck decides whether attempts stall or break because of the node that they leave from. The
-// rule is the same for every cause: the address fails repeatedly at a stage that another node's
+// rule is the same for every cause: the address fails at a stage that another node's
 // address, the *witness*, passes at the same host. Finished work of the address refutes that.
 //
 // Up to the final dot, probes from both take turns, and the suspect gets more time than the witness
@@ -50,7 +50,6 @@ struct PathReach {
 
 struct PathFailure {
   PathReach reach;
-  std::string queue_id;
   // Sources are numbered: 0 is the suspect, and the witnesses follow. After the final dot, witness
   // 1 has delivered other mail meanwhile.
   size_t witnesses = 0;
@@ -63,6 +62,7 @@ struct PathOrder {
   size_t source = 0;
   absl::Duration timeout;
   std::shared_ptr<const PathSample> sample;
+  absl::Duration started;  // A caller that delays the probe updates this.
 };
 
 struct PathFinding {
@@ -99,13 +99,14 @@ class PathCheck {
   // The probes to start; each must be followed by one OnProbe(). Call about once a second.
   std::vector<PathOrder> Next(absl::Duration now,
                               const std::function<bool(const PathFailure&)>& may_probe);
+  // False: its result would be ignored, so the probe need not start.
+  bool Awaits(const PathOrder& order) const;
   void OnProbe(const PathOrder& order, StageResult result, absl::Duration now);
   std::vector<PathFinding> TakeFindings() { return std::exchange(findings_, {}); }
 
  private:
   struct Round {
     uint64_t number = 0;  // Changes with each turn, so that late results are ignored.
-    absl::Duration asked;
     size_t running = 0;
     size_t witness = 0;                          // 0: none has passed yet.
     std::optional<absl::Duration> witness_took;  // Set during the suspect's turn.

@@ -1,6 +1,7 @@
 // node/runtime/dispatch/expiry_guard.h
 // ExpiryGuard keeps mail from expiring on the timeouts and broken connections of one node. Such
 // mail is deferred, and its row names that node, so that the next attempt leaves from another one.
+// If that one gets a temporary reply, as a new address does under greylisting, it tries again.
 //
 // During a backoff, mail expires without an attempt of its own. It then needs a recent failed
 // attempt of any mail from a second node; if there is none, the backoff ends early.
@@ -26,7 +27,7 @@ namespace holdfast::node {
 class ExpiryGuard {
  public:
   static constexpr size_t kHopsMax = 10'000;
-  // Mail expires after all if no other node has been able to attempt it for so long.
+  // Mail expires after all if no other node has been able to deliver it for so long.
   static constexpr absl::Duration kDelayMax = absl::Hours(1);
   static constexpr absl::Duration kEvidenceLifetime = absl::Minutes(10);
 
@@ -43,8 +44,8 @@ class ExpiryGuard {
     absl::Duration wait;
     bool ends_backoff = false;
   };
-  // For unanswered mail that is past its expiry. `open`: the addresses that are not paused.
-  // nullopt: it may expire.
+  // For mail past its expiry that is unanswered or was delayed before. `open`: the addresses that
+  // are not paused. nullopt: it may expire.
   std::optional<Delay> Judge(const Attempt& attempt, const std::vector<std::string>& open,
                              command::SourceHistory* history);
 
@@ -55,6 +56,7 @@ class ExpiryGuard {
     absl::Time failed;
     bool answered_since = false;  // At another node, whose next failure is then a first one.
     absl::Time second_failed = absl::InfinitePast();
+    bool second_deferred = false;  // That failure was a temporary reply.
     absl::Time backoff_ended = absl::InfinitePast();
   };
 

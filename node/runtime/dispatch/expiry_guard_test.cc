@@ -13,6 +13,7 @@ class ExpiryGuardTest : public ::testing::Test {
   bool Expires(const std::string& address, bool tunnel_failed = false) {
     AttemptReport report = ReportWithoutAttempt(1, "timeout", now_);
     report.hosts.emplace_back();
+    report.outcomes.front().answer.from_remote = address == greylisted_;
     MailPath path = path_;
     path.used = address;
     guard_.Note({report, path, tunnel_failed});
@@ -24,6 +25,7 @@ class ExpiryGuardTest : public ::testing::Test {
   }
 
   ExpiryGuard guard_;
+  std::string greylisted_;  // This address does get a reply.
   std::vector<std::string> open_ = {"1a", "1b", "2a"};
   const MailPath path_{.destination = "a.test",
                        .hop = "mx.test",
@@ -38,6 +40,16 @@ TEST_F(ExpiryGuardTest, OnlyARealAttemptFromASecondNodeLetsMailExpire) {
   EXPECT_FALSE(Expires("1b"));
   EXPECT_FALSE(Expires("2a", /*tunnel_failed=*/true));
   guard_ = {};  // A new leader.
+  EXPECT_TRUE(Expires("2a"));
+}
+
+TEST_F(ExpiryGuardTest, AGreylistedSecondNodeRetriesForALimitedTime) {
+  greylisted_ = "2a";
+  EXPECT_TRUE(Expires("2a")) << "no attempt was unanswered";
+  EXPECT_FALSE(Expires("1a"));
+  EXPECT_FALSE(Expires("2a"));
+  EXPECT_FALSE(OtherMailInBackoff().value().ends_backoff);
+  now_ += ExpiryGuard::kDelayMax;
   EXPECT_TRUE(Expires("2a"));
 }
 

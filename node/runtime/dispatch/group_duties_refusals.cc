@@ -64,7 +64,8 @@ std::optional<AttemptReport> GroupDuties::Judge(AttemptTask& task, const Attempt
 std::optional<AttemptReport> GroupDuties::AwaitSecondNode(AttemptTask& task,
                                                           const AttemptReport& report,
                                                           const queue::MessageView& view) {
-  if (FindUnanswered(report) == nullptr || StateVersion() < kTestedPausesLevel ||
+  const bool was_delayed = task.source && task.source->history.unanswered_us() != 0;
+  if ((!was_delayed && FindUnanswered(report) == nullptr) || StateVersion() < kTestedPausesLevel ||
       report.ended < ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops)) {
     return std::nullopt;
   }

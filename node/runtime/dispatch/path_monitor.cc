@@ -57,7 +57,6 @@ PathReach ReachOf(const AttemptTask& task, smtp::Phase phase) {
 // What Suspect() reads, without the task's reservations.
 std::shared_ptr<const AttemptTask> EnvelopeCopyOf(const AttemptTask& task) {
   auto copy = std::make_shared<AttemptTask>();
-  copy->queue_id = task.queue_id;
   copy->destination = task.destination;
   copy->mailer = task.mailer;
   copy->transaction = task.transaction;
@@ -254,16 +253,28 @@ bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std
   sample->why = smtp::Printable(format("{}: {}", stage.remote, why), kPathEvidenceBytesMax);
   sample->stage = stage;
   if (asks_outbound) sample->outbound_name = OutboundMonitor::NextHopName(task);
-  check_.OnFailure(view.key(), {reach, task.queue_id, sample->sources.size() - 1, sample},
+  check_.OnFailure(view.key(), {reach, sample->sources.size() - 1, sample},
                    parts_.clock.SinceBoot());
   return true;
 }
 
-void PathMonitor::Probe(const PathOrder& order) {
+bool PathMonitor::TryProbe(PathOrder order) {
   const PathSample& sample = *order.sample;
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const queue::LimitKey destination = queue::LimitKey::Destination(sample.destination);
+  const queue::DestinationLimits limits = LimitsOf(*policy, sample.destination);
+  const auto hop = parts_.next_hops.For(*policy, sample.route(), sample.destination);
+  std::vector<queue::PermitWant> wants = {{destination, limits}};
+  if (hop) wants.push_back({hop->key, hop->limits});
+  order.started = parts_.clock.SinceBoot();
+  parts_.permits.Advance(order.started);
+  if (!parts_.permits.TakeForProbe(wants, sample.probe.phase >= smtp::Phase::kMail)) return false;
   StageProbe probe = sample.probe;
   probe.timeout = order.timeout;
-  const auto finish = [this, order, started = parts_.clock.Now()](StageResult result) {
+  const auto finish = [this, order, destination, hop,
+                       started = parts_.clock.Now()](StageResult result) {
+    parts_.permits.GiveBackProbe(destination);
+    if (hop) parts_.permits.GiveBackProbe(hop->key);
     const Source& source = order.sample->sources[order.source];
     if (result == StageResult::kUnanswered && parts_.sources.TunnelFailed(source, started)) {
       result = StageResult::kInconclusive;
@@ -278,6 +289,7 @@ void PathMonitor::Probe(const PathOrder& order) {
                            [&apply = parts_.apply, finish](StageResult result) {
                              apply.Post([finish, result] { finish(result); });
                            });
+  return true;
 }
 
 void PathMonitor::BeginPause(const PathFinding& finding) {
@@ -345,7 +357,9 @@ void PathMonitor::Tick() {
     const std::string& name = failure.sample->outbound_name;
     return name.empty() || parts_.outbound.IsIsolatedFault(name);
   };
-  for (const PathOrder& order : check_.Next(now, may_probe)) Probe(order);
+  for (const PathOrder& order : check_.Next(now, may_probe)) orders_.push_back(order);
+  std::erase_if(orders_,
+                [this](const PathOrder& one) { return !check_.Awaits(one) || TryProbe(one); });
   for (const PathFinding& finding : check_.TakeFindings()) BeginPause(finding);
   RetryDeferred();
 }

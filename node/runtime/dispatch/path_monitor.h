@@ -49,6 +49,8 @@ class PathMonitor {
     AttemptRunner& runner;
     SourceEntry& sources;
     OutboundMonitor& outbound;
+    queue::AttemptPermits& permits;
+    const NextHops& next_hops;
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
     std::function<void(const AttemptTask&)> return_permits;
   };
@@ -86,7 +88,8 @@ class PathMonitor {
   std::vector<Source> SourcesToCompare(const View& view, const AttemptStage& stage) const;
   Delivery LastDelivery(const MailPath& path, const Source& source,
                         const AttemptStage& stage) const;
-  void Probe(const PathOrder& order);
+  // False: a limit is reached.
+  bool TryProbe(PathOrder order);
   void BeginPause(const PathFinding& finding);
   void RetryDeferred();
   void ReviewInDoubt();
@@ -94,6 +97,7 @@ class PathMonitor {
   const Parts parts_;
   PauseWriter writer_;
   PathCheck check_;
+  std::vector<PathOrder> orders_;  // Waiting for permits.
   ExpiryGuard expiry_;
   std::deque<Deferred> deferred_;
   // Attempts that broke after their dot, until later deliveries can be compared with them.

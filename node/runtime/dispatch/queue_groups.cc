@@ -114,7 +114,7 @@ void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().Add
 void QueueGroups::MakePathMonitor() {
   const PauseParts pauses{parts_.groups, parts_.apply, parts_.policy, parts_.level, parts_.clock};
   paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
-      pauses, *runner_, *sources_, outbound_,
+      pauses, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(),
       [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
       [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); }});
 }

@@ -30,7 +30,7 @@ from cases import expect, expect_equal, wait_until
 
 PATIENCE = 150
 PORTS = {"mtu": 25, "tarpit": 2501, "auth": 2502, "dot": 2503, "slow": 2504, "expiry": 2505, "lmtp": 2506, "back": 2507,
-         "nat": 2508, "nat-expiry": 2509}
+         "nat": 2508, "nat-expiry": 2509, "greylist": 2510}
 SHARED_ADDRESS = "172.17.0.2"
 POLICY = f"""
 trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@back.test"
@@ -38,6 +38,8 @@ routes {{ destination: "auth.test" next_hop: "[{netns.HUB}]:{PORTS['auth']}"
          login {{ user: "relay" password_secret: "provider" }} }}
 destinations {{ destination: "mtu.test" retry {{ waits: "5s" waits: "1h" }} }}
 destinations {{ destination: "expiry.test" retry {{ expiry: "0s" }} }}
+destinations {{ destination: "greylist.test" retry {{ expiry: "0s" }} }}
+destinations {{ destination: "slow.test" connections_max: 1 }}
 destinations {{ destination: "nat-expiry.test" retry {{ expiry: "0s" }} }}
 """
 
@@ -143,6 +145,7 @@ def a_receiver_that_is_slow_for_all_moves_nothing(world):
     world.wait_delivered("slow", world.send(1, "slow"))
     expect_equal(host.taken[0].connection, 1, "the connection that delivered")
     expect_equal(world.pauses("slow"), [], "pauses")
+    expect_equal(host.peak, 2, "connections at once: the limit, and one probe")
 
 
 def mail_expires_only_after_an_attempt_from_a_second_node(world):
@@ -153,6 +156,18 @@ def mail_expires_only_after_an_attempt_from_a_second_node(world):
     lost = world.send(1, "expiry")[0].encode()
     wait_until(lambda: any(lost in one.content for one in world.hosts["back"].taken), PATIENCE, "a DSN", 0.2)
     expect_equal(len(tried), 2, "nodes that tried")
+
+
+def a_greylisted_second_node_tries_again(world):
+    seen = set()
+
+    def dot(session):
+        if node_of(session) == 1:
+            return scripted_smtp.RESET
+        return None if node_of(session) in seen else seen.add(node_of(session)) or "451 4.7.1 Greylisted"
+    world.hosts["greylist"].answers["DOT"] = dot
+    world.wait_delivered("greylist", world.send(1, "greylist"))
+    world.wait_blamed(1, "greylist")  # One message is enough.
 
 
 def lmtp_mail_leaves_a_refused_node(world):
@@ -200,7 +215,7 @@ def main():
     together = (mail_leaves_a_node_whose_large_packets_vanish, mail_leaves_a_node_that_is_never_greeted,
                 mail_with_smtp_auth_leaves_a_node_whose_connections_break, lmtp_mail_leaves_a_refused_node,
                 attempts_past_their_dot_go_on_while_other_mail_moves, a_receiver_that_is_slow_for_all_moves_nothing,
-                mail_expires_only_after_an_attempt_from_a_second_node)
+                mail_expires_only_after_an_attempt_from_a_second_node, a_greylisted_second_node_tries_again)
     with contextlib.ExitStack() as stack:
         world = World(stack)
         world.links.drop_large_to_port(2, PORTS["mtu"])
