@@ -2,6 +2,7 @@
 
 #include <boost/asio/post.hpp>
 #include <future>
+#include <set>
 #include <utility>
 
 #include "node/admin/core/attention_gauges.h"
@@ -220,8 +221,15 @@ void AdminServices::AddServices() {
 absl::Status AdminServices::ServeGrpc() {
   std::vector<grpc::Service*> services;
   for (const auto& service : services_) services.push_back(service.get());
-  HOLDFAST_ASSIGN_OR_RETURN(
-      admin_, AdminService::Start(settings_.admin, *backend_, services, &state_.records));
+  const auto authorize = [this](const AdminCaller& caller, std::string_view path) {
+    std::set<NodeId> removed;
+    for (const NodeRow& row : node_->relay.cluster().nodes()) {
+      if (row.removed) removed.insert(row.node);
+    }
+    return Authorize(caller, path, *state_.records.Current(), removed);
+  };
+  HOLDFAST_ASSIGN_OR_RETURN(admin_,
+                            AdminService::Start(settings_.admin, *backend_, services, authorize));
   admin_->SetServing(true);
   admin_started_.store(true);
   return absl::OkStatus();

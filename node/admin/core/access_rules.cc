@@ -45,11 +45,18 @@ admin::AccessRole RoleOf(const AdminCaller& caller) {
 }
 
 absl::Status Authorize(const AdminCaller& caller, std::string_view path,
-                       const RecordSnapshot& records) {
+                       const RecordSnapshot& records, const std::set<NodeId>& removed) {
   const std::string name = RevocationName(caller.common_name);
   if (records.Find(kRevocationKind, name) != nullptr) {
     return MakeStatus(absl::StatusCode::kPermissionDenied,
                       "permission denied: the certificate of {} was revoked", name);
+  }
+  const absl::StatusOr<raft::PeerIdentity> peer = raft::IdentityOfCertificate(caller.uris);
+  if (peer.ok() && removed.contains(peer->node)) {
+    return MakeStatus(absl::StatusCode::kPermissionDenied,
+                      "permission denied: the certificate of node {} was revoked when the node was "
+                      "removed from the cluster",
+                      peer->node.value());
   }
   HOLDFAST_ASSIGN_OR_RETURN(const admin::AccessRole required, RequiredRole(path));
   if (required != admin::ACCESS_ROLE_UNSET && RoleOf(caller) >= required) return absl::OkStatus();

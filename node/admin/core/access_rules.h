@@ -4,11 +4,13 @@
 // Threads: pure.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
+#include "base/strong_id.h"
 #include "node/replication/control/records.h"
 #include "proto/access.pb.h"
 
@@ -29,8 +31,9 @@ std::string RevocationName(std::string_view common_name);
 admin::AccessRole RoleOf(const AdminCaller& caller);
 
 // `path`: "/holdfast.admin.Admin/Status". kUnimplemented: there is no such method.
-// kPermissionDenied: the name is revoked, the role is too low, or the method declares none.
+// kPermissionDenied: the name is revoked, the certificate is that of a node in `removed`, the role
+// is too low, or the method declares none.
 absl::Status Authorize(const AdminCaller& caller, std::string_view path,
-                       const RecordSnapshot& records);
+                       const RecordSnapshot& records, const std::set<NodeId>& removed);
 
 }  // namespace holdfast::node

@@ -200,7 +200,7 @@ class AdminService::Impl {
   explicit Impl(AdminBackend& backend) : rpc_(backend) {}
 
   absl::Status Start(const AdminSettings& settings, const std::vector<grpc::Service*>& others,
-                     const RecordHolder* records) {
+                     const CallAuthorizer& authorize) {
     SetUpGrpcOnce();
     grpc::ServerBuilder builder;
     const int bytes_max = static_cast<int>(settings.message_bytes_max);
@@ -217,11 +217,11 @@ class AdminService::Impl {
     builder.SetResourceQuota(quota);
     HOLDFAST_ASSIGN_OR_RETURN(listener_, AdminSocketListener::Open(settings.socket));
     if (settings.tcp) {
-      const auto authorize = [records](const AdminCaller& caller, std::string_view path) {
-        if (records == nullptr) return Authorize(caller, path, RecordSnapshot());
-        return Authorize(caller, path, *records->Current());
+      const CallAuthorizer by_role = [](const AdminCaller& caller, std::string_view path) {
+        return Authorize(caller, path, RecordSnapshot(), {});
       };
-      HOLDFAST_RETURN_IF_ERROR(AddAdminTcpPort(*settings.tcp, authorize, builder, &tcp_port_));
+      HOLDFAST_RETURN_IF_ERROR(
+          AddAdminTcpPort(*settings.tcp, authorize ? authorize : by_role, builder, &tcp_port_));
     }
     builder.RegisterService(&rpc_);
     for (grpc::Service* const other : others) builder.RegisterService(other);
@@ -276,9 +276,9 @@ AdminService::~AdminService() { Stop(); }
 
 absl::StatusOr<std::unique_ptr<AdminService>> AdminService::Start(
     const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others,
-    const RecordHolder* records) {
+    const CallAuthorizer& authorize) {
   auto impl = std::make_unique<Impl>(backend);
-  const absl::Status status = impl->Start(settings, others, records);
+  const absl::Status status = impl->Start(settings, others, authorize);
   if (!status.ok()) {
     impl->Stop();
     return status;

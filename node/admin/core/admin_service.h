@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "node/admin/core/admin_backend.h"
+#include "node/admin/core/admin_tcp.h"
 #include "node/config/settings.h"
-#include "node/replication/control/records.h"
 
 namespace grpc {
 class Service;
@@ -32,10 +32,11 @@ class AdminService {
  public:
   // Binds and begins to answer. Start it behind the lock on the data directory, for a socket left
   // there by a node that died is replaced, and as the user that will run, for the socket is open to
-  // that user alone. `others`: further services there. `records` has the revoked certificates.
+  // that user alone. `others`: further services there. `authorize` checks calls over TCP; by
+  // default, only for the role.
   static absl::StatusOr<std::unique_ptr<AdminService>> Start(
       const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others = {},
-      const RecordHolder* records = nullptr);
+      const CallAuthorizer& authorize = nullptr);
   ~AdminService();  // Stop().
 
   // What grpc.health.v1 answers for the server and for holdfast.admin.Admin.
