@@ -20,6 +20,7 @@
 #include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/secrets_key.h"
+#include "ops/cli/setup/setup_plan.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -322,6 +323,7 @@ class Growth {
     report.set_authority(request_.authority);
     std::string steps;
     std::vector<std::string> bundles;
+    const NodeFacts facts = FactsOf(files_.node_file).value_or(NodeFacts());
     for (const NewNode& one : fresh_) {
       admin::NewNode& node = *report.add_nodes();
       node.set_node_id(one.node_id);
@@ -336,6 +338,9 @@ class Growth {
           "Install the package on {}, copy {} to it, and run there:\n"
           "  holdfast setup --bundle node{}.bundle\n",
           one.host, BundleFile(one), one.node_id);
+      if (one.store_only || facts.tls_files.empty()) continue;
+      steps += format("It first needs a TLS certificate, which is not in the bundle: {}\n",
+                      fmt::join(facts.tls_files, ", "));
     }
     if (session_.json()) return session_.PrintJson(report);
     if (!bundles.empty()) {

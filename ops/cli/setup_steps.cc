@@ -1,12 +1,14 @@
 #include "ops/cli/setup_steps.h"
 
 #include <arpa/inet.h>
+#include <fmt/ranges.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <set>
 
 #include "base/text.h"
 #include "ops/cli/output/table_print.h"
@@ -46,6 +48,23 @@ bool IsTaken(const NodeFacts& facts) {
       errno == EADDRINUSE;
   close(probe);
   return taken;
+}
+
+// A bundle names the public certificate's files, but does not contain them.
+bool HasTlsFiles(Steps& steps, const std::string& config, const NodeFacts& facts) {
+  std::set<std::string> missing = facts.tls_files;
+  std::erase_if(missing, [](const std::string& file) { return FileExists(file); });
+  if (missing.empty()) return true;
+  steps.Say("Certificate",
+            format("missing. For one in /etc/holdfast/tls, run: certbot certonly --standalone -d "
+                   "{} --deploy-hook /usr/lib/holdfast/certbot-hook",
+                   facts.hostname),
+            /*ok=*/false);
+  steps.session().Fail(
+      format("the node was not started, because it needs {} for TLS. Install the files or correct "
+             "their paths in {}, then run this command again",
+             fmt::join(missing, " and "), config));
+  return false;
 }
 
 bool AwaitReady(Steps& steps, const std::string& config, uint64_t node_id) {
@@ -171,6 +190,7 @@ bool CanStartNode(const std::string& config) {
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) {
   Session& session = steps.session();
   if (session.NodeAnswers()) return AwaitReady(steps, config, facts.node_id);
+  if (!HasTlsFiles(steps, config, facts)) return false;
   if (!IsNodeFileRight(config)) {
     session.Fail("the node file has the error shown above");
     return false;

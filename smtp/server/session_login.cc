@@ -34,9 +34,9 @@ std::vector<std::string> SessionCore::Mechanisms() const {
 std::optional<Reply> SessionCore::AuthRefusal() const {
   if (Mechanisms().empty()) return Reply(502, {5, 5, 1}, "Command not implemented");
   if (!client_.tls.active) {
-    return Reply(538, {5, 7, 11},
-                 tls_available_ ? "Encryption required: send STARTTLS first"
-                                : "Encryption required, but TLS is not available on this port");
+    return tls_available_ ? Reply(538, {5, 7, 11}, "Encryption required: send STARTTLS first")
+                          : Reply(454, {4, 7, 0},
+                                  "Encryption required, but TLS is not available on this port");
   }
   if (!client_.esmtp) return Reply(503, {5, 5, 1}, "Send EHLO first");
   if (!client_.auth_user.empty()) return Reply(503, {5, 5, 1}, "Already authenticated");
@@ -110,6 +110,11 @@ Reply SessionCore::WithLoginAdvice(const Reply& refusal) const {
                  "Authentication required, and the previous attempt failed; try again later");
   }
   if (wants_login && !client_.tls.active && !Mechanisms().empty()) {
+    // The server's fault, and another node may have its certificate.
+    if (!tls_available_) {
+      return Reply(454, {4, 7, 0},
+                   "Authentication required, but TLS is not available on this port");
+    }
     return Reply(530, {5, 7, 0}, "Authentication required; send STARTTLS first");
   }
   return refusal;

@@ -87,8 +87,8 @@ def make_bundle(node: harness.Node, site: credentials.Site) -> dict[str, str]:
     ports = {f"peer{number}": str(harness.free_port()) for number in (1, 2, 3)}
     # Nodes 2 and 3 get no certificate for SMTP from node 1, so they cannot have its submission listener.
     node.config.write_text(node.config.read_text().replace(node.options.listener_extra, ""))
-    # Nor can they share the API's fixed port.
-    node.config.write_text(re.sub(r"(?m)^api \{.*\n", "", node.config.read_text()))
+    # Nor can they share its certificate files, or the API's fixed port.
+    node.config.write_text(re.sub(r"(?m)^(api|tls) \{.*\n", "", node.config.read_text()))
     grow = ("cluster", "grow", "--config", str(node.config), "--ca", str(site.folder / "ca"), "--out", str(site.folder),
             "--host", "127.0.0.1", "--port", ports["peer1"], "--service", "holdfast-sample",
             "--node", f"2=localhost:{ports['peer2']}", "--node", f"3=localhost:{ports['peer3']}")

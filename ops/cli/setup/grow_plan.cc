@@ -72,8 +72,7 @@ void ForgetAddresses(config::NodeConfig& node) {
 std::vector<std::string> ForgetTheMachine(config::NodeConfig& node) {
   std::vector<std::string> left_out;
   ForgetAddresses(node);
-  if (node.has_tls()) left_out.emplace_back("tls, which needs a certificate for this host");
-  node.clear_tls();
+  if (node.has_api()) node.mutable_api()->set_address(OnAnyMachine(node.api().address()));
   if (node.admin().tcp().has_tls() && !node.admin().tcp().has_admin_authority_file()) {
     left_out.emplace_back("admin.tcp");
     node.mutable_admin()->clear_tcp();
@@ -212,6 +211,7 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
     node.set_store_only(true);
     node.clear_listeners();
     node.clear_api();
+    node.clear_tls();
   }
   if (node.admin().tcp().has_admin_authority_file()) {
     node.mutable_admin()->mutable_tcp()->set_admin_authority_file(directory + "/admin-ca.pem");

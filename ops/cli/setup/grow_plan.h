@@ -40,8 +40,9 @@ std::string AdminAuthorityFileOf(std::string_view node_file);
 // `directory`: where the node's files are.
 std::string ClusterLines(const NewNode& self, const std::string& directory);
 
-// The node file for `fresh`, derived from the node file `pattern`. Machine-specific settings (SMTP
-// certificates, addresses) are omitted and listed in a comment. `members` become its peers.
+// The node file for `fresh`, derived from the node file `pattern`. Machine-specific settings are
+// omitted and listed in a comment. The paths of public certificates stay, so that the node cannot
+// start without TLS. `members` become its peers.
 absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
                                          const std::vector<NewNode>& members,
                                          const std::string& directory);

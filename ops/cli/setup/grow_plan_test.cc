@@ -42,16 +42,18 @@ TEST(GrowPlanTest, WhatIsOfOneMachineAloneIsNotTakenOver) {
       "# Ours.\nnode_id: 1 hostname: \"a.example\" listeners { address: \"192.0.2.1:25\" roles: MX "
       "}\n"
       "listeners { address: \"127.0.0.1:2525\" } tls { certificate_file: \"c\" key_file: \"k\" }\n"
+      "api { address: \"192.0.2.1:443\" }\n"
       "policy_file: \"p\" attempts { connections_max: 7 source_addresses: \"192.0.2.1\" }",
       ParsedNode("2=b.example"), {ParsedNode("1=a.example")}, "/etc/holdfast");
   ASSERT_TRUE(file.ok()) << file.status();
   for (const char* const there :
        {"node_id: 2", "hostname: \"b.example\"", "\"0.0.0.0:25\"", "\"127.0.0.1:2525\"",
         "connections_max: 7", "join: true", "address: \"a.example:7026\"",
-        "key_file: \"/etc/holdfast/node2.key\"", "Not copied from that file: tls"}) {
+        "key_file: \"/etc/holdfast/node2.key\"", "certificate_file: \"c\"", "\"0.0.0.0:443\"",
+        "Not copied from that file: attempts"}) {
     EXPECT_NE(file->find(there), std::string::npos) << there << " in:\n" << *file;
   }
-  for (const char* const gone : {"192.0.2.1", "\"c\"", "policy_file", "a.example\"\n"}) {
+  for (const char* const gone : {"192.0.2.1", "policy_file", "a.example\"\n"}) {
     EXPECT_EQ(file->find(gone), std::string::npos) << gone << " in:\n" << *file;
   }
   EXPECT_FALSE(

@@ -101,6 +101,9 @@ absl::StatusOr<NodeFacts> FactsOf(std::string_view node_file) {
   facts.hostname = node.hostname();
   const std::string data_dir = node.has_data_dir() ? node.data_dir() : "holdfast-data";
   facts.socket = node.admin().has_socket() ? node.admin().socket() : data_dir + "/admin.sock";
+  facts.tls_files = {node.tls().certificate_file(), node.tls().key_file(),
+                     node.api().tls().certificate_file(), node.api().tls().key_file()};
+  facts.tls_files.erase("");
   if (node.listeners().empty()) return facts;
   const auto plain = std::find_if(node.listeners().begin(), node.listeners().end(), IsPlain);
   const std::string& listen =

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -37,6 +38,7 @@ struct NodeFacts {
   // The SMTP listener for local programs.
   std::string address = "127.0.0.1";
   std::string port = "2525";
+  std::set<std::string> tls_files = {};  // The certificates and keys of SMTP and the HTTP API.
 };
 absl::StatusOr<NodeFacts> FactsOf(std::string_view node_file);
 // Empty if the policy has no postmaster or does not parse.
