@@ -41,9 +41,6 @@ smtp::UnboundResolverOptions OptionsOf(const ResolverSettings& settings, size_t 
   return options;
 }
 
-// Of Debian's package dns-root-data, which keeps it up to date.
-constexpr const char* kRootKey = "/usr/share/dns/root.key";
-
 // Empty: nothing is to be validated.
 std::string AnchorFileOf(const ResolverSettings& settings) {
   if (settings.trust_anchor_file == "off") return "";
@@ -106,6 +103,9 @@ absl::StatusOr<AttemptEdges> NetworkEdges(IoPool& io, const ResolverSettings& se
   }
   if (test_now && edges.dnssec != nullptr) {
     smtp::TestDnssecIfDue(io.executors().front(), resolver, edges.dnssec);
+  }
+  if (edges.dnssec == nullptr && settings.trust_anchor_file != "off") {
+    edges.dnssec = ReportMissingRootKey();
   }
   return edges;
 }

@@ -9,6 +9,23 @@ namespace holdfast::node {
 
 using State = smtp::DnssecFinding::State;
 
+namespace {
+
+constexpr const char* kRootKeyAdvice =
+    "install dns-root-data or set resolver.trust_anchor_file, and restart the node";
+
+std::string MissingRootKey() { return format("the trust anchor {} cannot be read", kRootKey); }
+
+}  // namespace
+
+std::shared_ptr<smtp::DnssecWatch> ReportMissingRootKey() {
+  Log(LogLevel::kWarn, "dnssec_broken",
+      {{"reason", MissingRootKey()}, {"advice", format("DANE is disabled; {}", kRootKeyAdvice)}});
+  auto watch = std::make_shared<smtp::DnssecWatch>(nullptr);
+  watch->End(absl::ZeroDuration(), {State::kBroken, MissingRootKey()});
+  return watch;
+}
+
 std::shared_ptr<smtp::DnssecWatch> MakeDnssecWatch() {
   return std::make_shared<smtp::DnssecWatch>([](const smtp::DnssecFinding& finding) {
     if (finding.state == State::kWorks) return Log(LogLevel::kInfo, "dnssec_works", {});
@@ -22,6 +39,9 @@ std::string DnssecWarning(const smtp::DnssecWatch* watch) {
   if (watch == nullptr) return "";
   const smtp::DnssecFinding finding = watch->finding();
   if (finding.why.empty()) return "";
+  if (finding.why == MissingRootKey()) {
+    return format("DANE is disabled: {}; {}", finding.why, kRootKeyAdvice);
+  }
   return format(
       "DANE is disabled: this machine's resolver returns no DNSSEC records ({}). Use one that "
       "does, or set `resolver {{ trust_anchor_file: \"off\" }}` in the node file",

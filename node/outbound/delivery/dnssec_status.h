@@ -12,6 +12,11 @@
 
 namespace holdfast::node {
 
+// From Debian's package dns-root-data, which keeps it up to date.
+inline constexpr const char* kRootKey = "/usr/share/dns/root.key";
+
+// A DnssecWatch that only reports that kRootKey is missing. Not for resolvers.
+std::shared_ptr<smtp::DnssecWatch> ReportMissingRootKey();
 // A DnssecWatch that logs its findings.
 std::shared_ptr<smtp::DnssecWatch> MakeDnssecWatch();
 // Empty: nothing is wrong, or DNSSEC is switched off (null).

@@ -326,6 +326,14 @@ def without_signatures_mail_goes_on(world: World) -> str:
     return warnings
 
 
+def missing_trust_anchor_is_reported() -> None:
+    hide = ("unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /usr/share/dns && exec "$@"', "sh")
+    with harness.Node(harness.NodeOptions(enter=hide)) as node:
+        node.start()
+        said = node.cli("status").stdout
+        expect("DANE is disabled: the trust anchor" in said and "event=dnssec_broken" in node.log_text(), said)
+
+
 @contextlib.contextmanager
 def world_of_our_own() -> typing.Iterator[World]:
     """Inside the namespaces."""
@@ -370,6 +378,7 @@ def main() -> int:
         counter.run("DANE: the next host gets what the first can't have", next_host_gets_it, world)
         counter.run("DANE: explain says it", explain_says_it, world)
         counter.run("DANE: a resolver without signatures", without_signatures_mail_goes_on, world)
+        counter.run("DANE: no trust anchor", missing_trust_anchor_is_reported)
         counter.run("DANE: a person may say otherwise", person_may_say_otherwise, world)
     return counter.finish()
 
