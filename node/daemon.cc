@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/config_reader.h"
+#include "node/config/listen_check.h"
 #include "node/config/process.h"
 #include "node/node.h"
 #include "node/open_files.h"
@@ -83,6 +84,7 @@ void Reload(Node& node, const NodeSettings& running, const std::string& config_f
     Log(LogLevel::kError, "reload_failed", {{"what", "certificates"}, {"reason", Message(status)}});
   }
   if (config_file.empty()) return;
+  node.CheckPolicyFile();
   const FileText file = ReadConfigFile(config_file);
   const ConfigResult<NodeSettings> config =
       ReadNodeConfig(file.text, {.to_run = true, .memory_limit_bytes = running.memory_limit_bytes});
@@ -114,6 +116,10 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
   LogWarnings(config, config_file);
   LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
+  // An address may appear, or a port become free, so the supervisor must try again.
+  if (absl::Status status = CheckListenAddresses(settings, nullptr); !status.ok()) {
+    return Refuse(kFatal, status);
+  }
   std::atomic<int> exit_code{0};
   const auto restart = [&exit_code] {
     exit_code.store(kRestart);

@@ -11,10 +11,10 @@
 
 namespace holdfast::node {
 
-// Runs until SIGTERM or SIGINT. 0: stopped; 1: fatal at run time; 2: the configuration can't be
-// used here (a port in use, a data directory that is locked or of another format); 75: an operator
-// requested a restart. `config_file` is read again on SIGHUP; empty when there is none. `levels`:
-// what the build speaks.
+// Runs until SIGTERM or SIGINT. 0: stopped; 1: fatal at run time, or an address is in use or
+// missing; 2: the configuration can't be used here (a data directory that is locked or of another
+// format); 75: an operator requested a restart. `config_file` is read again on SIGHUP; empty when
+// there is none. `levels`: what the build speaks.
 int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_file,
               LevelRange levels);
 

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <iostream>
+#include <memory>
 #include <string>
 
 #include "node/common/version.h"
@@ -19,7 +20,8 @@ constexpr char kExamples[] = R"(Examples:
   holdfastd --config /etc/holdfast/node.textproto
   holdfastd --config node.textproto --check
 
-Exit codes: 0 stopped, 1 fatal at run time, 2 bad configuration, 75 restart requested.
+Exit codes: 0 stopped, 1 fatal at run time or address not available, 2 bad configuration,
+75 restart requested.
 SIGTERM and SIGINT stop it gracefully, SIGHUP reloads certificates and the log level.)";
 
 constexpr char kRecoverExamples[] = R"(Examples:
@@ -44,6 +46,22 @@ constexpr holdfast::node::LevelRange kLevels{1, HOLDFAST_LEVEL_MAX_OF_TEST};
 #else
 constexpr holdfast::node::LevelRange kLevels = holdfast::node::kBuildLevels;
 #endif
+
+// Shows an option's placeholder without CLI11's notation for its checks.
+class PlaceholderHelp final : public CLI::Formatter {
+ public:
+  std::string make_option_opts(const CLI::Option* option) const override {
+    if (option->get_items_expected_max() == 0) return "";
+    const std::string type = option->get_type_name();
+    return std::string(" ").append(type, 0, type.find(':'));
+  }
+
+  std::string make_option_desc(const CLI::Option* option) const override {
+    if (option->get_required()) return option->get_description() + "  [required]";
+    return option->get_description() +
+           (option->get_expected_max() > 1 ? "  [may be repeated]" : "");
+  }
+};
 
 CLI::App* AddRecover(CLI::App& app, holdfast::node::RecoverOptions& recovery) {
   CLI::App* const recover = app.add_subcommand(
@@ -92,14 +110,15 @@ int RefuseConfiguration(const CLI::App& salvage) {
 
 int main(int argc, char** argv) {
   CLI::App app("holdfastd, a node of a clustered SMTP relay", "holdfastd");
+  app.formatter(std::make_shared<PlaceholderHelp>());
   app.footer(kExamples);
   std::string config_file;
   bool check = false;
-  app.add_option("--config", config_file,
-                 "node file (protobuf text format); default: all defaults");
+  app.add_option("--config", config_file, "node file (protobuf text format); default: all defaults")
+      ->type_name("FILE");
   app.add_flag("--check", check, "validate the node file and exit; binds no port");
   app.add_option("--feature-level", "with --check: fail unless this build supports the level")
-      ->type_name("UINT")
+      ->type_name("LEVEL")
       ->check(CLI::Range(kLevels.min, kLevels.max))
       ->needs("--check");
   app.set_version_flag("--version", holdfast::node::kVersion);

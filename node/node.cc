@@ -358,6 +358,8 @@ void Node::Impl::OnTick() {
   bulk_.Tick();
   state_.health.SetSessionsFull(listener_->sessions() >= sessions_max_);
   admin_.Tick();
+  if (state_.policy.Current()->version() > seed_compared_with_)
+    state_.health.SetUnappliedPolicy("");
   const absl::Duration now = clock_.SinceBoot();
   if (now - last_disk_probe_ < kDiskProbeInterval) return;
   last_disk_probe_ = now;
@@ -375,6 +377,22 @@ void Node::Impl::OnTick() {
     ready_owed_ = false;
     SayReady();
   }
+}
+
+void Node::Impl::CheckPolicyFile() {
+  constexpr uint32_t kVersionsMax = 100;
+  if (settings_.policy_file.empty()) return;
+  seed_compared_with_ = relay_->control().PolicyVersion();
+  absl::Time last_change = absl::InfinitePast();
+  std::vector<std::string> versions;
+  for (const PolicyVersionRow& row : relay_->control().PolicyHistory(kVersionsMax)) {
+    last_change = std::max(last_change, absl::FromUnixMicros(row.stamped_us));
+    versions.push_back(relay_->control().FindPolicy(row.version).value_or(row).text);
+  }
+  if (versions.empty()) return;
+  std::string warning = UnappliedSeedWarning(settings_, last_change, versions);
+  if (!warning.empty()) Log(LogLevel::kWarn, "policy_file_ignored", {{"reason", warning}});
+  state_.health.SetUnappliedPolicy(std::move(warning));
 }
 
 void Node::Impl::InspectSecrets() {
@@ -429,6 +447,7 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   state_.health.SetStarting("");
   if (!settings_.store_only) HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
   (void)Listen();  // It may have begun before.
+  CheckPolicyFile();
   const absl::Status takes_mail = state_.health.MayAccept();
   if (takes_mail.ok() || settings_.store_only) {
     SayReady();
@@ -530,5 +549,6 @@ absl::Status Node::Bind() { return impl_->Bind(); }
 absl::Status Node::Start(const std::function<bool()>& give_up) { return impl_->Start(give_up); }
 void Node::Stop() { impl_->Stop(); }
 absl::Status Node::ReloadCertificates() { return impl_->ReloadCertificates(); }
+void Node::CheckPolicyFile() { impl_->CheckPolicyFile(); }
 
 }  // namespace holdfast::node

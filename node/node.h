@@ -57,6 +57,10 @@ class Node {
   // Reads the SMTP certificate and key again. OK without certificates.
   absl::Status ReloadCertificates();
 
+  // Warns, in the log and in the status, of an edit of the policy file that was not applied. After
+  // Start(), on its thread.
+  void CheckPolicyFile();
+
  private:
   class Impl;
   std::unique_ptr<Impl> impl_;

@@ -54,6 +54,7 @@ class Node::Impl {
   absl::Status Start(const std::function<bool()>& give_up);
   void Stop();
   absl::Status ReloadCertificates() { return certificates_.Reload(); }
+  void CheckPolicyFile();
 
  private:
   absl::Status OpenStore(const std::function<bool()>& give_up);
@@ -120,7 +121,8 @@ class Node::Impl {
   std::unique_ptr<DiskWatch> disk_watch_;
   std::string seed_policy_text_;
   absl::Status seed_status_;
-  bool restarted_ = false;  // The store existed at startup.
+  std::atomic<uint64_t> seed_compared_with_{0};  // The policy version at CheckPolicyFile().
+  bool restarted_ = false;                       // The store existed at startup.
   uint32_t first_level_ = kFirstFeatureLevel;
   PeerRoom room_;
   OwnHostRegistry own_hosts_;

@@ -1,7 +1,10 @@
 #include "node/config/seed_policy.h"
 
+#include <sys/stat.h>
+
 #include <utility>
 
+#include "base/text.h"
 #include "node/config/config_reader.h"
 
 namespace holdfast::node {
@@ -21,6 +24,23 @@ absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& tex
   const auto policy = ReadPolicy(text, {.feature_level = level});
   if (policy.ok()) return absl::OkStatus();
   return absl::InvalidArgumentError(policy.ProblemText(settings.policy_file));
+}
+
+std::string UnappliedSeedWarning(const NodeSettings& settings, absl::Time last_change,
+                                 const std::vector<std::string>& versions) {
+  const std::string& path = settings.policy_file;
+  struct stat entry {};
+  if (stat(path.c_str(), &entry) != 0 || absl::TimeFromTimespec(entry.st_mtim) <= last_change) {
+    return "";
+  }
+  const FileText file = ReadConfigFile(path);
+  if (!file.problems.empty()) return "";
+  const std::string canonical = CanonicalPolicyText(file.text);
+  for (const std::string& version : versions) {
+    if (CanonicalPolicyText(version) == canonical) return "";
+  }
+  return format("the policy file was changed, but is not in effect: run `holdfast policy apply {}`",
+                path);
 }
 
 }  // namespace holdfast::node

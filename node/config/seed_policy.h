@@ -5,8 +5,11 @@
 //          their positions.
 #pragma once
 
+#include <absl/time/time.h>
+
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "node/config/settings.h"
@@ -18,5 +21,10 @@ absl::StatusOr<std::string> ReadSeedPolicy(const NodeSettings& settings);
 
 // Checks that `text`, a result of ReadSeedPolicy(), needs no feature level above `level`.
 absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& text, uint32_t level);
+
+// A warning if the file was modified after the policy's last change and equals none of its
+// `versions`, apart from layout and comments. Otherwise empty.
+std::string UnappliedSeedWarning(const NodeSettings& settings, absl::Time last_change,
+                                 const std::vector<std::string>& versions);
 
 }  // namespace holdfast::node

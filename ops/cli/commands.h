@@ -51,6 +51,8 @@ void AddSuppression(CLI::App& app, Session& session);
 // `holdfast node restart`, and waits until all nodes are together. `config` is its node file. False
 // when it failed.
 bool RestartThisNode(Session& session, const std::string& service, const std::string& config);
+// Asks the node whether the addresses in its node file are available. False: an error was printed.
+bool CanBindAfterRestart(Session& session);
 
 // Whether the node file `config` is that of node `node_id`. If not, that is printed as a failure.
 bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id);

@@ -121,7 +121,7 @@ class Enroller {
     NodeNames names{node_id, request_.hosts};
     names.hosts.insert(names.hosts.begin(), host());  // First, where Recall() looks for it.
     // A CA that expires soon must not keep the node from starting.
-    Validity validity = FromNow(kNodeDays);
+    Validity validity = NodeValidity(node_id);
     validity.may_shorten = true;
     return NewNodeCertificate(authority_, names, validity);
   }

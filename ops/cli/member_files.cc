@@ -51,7 +51,8 @@ bool IsSameBundle(Session& session, const std::string& path, const admin::Bundle
 void RestoreNodeFile(Session& session, const LocalService& local, const MemberFiles& files) {
   const NewFileOptions options{.replace = true, .keep_rights = true};
   if (!session.Check(WriteNewFile(local.config, files.node_file, options)) ||
-      !session.Check(RunProgram({"systemctl", "restart", local.service}))) {
+      (!session.NodeAnswers() &&
+       !session.Check(RunProgram({"systemctl", "restart", local.service})))) {
     return;
   }
   session.Fail(format("{} was restored, and the node is running with it", local.config));
@@ -123,7 +124,7 @@ bool OpenAuthority(Session& session, const std::string& directory, const std::st
 
 absl::StatusOr<KeyedCertificate> CertificateOf(const NewNode& node,
                                                const KeyedCertificate& authority) {
-  return NewNodeCertificate(authority, {node.node_id, {node.host}}, FromNow(kNodeDays));
+  return NewNodeCertificate(authority, {node.node_id, {node.host}}, NodeValidity(node.node_id));
 }
 
 bool WriteBundle(Session& session, const MemberFiles& files, const NewNode& node,
@@ -158,6 +159,10 @@ bool EnableClustering(Session& session, const NewNode& self, const LocalService&
   if (const size_t at = files.node_file.find(lines); at != std::string::npos) {
     files.node_file.erase(at, lines.size());
   } else if (!WriteOwnFiles(session, self, local, files, lines)) {
+    return false;
+  }
+  if (!CanBindAfterRestart(session)) {
+    RestoreNodeFile(session, local, files);
     return false;
   }
   if (!FileExists("/run/systemd/system")) {

@@ -143,7 +143,8 @@ bool Restart(Session& session, const RestartRequest& request) {
     session.Fail(format("not restarted, because the cluster is degraded: {}", missing));
     return false;
   }
-  if (!WouldStart(session, request, cluster.node_id())) return false;
+  if (!WouldStart(session, request, cluster.node_id()) || !CanBindAfterRestart(session))
+    return false;
   // A single node cannot hand over its groups. It finishes its work in progress when it is stopped,
   // and clients retry.
   const bool alone = cluster.nodes_size() == 1;
@@ -211,6 +212,16 @@ bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id)
       format("{} is the node file of node {}, but node {} answers on {}. Make --socket, --config "
              "and --service refer to the same node",
              config, facts->node_id, node_id, session.options().socket));
+  return false;
+}
+
+bool CanBindAfterRestart(Session& session) {
+  admin::RestartCheckResponse response;
+  const grpc::Status checked =
+      session.Ask(&admin::Maintenance::Stub::RestartCheck, admin::RestartCheckRequest(), &response);
+  // The other refusals concern a node that restarts itself.
+  if (checked.error_code() != grpc::StatusCode::ALREADY_EXISTS) return true;
+  session.Fail(format("not restarted: {}", checked.error_message()));
   return false;
 }
 

@@ -56,6 +56,16 @@ std::string NodeHealth::cannot_replicate() const {
   return cannot_replicate_;
 }
 
+void NodeHealth::SetUnappliedPolicy(std::string why) {
+  MutexLock lock(mutex_);
+  unapplied_policy_ = std::move(why);
+}
+
+std::string NodeHealth::unapplied_policy() const {
+  MutexLock lock(mutex_);
+  return unapplied_policy_;
+}
+
 void NodeHealth::SetDuplicateNode(std::string why) {
   MutexLock lock(mutex_);
   duplicate_node_ = std::move(why);

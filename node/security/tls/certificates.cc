@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include <algorithm>
 #include <ctime>
 #include <utility>
 
@@ -19,18 +20,17 @@ constexpr absl::Duration kWarnInterval = absl::Hours(24);
 // A renewal writes two files in sequence, so a brief mismatch is not an error.
 constexpr int kTries = 3;
 
-// The expiry of the first certificate in `pem`; infinite if there is none.
-absl::Time EndOf(const std::string& pem) {
+// A date of the first certificate in `pem`; infinite if there is none.
+absl::Time CertificateDate(const std::string& pem, const ASN1_TIME* (*field)(const X509*)) {
   BIO* const text = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
   X509* const certificate =
       text == nullptr ? nullptr : PEM_read_bio_X509(text, nullptr, nullptr, nullptr);
   BIO_free(text);
   ERR_clear_error();  // Later callers must not find these errors in OpenSSL's queue.
-  struct tm end {};
-  const bool known =
-      certificate != nullptr && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1;
+  struct tm date {};
+  const bool known = certificate != nullptr && ASN1_TIME_to_tm(field(certificate), &date) == 1;
   X509_free(certificate);
-  return known ? absl::FromTM(end, absl::UTCTimeZone()) : absl::InfiniteFuture();
+  return known ? absl::FromTM(date, absl::UTCTimeZone()) : absl::InfiniteFuture();
 }
 
 std::string DayOf(absl::Time time) {
@@ -71,13 +71,14 @@ absl::Status Certificates::Reload() {
 
 absl::Status Certificates::Reload(Watched& served) {
   HOLDFAST_RETURN_IF_ERROR(served.tls->Reload());
-  SetEnd(served, served.tls->Current()->ends());
+  SetEnd(served, served.tls->Current()->ends(), kCertificateWarning);
   return absl::OkStatus();
 }
 
-void Certificates::SetEnd(Watched& watched, absl::Time ends) {
+void Certificates::SetEnd(Watched& watched, absl::Time ends, absl::Duration warning) {
   MutexLock lock(mutex_);
   watched.ends = ends;
+  watched.warning = warning;
 }
 
 void Certificates::Look() {
@@ -86,7 +87,10 @@ void Certificates::Look() {
     if (watched.tls != nullptr) {
       InspectPair(watched);
     } else if (watched.file.Look(now)) {
-      SetEnd(watched, EndOf(watched.file.text()));
+      const absl::Time begins = CertificateDate(watched.file.text(), X509_get0_notBefore);
+      const absl::Time ends = CertificateDate(watched.file.text(), X509_get0_notAfter);
+      SetEnd(watched, ends,
+             std::clamp((ends - begins) / 4, kCertificateWarning, kClusterCertificateWarning));
     }
   }
   WarnDaily();
@@ -131,7 +135,7 @@ std::vector<std::string> Certificates::Warnings() const {
   std::vector<std::string> warnings;
   MutexLock lock(mutex_);
   for (const Watched& watched : watched_) {
-    if (watched.ends > now + kCertificateWarning) continue;
+    if (watched.ends > now + watched.warning) continue;
     const int64_t days = absl::ToInt64Hours(watched.ends - now) / 24;
     const std::string when =
         watched.ends <= now

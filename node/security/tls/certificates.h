@@ -27,6 +27,9 @@ namespace holdfast::node {
 
 // Warnings begin this long before a certificate expires.
 inline constexpr absl::Duration kCertificateWarning = absl::Hours(14 * 24);
+// The same for cluster and admin certificates, whose renewal needs the offline CA. It is limited to
+// a quarter of the lifetime, because short-lived certificates are renewed automatically.
+inline constexpr absl::Duration kClusterCertificateWarning = absl::Hours(60 * 24);
 
 class Certificates {
  public:
@@ -52,7 +55,8 @@ class Certificates {
     std::string use;    // For the metric: "smtp", "api", "cluster" or "admin".
     std::string whose;  // For warnings.
     smtp::FollowedFile file;
-    absl::Time ends = absl::InfiniteFuture();  // Guarded by mutex_; infinite if unknown.
+    absl::Time ends = absl::InfiniteFuture();      // Guarded by mutex_; infinite if unknown.
+    absl::Duration warning = kCertificateWarning;  // Guarded by mutex_.
     // The rest is only for server certificates.
     std::unique_ptr<smtp::ReloadableTls> tls = nullptr;
     std::optional<smtp::FollowedFile> key = std::nullopt;
@@ -62,7 +66,7 @@ class Certificates {
 
   absl::Status Reload(Watched& served);
   void InspectPair(Watched& served);
-  void SetEnd(Watched& watched, absl::Time ends);
+  void SetEnd(Watched& watched, absl::Time ends, absl::Duration warning);
   void WarnDaily();
 
   const Clock& clock_;

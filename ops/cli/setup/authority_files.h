@@ -23,4 +23,11 @@ inline Validity FromNow(int days) {
   return {now - absl::Hours(1), now + absl::Hours(24) * days};
 }
 
+// Nodes that are set up together expire a week apart, so that a missed renewal stops only one.
+inline Validity NodeValidity(uint64_t node_id) {
+  constexpr int kStepDays = 7;
+  constexpr uint64_t kSteps = 7;  // The largest cluster.
+  return FromNow(kNodeDays - kStepDays * static_cast<int>((node_id - 1) % kSteps));
+}
+
 }  // namespace holdfast::cli

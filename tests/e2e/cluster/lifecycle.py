@@ -4,9 +4,12 @@ import os
 import signal
 import socket
 import stat
+import subprocess
 import sys
+import time
 
 import cases
+import certs
 import harness
 import sink as sink_module
 import smtp_client
@@ -161,6 +164,45 @@ def hangup_signal_reloads():
         wait_until(lambda: copies_of(sink, "hup"), 20, "delivered after SIGHUP")
 
 
+def edited_policy_file_is_reported():
+    with harness.node_with_sink() as (node, _sink):
+        policy = node.directory / "policy.textproto"
+
+        def warned():
+            return "is not in effect" in node.cli("status").stdout
+
+        for count, (line, warns) in enumerate((("# A comment.", False), ('trusted_networks: "10.0.0.0/8"', True))):
+            policy.write_text(f"{policy.read_text()}{line}\n")
+            node.process.send_signal(signal.SIGHUP)
+            wait_until(lambda: node.log_text().count("event=reloaded") > count, 10, "the reload is logged")
+            expect_equal((warned(), "event=policy_file_ignored" in node.log_text()), (warns, warns), line)
+        node.kill()
+        node.start()
+        wait_until(warned, 10, "the warning after a restart")
+        node.cli("policy", "apply", str(policy))
+        wait_until(lambda: not warned(), 10, "the warning ends")
+
+
+def long_lived_certificate_warns_early():
+    with harness.Node(harness.NodeOptions()) as node:
+        certificate, key = certs.self_signed(node.directory)
+        # Only `openssl ca` can set the start date.
+        (node.directory / "index").touch()
+        (node.directory / "ca.cnf").write_text(
+            "[ca]\nserial=serial\ndatabase=index\npolicy=names\n[names]\ncommonName=supplied\n")
+        start = time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() - 300 * 86400))
+        subprocess.run(["openssl", "req", "-new", "-key", key, "-subj", "/CN=old", "-out", "request"],
+                       cwd=node.directory, check=True)
+        subprocess.run(["openssl", "ca", "-batch", "-config", "ca.cnf", "-name", "ca", "-md", "sha256", "-rand_serial",
+                        "-outdir", ".", "-cert", certificate, "-keyfile", key, "-in", "request",
+                        "-startdate", start, "-days", "59", "-notext", "-out", "old.pem"],
+                       cwd=node.directory, check=True, capture_output=True)
+        append_node(f'admin {{ tcp {{ address: "127.0.0.1:{harness.free_port()}" tls {{ key_file: "{key}" '
+                    f'certificate_file: "{node.directory}/old.pem" authority_file: "{certificate}" }} }} }}\n')(node)
+        node.start()
+        wait_until(lambda: "admin certificate expires in 58 days" in node.cli("status").stdout, 10, "the warning")
+
+
 def bodies_survive_a_kill_while_nothing_can_be_delivered():
     """All are accepted while the next hop is away; then kill -9 twice; then the next hop comes."""
     port = harness.free_port()
@@ -214,7 +256,11 @@ CASES = (
     ("a wrong value in the node file", refused_start, append_node('user: "no such user"\n'), ("node.textproto:",)),
     ("a wrong policy file", refused_start, replace_policy('trusted_networks: "0.0.0.0/0"\n'),
      ("policy.textproto:1:",)),
-    ("an address in use", refused_start, use_port_of_another, ("in use",)),
+    ("an address in use", refused_start, use_port_of_another, ("in use",), 1),
+    ("an address that the machine lacks", refused_start, append_node('ready_address: "192.0.2.77:7081"\n'),
+     ("ready_address", "not an address of this machine"), 1),
+    ("an edited policy file is reported until it is applied", edited_policy_file_is_reported),
+    ("a long-lived admin certificate gets 60 days' warning", long_lived_certificate_warns_early),
     ("--check finds mistakes and binds nothing", check_only),
     ("another node id on old data is refused", other_node_id_is_refused),
     ("data directory and admin socket are private", modes_are_private),

@@ -14,6 +14,7 @@ import threading
 import grpc
 
 import cases
+import certs
 import fleet as fleet_module
 import harness
 import released
@@ -63,6 +64,15 @@ def mistakes_stop_the_run_before_any_drain(fleet):
     fleet.operate(*RESTART, code=1, says="refuses the node file")
     last.config.write_text(text + 'timing { election_min: "900ms" }\n')
     fleet.operate(*RESTART, code=1, says="could not rejoin")
+    last.config.write_text(text + 'ready_address: "10.231.0.77:7081"\n')
+    fleet.operate(*RESTART, code=1, says="not an address of this machine")
+    with harness.Node(harness.NodeOptions(enter=fleet.links.host(3).enter)) as other:
+        other.spawn()
+        cases.wait_until(lambda: "event=ready" in other.log_text(), 30, other.log_tail)
+        last.config.write_text(text + f'api {{ address: "127.0.0.1:{other.smtp_port}" }}\n')
+        fleet.operate(*RESTART, code=1, says="api: cannot listen")
+        local = last.cli("node", "restart", "--service", "none", check=False)
+        expect("not restarted: api: cannot listen" in local.stderr, local.stderr)
     last.config.write_text(text)
     last.kill()
     fleet.operate(*RESTART, code=1, says="node 3")
@@ -134,6 +144,11 @@ def a_dead_node_is_replaced(fleet):
     dead.kill()
     cases.wait_until(lambda: all(group["leader_node_id"] not in "02" for group in fleet.status()["groups"]), 30,
                      "new leaders")
+    for node in fleet.nodes.values():
+        certificate, key = certs.self_signed(node.directory)
+        node.config.write_text(
+            f'{node.config.read_text()}tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'
+            f'listeners {{ address: "0.0.0.0:465" tls: IMPLICIT }} api {{ address: "{node.options.address}:443" }}\n')
     with Load(fleet, "replace") as load:
         for _ in range(2):
             fleet.operate("cluster", "replace", "--node", 2, "--with", host(4), "--ca", "ca", says="node4.bundle")
@@ -145,7 +160,11 @@ def a_dead_node_is_replaced(fleet):
             text = text.replace(str(node.directory), str(new.directory))
         bundle.write_text(text)
         new.config.unlink()
-        fleet.run("setup", "--bundle", bundle, "--timeout", "1", code=None, says="node 4 has its files")
+        setup = ("setup", "--bundle", bundle, "--timeout", "1")
+        fleet.run(*setup, code=1, says=f"certbot certonly --standalone -d {host(4)}")
+        certs.self_signed(new.directory)
+        fleet.run(*setup, code=None, says="Start it with")
+        fleet.run("cert", "show", new.directory / "node4.pem", says=" 708 ")  # Three weeks less than node 1 gets.
         new.spawn()
         fleet.wait_healthy()
         load.wait_for(10)
@@ -153,8 +172,9 @@ def a_dead_node_is_replaced(fleet):
     keys = [(dead.directory / name).read_bytes() for name in ("ca.pem", "node2.key", "node2.pem")]
     with grpc.secure_channel(f"{host(1)}:7027", grpc.ssl_channel_credentials(*keys),
                              [("grpc.enable_http_proxy", 0)]) as channel:
-        call = channel.unary_unary("/holdfast.admin.Maintenance/NodeFiles").future(b"", timeout=20)
-        expect_equal(call.code(), grpc.StatusCode.PERMISSION_DENIED, "the removed node asks for the secrets key")
+        for method in ("Maintenance/NodeFiles", "Admin/Status"):
+            call = channel.unary_unary(f"/holdfast.admin.{method}").future(b"", timeout=20)
+            expect_equal(call.code(), grpc.StatusCode.PERMISSION_DENIED, f"{method} by the removed node")
     listed = next(line for line in fleet.run("context", "list").splitlines() if line.startswith("ops1"))
     expect(host(4) in listed and host(2) not in listed, listed)
     return load.verify()
