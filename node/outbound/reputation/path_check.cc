@@ -42,9 +42,14 @@ void PathCheck::OnFailure(const PathKey& key, PathFailure failure, absl::Duratio
   Path& path = paths_[key];
   path.last_failed = now;
   if (path.round) return;
+  // One lost reply may be an accident, or be caused by its message.
+  const bool is_second_after_dot =
+      path.failure && path.failure->queue_id != failure.queue_id &&
+      std::min(path.reach.phase, failure.reach.phase) == smtp::Phase::kFinalDot;
   if (!path.failure) path.works_elsewhere = false;
   path.reach = failure.reach;
   path.failure = std::move(failure);
+  if (is_second_after_dot && now >= path.due) Confirm(key, path, 1, now);
 }
 
 void PathCheck::OnWork(const PathKey& key, const PathReach& reach, bool prompt,
@@ -94,7 +99,6 @@ std::vector<PathOrder> PathCheck::Next(absl::Duration now,
     rounds += path.round.has_value();
     if (path.round || !path.failure || now < path.due) continue;
     if (path.reach.phase < smtp::Phase::kFinalDot && may_probe(*path.failure)) due.push_back(&path);
-    if (path.reach.phase == smtp::Phase::kFinalDot) Confirm(key, path, 1, now);
   }
   worked_.clear();
   // Hosts that accept no connection are mostly down for all nodes.

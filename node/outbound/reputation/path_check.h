@@ -1,6 +1,6 @@
 // node/outbound/reputation/path_check.h
 // PathCheck decides whether attempts stall or break because of the node that they leave from. The
-// rule is the same for every cause: the address fails at a stage that another node's
+// rule is the same for every cause: the address fails repeatedly at a stage that another node's
 // address, the *witness*, passes at the same host. Finished work of the address refutes that.
 //
 // Up to the final dot, probes from both take turns, and the suspect gets more time than the witness
@@ -50,6 +50,7 @@ struct PathReach {
 
 struct PathFailure {
   PathReach reach;
+  std::string queue_id;
   // Sources are numbered: 0 is the suspect, and the witnesses follow. After the final dot, witness
   // 1 has delivered other mail meanwhile.
   size_t witnesses = 0;

@@ -9,8 +9,9 @@ class PathCheckTest : public ::testing::Test {
  protected:
   static constexpr absl::Duration kNever = absl::InfiniteDuration();
 
-  void Fail(const std::string& hop = "a", smtp::Phase phase = smtp::Phase::kContent) {
-    check_.OnFailure({"192.0.2.2", hop}, {{phase, 5000}, 2}, now_);
+  void Fail(const std::string& hop = "a", smtp::Phase phase = smtp::Phase::kContent,
+            const std::string& queue_id = "1") {
+    check_.OnFailure({"192.0.2.2", hop}, {{phase, 5000}, queue_id, 2}, now_);
   }
   void Deliver(const std::string& hop, uint64_t bytes) {
     check_.OnWork({"192.0.2.2", hop}, {smtp::Phase::kFinalDot, bytes}, /*prompt=*/true, now_);
@@ -84,11 +85,11 @@ TEST_F(PathCheckTest, ThreeNextHopsWidenTheFindingUnlessAnotherWorks) {
   EXPECT_EQ(RunFor(15), "d1e1f1*1");
 }
 
-TEST_F(PathCheckTest, AfterTheDotOneMessageDecidesWithoutAProbe) {
-  Fail("a", smtp::Phase::kFinalDot);
-  Deliver("a", 5000);
+TEST_F(PathCheckTest, AfterTheDotTwoMessagesDecideWithoutAProbe) {
+  Fail("a", smtp::Phase::kFinalDot, "1");
+  Fail("a", smtp::Phase::kFinalDot, "1");
   EXPECT_EQ(RunFor(60), "");
-  Fail("a", smtp::Phase::kFinalDot);
+  Fail("a", smtp::Phase::kFinalDot, "2");
   EXPECT_EQ(RunFor(1), "a1");
   EXPECT_EQ(probes_, 0U);
 }

@@ -57,6 +57,7 @@ PathReach ReachOf(const AttemptTask& task, smtp::Phase phase) {
 // What Suspect() reads, without the task's reservations.
 std::shared_ptr<const AttemptTask> EnvelopeCopyOf(const AttemptTask& task) {
   auto copy = std::make_shared<AttemptTask>();
+  copy->queue_id = task.queue_id;
   copy->destination = task.destination;
   copy->mailer = task.mailer;
   copy->transaction = task.transaction;
@@ -253,7 +254,7 @@ bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std
   sample->why = smtp::Printable(format("{}: {}", stage.remote, why), kPathEvidenceBytesMax);
   sample->stage = stage;
   if (asks_outbound) sample->outbound_name = OutboundMonitor::NextHopName(task);
-  check_.OnFailure(view.key(), {reach, sample->sources.size() - 1, sample},
+  check_.OnFailure(view.key(), {reach, task.queue_id, sample->sources.size() - 1, sample},
                    parts_.clock.SinceBoot());
   return true;
 }

@@ -167,7 +167,7 @@ def a_greylisted_second_node_tries_again(world):
         return None if node_of(session) in seen else seen.add(node_of(session)) or "451 4.7.1 Greylisted"
     world.hosts["greylist"].answers["DOT"] = dot
     world.wait_delivered("greylist", world.send(1, "greylist"))
-    world.wait_blamed(1, "greylist")  # One message is enough.
+    expect_equal(world.pauses("greylist"), [], "pauses after one lost reply")
 
 
 def lmtp_mail_leaves_a_refused_node(world):
