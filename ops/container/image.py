@@ -12,16 +12,18 @@ import sys
 import tempfile
 
 import base_system
+import deb
 
 HERE = pathlib.Path(__file__).absolute().parent
 ROOT = HERE.parent.parent
+SUITE = "bookworm"
+EXTRA_PACKAGES = ("ca-certificates", "openssl")
 
 
 def build_package(programs: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
     # The package is only unpacked again, so compressing it would waste time.
-    subprocess.run([sys.executable, str(ROOT / "ops/package/deb.py"), "--programs", str(programs), "--out", str(out)],
-                   env={**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym", "DPKG_DEB_COMPRESSOR_TYPE": "none"},
-                   check=True, stdout=subprocess.DEVNULL)
+    os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="none")
+    deb.build(programs, out)
     return next(out.glob("holdfast_*.deb"))
 
 
@@ -30,7 +32,8 @@ def build(programs: pathlib.Path, out: pathlib.Path, refresh: bool, work: pathli
     version, depends = (base_system.output("dpkg-deb", "--field", str(package), field).strip()
                         for field in ("Version", "Depends"))
     context = shutil.copytree(HERE, work / "context")
-    shutil.copy(base_system.cached(depends, refresh), context / "rootfs.tar")
+    packages = [dependency.split()[0] for dependency in depends.split(",")]
+    shutil.copy(base_system.cached(SUITE, [*packages, *EXTRA_PACKAGES], refresh), context / "rootfs.tar")
     name = f"localhost/holdfast:{version.replace('~', '-')}"
     archive = work / "image.tar"
     # Private storage leaves the machine's images alone, and vfs with chroot also works inside a container.

@@ -4,24 +4,47 @@
   lib/holdfast/certbot-hook  share/man  share/doc/holdfast
   share/holdfast/alerts.yml, grafana.json, rspamd/local.d
   share/bash-completion  share/zsh  share/fish
+
+It also writes share/holdfast/debian-packages.txt, the packages that the programs need.
 """
 
 import argparse
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 import sys
 
 import command_tree
 import completion
 import config_fields
+import libraries
 import manual
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
 DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "node/*/README.md", "tests/README.md", "proto/config.proto")
 PROGRAMS = {"bin/holdfast": "ops/cli/holdfast", "sbin/holdfastd": "node/holdfastd"}
-# Where the unit and the guides have the programs.
-USUAL_PREFIX = "/usr"
+SENDMAIL = {"sbin/sendmail": "ops/sendmail/sendmail", "lib/holdfast/mail-keeper": "ops/sendmail/mail-keeper"}
+SENDMAIL_UNITS = [ROOT / f"ops/sendmail/holdfast-sendmail.{kind}" for kind in ("service", "socket")]
+# Debian's policy (11.6) has the first two.
+SENDMAIL_LINKS = {
+    "lib/sendmail": "../sbin/sendmail",
+    "bin/newaliases": "../sbin/sendmail",
+    "bin/mailq": "../sbin/sendmail",
+    "share/man/man1/newaliases.1": "../man8/sendmail.8",
+    "share/man/man1/mailq.1": "../man8/sendmail.8",
+}
+TRUST_PACKAGES = ("ca-certificates", "dns-root-data")
+
+
+def find(programs: pathlib.Path, path: str) -> pathlib.Path:
+    """The program at `path` in Bazel's layout, or else directly in `programs`."""
+    name = os.path.basename(path)
+    for candidate in (programs / path, programs / name):
+        if candidate.is_file():
+            return candidate.absolute()
+    raise FileNotFoundError(f"{programs} has neither {name} nor {path}; correct HOLDFAST_BIN, or unset it to build")
 
 
 def put(path: pathlib.Path, content: bytes, mode: int = 0o644) -> None:
@@ -39,14 +62,14 @@ def units() -> list[pathlib.Path]:
 
 
 def version_of(programs: pathlib.Path) -> str:
-    return subprocess.run([programs / PROGRAMS["sbin/holdfastd"], "--version"], check=True, capture_output=True,
+    return subprocess.run([find(programs, PROGRAMS["sbin/holdfastd"]), "--version"], check=True, capture_output=True,
                           text=True).stdout.strip()
 
 
 def explain(programs: pathlib.Path) -> dict[str, str]:
     """Path -> text of what is made from the programs' own help and from the comments of the fields."""
     version = version_of(programs)
-    cli, daemon = (command_tree.read_program(programs / path) for path in PROGRAMS.values())
+    cli, daemon = (command_tree.read_program(find(programs, path)) for path in PROGRAMS.values())
     fields = config_fields.read((ROOT / "proto/config.proto").read_text())
     files = "holdfast-node(5), holdfast-policy(5), /usr/share/doc/holdfast/README.md"
     return {
@@ -67,7 +90,7 @@ def explain(programs: pathlib.Path) -> dict[str, str]:
 def install(programs: pathlib.Path, place: pathlib.Path) -> None:
     """All but the units."""
     for path, program in PROGRAMS.items():
-        put(place / path, (programs / program).read_bytes(), 0o755)
+        put(place / path, find(programs, program).read_bytes(), 0o755)
     put(place / "lib/holdfast/certbot-hook", (ROOT / "ops/package/certbot-hook").read_bytes(), 0o755)
     for path, text in explain(programs).items():
         put(place / path, text.encode())
@@ -86,6 +109,29 @@ def install(programs: pathlib.Path, place: pathlib.Path) -> None:
         put(documents / "examples" / example.name, example.read_bytes())
 
 
+def install_sendmail(programs: pathlib.Path, place: pathlib.Path, settings: pathlib.Path) -> None:
+    """All but the units. sendmail.conf goes to the directory `settings`."""
+    for path, program in SENDMAIL.items():
+        put(place / path, find(programs, program).read_bytes(), 0o755)
+    for file in (settings / "sendmail.conf", place / "share/man/man8/sendmail.8"):
+        put(file, (ROOT / "ops/sendmail" / file.name).read_bytes())
+    for path, target in SENDMAIL_LINKS.items():
+        (place / path).parent.mkdir(parents=True, exist_ok=True)
+        (place / path).symlink_to(target)
+
+
+def install_units(sources: list[pathlib.Path], place: pathlib.Path, prefix: pathlib.Path) -> None:
+    """For programs that will be below `prefix`."""
+    for unit in sources:
+        text = re.sub(r"(?<=[=:])/usr(?=/)", lambda _: str(prefix), unit.read_text())
+        put(place / "lib/systemd/system" / unit.name, text.encode())
+
+
+def list_packages(place: pathlib.Path) -> None:
+    packages = {*libraries.needed_by(place / path for path in PROGRAMS).values(), *TRUST_PACKAGES} - {""}
+    put(place / "share/holdfast/debian-packages.txt", "".join(f"{name}\n" for name in sorted(packages)).encode())
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/dev install", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -95,12 +141,10 @@ def main() -> int:
     prefix = pathlib.Path(os.path.abspath(options.prefix))
     try:
         install(options.programs, prefix)
-        for unit in units():
-            text = unit.read_text()
-            for folder in ("sbin", "bin"):
-                text = text.replace(f"{USUAL_PREFIX}/{folder}/", f"{prefix}/{folder}/")
-            put(prefix / "lib/systemd/system" / unit.name, text.encode())
-    except OSError as error:
+        install_units(units(), prefix, prefix)
+        if shutil.which("dpkg-query"):
+            list_packages(prefix)
+    except (OSError, subprocess.CalledProcessError) as error:
         print(f"ops/dev install: {error}", file=sys.stderr)
         return 1
     print(f"installed below {prefix}: {', '.join(PROGRAMS)} and their manual pages")

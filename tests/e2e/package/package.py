@@ -11,7 +11,6 @@ import os
 import pathlib
 import re
 import signal
-import smtplib
 import subprocess
 import sys
 import tempfile
@@ -24,14 +23,16 @@ import clean_tree
 import deb
 import harness
 import install
+import libraries
 import manual
 import netns
+import relocatable
 import sendmail_package
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 from clean_tree import ROOT as TREE
+from installed_relay import PROGRAMS, SECONDS, must, relay, running, write_settings
 
-PROGRAMS = pathlib.Path(harness.find_binary("node/holdfastd")).parent.parent
 # Notes what it is asked. Of that it only starts and restarts our service, as the unit says it.
 SYSTEMCTL = """\
 #!/bin/sh
@@ -52,43 +53,6 @@ until grep -q event=ready /log; do
   sleep 0.05
 done
 """
-NODE_FILE = """\
-data_dir: "{data}"
-hostname: "relay.example.com"
-listeners {{ address: "127.0.0.1:25" }}
-http_address: "off"
-storage {{ disk_reserve_bytes: 16777216 }}
-policy_file: "{policy}"
-"""
-POLICY = """\
-postmaster_address: "ops@example.com"
-routes {{ destination: "*" next_hop: "[127.0.0.1]:{port}" }}
-"""
-SECONDS = 30
-
-
-def must(run: subprocess.CompletedProcess[str]) -> str:
-    expect(run.returncode == 0, f"{run.args} ended with {run.returncode}:\n{run.stdout}{run.stderr}")
-    return run.stdout
-
-
-def write_settings(folder: pathlib.Path, port: int, data: str, policy: str) -> None:
-    """A relay that gives all its mail to `port`. `data` and `policy` are where the node finds them."""
-    (folder / "node.textproto").write_text(NODE_FILE.format(data=data, policy=policy))
-    (folder / "policy.textproto").write_text(POLICY.format(port=port))
-
-
-@contextmanager
-def running(command: list[str], log: pathlib.Path, cwd: pathlib.Path) -> Iterator[subprocess.Popen[bytes]]:
-    with open(log, "wb") as out:
-        process = subprocess.Popen(command, stdout=out, stderr=out, cwd=cwd)
-    try:
-        wait_until(lambda: process.poll() is not None or "event=ready" in log.read_text(), SECONDS, log.read_text)
-        expect(process.poll() is None, f"the node ended: {log.read_text()}")
-        yield process
-    finally:
-        process.terminate()
-        process.wait(SECONDS)
 
 
 def end(pid: str) -> None:
@@ -96,13 +60,6 @@ def end(pid: str) -> None:
     process = pathlib.Path("/proc", pid.strip())
     os.kill(int(pid), signal.SIGTERM)
     wait_until(lambda: not process.exists() or "\nState:\tZ" in (process / "status").read_text(), SECONDS, "its end")
-
-
-def relay(sink: sink_module.Sink, subject: str) -> None:
-    with smtplib.SMTP("127.0.0.1", 25, timeout=SECONDS) as client:
-        client.sendmail("me@example.com", ["you@example.org"], f"Subject: {subject}\r\n\r\nHello.\r\n")
-    wait_until(lambda: any(subject.encode() in record.content for record in sink.records()), SECONDS,
-               f"`{subject}` arrives")
 
 
 class Installed:
@@ -269,9 +226,16 @@ class Installed:
 
 
 def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
-    place = folder / "place"
-    must(subprocess.run([sys.executable, harness.ROOT / "ops/package/install.py", "--programs", PROGRAMS,
-                         "--prefix", place], capture_output=True, text=True, check=False, cwd=folder))
+    place, flat = folder / "place", folder / "flat"
+    flat.mkdir()
+    installer = [sys.executable, harness.ROOT / "ops/package/install.py", "--programs", ".", "--prefix", place]
+    said = subprocess.run(installer, capture_output=True, text=True, check=False, cwd=flat).stderr
+    expect("correct HOLDFAST_BIN" in said and "Traceback" not in said, said)
+    for program in install.PROGRAMS.values():
+        (flat / os.path.basename(program)).symlink_to(PROGRAMS.absolute() / program)
+    must(subprocess.run(installer, capture_output=True, text=True, check=False, cwd=flat))
+    listed = (place / "share/holdfast/debian-packages.txt").read_text().split()
+    expect({"dns-root-data", "libjemalloc2", "libcsv3", "zlib1g"} <= set(listed), f"the needed packages: {listed}")
     with sink_module.Sink() as sink:
         command = [str(place / "bin/holdfast"), "setup", "--role", "smarthost", "--hostname", "relay.example.com",
                    "--postmaster", "ops@example.org", "--next-hop", f"127.0.0.1:{sink.port}", "--yes",
@@ -293,12 +257,28 @@ def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
     expect(manual.escape(install.version_of(PROGRAMS)) in page, f"the manual page of that version: {page[:200]}")
 
 
+def relocatable_files_are_complete(folder: pathlib.Path) -> None:
+    """Without packing them; clean_systems.py tests the archive itself."""
+    for path, program in install.PROGRAMS.items():
+        install.put(folder / "built" / path, (PROGRAMS / program).read_bytes(), 0o755)
+    relocatable.make_relocatable(PROGRAMS, folder / "built")
+    place = (folder / "built").rename(folder / "moved elsewhere")
+    loaded = libraries.needed_by(place / path for path in (*install.PROGRAMS, *install.SENDMAIL))
+    expect_equal({path.resolve() for path in loaded}, set(place.glob("lib/holdfast/*.so*")), "the loaded libraries")
+    for path in install.PROGRAMS:
+        must(subprocess.run([place / path, "--help"], capture_output=True, text=True, check=False))
+    licences = place / relocatable.LICENCES
+    expect(" jemalloc=" in (licences / "VERSIONS").read_text() and (licences / "libjemalloc2").exists(), "a licence")
+
+
 def main() -> int:
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     counter = cases.Cases(" ".join(sys.argv[1:]))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name))
+        counter.run("the relocatable files load their own libraries", relocatable_files_are_complete,
+                    pathlib.Path(name))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         try:
             installed = Installed(pathlib.Path(name))

@@ -1,17 +1,16 @@
-"""The Debian root file system of the image, built by mmdebstrap from this machine's apt sources and cached."""
+"""Minimal Debian systems for the image and tests, built by mmdebstrap from this machine's apt sources and cached."""
 
 import hashlib
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
 import time
 
-SUITE = "bookworm"
 # After this time the file system is built again, to include security updates.
 CACHE_SECONDS = 24 * 3600
-EXTRA_PACKAGES = ("ca-certificates", "openssl")
 # What mmdebstrap copies from the build machine, or records about it.
 MACHINE_FILES = ("etc/apt/sources.list", "etc/apt/sources.list.d/*", "etc/apt/apt.conf.d/99mmdebstrap",
                  "var/lib/apt/lists/*", "var/log/apt/*", "etc/resolv.conf", "etc/hostname")
@@ -24,33 +23,33 @@ def output(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def apt_sources() -> list[str]:
-    """This machine's sources of Debian's own packages, as lines of sources.list."""
+def apt_sources(suite: str) -> list[str]:
+    """This machine's sources of Debian's own packages, as lines of sources.list for `suite`."""
     lines = output("apt-get", "indextargets", "--format", "deb $(REPO_URI) $(RELEASE) main", "Origin: Debian",
                    "Created-By: Packages", "Component: main").splitlines()
     if not lines:
         raise FileNotFoundError("apt has no package list of Debian; run apt-get update")
-    return sorted(set(lines))
+    return sorted({re.sub(r" [a-z]+(\S* main)$", rf" {suite}\1", line) for line in lines})
 
 
-def build(depends: str, archive: pathlib.Path) -> None:
-    packages = [dependency.split()[0] for dependency in depends.split(",")]
+def build(suite: str, packages: list[str], archive: pathlib.Path) -> None:
     apt_options = archive.with_name("apt.conf")
     apt_options.write_text(output("apt-config", "dump", "--no-empty", "Acquire::http", "Acquire::https",
                                   "Acquire::Check-Valid-Until", "Acquire::Check-Date"))
     subprocess.run(
-        ["mmdebstrap", "--variant=essential", f"--include={','.join([*packages, *EXTRA_PACKAGES])}",
+        ["mmdebstrap", "--variant=essential", *(f"--include={package}" for package in packages),
          f"--aptopt={apt_options}", *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
-         "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr",
-         f'--customize-hook=cd "$1" && rm -rf {" ".join(MACHINE_FILES)}', SUITE, str(archive), "-"],
-        input="\n".join(apt_sources()) + "\n", text=True, check=True, stdout=sys.stderr)
+         # Later releases merge /usr without help.
+         *(["--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr"] if suite == "bookworm" else []),
+         f'--customize-hook=cd "$1" && rm -rf {" ".join(MACHINE_FILES)}', suite, str(archive), "-"],
+        input="\n".join(apt_sources(suite)) + "\n", text=True, check=True, stdout=sys.stderr)
 
 
-def cached(depends: str, refresh: bool) -> pathlib.Path:
-    """A tar archive of a system that satisfies `depends`, the Depends field of a package."""
+def cached(suite: str, packages: list[str], refresh: bool = False) -> pathlib.Path:
+    """A tar archive of a system with the essential packages of `suite`, and `packages`."""
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "holdfast-image"
-    key = hashlib.sha256(depends.encode() + pathlib.Path(__file__).read_bytes()).hexdigest()[:12]
-    archive = cache / f"{SUITE}-{key}.tar"
+    key = hashlib.sha256(" ".join(packages).encode() + pathlib.Path(__file__).read_bytes()).hexdigest()[:12]
+    archive = cache / f"{suite}-{key}.tar"
     cache.mkdir(parents=True, exist_ok=True)
     for earlier in cache.glob("*.tar"):
         if time.time() - earlier.stat().st_mtime > CACHE_SECONDS:
@@ -58,6 +57,6 @@ def cached(depends: str, refresh: bool) -> pathlib.Path:
     if refresh or not archive.exists():
         with tempfile.TemporaryDirectory(dir=cache) as directory:
             fresh = pathlib.Path(directory, archive.name)
-            build(depends, fresh)
+            build(suite, packages, fresh)
             fresh.rename(archive)
     return archive
