@@ -7,6 +7,9 @@ x-container: &container
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   tmpfs: [/tmp]
+  logging:
+    driver: json-file
+    options: {max-size: 100m, max-file: "10"}
 
 x-enroll: &enroll
   <<: *container
@@ -60,6 +63,7 @@ services:
     networks: *slot-0
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2525:2525
+      - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8443:8443
       - 127.0.0.1:7080:7080
     volumes:
       - data-0:/var/lib/holdfast
@@ -90,6 +94,7 @@ services:
     networks: *slot-1
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2526:2525
+      - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8444:8443
       - 127.0.0.1:7081:7080
     volumes:
       - data-1:/var/lib/holdfast
@@ -120,6 +125,7 @@ services:
     networks: *slot-2
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2527:2525
+      - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8445:8443
       - 127.0.0.1:7082:7080
     volumes:
       - data-2:/var/lib/holdfast

@@ -64,6 +64,8 @@ def compose_file_is_restrictive(project: Project) -> None:
         expect_equal((service["stop_grace_period"], service["restart"], service["environment"]),
                      ("1m30s", "unless-stopped", {"HOLDFAST_SUPERVISED": "1"}), "supervision")
         expect_equal({port["host_ip"] for port in service["ports"]}, {"127.0.0.1"}, "published addresses")
+        expect_equal({port["target"] for port in service["ports"]}, {2525, 7080, 8443}, "published ports")
+        expect("max-size" in service["logging"]["options"], "the log is not limited")
 
 
 def no_volume_is_refused(project: Project) -> None:
