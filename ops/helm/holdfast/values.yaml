@@ -129,3 +129,16 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+
+# How long a terminating pod keeps serving, so that Services and load balancers stop using it first. 0 disables it.
+shutdownDelaySeconds: 10
+# Uses the machine's network and addresses, as IP pools require. All of the node's ports are then open on the machine.
+hostNetwork: false
+
+# These lists have the format of a pod's specification. Variables and mounts apply to Holdfast's own containers.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+# They start after enrollment. One with `restartPolicy: Always` is a sidecar, which stops only after the node.
+extraInitContainers: []

@@ -18,6 +18,7 @@ REFUSED = {
     "policy.postmaster=": "postmaster", "smtp.service.externalTrafficPolicy=Cluster": "proxyFrom",
     "smtp.proxyFrom={0.0.0.0/0}": "proxyFrom", "smtp.ports.smtp=0,smtp.ports.submission=0": "ports",
     "admin.enabled=true": "authority", "metrics.podMonitor.enabled=true": "metrics",
+    "shutdownDelaySeconds=-1": "shutdownDelaySeconds", "extraEnv[0].value=x": "extraEnv",
 }
 
 
@@ -53,8 +54,35 @@ def pod_monitor(plane: ControlPlane) -> None:
     expect_equal(ports[monitor["spec"]["podMetricsEndpoints"][0]["port"]], 7080, "the port")
 
 
+def node_pod(plane: ControlPlane, settings: str) -> Any:
+    return next(each for each in render(plane, settings) if each["kind"] == "StatefulSet")["spec"]["template"]["spec"]
+
+
+def shutdown_delay(plane: ControlPlane) -> None:
+    for settings, grace, lifecycle in (("replicas=3", 100, {"preStop": {"exec": {"command": ["sleep", "10"]}}}),
+                                       ("shutdownDelaySeconds=0", 90, None), ("shutdownDelaySeconds=null", 90, None)):
+        pod = node_pod(plane, settings)
+        expect_equal((pod["terminationGracePeriodSeconds"], pod["containers"][0].get("lifecycle")), (grace, lifecycle),
+                     settings)
+
+
+def pod_additions(plane: ControlPlane) -> None:
+    lists = ("Env", "Volumes", "VolumeMounts", "Containers", "InitContainers")
+    settings = ",".join(f"extra{name}[0].name={name}" for name in lists) + ",hostNetwork=true,recoverFrom=mx-holdfast-0"
+    pod = node_pod(plane, settings)
+    recovery = next(each for each in render(plane, settings) if each["kind"] == "Pod")["spec"]
+    expect_equal((pod["hostNetwork"], pod["dnsPolicy"]), (True, "ClusterFirstWithHostNet"), "the network")
+    expect_equal([each["name"] for each in pod["initContainers"] + pod["containers"]],
+                 ["enroll", "InitContainers", "holdfast", "Containers"], "the containers")
+    expect(all({"name": "Volumes"} in each["volumes"] for each in (pod, recovery)), "the volume is missing")
+    for own in (pod["initContainers"][0], pod["containers"][0], *recovery["containers"]):
+        expect({"name": "Env"} in own["env"] and {"name": "VolumeMounts"} in own["volumeMounts"], str(own))
+
+
 def run(counter: cases.Cases, plane: ControlPlane) -> None:
     counter.run("helm lint", plane.helm, "lint", "--strict", CHART, REQUIRED)
     counter.run("the schema refuses unsafe values", schema_refuses, plane)
     counter.run("with existing Secrets, rendering generates no keys", existing_secrets, plane)
     counter.run("the PodMonitor selects the metrics port", pod_monitor, plane)
+    counter.run("a terminating pod keeps serving for the shutdown delay", shutdown_delay, plane)
+    counter.run("extra containers, volumes, variables and the host's network", pod_additions, plane)

@@ -40,6 +40,9 @@ volumes:
     secret:
       secretName: {{ .Values.tls.existingSecret | default (printf "%s-tls" $name) | quote }}
       defaultMode: 0440
+  {{- with .Values.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}
 
 {{/* What all containers have in common. It ends with the list of mounts. */}}
@@ -58,4 +61,7 @@ volumeMounts:
   - {name: config, mountPath: /etc/holdfast/config, readOnly: true}
   - {name: keys, mountPath: /etc/holdfast/keys, readOnly: true}
   - {name: tls, mountPath: /etc/holdfast/tls, readOnly: true}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}

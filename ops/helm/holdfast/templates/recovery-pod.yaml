@@ -21,5 +21,8 @@ spec:
   containers:
     - name: recovery
       {{- include "holdfast.container" . | nindent 6 }}
+      {{- with .Values.extraEnv }}
+      env: {{- toYaml . | nindent 8 }}
+      {{- end }}
       args: [sleep, infinity]
 {{- end }}

@@ -40,7 +40,12 @@ spec:
           secret:
             secretName: {{ .Values.authority.existingSecret | default (printf "%s-ca" $name) | quote }}
             defaultMode: 0440
-      terminationGracePeriodSeconds: 90
+      terminationGracePeriodSeconds: {{ add 90 (int .Values.shutdownDelaySeconds) }}
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      # The nodes find each other by the cluster's DNS.
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -63,6 +68,9 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           args:
             - holdfast
             - enroll
@@ -75,11 +83,17 @@ spec:
             {{- $service := printf "$(POD_NAME)-admin.%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
             - {{ prepend .Values.admin.hosts $service | join "," | print "--host=" | quote }}
             {{- end }}
+        {{- with .Values.extraInitContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       containers:
         - name: holdfast
           {{- include "holdfast.container" . | nindent 10 }}
           env:
             - {name: HOLDFAST_SUPERVISED, value: "1"}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           args: [holdfastd, --config, /var/lib/holdfast/enrollment/node.textproto]
           ports:
             {{- range $kind, $port := .Values.smtp.ports }}
@@ -94,6 +108,11 @@ spec:
             - {name: admin, containerPort: 7027}
             - {name: http, containerPort: 7080}
             - {name: health, containerPort: 7081}
+          {{- with int .Values.shutdownDelaySeconds }}
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, {{ quote . }}]}
+          {{- end }}
           startupProbe:
             httpGet: {path: /healthz, port: health}
             periodSeconds: 2
@@ -109,6 +128,9 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
