@@ -1,4 +1,6 @@
 // holdfastd: one node of a Holdfast cluster. See `holdfastd --help`.
+#include <openssl/crypto.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <iostream>
@@ -109,6 +111,8 @@ int RefuseConfiguration(const CLI::App& salvage) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  // gRPC's threads may still use OpenSSL while the process exits.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   CLI::App app("holdfastd, a node of a clustered SMTP relay", "holdfastd");
   app.formatter(std::make_shared<PlaceholderHelp>());
   app.footer(kExamples);
