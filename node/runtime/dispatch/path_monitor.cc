@@ -125,20 +125,18 @@ bool PathMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report
                   report.ended - report.started < kStallAfter, parts_.clock.SinceBoot());
     return false;
   }
-  // Mail in doubt may have arrived, so it is not repeated early.
-  const bool may_repeat = !report.HasOutcome(smtp::OutcomeClass::kInDoubt);
-  if (view.is_paused) return may_repeat;
+  // Also mail in doubt: its regular retry would risk the same duplicate, only later.
+  if (view.is_paused) return true;
   if (tunnel_failed || report.broken_at == nullptr) return false;
+  const bool asks_outbound = ReachedNoHost(report) && !(task.source && task.source->IsBound());
   if (report.broken_at->dot_sent) {
     if (in_doubt_.size() < kInDoubtMax)
       in_doubt_.push_back({EnvelopeCopyOf(task), *report.broken_at, {}});
+  } else if (!Suspect(view, *report.broken_at, lost->answer.lines.front(), asks_outbound)) {
     return false;
   }
-  const bool asks_outbound = ReachedNoHost(report) && !(task.source && task.source->IsBound());
-  if (Suspect(view, *report.broken_at, lost->answer.lines.front(), asks_outbound) && may_repeat) {
-    if (deferred_.size() >= kDeferredMax) deferred_.pop_front();
-    deferred_.push_back({view.key(), task.group, task.queue_id});
-  }
+  if (deferred_.size() >= kDeferredMax) deferred_.pop_front();
+  deferred_.push_back({view.key(), task.group, task.queue_id});
   return false;
 }
 

@@ -30,7 +30,7 @@ from cases import expect, expect_equal, wait_until
 
 PATIENCE = 150
 PORTS = {"mtu": 25, "tarpit": 2501, "auth": 2502, "dot": 2503, "slow": 2504, "expiry": 2505, "lmtp": 2506, "back": 2507,
-         "nat": 2508, "nat-expiry": 2509, "greylist": 2510}
+         "nat": 2508, "nat-expiry": 2509, "greylist": 2510, "reset": 2511}
 SHARED_ADDRESS = "172.17.0.2"
 POLICY = f"""
 trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@back.test"
@@ -139,6 +139,13 @@ def attempts_past_their_dot_go_on_while_other_mail_moves(world):
     world.wait_delivered("dot", sent)
 
 
+def mail_leaves_a_node_that_is_reset_after_its_dots(world):
+    world.hosts["reset"].answers["DOT"] = lambda session: scripted_smtp.RESET if node_of(session) == 1 else None
+    sent = world.send(1, "reset", 3)
+    wait_until(lambda: sent.extend(world.send(2, "reset")) or world.pauses("reset"), PATIENCE, "a pause", 3)
+    return world.wait_delivered("reset", sent)
+
+
 def a_receiver_that_is_slow_for_all_moves_nothing(world):
     host, never = world.hosts["slow"], threading.Event()
     host.answers["GREETING"] = lambda _: never.wait(25)
@@ -215,7 +222,8 @@ def main():
     together = (mail_leaves_a_node_whose_large_packets_vanish, mail_leaves_a_node_that_is_never_greeted,
                 mail_with_smtp_auth_leaves_a_node_whose_connections_break, lmtp_mail_leaves_a_refused_node,
                 attempts_past_their_dot_go_on_while_other_mail_moves, a_receiver_that_is_slow_for_all_moves_nothing,
-                mail_expires_only_after_an_attempt_from_a_second_node, a_greylisted_second_node_tries_again)
+                mail_expires_only_after_an_attempt_from_a_second_node, a_greylisted_second_node_tries_again,
+                mail_leaves_a_node_that_is_reset_after_its_dots)
     with contextlib.ExitStack() as stack:
         world = World(stack)
         world.links.drop_large_to_port(2, PORTS["mtu"])
