@@ -41,6 +41,10 @@ TEST(ReplyMeaningTest, AStatementOutranksTheStatusButAWordDoesNot) {
       {"550 mailbox unavailable / by local policy", "policy message?"},
       {"550 Too many invalid recipients", "rate host"},
       {"550 5.2.1 Mailbox temporarily disabled", "mailbox_disabled mailbox"},
+      {"550 5.2.1 This mailbox has been blocked due to inactivity", "mailbox_disabled mailbox"},
+      {"550 Requested action not taken: mailbox unavailable / Reject due to policy restrictions. / "
+       "For explanation visit https://postmaster.mail.com/en/case",
+       "policy message?"},
       {"552 refused", "mailbox_full mailbox?"},
       {"550 5.7.513 Client host [192.0.2.1] blocked by b.example", "source_address domain"},
       {"554 5.7.1 A URL in it is blacklisted", "content message"},
@@ -105,6 +109,7 @@ TEST(ReplyMeaningTest, RepliesOfProvidersHaveTheirCause) {
       {kSender, "550 5.1.1 <a@b.example>: Sender address rejected: User unknown"},
       {kNoSuchRecipient, "5.4.4 Name service error for name=b.example type=A: Host not found"},
       {kUnknown, "5.4.4 Name service error for name=b.example: Malformed name server reply"},
+      {kRecipientBusy, "550 Mailbox unavailable or access denied"},
       {kServer, "451 4.3.0 try again later"},
       {kUnknown, "550 no"},
       {kUnknown, ""},

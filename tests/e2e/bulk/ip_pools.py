@@ -145,7 +145,9 @@ def the_guide_sends_from_the_pool(world):
     for block in world.guide.commands:
         script = block.replace("holdfast ", program).replace(POLICY_FILE, str(world.policy))
         tools.run_client(["sh", "-ec", script])
-    expect('".yahoodns.net"' in world.node.cli("policy", "show").stdout, "the providers' limits are in the policy")
+    policy = world.node.cli("policy", "show").stdout
+    for host in (".yahoodns.net", ".orange.fr", ".gmx.net", ".web.de", ".mimecast.com"):
+        expect(f'"{host}"' in policy, f"the policy has limits for {host}")
     for number, address in enumerate(NAMES, 1):
         world.wait_held(address, number)
     seen = world.at_postfix([to for number in (1, 2, 3) for to in world.send(20, number=number)])
