@@ -70,9 +70,8 @@ void AddRollingRestarts(CLI::App& cluster, Session& session) {
       "Commands run on this machine, with {host}, {node} and {version} replaced.\n"
       "The first failure stops the run; repeat the command to resume. --timeout does not apply.\n"
       "Examples:\n"
-      "  holdfast --context prod cluster upgrade --release 0.3.1 --install 'ssh {host} apt-get "
-      "install "
-      "-y holdfast'");
+      "  holdfast --context prod cluster upgrade --release 0.3.1 --install 'scp holdfast.deb "
+      "{host}: && ssh {host} apt-get install -y ./holdfast.deb'");
   CLI::App* const restart = cluster.add_subcommand("restart", "Restart all nodes, one at a time");
   AddRollingOptions(restart, session, options);
   restart->footer(

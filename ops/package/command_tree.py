@@ -14,7 +14,7 @@ TEXT_COLUMN = 30  # Where CLI11 begins the texts of a list.
 SECTION = re.compile(r"(Positionals|Options|Subcommands|Commands for [\w ]+):")
 # The layout of ops/cli/help_format.h.
 PLAIN_LABEL = re.compile(r"(?P<names>\S+)(?: (?:(?P<value>[A-Z_]+|HOST:PORT|ID=HOST)|(?P<choices>\S+\|\S+)))?")
-# CLI11's own layout, which holdfastd and releases up to 0.3.0 use.
+# CLI11's own layout, which releases up to 0.3.0 use.
 LABEL = re.compile(r"""
     (?P<names>\S+)
     (?:\ (?P<value>(?!REQUIRED)[A-Z][A-Z_]*(?:,\.\.\.)?)

@@ -86,7 +86,7 @@ std::string AdviceFor(const Limits& found) {
       return "the limit is connections_max in the policy";
     case Why::kBackoff:
     case Why::kProbe:
-      return "it is retried automatically; `holdfast explain --try` tests the connection now";
+      return "it is retried automatically; `holdfast explain --test-route` tests the connection";
     case Why::kNothing:
       break;
   }
