@@ -36,6 +36,16 @@ void ReplicationWindow::Leave(uint64_t bytes, absl::Duration admitted, bool comm
   for (const Waiting& one : next) one.admit(one.until);
 }
 
+void ReplicationWindow::ExpireWaiting() {
+  std::deque<Waiting> expired;
+  {
+    MutexLock lock(mutex_);
+    expired.swap(waiting_);
+    for (const Waiting& one : expired) in_flight_ += one.bytes;
+  }
+  for (const Waiting& one : expired) one.admit(one.since);
+}
+
 // No timer is needed: every admitted proposal leaves by its deadline, and then this runs again.
 std::vector<ReplicationWindow::Waiting> ReplicationWindow::TakeAdmitted(absl::Duration now) {
   std::vector<Waiting> admitted;

@@ -52,6 +52,8 @@ class ReplicationWindow {
   void Enter(uint64_t bytes, absl::Duration since, Admit admit);
   // `admitted`: Clock::SinceBoot() when it was proposed.
   void Leave(uint64_t bytes, absl::Duration admitted, bool committed);
+  // Admits all that wait, with a deadline that has passed.
+  void ExpireWaiting();
 
  private:
   struct Waiting {

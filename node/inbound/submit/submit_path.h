@@ -98,6 +98,9 @@ class SubmitPath final : public smtp::MessageSink {
   std::string NextQueueId();
   uint64_t memory_used_bytes() const { return memory_.used_bytes(); }
 
+  // Call before the io contexts are destroyed, because waiting submissions refer to them.
+  void Close() { window_->ExpireWaiting(); }
+
  private:
   friend class GroupSubmission;
 

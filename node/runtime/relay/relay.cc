@@ -226,6 +226,7 @@ void Relay::End() { groups_.End(); }
 
 void Relay::Close() {
   groups_.End();
+  submit_.Close();
   cluster_.reset();
   announcer_.reset();
   mailings_.reset();
