@@ -1,4 +1,5 @@
 // The part of GroupDuties that decides which failures of an attempt are recorded as temporary.
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -13,6 +14,8 @@
 #include "node/runtime/dispatch/source_entry.h"
 
 namespace holdfast::node {
+
+constexpr absl::Duration kLostTunnelWaitMax = absl::Minutes(1);
 
 std::optional<AttemptReport> GroupDuties::JudgeSource(AttemptTask& task,
                                                       const AttemptReport& heard) {
@@ -30,6 +33,15 @@ std::optional<AttemptReport> GroupDuties::JudgeSource(AttemptTask& task,
     task.moves = true;
     if (!judged) judged = heard;
     judged->wait = absl::Seconds(1);
+  }
+  // The failure of another node says nothing about the receiver, and must not cost a long wait.
+  if (task.source && FindUnanswered(heard) != nullptr &&
+      parts_.sources->TunnelFailed(*task.source, heard.started)) {
+    if (!judged) judged = heard;
+    const auto& waits = task.policy->DestinationFor(task.destination).retry.waits;
+    if (judged->wait == absl::ZeroDuration() && !waits.empty()) {
+      judged->wait = std::min(waits.front(), kLostTunnelWaitMax);
+    }
   }
   return judged;
 }
