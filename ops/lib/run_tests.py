@@ -139,7 +139,7 @@ def run_quick(run: Run) -> str:
     run.command("format, layers, sizes", sys.executable, "ops/lint/tidy.py")
     run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
     # Also the targets that no test depends on, such as benchmarks.
-    run.build("analysis of all targets", "opt", ["//..."], "--nobuild")
+    run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
     run_steps(run, test_tiers.QUICK)
     others = [target for target in run.targets if not target.quick]
     processes = sum(target.has("e2e") for target in others)
