@@ -15,7 +15,14 @@ namespace holdfast {
 inline absl::string_view ToAbsl(std::string_view text) { return {text.data(), text.size()}; }
 inline std::string_view FromAbsl(absl::string_view text) { return {text.data(), text.size()}; }
 
-// Format("{} of {}", a, b): checked at compile time.
-using fmt::format;
+// format("{} of {}", a, b): checked at compile time. It is an object, because a call of a function would also find
+// std::format by argument-dependent lookup, and be ambiguous.
+struct FormatFunction {
+  template <typename... Args>
+  [[nodiscard]] std::string operator()(fmt::format_string<Args...> pattern, Args&&... args) const {
+    return fmt::vformat(pattern, fmt::make_format_args(args...));
+  }
+};
+inline constexpr FormatFunction format;
 
 }  // namespace holdfast
