@@ -1,5 +1,6 @@
 #include "node/common/https_client.h"
 
+#include <absl/strings/ascii.h>
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 
@@ -155,7 +156,12 @@ void HttpsClient::Impl::Prepare(Fetching* fetching) {
   set(CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
   set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
   set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  set(CURLOPT_SSL_CTX_FUNCTION, &TrustTheSystem);
+  if (std::string& pem = fetching->request.authority; !pem.empty()) {
+    curl_blob authority{pem.data(), pem.size(), CURL_BLOB_COPY};
+    set(CURLOPT_CAINFO_BLOB, &authority);
+  } else {
+    set(CURLOPT_SSL_CTX_FUNCTION, &TrustTheSystem);
+  }
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_USERAGENT, "holdfast");
   if (fetching->target.loopback) set(CURLOPT_NOPROXY, "*");
@@ -204,6 +210,10 @@ absl::StatusOr<HttpsAnswer> HttpsClient::Impl::AnswerOf(const Fetching& fetching
   curl_easy_getinfo(fetching.easy.get(), CURLINFO_CONTENT_TYPE, &type);
   if (type != nullptr) answer.content_type = type;
   answer.body = fetching.body;
+  curl_header* field = nullptr;
+  while ((field = curl_easy_nextheader(fetching.easy.get(), CURLH_HEADER, -1, field)) != nullptr) {
+    answer.headers.emplace(absl::AsciiStrToLower(field->name), field->value);
+  }
   return answer;
 }
 

@@ -25,6 +25,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -45,12 +46,16 @@ struct HttpsRequest {
   bool plain_on_loopback = false;  // Allows http://127.0.0.1:8080/...
   // The server's addresses, if already resolved. Otherwise the system resolves the name.
   std::vector<std::string> addresses = {};
+  // PEM certificates that verify the server, instead of the system's CAs.
+  std::string authority = {};
 };
 
 struct HttpsAnswer {
   int code = 0;
   std::string content_type;  // Verbatim; empty if absent.
   std::string body;
+  // By lower-case name. Of a repeated field, the first.
+  std::map<std::string, std::string> headers = {};
 };
 
 // kInvalidArgument: Fetch() would refuse the request's URL.
