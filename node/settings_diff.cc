@@ -106,16 +106,31 @@ std::string Text(const std::optional<SocketAddress>& address) {
   return address ? Text(*address) : "off";
 }
 
+std::string Text(const std::vector<SocketAddress>& addresses) {
+  std::string text;
+  for (const SocketAddress& address : addresses) text += format("{} ", Text(address));
+  return text;
+}
+
+std::string EndpointText(const HttpEndpointSettings& endpoint) {
+  std::string text = format("{} {} ", Text(endpoint.address), Text(endpoint.tls));
+  for (const Network& network : endpoint.proxy_from) text += format("{} ", network.ToString());
+  return text;
+}
+
+std::string Text(const std::optional<ConsoleSettings>& console) {
+  return console ? EndpointText(*console) + console->url : "off";
+}
+
 std::string Text(const std::optional<ApiSettings>& api) {
   if (!api) return "off";
   std::string text =
-      format("{} {} {} {} {} {} ", Text(api->address), Text(api->tls), api->threads,
-             api->connections_max, api->connections_per_client_max, api->memory_bytes_max);
+      format("{} {} {} {} {} ", EndpointText(*api), api->threads, api->connections_max,
+             api->connections_per_client_max, api->memory_bytes_max);
   for (const absl::Duration duration :
        {api->idle_timeout, api->body_timeout, api->idempotency_window}) {
     text += format("{} ", absl::FormatDuration(duration));
   }
-  for (const Network& network : api->proxy_from) text += format("{} ", network.ToString());
   return text;
 }
 
@@ -136,6 +151,8 @@ std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSetti
   compare("http_address", Text(running.http_address), Text(wanted.http_address));
   compare("ready_address", Text(running.ready_address), Text(wanted.ready_address));
   compare("api", Text(running.api), Text(wanted.api));
+  compare("console", Text(running.console), Text(wanted.console));
+  compare("acme_addresses", Text(running.acme_addresses), Text(wanted.acme_addresses));
   compare("admin", Text(running.admin), Text(wanted.admin));
   compare("user", running.user, wanted.user);
   compare("log.format", format("{}", static_cast<int>(running.log_format)),

@@ -130,4 +130,18 @@ std::optional<std::string> NearestName(std::string_view word,
   return nearest;
 }
 
+bool IsBaseUrl(std::string_view url) {
+  constexpr std::string_view kHttps = "https://";
+  const bool is_plain = std::all_of(url.begin(), url.end(), [](char c) {
+    return c > ' ' && c < 0x7F && std::string_view("<>\"?#,\\").find(c) == std::string_view::npos;
+  });
+  if (!is_plain) return false;
+  if (url.starts_with(kHttps)) return url.size() > kHttps.size() && url[kHttps.size()] != '/';
+  for (const std::string_view local : {"http://localhost", "http://127.0.0.1", "http://[::1]"}) {
+    if (!url.starts_with(local)) continue;
+    return url.size() == local.size() || url[local.size()] == ':' || url[local.size()] == '/';
+  }
+  return false;
+}
+
 }  // namespace holdfast::node

@@ -38,4 +38,8 @@ std::string RouteKey(std::string_view pattern, std::string_view sender);
 std::optional<std::string> NearestName(std::string_view word,
                                        const std::vector<std::string>& candidates);
 
+// An https URL, or an http URL on loopback, to which a path can be appended, and which can be
+// written into a header field between angle brackets.
+bool IsBaseUrl(std::string_view url);
+
 }  // namespace holdfast::node

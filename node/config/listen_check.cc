@@ -13,23 +13,6 @@
 namespace holdfast::node {
 namespace {
 
-struct ListenAddress {
-  const char* setting;
-  SocketAddress address;
-};
-
-std::vector<ListenAddress> ListenAddressesOf(const NodeSettings& node) {
-  std::vector<ListenAddress> all;
-  all.reserve(node.listeners.size());
-  for (const ListenerSettings& one : node.listeners) all.push_back({"listeners", one.address});
-  if (node.api) all.push_back({"api", node.api->address});
-  if (node.http_address) all.push_back({"http_address", *node.http_address});
-  if (node.ready_address) all.push_back({"ready_address", *node.ready_address});
-  if (node.cluster) all.push_back({"cluster", node.cluster->address});
-  if (node.admin.tcp) all.push_back({"admin.tcp", node.admin.tcp->address});
-  return all;
-}
-
 // The errno of bind(2), or 0.
 int TrialBindError(const SocketAddress& address) {
   addrinfo hints{};
@@ -62,6 +45,20 @@ bool OccupiesAddress(const NodeSettings& node, const SocketAddress& wanted) {
 }
 
 }  // namespace
+
+std::vector<ListenAddress> ListenAddressesOf(const NodeSettings& node) {
+  std::vector<ListenAddress> all;
+  all.reserve(node.listeners.size());
+  for (const ListenerSettings& one : node.listeners) all.push_back({"listeners", one.address});
+  if (node.api) all.push_back({"api", node.api->address});
+  if (node.console) all.push_back({"console", node.console->address});
+  for (const SocketAddress& one : node.acme_addresses) all.push_back({"acme_addresses", one});
+  if (node.http_address) all.push_back({"http_address", *node.http_address});
+  if (node.ready_address) all.push_back({"ready_address", *node.ready_address});
+  if (node.cluster) all.push_back({"cluster", node.cluster->address});
+  if (node.admin.tcp) all.push_back({"admin.tcp", node.admin.tcp->address});
+  return all;
+}
 
 absl::Status CheckListenAddresses(const NodeSettings& settings, const NodeSettings* running) {
   for (const auto& [setting, address] : ListenAddressesOf(settings)) {

@@ -11,15 +11,16 @@
 #include <filesystem>
 #include <iterator>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "base/clock.h"
 #include "base/text.h"
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
+#include "node/config/config_values.h"
 #include "node/config/listener_reader.h"
 #include "node/config/memory_budgets.h"
+#include "node/config/node_limits_reader.h"
 #include "node/config/process.h"
 #include "node/config/tls_files.h"
 #include "proto/config.pb.h"
@@ -30,9 +31,7 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint64_t kMebibyte = 1 << 20;
 constexpr int kPeersMax = raft::kClusterNodesMax - 1;
-constexpr uint64_t kBytesMax = uint64_t{1} << 50;
 constexpr std::string_view kTildeHint = ": `~` is not expanded; write the full path";
 
 // From other machines; by way of a load balancer also if it is on this one.
@@ -69,17 +68,15 @@ class NodeReader {
     ReadHttpAddress();
     ReadReadyAddress();
     ReadApi();
+    ReadConsole();
+    ReadAcmeAddresses();
     ReadAdmin();
     CheckUser();
     ReadLog();
     root_.ReadText("policy_file", &settings_.policy_file);
     if (root_.Has("policy_file")) CheckReadable(root_, "policy_file", settings_.policy_file);
     ReadResolver();
-    ReadStorage();
-    ReadHistory();
-    ReadSessions();
-    ReadAttempts();
-    ReadTiming();
+    ReadNodeLimits(root_, &settings_);
     ReadCluster();
     ReadAdminTcp();
     root_.ReadFlag("store_only", &settings_.store_only);
@@ -87,7 +84,6 @@ class NodeReader {
       root_.Problem("store_only",
                     "store_only requires `cluster`: other nodes must accept the mail");
     }
-    ReadOverload();
     root_.ReadText("secrets_key_file", &settings_.secrets_key_file);
     CheckTilde(root_, "secrets_key_file", settings_.secrets_key_file);
     FitMemoryBudgets(root_, options_.memory_limit_bytes, &settings_);
@@ -255,23 +251,27 @@ class NodeReader {
       ReadListenerProxies(scope, &listener);
       if (IsReachable(listener) && !reachable_listener_) reachable_listener_ = i;
       CheckListenerAccess(scope, listener);
-      CheckOverlap(scope, *address);
+      Occupy(scope, "address", *address, "listener");
       settings_.listeners.push_back(std::move(listener));
     }
     if (count == 0) {
-      settings_.listeners.emplace_back();
+      occupied_.emplace_back("listener", settings_.listeners.emplace_back().address);
       if (settings_.tls) settings_.listeners.back().tls = ListenerTls::kStartTls;
     }
   }
 
-  void CheckOverlap(const ConfigScope& scope, const SocketAddress& own) const {
-    for (const ListenerSettings& listener : settings_.listeners) {
-      const SocketAddress& other = listener.address;
+  // Notes that `name` binds `own`, and a problem if an earlier setting does.
+  void Occupy(const ConfigScope& scope, std::string_view field, const SocketAddress& own,
+              std::string_view name, int index = -1) {
+    for (const auto& [other_name, other] : occupied_) {
       if (!Occupies(own, other) && !Occupies(other, own)) continue;
       const std::string text = other.ToString();
-      scope.Problem("address", own == other ? format("two listeners have the address {}", text)
-                                            : format("this overlaps listener {}; keep one", text));
+      scope.ProblemAt(field, index,
+                      own == other && other_name == "listener"
+                          ? format("two listeners have the address {}", text)
+                          : format("this overlaps {} {}; keep one", other_name, text));
     }
+    occupied_.emplace_back(name, own);
   }
 
   void ReadHostname() {
@@ -304,13 +304,11 @@ class NodeReader {
   }
 
   void ReadHttpAddress() {
-    settings_.http_address = SocketAddress{"127.0.0.1", 7080};
-    if (!root_.Has("http_address")) return;
-    if (root_.Text("http_address") == "off") {
-      settings_.http_address.reset();
-    } else {
-      settings_.http_address = ReadAddress(root_, "http_address");
-    }
+    if (root_.Text("http_address") == "off") return;
+    std::optional<SocketAddress>& address = settings_.http_address;
+    address = root_.Has("http_address") ? ReadAddress(root_, "http_address")
+                                        : SocketAddress{"127.0.0.1", 7080};
+    if (address) Occupy(root_, "http_address", *address, "http_address");
   }
 
   void ReadReadyAddress() {
@@ -320,6 +318,8 @@ class NodeReader {
         settings_.ready_address == settings_.http_address) {
       root_.Problem("ready_address",
                     "ready_address is the same as http_address, which already serves /readyz");
+    } else if (settings_.ready_address) {
+      Occupy(root_, "ready_address", *settings_.ready_address, "ready_address");
     }
   }
 
@@ -327,30 +327,63 @@ class NodeReader {
     if (!root_.Has("api")) return;
     const ConfigScope scope = root_.Nested("api");
     ApiSettings& api = settings_.api.emplace();
-    api.proxy_from = ReadProxyFrom(scope);
     scope.ReadNumber("connections_max", &api.connections_max, 1, 1000000);
     scope.ReadNumber("connections_per_client_max", &api.connections_per_client_max, 1, 1000000);
     scope.ReadNumber("threads", &api.threads, 1, 1024);
-    scope.ReadNumber("memory_bytes_max", &api.memory_bytes_max, 32 * kMebibyte, kBytesMax);
+    scope.ReadNumber("memory_bytes_max", &api.memory_bytes_max, 32 * kMebibyte, kSizeBytesMax);
     scope.ReadDuration("idle_timeout", &api.idle_timeout);
     scope.ReadDuration("body_timeout", &api.body_timeout);
     scope.ReadDuration("idempotency_window", &api.idempotency_window,
                        {absl::Seconds(1), absl::Hours(7 * 24)});
+    ReadHttpEndpoint(scope, "the HTTP API", "API keys", &api);
+  }
+
+  void ReadConsole() {
+    if (!root_.Has("console")) return;
+    const ConfigScope scope = root_.Nested("console");
+    ConsoleSettings& console = settings_.console.emplace();
+    ReadHttpEndpoint(scope, "the console", "passwords", &console);
+    scope.ReadText("url", &console.url);
+    if (!scope.Has("url") || IsBaseUrl(console.url)) return;
+    scope.Problem("url", format("`{}` is not a valid URL; expected an https URL without query or "
+                                "fragment, such as \"https://relay.example.com:7443/\"",
+                                console.url));
+  }
+
+  void ReadHttpEndpoint(const ConfigScope& scope, std::string_view name,
+                        std::string_view credentials, HttpEndpointSettings* endpoint) {
+    endpoint->proxy_from = ReadProxyFrom(scope);
     if (scope.Has("tls")) {
       const ConfigScope tls = scope.Nested("tls");
-      api.tls = ReadTlsFiles(tls);
-      CheckTlsContent(tls, {api.tls->certificate_file, api.tls->key_file, ""});
+      endpoint->tls = ReadTlsFiles(tls);
+      CheckTlsContent(tls, {endpoint->tls->certificate_file, endpoint->tls->key_file, ""});
     }
     const std::optional<SocketAddress> address = ReadAddress(scope, "address");
     if (!address) return;
-    api.address = *address;
-    CheckOverlap(scope, *address);
-    if (api.tls || address->IsLoopback()) return;
-    api.tls = settings_.tls;
-    if (api.tls) return;
+    endpoint->address = *address;
+    Occupy(scope, "address", *address, name);
+    if (endpoint->tls || address->IsLoopback()) return;
+    endpoint->tls = settings_.tls;
+    if (endpoint->tls) return;
     scope.Problem("address",
-                  "the HTTP API requires TLS unless it listens on loopback, because requests "
-                  "contain API keys; add tls { certificate_file key_file }");
+                  format("{} requires TLS unless it listens on loopback, because requests "
+                         "contain {}; add tls {{ certificate_file key_file }}",
+                         name, credentials));
+  }
+
+  void ReadAcmeAddresses() {
+    for (int i = 0; i < root_.CountOf("acme_addresses"); ++i) {
+      const std::string text = root_.Text("acme_addresses", i);
+      if (const std::optional<SocketAddress> address = SocketAddress::Parse(text, 80)) {
+        Occupy(root_, "acme_addresses", *address, "acme_addresses", i);
+        settings_.acme_addresses.push_back(*address);
+      } else {
+        root_.ProblemAt("acme_addresses", i,
+                        format("`{}` is not a valid address; expected an IP address and a port, "
+                               "such as \"0.0.0.0:80\" or \"[::]:80\"",
+                               text));
+      }
+    }
   }
 
   // ---- Admin, user, log ----
@@ -385,6 +418,7 @@ class NodeReader {
     const ConfigScope tcp = scope.Nested("tcp");
     AdminTcpSettings settings;
     if (const auto address = ReadAddress(tcp, "address", 7027)) settings.address = *address;
+    Occupy(tcp, "address", settings.address, "admin.tcp");
     const bool inherits = !tcp.Has("tls") && settings_.cluster && settings_.cluster->tls;
     settings.tls = inherits ? *settings_.cluster->tls : ReadMutualTls(tcp);
     std::string& authority = settings.admin_authority_file;
@@ -418,7 +452,7 @@ class NodeReader {
     if (scope.Enumerator("format") == config::JSON) settings_.log_format = LogFormat::kJson;
   }
 
-  // ---- Bounds and times ----
+  // ---- Resolver and cluster ----
 
   void ReadResolver() {
     constexpr int kForwardersMax = 8;
@@ -439,137 +473,12 @@ class NodeReader {
       }
     }
     scope.ReadDuration("timeout", &resolver.timeout);
-    scope.ReadNumber("cache_bytes_max", &resolver.cache_bytes_max, kMebibyte, kBytesMax);
+    scope.ReadNumber("cache_bytes_max", &resolver.cache_bytes_max, kMebibyte, kSizeBytesMax);
     scope.ReadNumber("questions_max", &resolver.questions_max, 1, 1000000);
     scope.ReadText("trust_anchor_file", &resolver.trust_anchor_file);
     if (!resolver.trust_anchor_file.empty() && resolver.trust_anchor_file != "off") {
       CheckReadable(scope, "trust_anchor_file", resolver.trust_anchor_file);
     }
-  }
-
-  void ReadHistory() {
-    const ConfigScope scope = root_.Nested("history");
-    HistorySettings& history = settings_.history;
-    scope.ReadFlag("keep", &history.keep);
-    scope.ReadNumber("bytes_max", &history.bytes_max, 64 * kMebibyte, kBytesMax);
-    scope.ReadDuration("keep_for", &history.keep_for,
-                       {.min = absl::Hours(1), .max = absl::Hours(24 * 366)});
-  }
-
-  void ReadStorage() {
-    const ConfigScope scope = root_.Nested("storage");
-    StorageSettings& storage = settings_.storage;
-    scope.ReadNumber("body_memtable_bytes", &storage.body_memtable_bytes, kMebibyte, kBytesMax);
-    scope.ReadNumber("state_memtable_bytes", &storage.state_memtable_bytes, kMebibyte, kBytesMax);
-    scope.ReadNumber("cache_bytes", &storage.cache_bytes, 0, kBytesMax);
-    scope.ReadNumber("disk_reserve_bytes", &storage.disk_reserve_bytes, 0, kBytesMax);
-    scope.ReadNumber("background_threads", &storage.background_threads, 1, 64);
-    scope.ReadNumber("open_files_max", &storage.open_files_max, 32, 1000000);
-    scope.ReadNumber("young_mail_bytes", &storage.young_mail_bytes, 0, kBytesMax);
-    scope.ReadFlag("compress_bodies", &storage.compress_bodies);
-    scope.ReadDuration("scrub_interval", &storage.scrub_interval);
-    scope.ReadNumber("scrub_bytes_per_second", &storage.scrub_bytes_per_second, 65536, kBytesMax);
-  }
-
-  void ReadSessions() {
-    constexpr uint32_t kIoThreadsDefaultMax = 8;
-    const ConfigScope scope = root_.Nested("sessions");
-    SessionSettings& sessions = settings_.sessions;
-    sessions.io_threads =
-        std::clamp<uint32_t>(std::thread::hardware_concurrency(), 1, kIoThreadsDefaultMax);
-    scope.ReadNumber("io_threads", &sessions.io_threads, 1, 256);
-    scope.ReadNumber("sessions_max", &sessions.sessions_max, 1, 1000000);
-    scope.ReadNumber("sessions_per_client_max", &sessions.sessions_per_client_max, 1, 1000000);
-    scope.ReadNumber("memory_bytes_max", &sessions.memory_bytes_max, 4 * kMebibyte, kBytesMax);
-    scope.ReadDuration("command_timeout", &sessions.command_timeout);
-    scope.ReadDuration("data_timeout", &sessions.data_timeout);
-    scope.ReadDuration("message_timeout", &sessions.message_timeout);
-    scope.ReadDuration("session_timeout", &sessions.session_timeout);
-    scope.ReadDuration("tls_handshake_timeout", &sessions.tls_handshake_timeout);
-    scope.ReadNumber("errors_max", &sessions.errors_max, 1, 1000000);
-    scope.ReadNumber("line_bytes_max", &sessions.line_bytes_max, 1000, 64 * kMebibyte);
-    scope.ReadNumber("hops_max", &sessions.hops_max, 1, 10000);
-  }
-
-  void ReadAttempts() {
-    const ConfigScope scope = root_.Nested("attempts");
-    AttemptSettings& attempts = settings_.attempts;
-    scope.ReadNumber("connections_max", &attempts.connections_max, 1, 1000000);
-    scope.ReadNumber("memory_bytes_max", &attempts.memory_bytes_max, 4 * kMebibyte, kBytesMax);
-    scope.ReadDuration("connect_timeout", &attempts.connect_timeout);
-    scope.ReadDuration("greeting_timeout", &attempts.greeting_timeout);
-    scope.ReadDuration("command_timeout", &attempts.command_timeout);
-    scope.ReadDuration("data_timeout", &attempts.data_timeout);
-    scope.ReadDuration("block_timeout", &attempts.block_timeout);
-    scope.ReadDuration("final_dot_timeout", &attempts.final_dot_timeout);
-    scope.ReadDuration("tls_handshake_timeout", &attempts.tls_handshake_timeout);
-    scope.ReadDuration("idle_connection_timeout", &attempts.idle_connection_timeout,
-                       {absl::ZeroDuration(), absl::Hours(1)});
-    scope.ReadNumber("quarantine_after_crashes", &attempts.quarantine_after_crashes, 1, 100);
-    for (int i = 0; i < scope.CountOf("source_addresses"); ++i) {
-      const std::string text = scope.Text("source_addresses", i);
-      std::string& source =
-          text.find(':') == std::string::npos ? attempts.source_ipv4 : attempts.source_ipv6;
-      if (!ParseIpAddress(text)) {
-        scope.ProblemAt("source_addresses", i, format("`{}` is not an IP address", text));
-      } else if (!source.empty()) {
-        scope.ProblemAt("source_addresses", i, "two source addresses of one family; keep one");
-      } else {
-        source = text;
-      }
-    }
-    ReadFamilies(scope, &attempts);
-  }
-
-  static void ReadFamilies(const ConfigScope& scope, AttemptSettings* attempts) {
-    const std::optional<int> given = scope.Enumerator("ip_families");
-    const bool only_ipv4 = attempts->source_ipv6.empty() && !attempts->source_ipv4.empty();
-    const bool only_ipv6 = attempts->source_ipv4.empty() && !attempts->source_ipv6.empty();
-    attempts->use_ipv6 = given ? *given != config::IPV4_ONLY : !only_ipv4;
-    attempts->use_ipv4 = given ? *given != config::IPV6_ONLY : !only_ipv6;
-    if ((!attempts->use_ipv6 && only_ipv6) || (!attempts->use_ipv4 && only_ipv4)) {
-      scope.Problem("ip_families", "source_addresses has only addresses of the other family");
-    }
-  }
-
-  void ReadTiming() {
-    const ConfigScope scope = root_.Nested("timing");
-    TimingSettings& timing = settings_.timing;
-    scope.ReadDuration("tick", &timing.tick, {absl::Milliseconds(1), absl::Seconds(10)});
-    scope.ReadDuration("heartbeat", &timing.heartbeat, {absl::Milliseconds(1), absl::Minutes(1)});
-    scope.ReadDuration("election_min", &timing.election_min,
-                       {absl::Milliseconds(2), absl::Minutes(10)});
-    scope.ReadDuration("election_max", &timing.election_max,
-                       {absl::Milliseconds(3), absl::Minutes(20)});
-    scope.ReadDuration("commit_timeout", &timing.commit_timeout);
-    scope.ReadDuration("drain_deadline", &timing.drain_deadline,
-                       {absl::ZeroDuration(), absl::Hours(24)});
-    if (timing.tick > timing.heartbeat) {
-      scope.Problem("heartbeat", "heartbeat must be at least one tick");
-    }
-    if (timing.heartbeat * 2 > timing.election_min) {
-      scope.Problem("election_min", "election_min must be at least twice the heartbeat");
-    }
-    if (timing.election_max < timing.election_min * 1.5) {
-      scope.Problem("election_max", "election_max must be at least 1.5 times election_min");
-    }
-  }
-
-  void ReadOverload() {
-    const ConfigScope scope = root_.Nested("overload");
-    OverloadSettings& overload = settings_.overload;
-    const DurationBounds moments{absl::ZeroDuration(), absl::Hours(1)};
-    scope.ReadDuration("event_loop_lag_max", &overload.event_loop_lag_max, moments);
-    scope.ReadDuration("sync_latency_max", &overload.sync_latency_max, moments);
-    scope.ReadNumber("cpu_wait_percent_max", &overload.cpu_wait_percent_max, 0, 100);
-    scope.ReadNumber("memory_percent_max", &overload.memory_percent_max, 0, 100);
-    scope.ReadDuration("due_age_max", &overload.due_age_max, moments);
-    // A part of the load counts up to three times what can be borne.
-    scope.ReadNumber("refuse_percent", &overload.refuse_percent, 100, 300);
-    scope.ReadDuration("calm_for", &overload.calm_for);
-    scope.ReadDuration("move_interval", &overload.move_interval);
-    scope.ReadFlag("hand_over", &overload.hand_over);
-    scope.ReadDuration("clock_difference_max", &overload.clock_difference_max);
   }
 
   void ReadCluster() {
@@ -579,6 +488,7 @@ class NodeReader {
     if (scope.Has("address")) {
       if (const auto address = ReadAddress(scope, "address", 7026)) cluster.address = *address;
     }
+    Occupy(scope, "address", cluster.address, "cluster.address");
     const int peers = scope.CountOf("peers");
     if (peers > kPeersMax) {
       scope.Problem("peers", format("a cluster has at most {} nodes: this one and {} peers, not {}",
@@ -657,6 +567,7 @@ class NodeReader {
   const ConfigScope& root_;
   const NodeReadOptions& options_;
   NodeSettings settings_;
+  std::vector<std::pair<std::string_view, SocketAddress>> occupied_;
   std::optional<int> reachable_listener_;  // The first that is not on loopback.
 };
 

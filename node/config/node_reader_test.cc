@@ -29,5 +29,26 @@ TEST(NodeReaderTest, ListenersOfAnotherFamilyAddressOrPortDoNotOverlap) {
   EXPECT_EQ(ProblemsOfListeners("0.0.0.0:0", "127.0.0.1:0"), "");
 }
 
+TEST(NodeReaderTest, NoTwoSettingsShareAPort) {
+  const auto problems = [](std::string_view text) {
+    return ReadNodeConfig(text, {.check_files = false}).ProblemText("f");
+  };
+  EXPECT_EQ(problems("api { address: '127.0.0.1:443' }\nconsole { address: '127.0.0.1:443' }"),
+            "f:2:11: this overlaps the HTTP API 127.0.0.1:443; keep one\n");
+  EXPECT_EQ(problems("acme_addresses: '[::]:7080'\nacme_addresses: '0.0.0.0:7080'"),
+            "f:2:1: this overlaps http_address 127.0.0.1:7080; keep one\n");
+  EXPECT_NE(problems("ready_address: '0.0.0.0:2525'"), "");
+}
+
+TEST(NodeReaderTest, TheConsoleNeedsTlsBeyondLoopbackAndAnHttpsUrl) {
+  const auto is_valid = [](std::string_view fields) {
+    return ReadNodeConfig(format("console {{ {} }}", fields), {.check_files = false}).ok();
+  };
+  EXPECT_TRUE(is_valid("address: '127.0.0.1:7443' url: 'https://a.example/mail/'"));
+  EXPECT_FALSE(is_valid("address: '127.0.0.1:7443' url: 'a.example'"));
+  EXPECT_FALSE(is_valid("address: '0.0.0.0:7443'"));
+  EXPECT_TRUE(is_valid("address: '0.0.0.0:7443' tls { certificate_file: 'c' key_file: 'k' }"));
+}
+
 }  // namespace
 }  // namespace holdfast::node

@@ -57,10 +57,18 @@ struct AdminSettings {
   absl::Duration http_timeout = absl::Seconds(10);
 };
 
-struct ApiSettings {
+// What the API and the console have in common.
+struct HttpEndpointSettings {
   SocketAddress address;
   std::optional<TlsFileSettings> tls;  // Empty: plain HTTP, on loopback.
   std::vector<Network> proxy_from;
+};
+
+struct ConsoleSettings : HttpEndpointSettings {
+  std::string url;  // Empty: it follows from the hostname and the bound port.
+};
+
+struct ApiSettings : HttpEndpointSettings {
   uint32_t connections_max = 1000;
   uint32_t connections_per_client_max = 200;
   uint32_t threads = 32;
@@ -189,7 +197,9 @@ struct NodeSettings {
   std::string secrets_key_file = "/etc/holdfast/secrets.key";
   std::optional<SocketAddress> ready_address;  // Empty: off.
   HistorySettings history;
-  std::optional<ApiSettings> api;  // Empty: off.
+  std::optional<ApiSettings> api;          // Empty: off.
+  std::optional<ConsoleSettings> console;  // Empty: off.
+  std::vector<SocketAddress> acme_addresses;
   bool store_only = false;
   // Not in the file; see memory_budgets.h.
   uint64_t memory_limit_bytes = 0;

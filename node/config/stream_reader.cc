@@ -46,22 +46,6 @@ void ReadStreamLimits(const ConfigScope& scope, StreamSettings* stream) {
                    std::numeric_limits<int64_t>::max());
 }
 
-// It is written into a header field between angle brackets, and a path is appended to it.
-bool IsUnsubscribeUrl(std::string_view url) {
-  constexpr std::string_view kHttps = "https://";
-  if (url.size() > kUnsubscribeUrlBytesMax) return false;
-  const bool is_plain = std::all_of(url.begin(), url.end(), [](char c) {
-    return c > ' ' && c < 0x7F && std::string_view("<>\"?#,\\").find(c) == std::string_view::npos;
-  });
-  if (!is_plain) return false;
-  if (url.starts_with(kHttps)) return url.size() > kHttps.size() && url[kHttps.size()] != '/';
-  for (const std::string_view local : {"http://localhost", "http://127.0.0.1", "http://[::1]"}) {
-    if (!url.starts_with(local)) continue;
-    return url.size() == local.size() || url[local.size()] == ':' || url[local.size()] == '/';
-  }
-  return false;
-}
-
 void ReadStreamFeedback(const ConfigScope& scope, StreamSettings* stream) {
   if (scope.Has("return_domain")) {
     const std::string text = scope.Text("return_domain");
@@ -75,7 +59,7 @@ void ReadStreamFeedback(const ConfigScope& scope, StreamSettings* stream) {
   if (!scope.Has("unsubscribe_url")) return;
   std::string& url = stream->unsubscribe_url;
   url = scope.Text("unsubscribe_url");
-  if (!IsUnsubscribeUrl(url)) {
+  if (url.size() > kUnsubscribeUrlBytesMax || !IsBaseUrl(url)) {
     scope.Problem("unsubscribe_url",
                   format("`{}` is not a valid URL; expected an https URL of at most {} characters "
                          "without query or fragment, such as \"https://mail.example.com\"",
