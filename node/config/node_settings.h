@@ -32,8 +32,9 @@ struct ListenerSettings {
 };
 
 struct TlsFileSettings {
-  std::string certificate_file;
+  std::string certificate_file;  // Empty: only stored certificates.
   std::string key_file;
+  bool stored = true;  // The cluster's stored certificates are used.
 };
 
 struct MutualTlsSettings {

@@ -85,7 +85,7 @@ absl::StatusOr<tcp::acceptor> BindPort(asio::any_io_executor executor, const End
 class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
  public:
   Impl(std::vector<asio::any_io_executor> executors, const SessionServices& services,
-       const ReloadableTls* tls, ListenerOptions options)
+       const TlsSource* tls, ListenerOptions options)
       : executors_(std::move(executors)),
         services_(services),
         tls_(tls),
@@ -153,7 +153,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 
   const std::vector<asio::any_io_executor> executors_;
   const SessionServices services_;
-  const ReloadableTls* const tls_;
+  const TlsSource* const tls_;
   const ListenerOptions options_;
 
   // Touched on executors_[0] alone once started.
@@ -180,7 +180,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
 absl::Status Listener::Impl::Bind() {
   std::vector<tcp::acceptor> acceptors;
   for (const ListenPort& port : options_.ports) {
-    if (port.tls == ListenTls::kImplicit && (tls_ == nullptr || tls_->Current() == nullptr)) {
+    if (port.tls == ListenTls::kImplicit && tls_ == nullptr) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
                         "{}: implicit TLS requires a certificate", port.endpoint.ToString());
     }
@@ -320,6 +320,13 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
   const ListenPort& listen = options_.ports[port];
   const asio::any_io_executor executor = socket.get_executor();
   const std::string key = ClientKey(client.address);
+  std::shared_ptr<const TlsContext> tls;
+  if (tls_ != nullptr && listen.tls != ListenTls::kNone) tls = tls_->Current();
+  if (listen.tls == ListenTls::kImplicit && tls == nullptr) {
+    return Refuse(std::move(socket), client,
+                  Reply(421, {4, 7, 0},
+                        format("{} No TLS certificate yet; try again later", options_.hostname)));
+  }
   if (const std::optional<Reply> refusal = Admit(key)) {
     return Refuse(std::move(socket), client, *refusal);
   }
@@ -327,11 +334,9 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
   session_options.hostname = options_.hostname;
   session_options.limits = options_.limits;
   if (options_.adjust) options_.adjust(session_options.limits);
-  session_options.starttls_offered = listen.tls == ListenTls::kStartTls;
+  session_options.starttls_offered = tls_ != nullptr && listen.tls == ListenTls::kStartTls;
   session_options.implicit_tls = listen.tls == ListenTls::kImplicit;
   session_options.disabled_auth_mechanisms = listen.disabled_auth_mechanisms;
-  std::shared_ptr<const TlsContext> tls;
-  if (tls_ != nullptr && listen.tls != ListenTls::kNone) tls = tls_->Current();
   auto session =
       std::make_shared<Session>(MakeTcpStream(std::move(socket), SessionStreamOptions()), services_,
                                 session_options, std::move(client), std::move(tls));
@@ -472,7 +477,7 @@ void Listener::Impl::OnEnded() {
 }
 
 Listener::Listener(std::vector<asio::any_io_executor> executors, const SessionServices& services,
-                   const ReloadableTls* tls, ListenerOptions options)
+                   const TlsSource* tls, ListenerOptions options)
     : impl_(std::make_shared<Impl>(std::move(executors), services, tls, std::move(options))) {}
 
 Listener::~Listener() = default;

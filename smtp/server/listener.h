@@ -62,14 +62,14 @@ class Listener {
   // `executors`: the io contexts, at least one; the first accepts. `tls` may be null, else it
   // outlives the listener as `services` do.
   Listener(std::vector<asio::any_io_executor> executors, const SessionServices& services,
-           const ReloadableTls* tls, ListenerOptions options);
+           const TlsSource* tls, ListenerOptions options);
   ~Listener();
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
   // Binds and listens on all ports or none. kAlreadyExists: "127.0.0.1:25: address already in
   // use"; kPermissionDenied: a low port without the right; kInvalidArgument: not our address, or
-  // implicit TLS without a certificate.
+  // implicit TLS without `tls`.
   absl::Status Bind();
   // The real endpoints, in the order of options.ports.
   std::vector<Endpoint> bound() const;

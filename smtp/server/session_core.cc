@@ -240,9 +240,10 @@ Reply SessionCore::EhloReply() const {
 
 void SessionCore::OnStartTls(std::string_view arguments) {
   if (client_.tls.active) return Fail(Reply(503, {5, 5, 1}, "TLS is already active"));
-  if (!tls_available_ || !options_.starttls_offered) {
-    return Fail(Reply(502, {5, 5, 1}, "Command not implemented"));
-  }
+  if (!options_.starttls_offered) return Fail(Reply(502, {5, 5, 1}, "Command not implemented"));
+  // RFC 3207 section 4.
+  if (!tls_available_)
+    return Fail(Reply(454, {4, 7, 0}, "No TLS certificate yet; try again later"));
   if (!arguments.empty()) return Fail(Reply(501, {5, 5, 4}, "STARTTLS takes no argument"));
   Say(Reply(220, {2, 0, 0}, "Ready to start TLS"));
   phase_ = Phase::kHandshake;

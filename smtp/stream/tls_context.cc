@@ -5,7 +5,6 @@
 #include <openssl/ssl.h>
 
 #include <cstring>
-#include <ctime>
 #include <memory>
 #include <utility>
 
@@ -81,20 +80,38 @@ SSL_CTX* NewContext(const SSL_METHOD* method) {
   return context;
 }
 
+// An unknown name gets the default certificate, since most SMTP clients do not verify it.
+int SelectByServerName(SSL* ssl, int*, void*) {
+  const auto* const context = static_cast<const TlsContext*>(SSL_get_app_data(ssl));
+  const char* const name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+  if (context == nullptr || !context->selector() || name == nullptr) return SSL_TLSEXT_ERR_NOACK;
+  const std::shared_ptr<const TlsContext> selected = context->selector()(name);
+  if (selected == nullptr) return SSL_TLSEXT_ERR_NOACK;
+  return SSL_set_SSL_CTX(ssl, selected->native()) != nullptr ? SSL_TLSEXT_ERR_OK
+                                                             : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+SSL_CTX* NewServerContext() {
+  SSL_CTX* native = NewContext(TLS_server_method());
+  if (native == nullptr) return nullptr;
+  // Of what both sides speak the best is taken, whatever the client names first. Clients without
+  // AES in their processor put ChaCha20 in front, and know why.
+  SSL_CTX_set_options(native, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+  static constexpr unsigned char kSessionContext[] = "holdfast-smtp";
+  SSL_CTX_set_session_id_context(native, kSessionContext, sizeof kSessionContext - 1);
+  SSL_CTX_set_tlsext_servername_callback(native, SelectByServerName);
+  return native;
+}
+
 }  // namespace
 
 TlsContext::~TlsContext() { SSL_CTX_free(context_); }
 
 absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::LoadServer(
     const TlsServerOptions& options) {
-  SSL_CTX* native = NewContext(TLS_server_method());
+  SSL_CTX* native = NewServerContext();
   if (native == nullptr) return absl::InternalError(TakeOpenSslError());
   std::shared_ptr<TlsContext> context(new TlsContext(native, /*is_server=*/true));
-  // Of what both sides speak the best is taken, whatever the client names first. Clients without
-  // AES in their processor put ChaCha20 in front, and know why.
-  SSL_CTX_set_options(native, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
-  static constexpr unsigned char kSessionContext[] = "holdfast-smtp";
-  SSL_CTX_set_session_id_context(native, kSessionContext, sizeof kSessionContext - 1);
   if (SSL_CTX_use_certificate_chain_file(native, options.certificate_file.c_str()) != 1) {
     return FileError("TLS certificate", options.certificate_file);
   }
@@ -103,10 +120,24 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::LoadServer(
     return FileError("TLS key", options.key_file);
   }
   if (SSL_CTX_check_private_key(native) != 1) return FileError("TLS key", options.key_file);
-  struct tm ends {};
-  if (ASN1_TIME_to_tm(X509_get0_notAfter(SSL_CTX_get0_certificate(native)), &ends) == 1) {
-    context->ends_ = absl::FromTM(ends, absl::UTCTimeZone());
-  }
+  return context;
+}
+
+absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::ServerFromPem(
+    const std::string& pem) {
+  SSL_CTX* native = NewServerContext();
+  if (native == nullptr) return absl::InternalError(TakeOpenSslError());
+  std::shared_ptr<TlsContext> context(new TlsContext(native, /*is_server=*/true));
+  if (!UseCertificate(native, pem)) return absl::InvalidArgumentError(TakeOpenSslError());
+  return context;
+}
+
+std::shared_ptr<const TlsContext> TlsContext::Selecting(const TlsContext& server,
+                                                        Selector selector) {
+  HOLDFAST_CHECK(server.is_server_);
+  SSL_CTX_up_ref(server.context_);
+  std::shared_ptr<TlsContext> context(new TlsContext(server.context_, /*is_server=*/true));
+  context->selector_ = std::move(selector);
   return context;
 }
 

@@ -3,8 +3,9 @@
 // checking others. TLS 1.2 and newer, no renegotiation, no compression, and the server's choice of
 // cipher. It never changes; a reload makes a new one, and sessions keep the one they began with
 // (they hold a reference).
-// ReloadableTls holds the current server context and swaps it when files changed.
-// Threads: both are thread-safe.
+// A TlsSource gives a server the context for each new connection. ReloadableTls is one that swaps
+// its context when files changed.
+// Threads: all are thread-safe.
 // Errors:  kInvalidArgument, with the file name and OpenSSL's reason, for a certificate or key that
 //          is missing, unreadable, or not a pair.
 #pragma once
@@ -13,8 +14,10 @@
 #include <absl/status/statusor.h>
 #include <absl/time/time.h>
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/mutex.h"
@@ -57,8 +60,15 @@ struct TlsClientOptions {
 
 class TlsContext {
  public:
+  // The server context for the name that a client asks for (SNI), or null for the default.
+  using Selector = std::function<std::shared_ptr<const TlsContext>(std::string_view server_name)>;
+
   static absl::StatusOr<std::shared_ptr<const TlsContext>> LoadServer(
       const TlsServerOptions& options);
+  // `pem`: the certificate, then the intermediates, and the key.
+  static absl::StatusOr<std::shared_ptr<const TlsContext>> ServerFromPem(const std::string& pem);
+  // A server's context that calls `selector` during the handshake. `server` is the default.
+  static std::shared_ptr<const TlsContext> Selecting(const TlsContext& server, Selector selector);
   static absl::StatusOr<std::shared_ptr<const TlsContext>> LoadClient(
       const TlsClientOptions& options);
   // A client's context for one host, with a demand about its certificate (not null): the handshake
@@ -76,9 +86,10 @@ class TlsContext {
   const HostDemand* demand() const { return demand_.get(); }
   // Of a client. Contexts from Demanding() share it.
   TlsSessionCache& sessions() const { return *sessions_; }
-  // When a server's certificate ends.
-  absl::Time ends() const { return ends_; }
-  // For the stream. SSL_new() takes a reference of its own.
+  // May be empty.
+  const Selector& selector() const { return selector_; }
+  // For the stream. SSL_new() takes a reference of its own. The selector is found through the
+  // connection's application data, which the stream sets to this object.
   ssl_ctx_st* native() const { return context_; }
 
  private:
@@ -89,10 +100,17 @@ class TlsContext {
   bool verifies_ = false;
   std::shared_ptr<const HostDemand> demand_;
   std::shared_ptr<TlsSessionCache> sessions_;
-  absl::Time ends_ = absl::InfiniteFuture();
+  Selector selector_;
 };
 
-class ReloadableTls {
+class TlsSource {
+ public:
+  virtual ~TlsSource() = default;
+  // Null while the server has no certificate.
+  virtual std::shared_ptr<const TlsContext> Current() const = 0;
+};
+
+class ReloadableTls final : public TlsSource {
  public:
   // Call Reload() once before the first Current().
   explicit ReloadableTls(TlsServerOptions options) : options_(std::move(options)) {}
@@ -100,7 +118,7 @@ class ReloadableTls {
   // Loads the files again. On failure the former context stays in use.
   absl::Status Reload();
   // Null before the first successful Reload().
-  std::shared_ptr<const TlsContext> Current() const;
+  std::shared_ptr<const TlsContext> Current() const override;
 
  private:
   const TlsServerOptions options_;

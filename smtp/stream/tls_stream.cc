@@ -47,6 +47,7 @@ SSL* NewSsl(const TlsContext& context) {
   ERR_clear_error();
   SSL* ssl = SSL_new(context.native());
   HOLDFAST_CHECK(ssl != nullptr) << "out of memory for a TLS connection";
+  if (context.is_server()) SSL_set_app_data(ssl, const_cast<TlsContext*>(&context));
   return ssl;
 }
 

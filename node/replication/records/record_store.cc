@@ -114,6 +114,12 @@ absl::StatusOr<std::string> RecordStore::Secret(const RecordRow& row, SecretKeys
   return keys.Open(ValueOf(row).sealed(), SealName(row.kind, row.name));
 }
 
+absl::StatusOr<std::string> RecordStore::SealingKeyId() const {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed,
+                            parts_.keys.Seal("probe", "probe", NewestSealed(*Current())));
+  return SecretKeys::KeyOf(sealed);
+}
+
 absl::Status RecordStore::CheckKeys() {
   const std::shared_ptr<const RecordSnapshot> records = Current();
   MutexLock lock(mutex_);

@@ -97,6 +97,9 @@ class RecordStore {
 
   // Whether this node has the keys for all stored secrets. Cheap while the records are unchanged.
   absl::Status CheckKeys();
+  // The SecretKeys::KeyOf() with which Change() would encrypt now, and those that this node has.
+  absl::StatusOr<std::string> SealingKeyId() const;
+  std::vector<std::string> KeyIds() const { return parts_.keys.Ids(); }
 
  private:
   const Parts parts_;

@@ -157,6 +157,14 @@ absl::StatusOr<SecretKeys::Key> SecretKeys::Find(std::string_view sealed) {
   return *found;
 }
 
+std::vector<std::string> SecretKeys::Ids() {
+  MutexLock lock(mutex_);
+  Look();
+  std::vector<std::string> ids;
+  for (const Key& key : keys_) ids.emplace_back(1, kFormat).append(key.id.begin(), key.id.end());
+  return ids;
+}
+
 absl::Status SecretKeys::MayOpen(std::string_view sealed) {
   MutexLock lock(mutex_);
   return Find(sealed).status();

@@ -46,6 +46,8 @@ class SecretKeys {
   static std::string KeyOf(std::string_view sealed) {
     return std::string(sealed.substr(0, 1 + kIdBytes));
   }
+  // The KeyOf() of each key in the file. They reveal nothing about the keys.
+  std::vector<std::string> Ids();
 
  private:
   static constexpr size_t kKeyBytes = 32;

@@ -95,7 +95,7 @@ void OutboundIdentities::AddToBeat(peer_call::Beat* beat) {
   for (const smtp::IpAddress& address : OwnAddresses()) {
     beat->add_outgoing_addresses(address.ToString());
   }
-  const smtp::ReloadableTls* const tls = parts_.certificates.tls();
+  const smtp::TlsSource* const tls = parts_.certificates.tls();
   const std::shared_ptr<const smtp::TlsContext> current = tls == nullptr ? nullptr : tls->Current();
   if (current == nullptr) return;
   for (const ServedCertificate& one : CertificatesOf(*current)) {

@@ -71,7 +71,7 @@ absl::Status Certificates::Reload() {
 
 absl::Status Certificates::Reload(Watched& served) {
   HOLDFAST_RETURN_IF_ERROR(served.tls->Reload());
-  SetEnd(served, served.tls->Current()->ends(), kCertificateWarning);
+  SetEnd(served, CertificateDate(served.file.text(), X509_get0_notAfter), kCertificateWarning);
   return absl::OkStatus();
 }
 
@@ -104,14 +104,15 @@ void Certificates::InspectPair(Watched& served) {
   if (served.key->Look(now) || certificate_changed) served.tries = kTries;
   if (served.tries == 0) return;
   --served.tries;
-  const absl::Time before = served.tls->Current()->ends();
+  const absl::Time before = CertificateDate(served.file.text(), X509_get0_notAfter);
   const absl::Status read = Reload(served);
   if (read.ok()) {
     served.tries = 0;
     if (first) return;  // The pair was already loaded at startup.
     next_warning_ = now;
     Log(LogLevel::kInfo, "certificate_renewed",
-        {{"file", certificate.path()}, {"ends", DayOf(served.tls->Current()->ends())}});
+        {{"file", certificate.path()},
+         {"ends", DayOf(CertificateDate(served.file.text(), X509_get0_notAfter))}});
   } else if (served.tries == 0) {
     Log(LogLevel::kError, "certificate_not_taken",
         {{"reason", Message(read)},
