@@ -32,10 +32,15 @@ def apt_sources(suite: str) -> list[str]:
     return sorted({re.sub(r" [a-z]+(\S* main)$", rf" {suite}\1", line) for line in lines})
 
 
+def apt_settings() -> str:
+    """How this machine reaches these sources, as lines of apt.conf."""
+    return output("apt-config", "dump", "--no-empty", "Acquire::http", "Acquire::https", "Acquire::Check-Valid-Until",
+                  "Acquire::Check-Date")
+
+
 def build(suite: str, packages: list[str], archive: pathlib.Path) -> None:
     apt_options = archive.with_name("apt.conf")
-    apt_options.write_text(output("apt-config", "dump", "--no-empty", "Acquire::http", "Acquire::https",
-                                  "Acquire::Check-Valid-Until", "Acquire::Check-Date"))
+    apt_options.write_text(apt_settings())
     subprocess.run(
         ["mmdebstrap", "--variant=essential", *(f"--include={package}" for package in packages),
          f"--aptopt={apt_options}", *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
