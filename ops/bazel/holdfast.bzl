@@ -1,4 +1,4 @@
-"""Macros for our C++ targets: warnings are errors, and the sources of a target compile as one unit.
+"""Macros for our C++ targets: warnings are errors on Debian 12, and the sources of a target compile as one unit.
 
 A directory has one library (holdfast_cc_package) and one test binary (holdfast_cc_package_test). Both find their
 files by glob. docs/design/build-and-tests.md has the reasons.
@@ -6,12 +6,14 @@ files by glob. docs/design/build-and-tests.md has the reasons.
 `--define per_file=node/outbound/delivery` compiles that directory file by file, and `--define per_file=all` every directory.
 """
 
+load("@package_versions//:system.bzl", "DEBIAN_12")
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
 
 _WARNINGS = [
     "-Wall",
     "-Wextra",
-    "-Werror",
+    # CI does not see the warnings of other compilers and libraries, so they must not stop a user's build.
+    "-Werror" if DEBIAN_12 else "-Wno-error",
     # g++ 12 takes the frame allocation of Asio's coroutines for a mismatch of new and delete.
     "-Wno-mismatched-new-delete",
     # g++ 12 takes a source behind `#line` for a header, and warns of coroutine frames with file-local types.

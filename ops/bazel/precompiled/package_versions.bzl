@@ -1,12 +1,14 @@
 """The versions of the packages whose headers are precompiled, so that an upgrade causes a rebuild.
 
 clang refuses a precompiled header whose sources have changed. The versions are read when Bazel's server starts.
+The repository also tells whether the system is Debian 12.
 """
 
 # GoogleTest is left out: it is installed after the first build, which would be repeated.
 _PACKAGES = [
     "libabsl-dev",
     "libboost1.81-dev",
+    "libboost1.83-dev",
     "libc6-dev",
     "libfmt-dev",
     "libprotobuf-dev",
@@ -16,6 +18,8 @@ _PACKAGES = [
 
 def _package_versions_impl(ctx):
     ctx.file("versions.txt", ctx.execute(["dpkg-query", "--show"] + _PACKAGES).stdout, executable = False)
+    release = ctx.execute(["cat", "/etc/debian_version"]).stdout
+    ctx.file("system.bzl", "DEBIAN_12 = %s" % release.startswith("12."), executable = False)
     ctx.file("BUILD.bazel", 'exports_files(["versions.txt"])', executable = False)
 
 package_versions = repository_rule(implementation = _package_versions_impl, local = True)
