@@ -99,7 +99,7 @@ std::string Text(const AdminSettings& admin) {
 }
 
 std::string Text(const std::optional<TlsFileSettings>& tls) {
-  return tls ? format("{} {}", tls->certificate_file, tls->key_file) : "";
+  return tls ? format("{} {} {}", tls->certificate_file, tls->key_file, tls->stored) : "";
 }
 
 std::string Text(const std::optional<SocketAddress>& address) {

@@ -58,11 +58,7 @@ class NodeReader {
     uint64_t node_id = settings_.node_id.value();
     root_.ReadNumber("node_id", &node_id, 1, UINT32_MAX);
     settings_.node_id = NodeId(node_id);
-    if (root_.Has("tls")) {
-      const ConfigScope scope = root_.Nested("tls");
-      settings_.tls = ReadTlsFiles(scope);
-      CheckTlsContent(scope, {settings_.tls->certificate_file, settings_.tls->key_file, ""});
-    }
+    if (root_.Has("tls")) settings_.tls = ReadServerTls(root_.Nested("tls"));
     ReadListeners();
     ReadHostname();
     ReadHttpAddress();
@@ -201,6 +197,17 @@ class NodeReader {
       CheckReadable(scope, "certificate_file", tls.certificate_file);
     }
     if (!tls.key_file.empty()) CheckReadable(scope, "key_file", tls.key_file);
+    return tls;
+  }
+
+  TlsFileSettings ReadServerTls(const ConfigScope& scope) {
+    const bool has_files = scope.Has("certificate_file") || scope.Has("key_file");
+    bool stored = has_files;
+    scope.ReadFlag("stored", &stored);
+    if (stored && !has_files) return {};
+    TlsFileSettings tls = ReadTlsFiles(scope);
+    tls.stored = stored;
+    CheckTlsContent(scope, {tls.certificate_file, tls.key_file, ""});
     return tls;
   }
 
@@ -353,11 +360,7 @@ class NodeReader {
   void ReadHttpEndpoint(const ConfigScope& scope, std::string_view name,
                         std::string_view credentials, HttpEndpointSettings* endpoint) {
     endpoint->proxy_from = ReadProxyFrom(scope);
-    if (scope.Has("tls")) {
-      const ConfigScope tls = scope.Nested("tls");
-      endpoint->tls = ReadTlsFiles(tls);
-      CheckTlsContent(tls, {endpoint->tls->certificate_file, endpoint->tls->key_file, ""});
-    }
+    if (scope.Has("tls")) endpoint->tls = ReadServerTls(scope.Nested("tls"));
     const std::optional<SocketAddress> address = ReadAddress(scope, "address");
     if (!address) return;
     endpoint->address = *address;

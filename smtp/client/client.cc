@@ -163,6 +163,16 @@ ClientStep Connection::Impl::OnFailure(const absl::Status& why) {
   if (aborting && sending && !core.dot_sent()) {
     return core.OnNotSent(absl::AbortedError("the attempt was cancelled locally"));
   }
+  // With TLS 1.3 the server rejects a certificate only after our side of the handshake has ended.
+  const bool begins_tls = (remote.tls.active || !tls_fault.empty()) &&
+                          (core.phase() == Phase::kGreeting || core.phase() == Phase::kEhlo ||
+                           core.phase() == Phase::kStartTls);
+  if (begins_tls && !silent && TlsFor(options.core.tls)->LacksClientAuth()) {
+    return core.OnLost(
+        format("{}; the route's client certificate lacks the extended key usage clientAuth, which "
+               "the server may require",
+               Message(why)));
+  }
   return core.OnLost(Message(why));
 }
 

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include <cstring>
 #include <memory>
@@ -181,6 +182,11 @@ std::shared_ptr<const TlsContext> TlsContext::Demanding(const TlsContext& client
   context->sessions_ = client.sessions_;
   context->demand_ = std::move(demand);
   return context;
+}
+
+bool TlsContext::LacksClientAuth() const {
+  X509* const certificate = SSL_CTX_get0_certificate(context_);
+  return certificate != nullptr && (X509_get_extended_key_usage(certificate) & XKU_SSL_CLIENT) == 0;
 }
 
 absl::Status ReloadableTls::Reload() {

@@ -86,6 +86,8 @@ class TlsContext {
   const HostDemand* demand() const { return demand_.get(); }
   // Of a client. Contexts from Demanding() share it.
   TlsSessionCache& sessions() const { return *sessions_; }
+  // It has a certificate whose extended key usage excludes TLS clients.
+  bool LacksClientAuth() const;
   // May be empty.
   const Selector& selector() const { return selector_; }
   // For the stream. SSL_new() takes a reference of its own. The selector is found through the

@@ -37,6 +37,7 @@ SessionOptions Options(const DialogueWorld& world) {
   SessionOptions options;
   options.hostname = std::string(kDialogueHostname);
   options.limits = world.limits;
+  options.starttls_offered = world.tls;
   return options;
 }
 

@@ -27,9 +27,6 @@ struct CertificateFacts {
   absl::Time not_after = absl::InfiniteFuture();
   bool self_signed = false;
   std::string sha256;  // Hexadecimal.
-  // What its extended key usage allows.
-  bool for_servers = true;
-  bool for_clients = true;
 
   // Ignores case and a final dot. A wildcard stands for one whole label (RFC 9525 6.3).
   bool Covers(std::string_view host) const;
