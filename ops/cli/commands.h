@@ -60,6 +60,9 @@ bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id)
 // Prints the settings that the policy `before` has and `after` lacks.
 void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after);
 
+// 130 random bits, in letters and digits that cannot be confused.
+std::string NewPassword();
+
 // `holdfast queue hold --user`, for who is stopped.
 void HoldMailOf(const std::string& user, const std::string& reason, Session& session);
 void AddDkim(CLI::App& app, Session& session);

@@ -23,17 +23,6 @@ namespace {
 
 using UserStub = admin::Users::Stub;
 
-// 130 random bits, in letters and digits that cannot be confused.
-std::string NewPassword() {
-  static constexpr std::string_view kLetters = "abcdefghijkmnpqrstuvwxyz23456789";
-  static_assert(kLetters.size() == 32);
-  unsigned char random[26];
-  HOLDFAST_CHECK(getrandom(random, sizeof(random), 0) == sizeof(random)) << "no randomness";
-  std::string password = "hf_";
-  for (const unsigned char byte : random) password += kLetters[byte % kLetters.size()];
-  return password;
-}
-
 // A password from standard input, or a generated one that is shown once.
 struct Password {
   bool given = false;
@@ -115,6 +104,8 @@ void AddUserAdd(CLI::App* user, Session& session) {
     admin::UserAddResponse response;
     if (!session.Call(&UserStub::UserAdd, *request, &response)) return;
     password->Show(request->name(), request->password(), session);
+    for (const std::string& text : response.warnings())
+      session.err() << "note: " << Shown(text) << '\n';
     if (request->rights().senders().empty()) {
       session.err() << "note: " << request->name()
                     << " may use any sender address. Restrict it with --senders.\n";
@@ -336,6 +327,8 @@ void AddApiKeyAdd(CLI::App* key, Session& session) {
     if (session.json()) return session.PrintJson(response);
     session.out() << response.key() << '\n';
     session.err() << "note: the key is shown only once; its id is " << response.id() << '\n';
+    for (const std::string& text : response.warnings())
+      session.err() << "note: " << Shown(text) << '\n';
   });
 }
 
@@ -383,6 +376,16 @@ void AddApiKeys(CLI::App* user, Session& session) {
 }
 
 }  // namespace
+
+std::string NewPassword() {
+  static constexpr std::string_view kLetters = "abcdefghijkmnpqrstuvwxyz23456789";
+  static_assert(kLetters.size() == 32);
+  unsigned char random[26];
+  HOLDFAST_CHECK(getrandom(random, sizeof(random), 0) == sizeof(random)) << "no randomness";
+  std::string password = "hf_";
+  for (const unsigned char byte : random) password += kLetters[byte % kLetters.size()];
+  return password;
+}
 
 void AddUser(CLI::App& app, Session& session) {
   CLI::App* const user = app.add_subcommand("user", "Manage SMTP AUTH users");
