@@ -80,11 +80,11 @@ def a_new_option_takes_effect(node, _):
 
 
 def setup_applies_nothing_once_the_node_file_is_edited(node, _):
-    """As `cluster grow` does. The file then no longer records the latest options."""
+    """The file then no longer records the latest options."""
     node_file = node.directory / "node.textproto"
     files = {path: path.read_text() for path in (node_file, node.directory / "policy.textproto")}
     before = policy(node)
-    node_file.write_text(files[node_file] + "# edited\n")
+    node_file.write_text("# edited\n" + files[node_file])
     run = setup(node, "--trust", "198.51.100.0/24", check=False)
     for path, text in files.items():
         path.write_text(text)

@@ -135,8 +135,8 @@ class Installed:
             expect("192.0.2.0/24" in must(self.tree.run("holdfast", "policy", "show")), more)
             policy = (TREE / "etc/holdfast/policy.textproto").read_text()
             expect(f":{sink.port}" in policy and '"192.0.2.0/24"' in policy, policy)
-            with open(TREE / "etc/holdfast/node.textproto", "a") as file:
-                file.write("# Mine.\n")
+            node_file = TREE / "etc/holdfast/node.textproto"
+            node_file.write_text("# Mine.\n" + node_file.read_text())
             report = json.loads(must(self.tree.run(*command, "--output", "json")))
             steps = {step["what"]: step["ok"] for step in report["steps"]}
             expect(any("node.textproto was edited and is kept" in what for what in steps), str(report))
