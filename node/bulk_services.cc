@@ -14,6 +14,7 @@
 #include "node/outbound/suppression/send_check.h"
 #include "node/outbound/suppression/suppression_routes.h"
 #include "node/outbound/suppression/unsubscribe_routes.h"
+#include "node/replication/peers/member_ports.h"
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/store/node_store.h"
 
@@ -64,7 +65,10 @@ void BulkServices::Start(const NodeParts& node) {
       FreshRows({node_->relay.groups(), node_->peers, clock_, settings_.node_id}), node_->store,
       state_.policy, state_.records, state_.level, state_.health, node_->rates,
       node_->domains.checks(), node_->relay.tables().reader(), clock_, settings_.node_id,
-      state_.leaders.queue_groups(), [this] { return node_->relay.submit().NextQueueId(); }});
+      state_.leaders.queue_groups(), [this] { return node_->relay.submit().NextQueueId(); },
+      [this] {
+        return NoMemberServes(peer_call::Port::API, settings_, node_->peers, clock_.SinceBoot());
+      }});
   feedback_ = std::make_unique<FeedbackServices>(FeedbackServices::Parts{
       state_, node_->relay.groups(), node_->records, suppression_->suppressions(), node_->history,
       clock_, kQueueGroupsDefault});

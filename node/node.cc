@@ -16,6 +16,7 @@
 #include "node/node_impl.h"
 #include "node/open_files.h"
 #include "node/outbound/delivery/attempt_edges.h"
+#include "node/replication/peers/member_ports.h"
 #include "node/replication/peers/peer_links.h"
 #include "node/replication/peers/removed_file.h"
 #include "node/replication/records/stored_secret.h"
@@ -330,6 +331,7 @@ absl::Status Node::Impl::StartGroups() {
   room_.Open(*host_, [this] {
     peer_call::Beat beat = relay_->MakeBeat();
     beat.set_admin_port(admin_port());
+    *beat.mutable_ports() = PortsOf(settings_);
     if (state_.level.Speaks(2) && !settings_.store_only) domains_->AddToBeat(&beat);
     AddFindings(LocalWarnings(
                     {own_hosts_, state_.health, certificates_, dnssec_.get(), history_.history()}),

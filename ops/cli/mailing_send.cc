@@ -42,6 +42,7 @@ struct MailingSendArguments {
   std::string not_after;
   std::string test_to;
   bool allow_raw_html = false;
+  bool allow_dead_link = false;
   bool skip_invalid = false;
   bool no_summary = false;
   bool dry_run = false;
@@ -212,6 +213,7 @@ class MailingSender {
     request_.mutable_content()->set_allow_raw_html(arguments_.allow_raw_html);
     request_.set_skip_invalid(arguments_.skip_invalid);
     request_.set_no_summary(arguments_.no_summary);
+    request_.set_allow_dead_link(arguments_.allow_dead_link);
   }
 
   bool ReadPart(const std::string& path, std::string* text) {
@@ -570,6 +572,8 @@ void AddMailingSend(CLI::App& mailing, Session& session) {
                    "give up at this time, or this long after the start");
   verb->add_flag("--skip-invalid", arguments->skip_invalid,
                  "omit rows with an invalid address or value instead of refusing the list");
+  verb->add_flag("--allow-dead-link", arguments->allow_dead_link,
+                 "send although no node serves the unsubscribe link");
   verb->add_flag("--no-summary", arguments->no_summary,
                  "send no summary to the From address at the end");
   CLI::Option* const dry_run = verb->add_flag(

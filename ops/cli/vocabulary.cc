@@ -13,7 +13,8 @@ namespace {
 // A placeholder, and the options that take such a value.
 constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"",
-     "--accept-loss --again --aliases --all --allow-raw-html --any-network --any-sender --body "
+     "--accept-loss --again --aliases --all --allow-dead-link "
+     "--allow-raw-html --any-network --any-sender --body "
      "--by-sender --checksums --configured --csv --down --dry-run --ed25519 --everybody --failed "
      "--follow --force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline "
      "--partial --password-stdin --problems --purge --quarantined --removed --secret-stdin "

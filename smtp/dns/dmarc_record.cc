@@ -53,16 +53,20 @@ absl::StatusOr<DmarcRecord> ParseDmarcRecord(std::string_view text) {
   record.has_reports = tags["rua"].starts_with("mailto:");
   record.policy = tags["p"];
   record.subdomain_policy = tags.contains("sp") ? tags["sp"] : record.policy;
-  if (!IsPolicy(record.policy) || !IsPolicy(record.subdomain_policy)) {
+  record.nonexistent_policy = tags.contains("np") ? tags["np"] : record.subdomain_policy;
+  for (const char* const tag : {"p", "sp", "np"}) {
+    if (!tags.contains(tag) || IsPolicy(tags[tag])) continue;
     // RFC 7489 6.6.3: an invalid policy with a report address is treated as p=none.
     if (!record.has_reports) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "`p={}` is invalid: expected none, quarantine or reject", record.policy);
+                        "`{}={}` is invalid: expected none, quarantine or reject", tag, tags[tag]);
     }
-    record.policy = record.subdomain_policy = "none";
+    record.policy = record.subdomain_policy = record.nonexistent_policy = "none";
   }
   record.strict_dkim = tags["adkim"] == "s";
   record.strict_spf = tags["aspf"] == "s";
+  record.testing = tags["t"] == "y";
+  if (tags["psd"] == "y" || tags["psd"] == "n") record.public_suffix = tags["psd"] == "y";
   return record;
 }
 

@@ -1,10 +1,11 @@
 // smtp/dns/dmarc_record.h
-// Parses DMARC records (RFC 7489 6.3), which tell receivers how to treat mail that fails
+// Parses DMARC records (RFC 9989), which tell receivers how to treat mail that fails
 // authentication.
 // Threads: values and pure functions.
 // Errors:  kInvalidArgument says why receivers ignore the record.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,6 +19,9 @@ struct DmarcRecord {
   bool strict_dkim = false;      // d= must equal the From domain; a parent does not align.
   bool strict_spf = false;
   bool has_reports = false;
+  std::string nonexistent_policy;  // For subdomains that do not exist; default `subdomain_policy`.
+  bool testing = false;            // t=y: receivers apply the next weaker policy.
+  std::optional<bool> public_suffix;  // psd=y, or psd=n for an organizational domain.
 };
 
 // Whether a TXT record is a DMARC record.

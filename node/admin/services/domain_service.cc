@@ -21,21 +21,15 @@ constexpr size_t kPerPage = 50;
 
 std::string ZoneValue(const DnsRecord& record) {
   if (record.type == "TXT") return smtp::DkimZoneText(record.value);
-  return record.type == "CNAME" || record.type == "PTR" ? record.value + "." : record.value;
+  const bool is_name = record.type == "CNAME" || record.type == "PTR" || record.type == "MX";
+  return is_name ? record.value + "." : record.value;
 }
 
 void Fill(const Finding& finding, admin::DomainFinding* out) {
   out->set_verdict(std::string(ToString(finding.verdict)));
   out->set_subject(finding.subject);
   out->set_text(finding.text);
-  for (const DnsRecord& record : finding.publish) {
-    admin::DomainRecord& one = *out->add_publish();
-    one.set_name(record.name);
-    one.set_type(record.type);
-    one.set_value(record.value);
-    one.set_zone_value(ZoneValue(record));
-    one.set_replaces(record.replaces);
-  }
+  for (const DnsRecord& record : finding.publish) *out->add_publish() = DomainRecordOf(record);
 }
 
 class DomainService final : public admin::Domains::Service {
@@ -48,20 +42,6 @@ class DomainService final : public admin::Domains::Service {
   }
 
  private:
-  // DkimWatch's last result may be an hour old, and the operator may have published a record since.
-  void InspectKeys(const std::vector<std::string>& domains, const AdminCall& call) const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
-    std::vector<std::string> signers;
-    for (const std::string& domain : domains) {
-      const std::string signer = SignerOf(*records, domain);
-      const bool has_keys = !DomainsOf(DkimKeysOf(*records, signer)).empty();
-      const bool is_new = std::find(signers.begin(), signers.end(), signer) == signers.end();
-      if (has_keys && is_new) signers.push_back(signer);
-    }
-    // If the result cannot be stored, the previous one is used.
-    if (!signers.empty()) (void)parts_.dkim.Look(signers, call.actor, call.deadline);
-  }
-
   absl::Status Check(const AdminCall& call, const admin::DomainCheckRequest& request,
                      admin::DomainCheckResponse* response) const {
     std::vector<std::string> domains;
@@ -82,7 +62,7 @@ class DomainService final : public admin::Domains::Service {
         response->set_next(domains.back());
       }
     } else {
-      InspectKeys(domains, call);
+      InspectDomainKeys(parts_, domains, call);
     }
     if (domains.empty()) return absl::OkStatus();
     HOLDFAST_ASSIGN_OR_RETURN(const DomainReports reports, parts_.watch.Check(domains, call.actor));
@@ -100,6 +80,30 @@ class DomainService final : public admin::Domains::Service {
 };
 
 }  // namespace
+
+admin::DomainRecord DomainRecordOf(const DnsRecord& record) {
+  admin::DomainRecord one;
+  one.set_name(record.name);
+  one.set_type(record.type);
+  one.set_value(record.value);
+  one.set_zone_value(ZoneValue(record));
+  one.set_replaces(record.replaces);
+  return one;
+}
+
+void InspectDomainKeys(const DomainServiceParts& parts, const std::vector<std::string>& domains,
+                       const AdminCall& call) {
+  const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
+  std::vector<std::string> signers;
+  for (const std::string& domain : domains) {
+    const std::string signer = SignerOf(*records, domain);
+    const bool has_keys = !DomainsOf(DkimKeysOf(*records, signer)).empty();
+    const bool is_new = std::find(signers.begin(), signers.end(), signer) == signers.end();
+    if (has_keys && is_new) signers.push_back(signer);
+  }
+  // If the result cannot be stored, the previous one is used.
+  if (!signers.empty()) (void)parts.dkim.Look(signers, call.actor, call.deadline);
+}
 
 std::unique_ptr<grpc::Service> MakeDomainService(const DomainServiceParts& parts) {
   return std::make_unique<DomainService>(parts);

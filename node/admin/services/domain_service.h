@@ -5,10 +5,14 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <vector>
 
+#include "node/admin/core/admin_backend.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"
+#include "proto/domains.pb.h"
 
 namespace grpc {
 class Service;
@@ -21,6 +25,13 @@ struct DomainServiceParts {
   DkimWatch& dkim;
   DomainWatch& watch;
 };
+
+admin::DomainRecord DomainRecordOf(const DnsRecord& record);
+
+// Looks up the domains' DKIM records now. DkimWatch's last result may be an hour old, and the
+// operator may have published a record since.
+void InspectDomainKeys(const DomainServiceParts& parts, const std::vector<std::string>& domains,
+                       const AdminCall& call);
 
 std::unique_ptr<grpc::Service> MakeDomainService(const DomainServiceParts& parts);
 

@@ -261,6 +261,7 @@ std::string MailingDigest(const admin::CreateMailingRequest& request) {
   essential.clear_skip_invalid();
   essential.clear_expected_recipients();
   essential.clear_no_warnings();
+  essential.clear_allow_dead_link();
   essential.clear_joins_campaign();
   return MailingSha256(essential.SerializeAsString());
 }

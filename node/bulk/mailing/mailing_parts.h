@@ -37,6 +37,7 @@ struct MailingParts {
   NodeId node;
   uint32_t queue_groups = 0;
   std::function<std::string()> next_queue_id;
+  std::function<bool()> no_member_has_api = [] { return false; };  // True only if it is certain.
 };
 
 }  // namespace holdfast::node

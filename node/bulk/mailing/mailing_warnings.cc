@@ -11,6 +11,7 @@
 #include "node/config/pool_settings.h"
 #include "node/outbound/pools/source_usage.h"
 #include "node/outbound/suppression/suppression_table.h"
+#include "node/replication/peers/member_ports.h"
 #include "node/security/domains/domain_watch.h"
 
 namespace holdfast::node {
@@ -24,12 +25,17 @@ constexpr absl::Duration kDomainCheckWaitMax = absl::Seconds(5);
 MailingWarnings::MailingWarnings(const MailingParts& parts)
     : parts_(parts), checks_("hf-mailing-dns", kWaitingDomainChecksMax) {}
 
-std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain, absl::Time deadline) {
+std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
+                                                   const StreamSettings& stream,
+                                                   absl::Time deadline) {
   using Result = absl::StatusOr<DomainReports>;
   const auto promise = std::make_shared<std::promise<Result>>();
   std::future<Result> future = promise->get_future();
-  const bool is_posted = checks_.TryPost([&domains = parts_.domains, domain, promise] {
-    promise->set_value(domains.Check({domain}, "holdfastd"));
+  const std::string& returns = stream.return_domain;
+  std::vector<std::string> names = {domain};
+  if (!returns.empty() && returns != domain) names.push_back(returns);
+  const bool is_posted = checks_.TryPost([&domains = parts_.domains, names, promise] {
+    promise->set_value(domains.Check(names, "holdfastd", names.front()));
   });
   const absl::Duration wait = std::min(kDomainCheckWaitMax, (deadline - parts_.clock.Now()) / 4);
   Result reports = absl::UnavailableError("DNS did not answer in time");
@@ -43,9 +49,18 @@ std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain, ab
   std::vector<std::string> warnings;
   for (const DomainReport& report : reports->domains) {
     for (const Finding& finding : report.findings) {
+      const bool is_other_stream =
+          !finding.return_domain.empty() && finding.return_domain != returns;
+      if (finding.verdict == Verdict::kOk || is_other_stream) continue;
+      if (!finding.return_domain.empty() && finding.subject != "DMARC") {
+        if (report.domain != returns) continue;
+        warnings.push_back(MendUtf8(format("{} of the {}; see `holdfast domain check {}`",
+                                           finding.subject, finding.text, returns)));
+        continue;
+      }
       const bool is_required =
           finding.subject == "SPF" || finding.subject == "DKIM" || finding.subject == "DMARC";
-      if (!is_required || finding.verdict == Verdict::kOk) continue;
+      if (!is_required || report.domain != domain) continue;
       warnings.push_back(MendUtf8(
           format("{0} of the sending domain {1} {2}: {3}; see `holdfast domain check {1}`",
                  finding.subject, domain,
@@ -65,6 +80,14 @@ std::string MailingWarnings::OfUnsubscribing(const smtp::MessageTemplate& compil
       "the mail has no List-Unsubscribe field, which Gmail and Yahoo require of bulk "
       "senders; set unsubscribe_url for the stream {} in the policy, or add the field",
       stream.name);
+}
+
+std::string MailingWarnings::OfDeadLink(const smtp::MessageTemplate& compiled,
+                                        const StreamSettings& stream) const {
+  const bool has_link =
+      compiled.uses_unsubscribe_url() || (stream.bulk && !compiled.HasField("List-Unsubscribe"));
+  if (stream.unsubscribe_url.empty() || !has_link || !parts_.no_member_has_api()) return "";
+  return DeadLinkText(stream.name);
 }
 
 std::string MailingWarnings::OfWarmUp(const StreamSettings& stream,

@@ -20,11 +20,13 @@ class MailingWarnings {
  public:
   explicit MailingWarnings(const MailingParts& parts);
 
-  // `domain`: that of the From address, in A-labels.
-  std::vector<std::string> OfDomain(const std::string& domain, absl::Time deadline);
+  // `domain`: that of the From address, in A-labels. The stream's return domain is checked too.
+  std::vector<std::string> OfDomain(const std::string& domain, const StreamSettings& stream,
+                                    absl::Time deadline);
   // These return an empty string if there is nothing to warn of.
   static std::string OfUnsubscribing(const smtp::MessageTemplate& compiled,
                                      const StreamSettings& stream);
+  std::string OfDeadLink(const smtp::MessageTemplate& compiled, const StreamSettings& stream) const;
   // `expected`: the most recipients at one domain, if `recipients` are only a part of the list.
   std::string OfWarmUp(const StreamSettings& stream, const StoredRecipients& recipients,
                        uint64_t expected, const MailingTimes& times) const;

@@ -101,7 +101,8 @@ class MailingWrite {
     return {owner_.stream.unsubscribe_url, skip_invalid, keep_duplicates, owner_.message_bytes_max,
             [this] { return parts_.clock.Now() > caller_.deadline; }};
   }
-  // Adds the warnings, and for an operator the suppressions, to the response.
+  // Adds the warnings, and for an operator the suppressions, to the response. Refuses a mailing
+  // whose unsubscribe link cannot work.
   absl::Status Warn(const admin::CreateMailingRequest& request,
                     const smtp::MessageTemplate& compiled, const StoredRecipients& recipients,
                     const MailingTimes& times, MailingWarnings& warnings);
@@ -327,8 +328,15 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
     HOLDFAST_RETURN_IF_ERROR(
         warnings.FindSuppressed(owner_.user, owner_.stream, recipients, &response_));
   }
+  const std::string dead_link = warnings.OfDeadLink(compiled, owner_.stream);
+  if (!dead_link.empty() && !request.allow_dead_link()) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "{}, or send anyway with --allow-dead-link", dead_link);
+  }
   if (request.no_warnings()) return absl::OkStatus();
-  std::vector<std::string> found = warnings.OfDomain(owner_.sender.domain_key, caller_.deadline);
+  std::vector<std::string> found =
+      warnings.OfDomain(owner_.sender.domain_key, owner_.stream, caller_.deadline);
+  found.push_back(dead_link);
   found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
   found.push_back(
       warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));

@@ -13,10 +13,9 @@
 #include "base/characters.h"
 #include "base/text.h"
 #include "node/config/network_address.h"
+#include "node/security/domains/dmarc_check.h"
 #include "node/security/domains/spf_advice.h"
-#include "smtp/dns/dmarc_record.h"
 #include "smtp/dns/mta_sts_policy.h"
-#include "smtp/dns/public_suffix.h"
 #include "smtp/dns/spf_check.h"
 #include "smtp/dns/spf_record.h"
 #include "smtp/protocol/address.h"
@@ -25,7 +24,6 @@ namespace holdfast::node {
 namespace {
 
 using record::DkimKey;
-using smtp::DnsStatus;
 using smtp::SpfResult;
 
 // RFC 6698 and 7672 3.1: other certificate usages do not apply to SMTP.
@@ -35,10 +33,6 @@ constexpr uint8_t kWhole = 0;  // Selects the full certificate, not only its key
 constexpr uint8_t kSha256 = 1;
 // RFC 8301 3.2.
 constexpr uint32_t kDkimBitsAdvised = 2048;
-
-bool Failed(DnsStatus status) {
-  return status == DnsStatus::kFailed || status == DnsStatus::kBogus;
-}
 
 std::string AddressList(const std::vector<smtp::IpAddress>& addresses) {
   return absl::StrJoin(addresses, ", ", [](std::string* text, const smtp::IpAddress& one) {
@@ -230,108 +224,109 @@ Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
   return finding;
 }
 
-// ---- DMARC
+// ---- Return domains
 
-struct Dmarc {
-  std::string at;                    // The domain that has the record.
-  std::vector<std::string> records;  // Includes those that only RepairedDmarc() makes valid.
-  bool known = true;
-};
-
-// The record with its beginning as receivers expect it. Empty: it is not meant as a DMARC record.
-std::string RepairedDmarc(std::string_view text) {
-  constexpr std::string_view kVersion = "v=DMARC1";
-  text = WithoutPastedQuotes(text);
-  if (smtp::IsDmarcRecord(text)) return std::string(text);
-  if (!smtp::EqualsIgnoreCase(text.substr(0, kVersion.size()), kVersion)) return "";
-  text.remove_prefix(std::min(text.find_first_not_of("; \t", kVersion.size()), text.size()));
-  return format("{}; {}", kVersion, text);
-}
-
-Dmarc FindDmarc(const std::string& domain, smtp::DnsNotes& dns) {
-  Dmarc found;
-  for (const std::string& at : {domain, smtp::OrganisationalDomain(domain)}) {
-    const smtp::TextAnswer* const texts = dns.Txt("_dmarc." + at);
-    if (texts == nullptr || Failed(texts->status)) {
-      found.known = false;
-      return found;
-    }
-    found.at = at;
-    std::copy_if(texts->records.begin(), texts->records.end(), std::back_inserter(found.records),
-                 [](const std::string& text) { return !RepairedDmarc(text).empty(); });
-    if (!found.records.empty()) break;
-  }
-  return found;
-}
-
-std::string WhatPolicyMeans(const std::string& policy) {
-  if (policy == "none") return "receivers only report spoofed mail";
-  if (policy == "quarantine") return "receivers treat spoofed mail as spam";
-  return "receivers reject spoofed mail";
-}
-
-std::string FirstDmarcRecord(const std::string& domain) {
-  return format("v=DMARC1; p=none; rua=mailto:postmaster@{}", domain);
-}
-
-Finding UnusableDmarc(const Dmarc& found) {
-  std::string why = format("there are {} DMARC records", found.records.size());
-  std::string advice = FirstDmarcRecord(found.at);
-  if (found.records.size() == 1) {
-    why = Message(smtp::ParseDmarcRecord(found.records.front()).status());
-    if (WithoutPastedQuotes(found.records.front()).data() != found.records.front().data()) {
-      why = "a space or a quote precedes v=DMARC1";
+Finding SpfOfReturns(const DomainFacts& facts, const ReturnDomainFacts& returns,
+                     ClusterIdentity identity, smtp::DnsNotes& dns) {
+  std::vector<smtp::IpAddress> addresses;
+  const bool is_from_domain = returns.domain == facts.domain && facts.sends;
+  for (const PooledAddress& one : identity.pooled) {
+    if (returns.pools.contains(one.pool) && IsReachable(one.address)) {
+      addresses.push_back(one.address);
     }
   }
-  // Lenient receivers apply such a record already, and strict ones apply the valid one of two. The
-  // advice keeps that policy and its report addresses.
-  std::vector<std::string> kept;
-  std::copy_if(found.records.begin(), found.records.end(), std::back_inserter(kept),
-               smtp::IsDmarcRecord);
-  if (found.records.size() == 1) kept = {RepairedDmarc(found.records.front())};
-  if (kept.size() == 1 && smtp::ParseDmarcRecord(kept.front()).ok()) advice = kept.front();
-  return {Verdict::kFail,
-          "DMARC",
-          "receivers ignore the record: " + why,
-          {{"_dmarc." + found.at, "TXT", advice, true}}};
+  if (!addresses.empty()) {
+    for (const smtp::IpAddress& own : AddressesOf(OutgoingOf(identity))) {
+      const bool is_used = returns.pools.contains("") || is_from_domain;
+      if (is_used && std::ranges::count(addresses, own) == 0) addresses.push_back(own);
+    }
+    identity.public_addresses = std::move(addresses);
+  }
+  DomainFacts envelope;
+  envelope.domain = returns.domain;
+  envelope.smarthost = facts.smarthost;
+  return Spf(envelope, identity, dns);
 }
 
-Finding DmarcOf(const DomainFacts& facts, const Finding& spf, const Finding& dkim,
-                smtp::DnsNotes& dns) {
-  const Dmarc found = FindDmarc(facts.domain, dns);
-  if (!found.known) {
-    return {Verdict::kUnknown, "DMARC", "DNS lookup failed for _dmarc." + facts.domain, {}};
+bool IsClusterHost(const std::string& host, const ClusterIdentity& identity, smtp::DnsNotes& dns) {
+  if (identity.mx_names.contains(host)) return true;
+  std::vector<smtp::IpAddress> ours = AddressesOf(OutgoingOf(identity));
+  for (const std::string& name : identity.mx_names) {
+    if (!IsQualifiedName(name)) continue;
+    std::ranges::copy(LookUpHost(name, dns).addresses, std::back_inserter(ours));
   }
-  if (found.records.empty()) {
+  return std::ranges::any_of(LookUpHost(host, dns).addresses, [&ours](const auto& one) {
+    return std::ranges::count(ours, one) > 0;
+  });
+}
+
+std::vector<DnsRecord> MxRecordsFor(const std::string& domain, const ClusterIdentity& identity,
+                                    bool replaces) {
+  const bool any = std::ranges::any_of(identity.nodes, &RelayNode::receives);
+  std::set<std::string> hosts;
+  for (const RelayNode& node : identity.nodes) {
+    if (IsQualifiedName(node.name) && (node.receives || !any)) hosts.insert(node.name);
+  }
+  std::vector<DnsRecord> records;
+  for (const std::string& host : hosts) {
+    records.push_back({domain, "MX", "10 " + host, replaces && records.empty()});
+  }
+  return records;
+}
+
+Finding MxOfReturns(const std::string& domain, const ClusterIdentity& identity,
+                    smtp::DnsNotes& dns) {
+  const smtp::MxAnswer* const mx = dns.Mx(domain);
+  if (!IsAnswered(mx)) return {Verdict::kUnknown, "MX", "DNS lookup failed", {}};
+  std::vector<smtp::MxRecord> hosts = mx->records;
+  std::erase_if(hosts, [](const smtp::MxRecord& one) { return one.host.empty(); });
+  // RFC 5321 5.1: without MX records, the domain's own address receives its mail.
+  if (mx->records.empty() && IsClusterHost(domain, identity, dns)) hosts = {{0, domain}};
+  const std::vector<DnsRecord> advice = MxRecordsFor(domain, identity, !mx->records.empty());
+  if (hosts.empty()) {
+    return {Verdict::kFail, "MX",
+            "no MX host: receivers may reject the mail, and late bounces are lost", advice};
+  }
+  for (const smtp::MxRecord& one : hosts) {
+    const HostAddresses found = LookUpHost(one.host, dns);
+    if (!found.known) return {Verdict::kUnknown, "MX", "DNS lookup failed for " + one.host, {}};
+    if (found.addresses.empty()) {
+      return {Verdict::kFail, "MX", format("its MX host {} has no address", one.host),
+              identity.mx_names.contains(one.host) ? std::vector<DnsRecord>() : advice};
+    }
+    if (IsClusterHost(one.host, identity, dns)) continue;
+    return {Verdict::kWarn, "MX",
+            format("late bounces are lost unless its MX host {} forwards them here; if it is a "
+                   "load balancer of this cluster, add it to own_hosts in the policy",
+                   one.host),
+            advice};
+  }
+  if (std::ranges::none_of(identity.nodes, &RelayNode::receives)) {
     return {Verdict::kFail,
-            "DMARC",
-            "no record: Gmail, Yahoo and Outlook reject bulk mail",
-            {{"_dmarc." + facts.domain, "TXT", FirstDmarcRecord(facts.domain), false}}};
-  }
-  const auto record = smtp::ParseDmarcRecord(found.records.front());
-  if (found.records.size() > 1 || !record.ok()) return UnusableDmarc(found);
-  const std::string& policy = found.at == facts.domain ? record->policy : record->subdomain_policy;
-  const bool signed_by_parent = facts.signer != facts.domain;
-  const bool strict = record->strict_dkim && signed_by_parent;
-  const bool stands = dkim.verdict == Verdict::kOk || dkim.verdict == Verdict::kWarn;
-  std::string text = format("p={}{}: {}", policy, found.at == facts.domain ? "" : " of " + found.at,
-                            WhatPolicyMeans(policy));
-  if (stands && strict) {
-    return {Verdict::kWarn,
-            "DMARC",
-            format("{}; adkim=s requires a key for this exact domain: `holdfast dkim add {}`", text,
-                   facts.domain),
+            "MX",
+            "late bounces are lost: no node has a listener with the role MX beyond loopback",
             {}};
   }
-  if (dkim.verdict == Verdict::kFail && spf.verdict == Verdict::kFail) {
-    const bool harmless = policy == "none";
-    return {harmless ? Verdict::kWarn : Verdict::kFail,
-            "DMARC",
-            format("p={}: the domain's own mail {}, because both SPF and DKIM fail", policy,
-                   harmless ? "does not pass" : "is treated as spoofed"),
-            {}};
+  return {Verdict::kOk, "MX", "its MX hosts are this cluster", {}};
+}
+
+void CheckReturns(const DomainFacts& facts, const ClusterIdentity& identity, smtp::DnsNotes& dns,
+                  std::vector<Finding>* findings) {
+  for (const ReturnDomainFacts& returns : facts.return_domains) {
+    if (!returns.is_own) continue;
+    for (Finding one : {SpfOfReturns(facts, returns, identity, dns),
+                        MxOfReturns(returns.domain, identity, dns)}) {
+      // A name can have only one SPF record, and this advice includes the nodes.
+      for (Finding& other : *findings) {
+        const bool same_record = returns.domain == facts.domain && other.subject == one.subject &&
+                                 other.return_domain.empty();
+        if (same_record && !one.publish.empty()) other.publish.clear();
+      }
+      one.text = format("return domain {}: {}", returns.domain, one.text);
+      one.return_domain = returns.domain;
+      findings->push_back(std::move(one));
+    }
   }
-  return {Verdict::kOk, "DMARC", text, {}};
 }
 
 // ---- Domains whose MX is this cluster
@@ -448,16 +443,10 @@ DnsRecord AddressRecord(const std::string& name, const smtp::IpAddress& address)
   return {name, address.is_v4() ? "A" : "AAAA", address.ToString(), false};
 }
 
-// Whether this is a fully qualified host name, as opposed to a literal such as "[192.0.2.1]".
-bool IsName(const std::string& name) {
-  const std::optional<std::string> key = smtp::DomainKey(name);
-  return key && !key->starts_with('[') && name.find('.') != std::string::npos;
-}
-
 Finding PtrOf(const Outgoing& one, smtp::DnsNotes& dns) {
   const std::string address = one.address.ToString();
   const smtp::NameAnswer* const names = dns.Ptr(one.address);
-  if (names == nullptr || Failed(names->status)) {
+  if (!IsAnswered(names)) {
     return {Verdict::kUnknown, "PTR", "reverse DNS lookup failed for " + address, {}};
   }
   std::string other;
@@ -472,7 +461,7 @@ Finding PtrOf(const Outgoing& one, smtp::DnsNotes& dns) {
       other.empty() ? format("{} has no PTR record: receivers may reject its mail", address)
                     : format("{} is {}, which does not resolve back: receivers may reject its mail",
                              address, other);
-  const auto name = std::find_if(one.names.begin(), one.names.end(), IsName);
+  const auto name = std::find_if(one.names.begin(), one.names.end(), IsQualifiedName);
   if (name == one.names.end()) return finding;
   finding.text += ". Ask the provider of the address to set the PTR record";
   finding.publish.push_back({smtp::ReverseName(one.address), "PTR", *name, !other.empty()});
@@ -495,7 +484,7 @@ Finding PtrOfPooled(const PooledAddress& one, smtp::DnsNotes& dns) {
 
 Finding EhloOf(const std::string& name, const std::vector<smtp::IpAddress>& addresses,
                smtp::DnsNotes& dns) {
-  if (!IsName(name)) {
+  if (!IsQualifiedName(name)) {
     return {Verdict::kWarn,
             "EHLO",
             format("a node uses {} as its EHLO name: set `hostname` in its node file", name),
@@ -518,6 +507,21 @@ Finding EhloOf(const std::string& name, const std::vector<smtp::IpAddress>& addr
 
 }  // namespace
 
+bool IsQualifiedName(const std::string& name) {
+  const std::optional<std::string> key = smtp::DomainKey(name);
+  return key && !key->starts_with('[') && name.find('.') != std::string::npos;
+}
+
+HostAddresses LookUpHost(const std::string& name, smtp::DnsNotes& dns) {
+  HostAddresses found;
+  for (const smtp::AddressAnswer* const answer : {dns.A(name), dns.Aaaa(name)}) {
+    found.known &= IsAnswered(answer);
+    if (answer != nullptr) std::ranges::copy(answer->records, std::back_inserter(found.addresses));
+  }
+  found.known |= !found.addresses.empty();
+  return found;
+}
+
 std::string_view ToString(Verdict verdict) {
   switch (verdict) {
     case Verdict::kOk:
@@ -534,12 +538,19 @@ std::string_view ToString(Verdict verdict) {
 
 std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
                                  absl::Time now, smtp::DnsNotes& dns) {
-  Finding spf = Spf(facts, identity, dns);
-  Finding dkim = Dkim(facts, now, dns);
-  Finding dmarc = DmarcOf(facts, spf, dkim, dns);
-  std::optional<Finding> pools = SpfOfPools(facts, identity, &spf, dns);
-  std::vector<Finding> findings = {std::move(spf), std::move(dkim), std::move(dmarc)};
-  if (pools) findings.insert(findings.begin() + 1, *std::move(pools));
+  std::vector<Finding> findings;
+  if (facts.sends) {
+    Finding spf = Spf(facts, identity, dns);
+    const Finding dkim = Dkim(facts, now, dns);
+    Finding dmarc = DmarcOf(facts, spf, dkim, dns);
+    std::optional<Finding> pools = SpfOfPools(facts, identity, &spf, dns);
+    findings = {std::move(spf), dkim, std::move(dmarc)};
+    if (pools) findings.insert(findings.begin() + 1, *std::move(pools));
+    for (const ReturnDomainFacts& returns : facts.return_domains) {
+      if (auto one = AlignmentOf(facts, returns, dkim, dns)) findings.push_back(*std::move(one));
+    }
+  }
+  CheckReturns(facts, identity, dns, &findings);
   const std::vector<std::string> hosts = OurMxOf(facts.domain, identity, dns);
   if (facts.mta_sts_policy && !hosts.empty()) findings.push_back(MtaStsOf(facts, hosts));
   for (const std::string& host : hosts) {

@@ -1,7 +1,7 @@
 // node/security/domains/domain_check.h
 // Deliverability checks based on DNS: a domain's SPF, DKIM and DMARC records, the nodes' PTR
 // records and EHLO names, and MTA-STS and DANE where this cluster is the domain's MX. A failed
-// check comes with the records that fix it.
+// check comes with the records that fix it. Return domains are checked for SPF, MX and alignment.
 //
 //   dns.Answer(...) until dns.complete();   findings = CheckDomain(facts, identity, dns);
 //
@@ -38,6 +38,7 @@ struct Finding {
   std::string subject;  // "SPF".
   std::string text;
   std::vector<DnsRecord> publish;  // Records that fix the problem.
+  std::string return_domain = {};  // Set if the finding is about one.
 };
 
 struct ServedCertificate {
@@ -51,6 +52,7 @@ struct RelayNode {
   std::string name;                             // EHLO name.
   std::vector<smtp::IpAddress> addresses;       // Outbound source addresses.
   std::vector<ServedCertificate> certificates;  // Served chain, leaf first.
+  bool receives = true;  // False: it certainly has no MX listener beyond loopback.
 };
 
 struct PooledAddress {
@@ -68,6 +70,13 @@ struct ClusterIdentity {
   std::vector<PooledAddress> pooled = {};
 };
 
+struct ReturnDomainFacts {
+  std::string domain;
+  std::set<std::string> pools;  // Of its streams, with fallbacks; "" for the nodes' addresses.
+  // It has the same registered domain as the checked one. Otherwise only alignment is checked.
+  bool is_own = true;
+};
+
 struct DomainFacts {
   std::string domain;
   // The signing domain, itself or a parent, and its keys in use. Empty if there is none.
@@ -77,7 +86,25 @@ struct DomainFacts {
   std::string smarthost;
   // The text at MtaStsUrl(), or the fetch error. Absent if it has not been fetched.
   std::optional<absl::StatusOr<std::string>> mta_sts_policy;
+  bool sends = true;  // False: it is only a return domain, which needs neither DKIM nor DMARC.
+  std::vector<ReturnDomainFacts> return_domains;  // Those that the domain's mail may use.
 };
+
+// Whether the lookup has a result, which may be that there are no records.
+template <typename Record>
+bool IsAnswered(const smtp::DnsAnswer<Record>* answer) {
+  return answer != nullptr && answer->status != smtp::DnsStatus::kFailed &&
+         answer->status != smtp::DnsStatus::kBogus;
+}
+
+struct HostAddresses {
+  bool known = true;
+  std::vector<smtp::IpAddress> addresses;
+};
+HostAddresses LookUpHost(const std::string& name, smtp::DnsNotes& dns);
+
+// Whether this is a fully qualified host name, as opposed to a literal such as "[192.0.2.1]".
+bool IsQualifiedName(const std::string& name);
 
 std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
                                  absl::Time now, smtp::DnsNotes& dns);

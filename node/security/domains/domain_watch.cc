@@ -3,15 +3,19 @@
 #include <algorithm>
 #include <future>
 #include <iterator>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/config/pool_settings.h"
+#include "node/config/stream_settings.h"
 #include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_signer.h"
 #include "proto/record.pb.h"
+#include "smtp/dns/public_suffix.h"
 
 namespace holdfast::node {
 namespace {
@@ -42,7 +46,45 @@ void AddDomain(std::string_view sender, std::set<std::string>* domains) {
   if (at != std::string_view::npos) domains->emplace(sender.substr(at + 1));
 }
 
-DomainFacts FactsOf(const std::string& domain, const RecordSnapshot& records,
+bool MayUseStream(const std::string& domain, const StreamSettings& stream,
+                  const RecordSnapshot& records) {
+  return stream.users.empty() || std::ranges::any_of(stream.users, [&](const std::string& name) {
+           const std::optional<record::User> user = FindUser(records, name);
+           if (!user) return false;
+           std::set<std::string> domains;
+           for (const std::string& sender : user->senders()) AddDomain(sender, &domains);
+           return domains.empty() || domains.contains(domain);
+         });
+}
+
+// With `sends`, those that mail from `domain` may use. Otherwise only `domain`, if it is one.
+std::vector<ReturnDomainFacts> ReturnDomainsOf(const std::string& domain, bool sends,
+                                               const RecordSnapshot& records,
+                                               const PolicySettings& policy) {
+  std::vector<ReturnDomainFacts> all;
+  if (policy.streams == nullptr) return all;
+  std::map<std::string, std::set<std::string>> pools;
+  std::set<std::string> usable;
+  for (const auto& [name, stream] : policy.streams->by_name) {
+    if (stream.return_domain.empty()) continue;
+    if (sends && MayUseStream(domain, stream, records)) usable.insert(stream.return_domain);
+    std::string pool = stream.pool;
+    while (pools[stream.return_domain].insert(pool).second) {
+      const auto found = policy.pools->by_name.find(pool);
+      if (found == policy.pools->by_name.end() || found->second.fallback.empty()) break;
+      pool = found->second.fallback;
+    }
+  }
+  for (auto& [name, used] : pools) {
+    const bool is_own = sends
+                            ? smtp::OrganisationalDomain(name) == smtp::OrganisationalDomain(domain)
+                            : name == domain;
+    if (is_own || usable.contains(name)) all.push_back({name, std::move(used), is_own});
+  }
+  return all;
+}
+
+DomainFacts FactsOf(const std::string& domain, bool known_sender, const RecordSnapshot& records,
                     const PolicySnapshot& policy) {
   DomainFacts facts;
   facts.domain = domain;
@@ -50,6 +92,8 @@ DomainFacts FactsOf(const std::string& domain, const RecordSnapshot& records,
   facts.keys = KeysInUse(DomainKeys(records, facts.signer));
   const RouteSettings& route = policy.RouteFor(kBigReceiver, "postmaster@" + domain);
   if (route.kind != NextHopKind::kMx) facts.smarthost = route.host;
+  facts.sends = known_sender || ReturnDomainsOf(domain, false, records, policy.settings()).empty();
+  facts.return_domains = ReturnDomainsOf(domain, facts.sends, records, policy.settings());
   return facts;
 }
 
@@ -118,33 +162,46 @@ bool DomainWatch::FetchPolicies(const ClusterIdentity& identity, smtp::DnsNotes&
   return !fetched.empty() && !stopping_;
 }
 
-absl::StatusOr<DomainReports> DomainWatch::Look(const std::vector<std::string>& domains) {
+absl::StatusOr<DomainReports> DomainWatch::Look(const std::vector<std::string>& domains,
+                                                std::string_view from) {
   const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const ClusterIdentity identity = parts_.identity();
   const absl::Time now = parts_.clock.Now();
   std::vector<DomainFacts> facts;
-  for (const std::string& domain : domains) facts.push_back(FactsOf(domain, *records, *policy));
+  const std::vector<std::string> senders = SendingDomains(*records, policy->settings());
+  for (const std::string& domain : domains) {
+    const bool sends = domain == from || std::ranges::binary_search(senders, domain);
+    facts.push_back(FactsOf(domain, sends, *records, *policy));
+  }
   const bool direct = std::any_of(facts.begin(), facts.end(),
                                   [](const DomainFacts& one) { return one.smarthost.empty(); });
+  DomainReports reports;
+  const bool finished = Resolve([&](smtp::DnsNotes& notes) {
+    do {
+      reports.domains.clear();
+      for (const DomainFacts& one : facts) {
+        reports.domains.push_back({one.domain, CheckDomain(one, identity, now, notes)});
+      }
+      if (direct) reports.nodes = CheckNodes(identity, notes);
+    } while (notes.complete() && FetchPolicies(identity, notes, &facts));
+  });
+  if (!finished) return absl::CancelledError("the node is stopping");
+  return reports;
+}
+
+bool DomainWatch::Resolve(const std::function<void(smtp::DnsNotes&)>& check) const {
   smtp::DnsNotes notes;
   for (int round = 0;; ++round) {
-    DomainReports reports;
-    for (const DomainFacts& one : facts) {
-      reports.domains.push_back({one.domain, CheckDomain(one, identity, now, notes)});
-    }
-    if (direct) reports.nodes = CheckNodes(identity, notes);
-    std::set<smtp::DnsQuestion> wanted = notes.TakeWanted();
-    if (wanted.empty() && FetchPolicies(identity, notes, &facts)) continue;
-    wanted.merge(notes.TakeWanted());
-    if (wanted.empty() || round >= kRoundsMax) return reports;
-    if (!parts_.dns.Answer(wanted, &notes)) return absl::CancelledError("the node is stopping");
+    check(notes);
+    if (notes.complete() || round >= kRoundsMax) return true;
+    if (!parts_.dns.Answer(notes.TakeWanted(), &notes)) return false;
   }
 }
 
 absl::StatusOr<DomainReports> DomainWatch::Check(const std::vector<std::string>& domains,
-                                                 const std::string& actor) {
-  HOLDFAST_ASSIGN_OR_RETURN(DomainReports reports, Look(domains));
+                                                 const std::string& actor, std::string_view from) {
+  HOLDFAST_ASSIGN_OR_RETURN(DomainReports reports, Look(domains, from));
   const std::vector<std::string> sending = Sending();
   std::vector<DomainReport> known;
   for (const DomainReport& one : reports.domains) {
@@ -175,7 +232,22 @@ absl::Status DomainWatch::Remember(const std::vector<DomainReport>& reports, boo
 }
 
 std::vector<std::string> DomainWatch::Sending() const {
-  return SendingDomains(*parts_.records.Current(), parts_.policy.Current()->settings());
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  std::vector<std::string> senders = SendingDomains(*parts_.records.Current(), policy->settings());
+  if (policy->settings().streams == nullptr) return senders;
+  std::set<std::string> all(senders.begin(), senders.end());
+  for (const auto& [name, stream] : policy->settings().streams->by_name) {
+    if (!stream.return_domain.empty()) all.insert(stream.return_domain);
+  }
+  return {all.begin(), all.end()};
+}
+
+std::vector<Finding> DomainWatch::CheckSources(smtp::DnsNotes& dns) const {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const bool direct = std::ranges::any_of(policy->settings().routes, [](const auto& one) {
+    return one.second.pattern == "*" && one.second.kind == NextHopKind::kMx;
+  });
+  return direct ? CheckNodes(parts_.identity(), dns) : std::vector<Finding>();
 }
 
 std::vector<std::string> SendingDomains(const RecordSnapshot& records,

@@ -57,16 +57,23 @@ class DomainWatch {
 
   // Call about once a second.
   void Tick();
+  // `from`: a domain that is about to be used in From addresses, even if it is a return domain.
   absl::StatusOr<DomainReports> Check(const std::vector<std::string>& domains,
-                                      const std::string& actor);
-  // All sending domains, sorted.
+                                      const std::string& actor, std::string_view from = "");
+  ClusterIdentity Identity() const { return parts_.identity(); }
+  // CheckNodes(), if the default route or that of a sender delivers directly.
+  std::vector<Finding> CheckSources(smtp::DnsNotes& dns) const;
+  // Runs `check` until it has all DNS answers. False if the node is stopping.
+  bool Resolve(const std::function<void(smtp::DnsNotes&)>& check) const;
+  // All sending domains and return domains, sorted.
   std::vector<std::string> Sending() const;
   // Cancels a check in progress.
   void Stop();
 
  private:
   void InspectAll();
-  absl::StatusOr<DomainReports> Look(const std::vector<std::string>& domains);
+  absl::StatusOr<DomainReports> Look(const std::vector<std::string>& domains,
+                                     std::string_view from = "");
   // Fetches the MTA-STS policies that are needed. False if none is, or if the node is stopping.
   bool FetchPolicies(const ClusterIdentity& identity, smtp::DnsNotes& notes,
                      std::vector<DomainFacts>* facts);

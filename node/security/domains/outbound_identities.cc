@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "node/config/pool_settings.h"
+#include "node/replication/peers/member_ports.h"
 #include "node/security/domains/route_source.h"
 
 namespace holdfast::node {
@@ -48,6 +49,7 @@ RelayNode NodeOf(const peer_call::Beat& beat) {
   RelayNode node;
   node.id = beat.node_id();
   node.name = beat.hostname();
+  node.receives = !beat.has_ports() || HasExposedPort(beat.ports(), peer_call::Port::MX);
   for (const std::string& text : beat.outgoing_addresses()) {
     if (const auto address = smtp::IpAddress::Parse(text)) node.addresses.push_back(*address);
   }
@@ -113,9 +115,11 @@ ClusterIdentity OutboundIdentities::Current() {
   own.set_node_id(parts_.settings.node_id.value());
   own.set_hostname(parts_.settings.hostname);
   AddToBeat(&own);
-  identity.nodes.push_back(NodeOf(own));
+  *own.mutable_ports() = PortsOf(parts_.settings);
+  if (!parts_.settings.store_only) identity.nodes.push_back(NodeOf(own));
   for (const NodeId id : parts_.peers.peers()) {
     const std::optional<HeardBeat> heard = parts_.peers.beats().Of(id);
+    if (heard && heard->beat.store_only()) continue;  // It neither sends nor receives mail.
     identity.nodes.push_back(heard ? NodeOf(heard->beat) : RelayNode{id.value(), "", {}, {}});
   }
   std::sort(identity.nodes.begin(), identity.nodes.end(),

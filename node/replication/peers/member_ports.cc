@@ -1,0 +1,74 @@
+#include "node/replication/peers/member_ports.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+
+namespace holdfast::node {
+namespace {
+
+// After this long without a heartbeat, the node may be starting with another node file.
+constexpr absl::Duration kPortsKnownFor = absl::Seconds(4);
+
+}  // namespace
+
+peer_call::Ports PortsOf(const NodeSettings& settings) {
+  using peer_call::Port;
+  peer_call::Ports ports;
+  const auto add = [&ports](PortUse use, const SocketAddress& address, bool tls, bool proxied) {
+    Port& port = *ports.add_all();
+    port.set_use(use);
+    port.set_ip(address.ip);
+    port.set_port(address.port);
+    port.set_tls(tls);
+    port.set_proxied(proxied);
+  };
+  const auto add_http = [&add](PortUse use, const HttpEndpointSettings& http) {
+    add(use, http.address, http.tls.has_value(), !http.proxy_from.empty());
+  };
+  for (const ListenerSettings& one : settings.listeners) {
+    const bool tls = one.tls != ListenerTls::kNone;
+    const bool proxied = !one.proxy_from.empty();
+    if (one.mx) add(Port::MX, one.address, tls, proxied);
+    if (one.submission) add(Port::SUBMISSION, one.address, tls, proxied);
+    if (one.trusted) add(Port::TRUSTED, one.address, tls, proxied);
+  }
+  if (settings.api) add_http(Port::API, *settings.api);
+  if (settings.console) add_http(Port::CONSOLE, *settings.console);
+  if (settings.admin.tcp) add(Port::ADMIN, settings.admin.tcp->address, true, false);
+  for (const SocketAddress& one : settings.acme_addresses) add(Port::ACME, one, false, false);
+  return ports;
+}
+
+bool IsExposed(const peer_call::Port& port) {
+  return port.proxied() || !SocketAddress{port.ip(), 0}.IsLoopback();
+}
+
+bool HasPort(const peer_call::Ports& ports, PortUse use) {
+  return std::any_of(ports.all().begin(), ports.all().end(),
+                     [use](const auto& port) { return port.use() == use; });
+}
+
+bool HasExposedPort(const peer_call::Ports& ports, PortUse use) {
+  return std::any_of(ports.all().begin(), ports.all().end(),
+                     [use](const auto& port) { return port.use() == use && IsExposed(port); });
+}
+
+bool NoMemberServes(PortUse use, const NodeSettings& settings, const Peers& peers,
+                    absl::Duration now) {
+  for (const NodeId node : peers.peers()) {
+    const std::optional<HeardBeat> last = peers.beats().Of(node);
+    if (!last || now - last->heard >= kPortsKnownFor) return false;
+    if (!last->beat.has_ports() || HasPort(last->beat.ports(), use)) return false;
+  }
+  return !HasPort(PortsOf(settings), use);
+}
+
+std::string DeadLinkText(std::string_view stream) {
+  return format(
+      "the unsubscribe links of the stream {} cannot work, because no node serves the "
+      "HTTP API: add `api` to the node files and restart the nodes",
+      stream);
+}
+
+}  // namespace holdfast::node
