@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "smtp/dns/dane.h"
 
@@ -52,6 +53,40 @@ asio::awaitable<void> AskWhatHostsWant(Resolver* resolver, std::string domain, R
   }
 }
 
+struct HostAnswers {
+  AddressAnswer ipv4;
+  AddressAnswer ipv6;
+
+  bool found() const { return !ipv4.records.empty() || !ipv6.records.empty(); }
+  bool failed() const {
+    return ipv4.status == DnsStatus::kFailed || ipv6.status == DnsStatus::kFailed;
+  }
+};
+
+asio::awaitable<HostAnswers> LookUpHost(Resolver* dns, std::string host,
+                                        const MxPlanOptions* options) {
+  HostAnswers answers;
+  answers.ipv4.status = answers.ipv6.status = DnsStatus::kNoData;
+  if (options->use_ipv4) answers.ipv4 = co_await dns->LookupA(host);
+  if (options->use_ipv6) answers.ipv6 = co_await dns->LookupAaaa(host);
+  co_return answers;
+}
+
+// Replaces `answers`, which have no address, with those for `host` in a search domain. A failed
+// lookup ends the search, because a later name may be another host.
+asio::awaitable<void> SearchForHost(Resolver* dns, std::string host, const MxPlanOptions* options,
+                                    HostAnswers* answers) {
+  // Some servers, such as systemd-resolved, fail on every name without a dot.
+  if (answers->failed() && host.find('.') != std::string::npos) co_return;
+  const std::vector<std::string> names = dns->SearchNames(host);
+  for (const std::string& name : names) {
+    HostAnswers next = co_await LookUpHost(dns, name, options);
+    if (!next.found() && !next.failed()) continue;
+    *answers = std::move(next);
+    break;
+  }
+}
+
 }  // namespace
 
 asio::awaitable<RoutePlan> PlanRoute(Resolver& resolver, Route route, MxPlanOptions options,
@@ -69,12 +104,11 @@ asio::awaitable<RoutePlan> PlanRoute(Resolver& resolver, Route route, MxPlanOpti
   while (true) {
     const std::optional<std::string> host = plan.NextHost();
     if (!host) break;
-    AddressAnswer ipv4;
-    AddressAnswer ipv6;
-    ipv4.status = ipv6.status = DnsStatus::kNoData;
-    if (options.use_ipv4) ipv4 = co_await dns.LookupA(*host);
-    if (options.use_ipv6) ipv6 = co_await dns.LookupAaaa(*host);
-    plan.OnAddresses(ipv4, ipv6);
+    HostAnswers answers = co_await LookUpHost(&dns, *host, &options);
+    if (!answers.found() && plan.NamedByRoute()) {
+      co_await SearchForHost(&dns, *host, &options, &answers);
+    }
+    plan.OnAddresses(answers.ipv4, answers.ipv6);
   }
   RoutePlan found = plan.Finish();
   if (uses_dane) co_await AskWhatHostsWant(&dns, plan.route().host, &found);

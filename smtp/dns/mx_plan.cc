@@ -280,9 +280,7 @@ RouteFailure MxPlan::NothingUsable() const {
     return {true, 550, kUnroutable, format("{} has neither MX nor address", route_.host)};
   }
   if (route_.kind == Route::Kind::kHost) {
-    return {true, 550, kUnroutable,
-            format("{} has no address (search domains are not used: specify the full name)",
-                   route_.host)};
+    return {true, 550, kUnroutable, format("{} has no address", route_.host)};
   }
   // RFC 5321 5.1: "If MX records are present, but none of them are usable, or the implicit MX is
   // unusable, this situation MUST be reported as an error." No fall-back to the domain's address.

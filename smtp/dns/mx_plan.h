@@ -70,6 +70,8 @@ class MxPlan {
   // known. A family that the options exclude may be passed as kNoData.
   std::optional<std::string> NextHost();
   void OnAddresses(const AddressAnswer& ipv4, const AddressAnswer& ipv6);
+  // A person meant this very host, and not whatever MX records say.
+  bool NamedByRoute() const;
 
   // Call when NextHost() has nothing more.
   RoutePlan Finish();
@@ -84,8 +86,6 @@ class MxPlan {
   // False: the hosts file has nothing that can be used.
   bool PlanByHostsFile();
   void KeepMxHosts(const std::vector<MxRecord>& records);
-  // A person meant this very host, and not whatever MX records say.
-  bool NamedByRoute() const;
   // A host with one of our names or addresses would be ourselves.
   bool MayBeOurs() const;
   void RemoveFrom(uint16_t preference);

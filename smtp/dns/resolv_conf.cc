@@ -14,6 +14,8 @@ namespace {
 // Larger values are capped, as by the system resolver (resolv.conf(5)).
 constexpr int kTimeoutSecondsMax = 30;
 constexpr int kAttemptsMax = 5;
+constexpr int kNdotsMax = 15;
+constexpr size_t kSearchDomainsMax = 32;  // As in Kubernetes.
 
 std::optional<NameServer> ReadServer(std::string_view word) {
   if (word.starts_with('[')) {
@@ -48,6 +50,8 @@ void ReadOptions(std::string_view words, ResolvConf* conf) {
       conf->timeout = absl::Seconds(*seconds);
     } else if (const auto attempts = NumberOf(option, "attempts:", kAttemptsMax)) {
       conf->attempts = *attempts;
+    } else if (const auto dots = NumberOf(option, "ndots:", kNdotsMax)) {
+      conf->ndots = *dots;
     } else if (option == "rotate") {
       conf->rotate = true;
     } else if (option == "use-vc") {
@@ -56,7 +60,25 @@ void ReadOptions(std::string_view words, ResolvConf* conf) {
   }
 }
 
+std::vector<std::string> ReadSearchList(std::string_view words, size_t most) {
+  std::vector<std::string> domains;
+  while (domains.size() < most) {
+    std::string_view domain = TakeWord(words);
+    if (domain.empty()) break;
+    if (domain.ends_with('.')) domain.remove_suffix(1);
+    if (!domain.empty()) domains.emplace_back(domain);
+  }
+  return domains;
+}
+
 }  // namespace
+
+std::vector<std::string> ResolvConf::SearchNames(std::string_view name) const {
+  std::vector<std::string> names;
+  if (name.ends_with('.') || std::count(name.begin(), name.end(), '.') >= ndots) return names;
+  for (const std::string& domain : search) names.push_back(format("{}.{}", name, domain));
+  return names;
+}
 
 std::string NameServer::ToString() const {
   if (zone.empty()) return Endpoint{address, port}.ToString();
@@ -72,6 +94,8 @@ ResolvConf ReadResolvConf(std::string_view text) {
     if (line.starts_with(' ') || line.starts_with('\t')) continue;
     const std::string_view keyword = TakeWord(line);
     if (keyword == "options") ReadOptions(line, &conf);
+    if (keyword == "search") conf.search = ReadSearchList(line, kSearchDomainsMax);
+    if (keyword == "domain") conf.search = ReadSearchList(line, 1);
     if (keyword != "nameserver" || servers.size() >= kNameServersMax) continue;
     if (std::optional<NameServer> server = ReadServer(TakeWord(line))) {
       servers.push_back(*std::move(server));

@@ -1,9 +1,8 @@
 // smtp/dns/resolv_conf.h
 // Parses /etc/resolv.conf as resolv.conf(5) describes it.
 //
-// Invalid lines are ignored, as by the system resolver. `search` and `domain` are ignored too,
-// because mail domains are fully qualified. As an extension, "[192.0.2.53]:5353" names a server on
-// another port.
+// Invalid lines are ignored, as by the system resolver. As an extension, "[192.0.2.53]:5353" names
+// a server on another port.
 // Threads: values and a pure function.
 #pragma once
 
@@ -36,9 +35,14 @@ struct ResolvConf {
   // The time before the next server is queried as well, and the number of tries per server.
   absl::Duration timeout = absl::Seconds(5);
   int attempts = 2;
-  bool rotate = false;   // Successive queries start with different servers.
-  bool use_tcp = false;  // `use-vc`.
+  bool rotate = false;              // Successive queries start with different servers.
+  bool use_tcp = false;             // `use-vc`.
+  std::vector<std::string> search;  // From the last `search` or `domain` line.
+  int ndots = 1;
 
+  // `name` in each search domain. Unlike the system resolver it gives none for a name with `ndots`
+  // dots or more: a wildcard in a search domain must not receive the mail for a mistyped host.
+  std::vector<std::string> SearchNames(std::string_view name) const;
   bool operator==(const ResolvConf&) const = default;
 };
 

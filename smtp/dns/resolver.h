@@ -54,6 +54,10 @@ class Resolver {
     (void)name;
     return {};
   }
+
+  // The full names that a short `name` may stand for, by the search list of resolv.conf. Only for
+  // configured hosts, too.
+  virtual std::vector<std::string> SearchNames(const std::string& /*name*/) { return {}; }
 };
 
 }  // namespace holdfast::smtp

@@ -306,4 +306,9 @@ std::vector<IpAddress> UnboundResolver::AddressesInHostsFile(const std::string& 
   return AddressesInHosts(impl_->hosts.text(), name);
 }
 
+std::vector<std::string> UnboundResolver::SearchNames(const std::string& name) {
+  if (!impl_->conf) return {};
+  return impl_->conf->SearchNames(name);
+}
+
 }  // namespace holdfast::smtp

@@ -62,6 +62,7 @@ class UnboundResolver final : public Resolver {
   asio::awaitable<NameAnswer> LookupPtr(IpAddress address) override;
   asio::awaitable<NameAnswer> LookupNs(std::string name) override;
   std::vector<IpAddress> AddressesInHostsFile(const std::string& name) override;
+  std::vector<std::string> SearchNames(const std::string& name) override;
 
   size_t lookups_in_progress() const;
 

@@ -160,4 +160,8 @@ std::vector<IpAddress> ValidatedResolver::AddressesInHostsFile(const std::string
   return plain_->AddressesInHostsFile(name);
 }
 
+std::vector<std::string> ValidatedResolver::SearchNames(const std::string& name) {
+  return plain_->SearchNames(name);
+}
+
 }  // namespace holdfast::smtp

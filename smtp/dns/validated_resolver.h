@@ -39,6 +39,7 @@ class ValidatedResolver final : public Resolver {
   asio::awaitable<NameAnswer> LookupPtr(IpAddress address) override;
   asio::awaitable<NameAnswer> LookupNs(std::string name) override;
   std::vector<IpAddress> AddressesInHostsFile(const std::string& name) override;
+  std::vector<std::string> SearchNames(const std::string& name) override;
   Resolver& Unvalidated() override { return *plain_; }
 
  private:
