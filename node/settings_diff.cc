@@ -43,6 +43,10 @@ std::string Text(const HistorySettings& history) {
                 absl::FormatDuration(history.keep_for));
 }
 
+std::string Text(const BackupSettings& backup) {
+  return format("{} {} {} {}", backup.is_explicit, backup.enabled, backup.keep, backup.directory);
+}
+
 std::string Text(const SessionSettings& sessions) {
   std::string text = format("{} {} {} {} {} {} {} ", sessions.io_threads, sessions.sessions_max,
                             sessions.sessions_per_client_max, sessions.memory_bytes_max,
@@ -160,6 +164,7 @@ std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSetti
   compare("resolver", Text(running.resolver), Text(wanted.resolver));
   compare("storage", Text(running.storage), Text(wanted.storage));
   compare("history", Text(running.history), Text(wanted.history));
+  compare("backup", Text(running.backup), Text(wanted.backup));
   compare("sessions", Text(running.sessions), Text(wanted.sessions));
   compare("attempts", Text(running.attempts), Text(wanted.attempts));
   compare("timing", Text(running.timing), Text(wanted.timing));

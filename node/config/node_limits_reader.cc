@@ -18,6 +18,15 @@ void ReadHistorySettings(const ConfigScope& scope, HistorySettings& history) {
                      {.min = absl::Hours(1), .max = absl::Hours(24 * 366)});
 }
 
+void ReadBackupSettings(const ConfigScope& scope, BackupSettings& backup) {
+  scope.ReadFlag("enabled", &backup.enabled);
+  scope.ReadNumber("keep", &backup.keep, 1, 10000);
+  scope.ReadText("directory", &backup.directory);
+  if (scope.Has("directory") && !backup.directory.starts_with('/')) {
+    scope.Problem("directory", "backup.directory must be an absolute path");
+  }
+}
+
 void ReadStorageSettings(const ConfigScope& scope, StorageSettings& storage) {
   scope.ReadNumber("body_memtable_bytes", &storage.body_memtable_bytes, kMebibyte, kSizeBytesMax);
   scope.ReadNumber("state_memtable_bytes", &storage.state_memtable_bytes, kMebibyte, kSizeBytesMax);
@@ -127,6 +136,8 @@ void ReadOverloadSettings(const ConfigScope& scope, OverloadSettings& overload) 
 }  // namespace
 
 void ReadNodeLimits(const ConfigScope& root, NodeSettings* settings) {
+  settings->backup.is_explicit = root.Has("backup");
+  ReadBackupSettings(root.Nested("backup"), settings->backup);
   ReadHistorySettings(root.Nested("history"), settings->history);
   ReadStorageSettings(root.Nested("storage"), settings->storage);
   ReadSessionSettings(root.Nested("sessions"), settings->sessions);

@@ -13,7 +13,7 @@ namespace holdfast::node {
 inline constexpr uint64_t kMebibyte = 1 << 20;
 inline constexpr uint64_t kSizeBytesMax = uint64_t{1} << 50;
 
-// `history`, `storage`, `sessions`, `attempts`, `timing` and `overload`.
+// `backup`, `history`, `storage`, `sessions`, `attempts`, `timing` and `overload`.
 void ReadNodeLimits(const ConfigScope& root, NodeSettings* settings);
 
 }  // namespace holdfast::node

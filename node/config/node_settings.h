@@ -106,6 +106,13 @@ struct HistorySettings {
   absl::Duration keep_for = absl::Hours(14 * 24);
 };
 
+struct BackupSettings {
+  bool is_explicit = false;  // The node file has the section.
+  bool enabled = true;
+  std::string directory;  // Empty: "backups" in the data directory.
+  uint32_t keep = 14;
+};
+
 struct SessionSettings {
   uint32_t io_threads = 1;
   uint32_t sessions_max = 1000;
@@ -198,6 +205,7 @@ struct NodeSettings {
   std::string secrets_key_file = "/etc/holdfast/secrets.key";
   std::optional<SocketAddress> ready_address;  // Empty: off.
   HistorySettings history;
+  BackupSettings backup;
   std::optional<ApiSettings> api;          // Empty: off.
   std::optional<ConsoleSettings> console;  // Empty: off.
   std::vector<SocketAddress> acme_addresses;

@@ -96,6 +96,16 @@ std::string NodeHealth::store_damage() const {
   return store_damage_;
 }
 
+void NodeHealth::SetBackup(BackupHealth backup) {
+  MutexLock lock(mutex_);
+  backup_ = std::move(backup);
+}
+
+BackupHealth NodeHealth::backup() const {
+  MutexLock lock(mutex_);
+  return backup_;
+}
+
 void NodeHealth::SetFilterDown(std::string why) {
   MutexLock lock(mutex_);
   filter_down_ = std::move(why);

@@ -4,8 +4,11 @@
 // Threads: thread-safe.
 #pragma once
 
+#include <absl/time/time.h>
+
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/mutex.h"
@@ -17,6 +20,13 @@ namespace holdfast::node {
 
 // What a message of unknown size is taken for at first. With less room none is begun.
 inline constexpr uint64_t kUndeclaredBytes = uint64_t{1} << 20;
+
+// The state of this node's nightly backup.
+struct BackupHealth {
+  bool enabled = false;
+  std::optional<absl::Time> newest = {};
+  std::string warning = {};  // Empty unless a backup is due and has failed.
+};
 
 class NodeHealth {
  public:
@@ -72,6 +82,8 @@ class NodeHealth {
   // That damage includes a file, so the node does not count towards fault tolerance.
   void SetFileDamaged(bool damaged) { file_damaged_.store(damaged, std::memory_order_relaxed); }
   bool file_damaged() const { return file_damaged_.load(std::memory_order_relaxed); }
+  void SetBackup(BackupHealth backup);
+  BackupHealth backup() const;
   // Two processes have one node ID. Only a warning.
   void SetDuplicateNode(std::string why);
   std::string duplicate_node() const;
@@ -122,6 +134,7 @@ class NodeHealth {
   std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
   std::string slow_link_ ABSL_GUARDED_BY(mutex_);
   std::string store_damage_ ABSL_GUARDED_BY(mutex_);
+  BackupHealth backup_ ABSL_GUARDED_BY(mutex_);
   std::string duplicate_node_ ABSL_GUARDED_BY(mutex_);
   std::string unapplied_policy_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
