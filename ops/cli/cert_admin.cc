@@ -21,7 +21,7 @@ struct AdministratorRequest {
   std::string authority;
   std::string out = ".";
   std::vector<std::string> nodes;
-  int days = 365;
+  int days = kAdminDays;
   bool force = false;
 
   std::string authority_file() const { return format("{}/{}", authority, kAdminAuthorityFile); }

@@ -415,6 +415,7 @@ void AddCluster(CLI::App& app, Session& session) {
   AddRollingRestarts(*cluster, session);
   AddGrow(*cluster, session);
   AddReplace(*cluster, session);
+  AddRenewCertificates(*cluster, session);
   AddJoin(*cluster, session);
   AddRemove(*cluster, session);
   AddRaiseLevel(*cluster, session);

@@ -2,22 +2,74 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/rolling_restart.h"
 #include "ops/cli/session.h"
+#include "ops/cli/setup/certificates.h"
+#include "ops/cli/setup/new_file.h"
+#include "ops/cli/setup/node_program.h"
+#include "ops/cli/setup/run_program.h"
+#include "ops/cli/ssh_steps.h"
 
 namespace holdfast::cli {
 namespace {
 
-void RunRolling(Session& session, const RollingOptions& options) {
-  if (!session.is_remote()) {
-    throw CLI::ValidationError(
-        "--context", "this command calls every node over TCP, so it needs --context or --address");
+struct RollingRequest : RollingOptions {
+  std::string config = kServiceConfig;
+  std::string package_file;
+};
+
+// A member calls all nodes, itself included, with its own certificate.
+bool ReadMemberCredentials(Session& session, RollingRequest& request, admin::AdminBundle* own) {
+  std::string text;
+  if (FileExists(request.config) && !session.ReadBytes(request.config, &text)) return false;
+  const absl::StatusOr<config::NodeConfig> node = ParseMemberFile(text);
+  if (!session.Check(node.status())) return false;
+  if (!node->admin().has_tcp() || !node->cluster().has_tls()) {
+    throw CLI::ValidationError("--context",
+                               "this command calls every node over TCP, so it needs --context or "
+                               "--address, or must run as root on a member with admin.tcp");
   }
+  admin::ClusterStatusResponse cluster;
+  const config::MutualTls& tls = node->cluster().tls();
+  if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster) ||
+      !IsNodeFileOf(session, request.config, cluster.node_id()) ||
+      !session.ReadFile(tls.authority_file(), own->mutable_authority()) ||
+      !session.ReadFile(tls.certificate_file(), own->mutable_certificate()) ||
+      !session.ReadFile(tls.key_file(), own->mutable_key())) {
+    return false;
+  }
+  const absl::StatusOr<admin::CertificateList> list =
+      ReadCertificates(own->certificate(), SystemClock().Now());
+  if (!session.Check(Annotate(list.status(), tls.certificate_file()))) return false;
+  const auto& hosts = list->certificates(0).hosts();
+  own->add_addresses(
+      AdminAddressAt(hosts.empty() ? node->hostname() : hosts[0], node->admin().tcp().address()));
+  request.local_node_id = cluster.node_id();
+  return true;
+}
+
+absl::Status LoadUpgradePackage(RollingRequest& request) {
+  if (request.package_file.empty()) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(request.package, ReadPackage(request.package_file));
+  if (!request.version.empty()) return absl::OkStatus();
+  const absl::StatusOr<std::string> version =
+      RunFilter({"dpkg-deb", "--showformat=${Version}", "--show", "--", request.package_file}, "");
+  request.version = version.value_or("");
+  return Annotate(version.status(), "cannot read the package's version; add --release");
+}
+
+void RunRolling(Session& session, RollingRequest& options) {
   admin::AdminBundle context;
-  if (!session.ReadCredentials(&context)) return;
+  if (!(session.is_remote() ? session.ReadCredentials(&context)
+                            : ReadMemberCredentials(session, options, &context)) ||
+      !session.Check(LoadUpgradePackage(options))) {
+    return;
+  }
   std::ostream& progress = session.json() ? session.err() : session.out();
   admin::RollingRestartReport report;
   const absl::Status status = RunRollingRestart(
@@ -32,7 +84,7 @@ void RunRolling(Session& session, const RollingOptions& options) {
 }
 
 void AddRollingOptions(CLI::App* verb, Session& session,
-                       const std::shared_ptr<RollingOptions>& options) {
+                       const std::shared_ptr<RollingRequest>& options) {
   verb->add_option("--restart", options->restart_command,
                    "shell command that restarts a node of version 0.2.0 or older");
   verb->add_option("--settle", options->settle_seconds,
@@ -49,29 +101,41 @@ void AddRollingOptions(CLI::App* verb, Session& session,
   verb->add_flag("--no-lock", options->no_lock,
                  "run below feature level 3, where no lock excludes a second operator");
   verb->add_option("--reason", options->reason, "recorded in the audit log");
-  session.OnRun(verb, [&session, options] { RunRolling(session, *options); });
+  verb->add_option("--config", options->config, "on a member: its node file")
+      ->capture_default_str();
+  session.OnRun(verb, [&session, options, verb] {
+    if (verb->get_name() == "upgrade" && options->version.empty() &&
+        options->package_file.empty()) {
+      throw CLI::ValidationError("--release is required without --package");
+    }
+    if (verb->count("--config") > 0) session.PreferLocalNode();
+    RunRolling(session, *options);
+  });
 }
 
 }  // namespace
 
 void AddRollingRestarts(CLI::App& cluster, Session& session) {
-  const auto options = std::make_shared<RollingOptions>();
+  const auto options = std::make_shared<RollingRequest>();
   CLI::App* const upgrade =
       cluster.add_subcommand("upgrade", "Install a version and restart the nodes, one at a time");
   upgrade
       ->add_option("--release,--to", options->version,
-                   "the version, as `holdfastd --version` prints it")
-      ->required()
+                   "the version, as `holdfastd --version` prints it; default: that of --package")
       ->check([](const std::string& text) { return text.empty() ? "must not be empty" : ""; });
   upgrade->add_option("--install", options->install_command,
                       "shell command that installs it on one node; default: it is installed");
+  AddSshOptions(upgrade, &options->ssh,
+                upgrade
+                    ->add_option("--package", options->package_file,
+                                 "Debian package to install on each node over ssh")
+                    ->excludes("--install"));
   AddRollingOptions(upgrade, session, options);
   upgrade->footer(
       "Commands run on this machine, with {host}, {node} and {version} replaced.\n"
       "The first failure stops the run; repeat the command to resume. --timeout does not apply.\n"
       "Examples:\n"
-      "  holdfast --context prod cluster upgrade --release 0.3.1 --install 'scp holdfast.deb "
-      "{host}: && ssh {host} apt-get install -y ./holdfast.deb'");
+      "  holdfast --context prod cluster upgrade --package holdfast.deb");
   CLI::App* const restart = cluster.add_subcommand("restart", "Restart all nodes, one at a time");
   AddRollingOptions(restart, session, options);
   restart->footer(

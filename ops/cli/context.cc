@@ -2,7 +2,9 @@
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <memory>
 
 #include "base/clock.h"
@@ -10,9 +12,13 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
+#include "ops/cli/remote/remote_node.h"
 #include "ops/cli/session.h"
+#include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/new_file.h"
+#include "ops/cli/setup/node_program.h"
+#include "ops/cli/ssh_steps.h"
 
 namespace holdfast::cli {
 namespace {
@@ -22,6 +28,11 @@ struct ContextRequest {
   std::string path;
   std::vector<std::string> nodes;
   bool force = false;
+  bool over_ssh = false;
+  SshHost host;
+  std::string authority;
+  std::string administrator;
+  std::string config = kServiceConfig;
 };
 
 absl::StatusOr<admin::ContextSummary> SummarizeContext(const std::string& name) {
@@ -69,12 +80,110 @@ absl::Status ImportContext(const ContextRequest& request, const std::string& byt
   return SaveContext(request.name, *bundle, request.force);
 }
 
+absl::StatusOr<admin::AdminBundle> IssueOperator(const ContextRequest& request) {
+  const auto read = [&request](const char* name) {
+    return ReadRegularFile(format("{}/{}", request.authority, name));
+  };
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string authority, read(kAuthorityFile));
+  KeyedCertificate issuer;
+  HOLDFAST_ASSIGN_OR_RETURN(issuer.certificate_pem, read(kAdminAuthorityFile));
+  HOLDFAST_ASSIGN_OR_RETURN(issuer.key_pem, read(kAdminAuthorityKeyFile));
+  const char* const user = std::getenv("USER");
+  const std::string usual = user == nullptr ? "admin" : user;
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const KeyedCertificate own,
+      NewAdminCertificate(issuer, request.administrator.empty() ? usual : request.administrator,
+                          "operator", FromNow(kAdminDays)));
+  return CredentialsOf(own, authority);
+}
+
+absl::Status CreateContextOverSsh(Session& session, const ContextRequest& request) {
+  const SshHost& host = request.host;
+  if (!request.force && std::ranges::count(ContextNames(), request.name) > 0) {
+    return absl::AlreadyExistsError(
+        format("the context `{}` already exists; use --force to replace it", request.name));
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string node_file, host.Read(request.config));
+  HOLDFAST_ASSIGN_OR_RETURN(const config::NodeConfig node, ParseMemberFile(node_file));
+  if (!node.admin().tcp().has_admin_authority_file()) {
+    return absl::FailedPreconditionError(
+        format("{} on {} is missing or has no admin.tcp.admin_authority_file; see "
+               "docs/guides/remote-administration.md",
+               request.config, host.name));
+  }
+  const std::string from =
+      std::filesystem::path(request.config).replace_filename(kAuthorityDirectory);
+  HOLDFAST_ASSIGN_OR_RETURN(const bool moved, MoveAuthority(host, from, request.authority));
+  if (moved) {
+    session.err() << format(
+        "Moved the cluster's certificate authority from {}:{} to {}.\n"
+        "This is its only copy: back it up. Replacing a node and renewing certificates need it.\n",
+        host.name, from, request.authority);
+  } else if (!FileExists(request.authority)) {
+    return absl::NotFoundError(
+        format("{} has no CA in {}. Run `holdfast cert admin` on the machine that has the CA, and "
+               "use --bundle",
+               host.name, from));
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(admin::AdminBundle bundle, IssueOperator(request));
+  // --host may be an alias or an address, which the node's certificate lacks.
+  for (const std::string& name : {host.name, node.hostname()})
+    bundle.add_addresses(AdminAddressAt(name, node.admin().tcp().address()));
+  HOLDFAST_RETURN_IF_ERROR(SetAdminAddresses(request.nodes, &bundle));
+  const absl::StatusOr<RemoteNode> reached = ChooseNode(AdminAddresses(bundle), bundle);
+  HOLDFAST_RETURN_IF_ERROR(Annotate(
+      reached.status(), "the context was not saved, because the admin port cannot be used"));
+  if (request.nodes.empty())
+    HOLDFAST_RETURN_IF_ERROR(SetAdminAddresses({reached->address}, &bundle));
+  // Its first use may be after this node has failed.
+  for (const admin::ClusterNode& member : reached->cluster.nodes())
+    bundle.add_discovered(AdminAddressOf(member, *reached));
+  return SaveContext(request.name, bundle, request.force);
+}
+
 absl::Status ExportContext(const ContextRequest& request) {
   HOLDFAST_ASSIGN_OR_RETURN(const admin::AdminBundle bundle, LoadContext(request.name));
   HOLDFAST_RETURN_IF_ERROR(MakeDirectory(request.path));
   HOLDFAST_RETURN_IF_ERROR(WriteNewFile(request.path + "/ca.pem", bundle.authority(), {}));
   HOLDFAST_RETURN_IF_ERROR(WriteNewFile(request.path + "/client.pem", bundle.certificate(), {}));
   return WriteNewFile(request.path + "/client.key", bundle.key(), {.secret = true});
+}
+
+void AddContextAdd(CLI::App& context, Session& session) {
+  const auto request = std::make_shared<ContextRequest>();
+  CLI::App* const add =
+      context.add_subcommand("add", "Create a context from a bundle, or over ssh");
+  add->add_option("NAME", request->name, "name of the context")->required();
+  add->add_option("--bundle", request->path, "file from `holdfast cert admin`");
+  CLI::Option* const ssh =
+      add->add_flag("--ssh", request->over_ssh,
+                    "move the CA from a node to this machine, and issue an operator's certificate")
+          ->excludes("--bundle");
+  ssh->needs(add->add_option("--host", request->host.name, "the node that has the CA")->needs(ssh));
+  ssh->needs(add->add_option("--ca", request->authority, "local directory for the CA")->needs(ssh));
+  add->add_option("--name", request->administrator, "your name in the audit log; default: $USER")
+      ->needs(ssh);
+  add->add_option("--config", request->config, "node file on that host")
+      ->capture_default_str()
+      ->needs(ssh);
+  AddSshOptions(add, &request->host.options, ssh);
+  add->add_option("--admin-address,--node", request->nodes,
+                  "admin addresses, HOST[:PORT]; default: the bundle's")
+      ->delimiter(',');
+  add->add_flag("--force", request->force, "replace an existing context");
+  add->footer(
+      "Examples:\n  holdfast context add prod --ssh --host mx1.example.com --ca ca\n"
+      "  holdfast context add prod --bundle ops1.bundle --admin-address mx1.example.com");
+  session.OnRun(add, [&session, request] {
+    if (!request->over_ssh && request->path.empty())
+      throw CLI::ValidationError("--bundle is required without --ssh");
+    std::string bytes;
+    if (!request->over_ssh && !session.ReadBytes(request->path, &bytes)) return;
+    if (session.Check(request->over_ssh ? CreateContextOverSsh(session, *request)
+                                        : ImportContext(*request, bytes))) {
+      PrintContexts(session, {request->name});
+    }
+  });
 }
 
 void AddCurrentContext(CLI::App& context, Session& session) {
@@ -126,23 +235,7 @@ void AddContext(CLI::App& app, Session& session) {
       "  holdfast --context prod cluster status");
   const auto request = std::make_shared<ContextRequest>();
 
-  CLI::App* const add = context->add_subcommand("add", "Save an administrator's bundle");
-  add->add_option("NAME", request->name, "name of the context")->required();
-  add->add_option("--bundle", request->path, "file from `holdfast cert admin`")->required();
-  add->add_option("--admin-address,--node", request->nodes,
-                  "admin addresses, HOST[:PORT]; default: the bundle's")
-      ->delimiter(',');
-  add->add_flag("--force", request->force, "replace an existing context");
-  add->footer(
-      "Examples:\n  holdfast context add prod --bundle ops1.bundle --admin-address "
-      "mx1.example.com");
-  session.OnRun(add, [&session, request] {
-    std::string bytes;
-    if (session.ReadBytes(request->path, &bytes) && session.Check(ImportContext(*request, bytes))) {
-      PrintContexts(session, {request->name});
-    }
-  });
-
+  AddContextAdd(*context, session);
   AddCurrentContext(*context, session);
 
   CLI::App* const list =

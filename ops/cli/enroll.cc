@@ -121,9 +121,7 @@ class Enroller {
     NodeNames names{node_id, request_.hosts};
     names.hosts.insert(names.hosts.begin(), host());  // First, where Recall() looks for it.
     // A CA that expires soon must not keep the node from starting.
-    Validity validity = NodeValidity(node_id);
-    validity.may_shorten = true;
-    return NewNodeCertificate(authority_, names, validity);
+    return NewNodeCertificate(authority_, names, NodeValidity(node_id));
   }
 
   absl::StatusOr<Enrollment> Recall() {

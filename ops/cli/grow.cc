@@ -1,5 +1,6 @@
 // `holdfast cluster grow` and `holdfast cluster replace`: write a bundle with all the files that
-// each new node needs, and announce the nodes to the cluster. Mail keeps flowing meanwhile.
+// each new node needs, and announce the nodes to the cluster. With --ssh they also set up the
+// machines. Mail keeps flowing meanwhile.
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -7,6 +8,7 @@
 #include <filesystem>
 #include <memory>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/member_files.h"
@@ -21,6 +23,7 @@
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "ops/cli/ssh_steps.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -48,9 +51,16 @@ struct GrowRequest {
   std::string out = ".";
   std::string service = "holdfastd";
   std::string reason = "the cluster grows";
+  uint16_t admin_port = kAdminPort;
+  bool over_ssh = false;
+  SshOptions ssh;
+  std::string package;
 
   std::string directory() const {
     return std::filesystem::absolute(config).parent_path().lexically_normal().string();
+  }
+  std::string default_authority() const {
+    return format("{}/{}", directory(), kAuthorityDirectory);
   }
 };
 
@@ -60,14 +70,20 @@ class Growth {
   Growth(Session& session, const GrowRequest& request) : session_(session), request_(request) {}
 
   void Run() {
-    if (!Plan() || (!session_.is_remote() && !ReadLocalFiles()) || !HasExistingAuthority() ||
+    const LocalService local{request_.config, request_.service, request_.authority,
+                             request_.admin_port};
+    if (!Plan() || (!session_.is_remote() && !ReadLocalFiles()) ||
+        (!alone_ && !HasExistingAuthority(session_, request_.authority)) ||
         !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &files_.authority) ||
-        !session_.Check(MakeDirectory(request_.out)) ||
         !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) ||
-        (alone_ &&
-         !EnableClustering(session_, self_, {request_.config, request_.service}, files_)) ||
-        !WriteBundles() || !Announce()) {
+        !session_.Check(request_.over_ssh ? CheckMachines() : MakeDirectory(request_.out)) ||
+        (alone_ && !EnableClustering(session_, self_, local, files_)) ||
+        (!request_.over_ssh && !WriteBundles()) || !Announce()) {
       return;
+    }
+    NoteDifferences();
+    if (request_.over_ssh && !SetUpMachines()) {
+      return session_.Fail("not finished; run this command again to resume");
     }
     Report();
   }
@@ -90,19 +106,22 @@ class Growth {
     if (!session_.Check(ReadNewNodes())) return false;
     std::vector<uint64_t> others;
     for (const admin::ClusterNode& node : cluster_.nodes()) {
+      if (node.node_id() == cluster_.node_id()) SetSelf(node);
       if (IsRequested(node)) continue;
       others.push_back(node.node_id());
-      if (node.node_id() == cluster_.node_id()) {
-        SetSelf(node);
-      } else if (node.node_id() == request_.replaces) {
-        continue;  // The new node does not need it as a peer, and may take over its address.
-      } else if (absl::StatusOr<NewNode> member =
-                     ReadNewNode(format("{}={}", node.node_id(), node.address()));
-                 member.ok()) {
+      // The new node does not need the replaced one as a peer, and may take over its address.
+      if (node.node_id() == cluster_.node_id() || node.node_id() == request_.replaces) continue;
+      if (absl::StatusOr<NewNode> member =
+              ReadNewNode(format("{}={}", node.node_id(), node.address()));
+          member.ok()) {
         members_.push_back(*std::move(member));
       }
     }
     members_.insert(members_.begin(), self_);
+    if (alone_ && session_.is_remote() && request_.replaces == 0) {
+      session_.Fail("this node has no cluster port yet: run this command on the node");
+      return false;
+    }
     if (self_.host.starts_with('[') || self_.host.find('.') == std::string::npos) {
       session_.Fail(
           format("other nodes cannot reach this node as `{}`: specify its full name with --host",
@@ -125,11 +144,11 @@ class Growth {
         if (node.node_id() == request_.replaces) fresh.store_only = node.store_only();
         if (node.replaces_node_id() != request_.replaces || !lacks_id) continue;
         fresh.node_id = node.node_id();  // An earlier run announced it.
-        if (node.address() == fresh.address()) continue;
+        if (AddressOf(node) == fresh.address()) continue;
         return MakeStatus(absl::StatusCode::kFailedPrecondition,
                           "node {0} at {1} was already added to replace node {2}; to correct that, "
                           "use --node {0}",
-                          node.node_id(), node.address(), request_.replaces);
+                          node.node_id(), AddressOf(node), request_.replaces);
       }
       fresh.store_only |= request_.replacement_store_only;
       fresh_.push_back(std::move(fresh));
@@ -147,6 +166,7 @@ class Growth {
 
   bool ReadLocalFiles() {
     if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
+    files_.tls_files = ReadTlsFilesOf(files_.node_file);
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
            (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
@@ -182,6 +202,7 @@ class Growth {
     files_.directory = files->directory();
     files_.secrets_key = files->secrets_key();
     files_.admin_authority = files->admin_authority();
+    files_.tls_files.insert(files->tls_files().begin(), files->tls_files().end());
     return CanBeWritten();
   }
 
@@ -192,6 +213,11 @@ class Growth {
     if (alone_) {
       return absl::FailedPreconditionError(
           "this node is not part of a cluster; see `holdfast cluster grow`");
+    }
+    if (request_.over_ssh && !session_.is_remote() && request_.replaces == self_.node_id) {
+      return absl::FailedPreconditionError(
+          "this node would not see its own replacement finish: run this command on another member, "
+          "or with --context");
     }
     const NewNode& node = fresh_.front();
     if (node.node_id == request_.replaces || is_member(node.node_id)) {
@@ -212,16 +238,6 @@ class Growth {
                       request_.replaces);
   }
 
-  // The members of a cluster would reject certificates from a newly created CA.
-  bool HasExistingAuthority() {
-    if (alone_ || FileExists(format("{}/{}", request_.authority, kAuthorityKeyFile))) return true;
-    session_.Fail(
-        format("{} has no {}: --ca must name the directory of the CA that signed the certificates "
-               "of this cluster",
-               request_.authority, kAuthorityKeyFile));
-    return false;
-  }
-
   bool IsAnnounced(const NewNode& fresh) const {
     return std::any_of(
         cluster_.nodes().begin(), cluster_.nodes().end(),
@@ -236,10 +252,16 @@ class Growth {
     });
   }
 
+  // The node that answers reports the address on which it listens.
+  std::string AddressOf(const admin::ClusterNode& node) const {
+    if (node.node_id() != cluster_.node_id() || node.address().empty()) return node.address();
+    return node.hostname() + node.address().substr(node.address().rfind(':'));
+  }
+
   // True for a member that an earlier run of the same command announced.
   bool IsRequested(const admin::ClusterNode& node) const {
-    return std::any_of(fresh_.begin(), fresh_.end(), [&node](const NewNode& one) {
-      return one.node_id == node.node_id() && one.address() == node.address();
+    return std::any_of(fresh_.begin(), fresh_.end(), [&](const NewNode& one) {
+      return one.node_id == node.node_id() && one.address() == AddressOf(node);
     });
   }
 
@@ -258,7 +280,7 @@ class Growth {
   bool AddressesAreFree() {
     for (const NewNode& one : fresh_) {
       for (const NewNode& member : members_) {
-        if (one.address() != member.address()) continue;
+        if (one.address() != member.address() || one.node_id == member.node_id) continue;
         session_.Fail(format("{} is already the address of node {}: node {} needs its own",
                              one.address(), member.node_id, one.node_id));
         return false;
@@ -285,20 +307,48 @@ class Growth {
     return format("{}/node{}.bundle", request_.out, node.node_id);
   }
 
+  // Over ssh, a node that has stopped since is started again.
   bool HasJoined(const NewNode& node) const {
-    return std::any_of(cluster_.nodes().begin(), cluster_.nodes().end(),
-                       [&node](const admin::ClusterNode& one) {
-                         return one.node_id() == node.node_id && one.has_heard_ms_ago();
-                       });
+    return std::ranges::any_of(cluster_.nodes(), [&](const admin::ClusterNode& one) {
+      return one.node_id() == node.node_id && one.has_heard_ms_ago() &&
+             !(request_.over_ssh && one.state() == admin::SILENT);
+    });
   }
 
   bool WriteBundles() {
     for (const NewNode& one : fresh_) {
-      if (!HasJoined(one) && !WriteBundle(session_, files_, one, members_, BundleFile(one))) {
+      if (HasJoined(one)) continue;
+      const absl::StatusOr<admin::Bundle> bundle = MakeBundle(files_, one, members_);
+      if (!session_.Check(bundle.status()) || !WriteBundle(session_, *bundle, BundleFile(one)))
         return false;
-      }
     }
     return true;
+  }
+
+  // Before the announcement, so that a mistyped name does not become a member.
+  absl::Status CheckMachines() {
+    if (!request_.package.empty()) {
+      HOLDFAST_ASSIGN_OR_RETURN(package_, ReadPackage(request_.package));
+    }
+    for (const NewNode& one : fresh_) {
+      if (HasJoined(one)) continue;
+      HOLDFAST_RETURN_IF_ERROR(CheckNewMachine({request_.ssh, one.host}, one.node_id,
+                                               files_.directory, !package_.empty()));
+    }
+    session_.AllowSeconds(timeout_seconds_);  // ssh may have waited at a prompt.
+    return absl::OkStatus();
+  }
+
+  bool SetUpMachines() {
+    for (const NewNode& one : fresh_) {
+      if (HasJoined(one)) continue;
+      const absl::StatusOr<admin::Bundle> bundle = MakeBundle(files_, one, members_);
+      if (!session_.Check(bundle.status()) ||
+          !SetUpMachine(session_, {request_.ssh, one.host}, package_, *bundle))
+        return false;
+    }
+    session_.AllowSeconds(timeout_seconds_);
+    return AwaitVoters(session_, fresh_, request_.replaces);
   }
 
   // The cluster admits only nodes that were announced.
@@ -318,31 +368,40 @@ class Growth {
     return true;
   }
 
-  void Report() {
-    admin::GrowReport report;
-    report.set_authority(request_.authority);
+  void NoteDifferences() {
+    for (const std::string& setting : SettingsNotCopied(files_.node_file)) {
+      session_.err() << format("note: not copied, because it is specific to the machine: {}\n",
+                               Shown(setting));
+    }
+    if (std::ranges::all_of(fresh_, &NewNode::store_only)) return;
+    const NodeFacts facts = FactsOf(files_.node_file).value_or(NodeFacts());
+    for (const std::string& file : facts.tls_files) {
+      if (file.starts_with('/') && files_.tls_files.contains(file)) continue;
+      session_.err() << format("note: a new node needs {}, which cannot be copied\n", Shown(file));
+    }
+    if (files_.tls_files.empty()) return;
+    session_.err() << format(
+        "note: a machine without TLS certificate files gets a copy of those of node {}. The copy "
+        "is not "
+        "renewed, and may lack the new host name; see docs/guides/tls.md for certificates that "
+        "serve all nodes\n",
+        self_.node_id);
+  }
+
+  std::string ManualSteps() const {
     std::string steps;
     std::vector<std::string> bundles;
-    const NodeFacts facts = FactsOf(files_.node_file).value_or(NodeFacts());
     for (const NewNode& one : fresh_) {
-      admin::NewNode& node = *report.add_nodes();
-      node.set_node_id(one.node_id);
-      node.set_address(one.address());
       if (HasJoined(one)) {
         steps += format("Node {} has already joined.\n", one.node_id);
         continue;
       }
-      node.set_bundle_file(BundleFile(one));
-      bundles.push_back(BundleFile(one));
+      bundles.push_back(ShellWord(BundleFile(one)));
       steps += format(
           "Install the package on {}, copy {} to it, and run there:\n"
           "  holdfast setup --bundle node{}.bundle\n",
           one.host, BundleFile(one), one.node_id);
-      if (one.store_only || facts.tls_files.empty()) continue;
-      steps += format("It first needs a TLS certificate, which is not in the bundle: {}\n",
-                      fmt::join(facts.tls_files, ", "));
     }
-    if (session_.json()) return session_.PrintJson(report);
     if (!bundles.empty()) {
       steps += format(
           "A bundle contains private keys. After copying, delete it on this machine:\n  rm {}\n",
@@ -352,17 +411,53 @@ class Growth {
         request_.replaces == 0
             ? "The new nodes join as learners and become voters together when all have caught up.\n"
             : format(
-                  "Node {} replaces node {} when it has caught up. Then stop node {} if it still "
-                  "runs.\n",
-                  fresh_.front().node_id, request_.replaces, request_.replaces);
-    session_.out() << format(
-        "{}`holdfast cluster status` shows the progress.\n"
-        "Keep {}, the cluster's certificate authority, in a safe place that is not a node.\n",
-        steps, request_.authority);
+                  "Node {0} replaces node {1} when it has caught up. Then stop node {1} if it "
+                  "still runs.\n",
+                  fresh_.front().node_id, request_.replaces);
+    return steps + "`holdfast cluster status` shows the progress.\n";
+  }
+
+  std::string AuthorityAdvice() const {
+    std::string advice = format(
+        "Keep {}, the cluster's certificate authority, in a safe place that is not a node.\n"
+        "Without it, no node can be replaced and no certificate renewed.\n",
+        request_.authority);
+    if (request_.authority != request_.default_authority() || files_.admin_authority.empty())
+      return advice;
+    return advice +
+           format(
+               "To move it to your workstation and administer the cluster from there, run there:\n"
+               "  holdfast context add prod --ssh --host {} --ca ca{}\n",
+               self_.host,
+               request_.config == kServiceConfig
+                   ? ""
+                   : " --config " + ShellWord(std::filesystem::absolute(request_.config).string()));
+  }
+
+  void Report() {
+    admin::GrowReport report;
+    report.set_authority(request_.authority);
+    std::string done;
+    for (const NewNode& one : fresh_) {
+      admin::NewNode& node = *report.add_nodes();
+      node.set_node_id(one.node_id);
+      node.set_address(one.address());
+      if (!request_.over_ssh && !HasJoined(one)) node.set_bundle_file(BundleFile(one));
+      done += format("Node {} ({}) is a voter of all groups.\n", one.node_id, one.host);
+    }
+    if (session_.json()) return session_.PrintJson(report);
+    if (request_.replaces != 0) {
+      done += format("Node {} was removed and its certificate revoked. Stop it if it still runs.\n",
+                     request_.replaces);
+    }
+    session_.out() << (request_.over_ssh ? done : ManualSteps())
+                   << (session_.is_remote() ? "" : AuthorityAdvice());
   }
 
   Session& session_;
   const GrowRequest& request_;
+  const double timeout_seconds_ = session_.options().timeout_seconds;
+  std::string package_;
   admin::ClusterStatusResponse cluster_;
   std::vector<NewNode> fresh_;
   std::vector<NewNode> members_;  // This node first.
@@ -375,7 +470,18 @@ class Growth {
 // The options and the action that `grow` and `replace` share.
 void AddBundleCommand(CLI::App* command, Session& session,
                       const std::shared_ptr<GrowRequest>& request) {
-  command->add_option("--out", request->out, "directory for the bundles")->capture_default_str();
+  command->add_option("--ca", request->authority,
+                      "directory of the cluster CA, which is created for a single node; default: "
+                      "ca beside the node file");
+  CLI::Option* const ssh =
+      command->add_flag("--ssh", request->over_ssh,
+                        "set up the machines over ssh, and wait until the new nodes are voters");
+  command->add_option("--package", request->package, "Debian package to install on them first")
+      ->needs(ssh);
+  AddSshOptions(command, &request->ssh, ssh);
+  command->add_option("--out", request->out, "directory for the bundles")
+      ->capture_default_str()
+      ->excludes(ssh);
   command->add_option("--config", request->config, "node file of this node")->capture_default_str();
   command->add_option("--host", request->host,
                       "name by which new nodes reach this one; default: its hostname");
@@ -383,43 +489,46 @@ void AddBundleCommand(CLI::App* command, Session& session,
                       "cluster port of this node; default: the current one, or 7026");
   command->add_option("--reason", request->reason, "recorded in the audit log");
   CLI::App* const app = command->get_parent()->get_parent();
-  const auto action = [&session, request, app, command] {
-    if (command->count("--config") > 0) session.PreferLocalNode();
+  session.OnRun(command, [&session, request, app, command] {
+    // `grow` may have to change this node's files and restart it.
+    const bool is_local = request->replaces == 0 && !request->over_ssh;
+    if (is_local || command->count("--config") > 0) session.PreferLocalNode();
+    if (is_local && session.is_remote()) {
+      throw CLI::ValidationError(
+          "without --ssh, this command acts on the local machine. Run it on a node, without "
+          "--address, --context and HOLDFAST_CONTEXT");
+    }
     if (app->count("--timeout") == 0) session.AllowSeconds(kGrowSeconds);
+    if (request->authority.empty()) request->authority = request->default_authority();
     Growth(session, *request).Run();
-  };
-  // `grow` may have to change this node's files and restart it.
-  if (command->get_name() == "grow") return session.OnLocal(command, action);
-  session.OnRun(command, action);
+  });
 }
 
 }  // namespace
 
 void AddGrow(CLI::App& cluster, Session& session) {
-  CLI::App* const grow = cluster.add_subcommand(
-      "grow", "Grow from one node to three, or from three to five; run it on a node");
+  CLI::App* const grow =
+      cluster.add_subcommand("grow", "Grow from one node to three, or from three to five");
   const auto request = std::make_shared<GrowRequest>();
   grow->add_option("--new-node,--node", request->nodes,
                    "a new node: an unused id and its host name, such as 2=mail2.example.com")
       ->required();
-  grow->add_option(
-          "--ca", request->authority,
-          "directory of the cluster CA (ca.pem, ca.key); created for a single node if missing")
-      ->required();
+  grow->add_option("--admin-port", request->admin_port,
+                   "admin port that a single node opens, as do the new nodes; 0: none")
+      ->capture_default_str();
   grow->add_option("--service", request->service, "name of the systemd service")
       ->capture_default_str();
   grow->add_option("--store-only-node,--store-only", request->store_only,
                    "id of a new node that only votes and stores mail");
   AddBundleCommand(grow, session, request);
   grow->footer(
-      "Writes a bundle for each new node. A single node is restarted once. New nodes stay "
-      "learners\n"
-      "until they make an odd number of voters, because two voters tolerate no failure.\n"
-      "If the command is interrupted, run it again to resume. Afterwards, move ca.key off the "
+      "Without --ssh, it writes a bundle for each new node. A single node is restarted once.\n"
+      "New nodes stay learners until they make an odd number of voters.\n"
+      "If the command is interrupted, run it again to resume. Afterwards, move the CA off the "
       "node.\n"
       "Examples:\n"
-      "  holdfast cluster grow --new-node 2=mail2.example.com --new-node 3=mail3.example.com --ca "
-      "ca");
+      "  holdfast cluster grow --new-node 2=mail2.example.com --new-node 3=mail3.example.com --ssh "
+      "--package holdfast.deb");
 }
 
 void AddReplace(CLI::App& cluster, Session& session) {
@@ -435,20 +544,17 @@ void AddReplace(CLI::App& cluster, Session& session) {
                    "the new node's host name, optionally after an unused id: 4=mail4.example.com")
       ->required()
       ->expected(1);
-  replace->add_option("--ca", request->authority, "directory of the cluster CA (ca.pem, ca.key)")
-      ->required();
   replace->add_flag(
       "--store-only", request->replacement_store_only,
       "the new node only votes and stores mail; default: like the old one, if that is known");
   AddBundleCommand(replace, session, request);
   replace->footer(
-      "Writes a bundle with the new node's node file, certificate and secrets key, and announces "
-      "the\n"
-      "node to the cluster. It may have the host name of the old one, if that is gone.\n"
+      "Without --ssh, it writes a bundle with the new node's files.\n"
+      "The new node may have the host name of the old one, if that is gone.\n"
       "If the command is interrupted, run it again to resume.\n"
       "Examples:\n"
-      "  holdfast cluster replace --node 2 --new-node 4=mail4.example.com --ca ca --reason 'disk "
-      "lost'");
+      "  holdfast --context prod cluster replace --node 2 --new-node mail4.example.com --ca ca "
+      "--ssh --package holdfast.deb");
 }
 
 }  // namespace holdfast::cli

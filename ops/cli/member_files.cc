@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
@@ -48,9 +49,9 @@ bool IsSameBundle(Session& session, const std::string& path, const admin::Bundle
 }
 
 // The node does not start with the new file. Restores the old one, so that mail keeps flowing.
-void RestoreNodeFile(Session& session, const LocalService& local, const MemberFiles& files) {
+void RestoreNodeFile(Session& session, const LocalService& local, const std::string& before) {
   const NewFileOptions options{.replace = true, .keep_rights = true};
-  if (!session.Check(WriteNewFile(local.config, files.node_file, options)) ||
+  if (!session.Check(WriteNewFile(local.config, before, options)) ||
       (!session.NodeAnswers() &&
        !session.Check(RunProgram({"systemctl", "restart", local.service})))) {
     return;
@@ -59,7 +60,7 @@ void RestoreNodeFile(Session& session, const LocalService& local, const MemberFi
 }
 
 bool WriteOwnFiles(Session& session, const NewNode& self, const LocalService& local,
-                   const MemberFiles& files, const std::string& lines) {
+                   const MemberFiles& files) {
   const std::string& directory = files.directory;
   const std::string name = format("{}/node{}", directory, self.node_id);
   const absl::StatusOr<KeyedCertificate> made = CertificateOf(self, files.authority);
@@ -67,40 +68,78 @@ bool WriteOwnFiles(Session& session, const NewNode& self, const LocalService& lo
   const NewFileOptions open{.replace = true, .keep_rights = true};
   // Validated before it replaces the working file.
   const std::string draft = local.config + ".grown";
+  const bool has_pair =
+      FileExists(name + ".key") &&
+      IsIssuedBy(ReadRegularFile(name + ".pem").value_or(""), files.authority.certificate_pem);
   if (!session.Check(made.status()) ||
-      !session.Check(WriteNewFile(name + ".key", made->key_pem, secret)) ||
-      !session.Check(WriteNewFile(name + ".pem", made->certificate_pem, open)) ||
+      (!has_pair && (!session.Check(WriteNewFile(name + ".key", made->key_pem, secret)) ||
+                     !session.Check(WriteNewFile(name + ".pem", made->certificate_pem, open)))) ||
       !session.Check(WriteNewFile(directory + "/ca.pem", files.authority.certificate_pem, open)) ||
-      !session.Check(WriteNewFile(draft, files.node_file + lines, open))) {
+      !session.Check(WriteNewFile(draft, files.node_file, open))) {
     return false;
   }
   const bool is_right = IsNodeFileRight(draft);
   std::remove(draft.c_str());
-  if (is_right) return session.Check(WriteNewFile(local.config, files.node_file + lines, open));
+  if (is_right) return session.Check(WriteNewFile(local.config, files.node_file, open));
   session.Fail(
       format("{} was not changed, because adding a `cluster` block causes the error shown above",
              local.config));
   return false;
 }
 
+bool WriteAdminAuthority(Session& session, const LocalService& local, MemberFiles& files) {
+  KeyedCertificate issuer;
+  if (!OpenAuthority(session, local.authority,
+                     ClusterIdOf(files.authority.certificate_pem).value_or(""), &issuer,
+                     AuthorityUse::kAdministrators))
+    return false;
+  files.admin_authority = issuer.certificate_pem;
+  return session.Check(WriteNewFile(AdminAuthorityFileOf(files.node_file), files.admin_authority,
+                                    {.replace = true}));
+}
+
+// The certificate gets its name last. Until then, a key without it is from an interrupted run.
+absl::Status CreateAuthorityFiles(const KeyedCertificate& made, const std::string& file,
+                                  const std::string& key_file) {
+  const std::string draft = file + ".draft";
+  HOLDFAST_RETURN_IF_ERROR(WriteNewFile(draft, made.certificate_pem, {.replace = true}));
+  HOLDFAST_RETURN_IF_ERROR(WriteNewFile(key_file, made.key_pem, {.secret = true}));
+  if (std::rename(draft.c_str(), file.c_str()) == 0) return absl::OkStatus();
+  return absl::UnavailableError(format("cannot rename {}", draft));
+}
+
+// A relative path depends on the node's working directory, so its file cannot be copied.
+std::vector<config::TlsFiles> PublicTlsOf(const std::string& node_file) {
+  const config::NodeConfig node = ParseMemberFile(node_file).value_or(config::NodeConfig());
+  std::vector<config::TlsFiles> pairs = {node.tls(), node.api().tls(), node.console().tls()};
+  std::erase_if(pairs, [](const config::TlsFiles& pair) {
+    return !pair.certificate_file().starts_with('/') || !pair.key_file().starts_with('/');
+  });
+  return pairs;
+}
+
 }  // namespace
 
 bool OpenAuthority(Session& session, const std::string& directory, const std::string& cluster_id,
-                   KeyedCertificate* authority) {
-  const std::string file = format("{}/{}", directory, kAuthorityFile);
-  const std::string key_file = format("{}/{}", directory, kAuthorityKeyFile);
+                   KeyedCertificate* authority, AuthorityUse use) {
+  const bool for_nodes = use == AuthorityUse::kNodes;
+  const char* const name = for_nodes ? kAuthorityFile : kAdminAuthorityFile;
+  const char* const key_name = for_nodes ? kAuthorityKeyFile : kAdminAuthorityKeyFile;
+  const std::string file = format("{}/{}", directory, name);
+  const std::string key_file = format("{}/{}", directory, key_name);
+  if (FileExists(key_file) && !FileExists(file))
+    std::rename((file + ".draft").c_str(), file.c_str());
   if (FileExists(file) != FileExists(key_file)) {
     session.Fail(
         format("{} has only one of {} and {}: specify a directory with both, or a new directory to "
                "create a CA in",
-               directory, kAuthorityFile, kAuthorityKeyFile));
+               directory, name, key_name));
     return false;
   }
   if (!FileExists(file)) {
-    absl::StatusOr<KeyedCertificate> made = NewAuthority(cluster_id, FromNow(kAuthorityDays));
+    absl::StatusOr<KeyedCertificate> made = NewAuthority(cluster_id, FromNow(kAuthorityDays), use);
     if (!session.Check(made.status()) || !session.Check(MakeDirectory(directory)) ||
-        !session.Check(WriteNewFile(key_file, made->key_pem, {.secret = true})) ||
-        !session.Check(WriteNewFile(file, made->certificate_pem, {}))) {
+        !session.Check(CreateAuthorityFiles(*made, file, key_file))) {
       return false;
     }
     *authority = *std::move(made);
@@ -122,30 +161,63 @@ bool OpenAuthority(Session& session, const std::string& directory, const std::st
   return false;
 }
 
+bool HasExistingAuthority(Session& session, const std::string& directory) {
+  if (FileExists(format("{}/{}", directory, kAuthorityKeyFile))) return true;
+  session.Fail(
+      format("{} has no {}: --ca must name the directory of the CA that signed the certificates "
+             "of this cluster. Run this command on the machine that has it",
+             directory, kAuthorityKeyFile));
+  return false;
+}
+
 absl::StatusOr<KeyedCertificate> CertificateOf(const NewNode& node,
                                                const KeyedCertificate& authority) {
   return NewNodeCertificate(authority, {node.node_id, {node.host}}, NodeValidity(node.node_id));
 }
 
-bool WriteBundle(Session& session, const MemberFiles& files, const NewNode& node,
-                 const std::vector<NewNode>& members, const std::string& path) {
+std::map<std::string, std::string> ReadTlsFilesOf(const std::string& node_file) {
+  std::map<std::string, std::string> files;
+  for (const config::TlsFiles& pair : PublicTlsOf(node_file)) {
+    for (const std::string& path : {pair.certificate_file(), pair.key_file()}) {
+      if (const absl::StatusOr<std::string> text = ReadRegularFile(path); text.ok())
+        files[path] = *text;
+    }
+  }
+  return files;
+}
+
+absl::StatusOr<admin::Bundle> MakeBundle(const MemberFiles& files, const NewNode& node,
+                                         const std::vector<NewNode>& members) {
   const std::string& directory = files.directory;
-  const absl::StatusOr<std::string> node_file =
-      NodeFileLike(files.node_file, node, members, directory);
-  const absl::StatusOr<KeyedCertificate> made = CertificateOf(node, files.authority);
-  if (!session.Check(node_file.status()) || !session.Check(made.status())) return false;
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string node_file,
+                            NodeFileLike(files.node_file, node, members, directory));
+  HOLDFAST_ASSIGN_OR_RETURN(const KeyedCertificate made, CertificateOf(node, files.authority));
   admin::Bundle bundle;
   bundle.set_node_id(node.node_id);
   bundle.set_directory(directory);
-  Add(bundle, format("node{}.key", node.node_id), made->key_pem, true);
-  Add(bundle, format("node{}.pem", node.node_id), made->certificate_pem, false);
+  Add(bundle, format("node{}.key", node.node_id), made.key_pem, true);
+  Add(bundle, format("node{}.pem", node.node_id), made.certificate_pem, false);
   Add(bundle, kAuthorityFile, files.authority.certificate_pem, false);
   if (!files.admin_authority.empty())
     Add(bundle, kAdminAuthorityFile, files.admin_authority, false);
   if (!files.secrets_key.empty() && !node.store_only)
     Add(bundle, "secrets.key", files.secrets_key, true);
   // Last, because its presence means that the set is complete.
-  Add(bundle, "node.textproto", *node_file, false);
+  Add(bundle, "node.textproto", node_file, false);
+  for (const config::TlsFiles& pair : PublicTlsOf(node_file)) {
+    if (!files.tls_files.contains(pair.certificate_file()) ||
+        !files.tls_files.contains(pair.key_file()))
+      continue;
+    admin::BundledCertificate& copy = *bundle.add_certificates();
+    copy.set_certificate_file(pair.certificate_file());
+    copy.set_key_file(pair.key_file());
+    copy.set_certificate(files.tls_files.at(pair.certificate_file()));
+    copy.set_key(files.tls_files.at(pair.key_file()));
+  }
+  return bundle;
+}
+
+bool WriteBundle(Session& session, const admin::Bundle& bundle, const std::string& path) {
   if (!FileExists(path)) {
     return session.Check(WriteNewFile(path, BundleText(bundle), {.secret = true}));
   }
@@ -154,15 +226,16 @@ bool WriteBundle(Session& session, const MemberFiles& files, const NewNode& node
 
 bool EnableClustering(Session& session, const NewNode& self, const LocalService& local,
                       MemberFiles& files) {
-  const std::string lines = ClusterLines(self, files.directory);
-  // An earlier run wrote the lines, but the node has not been restarted.
-  if (const size_t at = files.node_file.find(lines); at != std::string::npos) {
-    files.node_file.erase(at, lines.size());
-  } else if (!WriteOwnFiles(session, self, local, files, lines)) {
+  // An earlier run may have changed the file without restarting the node.
+  const std::string before =
+      WithoutClustering(files.node_file, self, files.directory, local.admin_port);
+  files.node_file = WithClustering(before, self, files.directory, local.admin_port);
+  const bool adds_admin = AdminAuthorityFileOf(before) != AdminAuthorityFileOf(files.node_file);
+  if ((adds_admin && !WriteAdminAuthority(session, local, files)) ||
+      !WriteOwnFiles(session, self, local, files))
     return false;
-  }
   if (!CanBindAfterRestart(session)) {
-    RestoreNodeFile(session, local, files);
+    RestoreNodeFile(session, local, before);
     return false;
   }
   if (!FileExists("/run/systemd/system")) {
@@ -173,11 +246,32 @@ bool EnableClustering(Session& session, const NewNode& self, const LocalService&
     return false;
   }
   if (!session.json()) {
-    session.out() << "restarting this node once to enable clustering\n" << std::flush;
+    session.out() << "restarting this node once to open its cluster and admin ports\n"
+                  << std::flush;
   }
   if (RestartThisNode(session, local.service, local.config)) return true;
-  if (!session.NodeAnswers()) RestoreNodeFile(session, local, files);
+  if (!session.NodeAnswers()) RestoreNodeFile(session, local, before);
   return false;
+}
+
+bool EnableRemoteAdministration(Session& session, const std::string& config) {
+  admin::ClusterStatusResponse cluster;
+  if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster)) return false;
+  const auto self =
+      std::ranges::find(cluster.nodes(), cluster.node_id(), &admin::ClusterNode::node_id);
+  if (self != cluster.nodes().end() && self->admin_port() != 0) return true;
+  if (self == cluster.nodes().end() || !self->address().empty()) {
+    session.Fail(
+        "this node is part of a cluster: enable its admin port as described in "
+        "docs/guides/remote-administration.md");
+    return false;
+  }
+  MemberFiles files{.directory = std::filesystem::path(config).parent_path()};
+  const LocalService local{config, "holdfastd",
+                           format("{}/{}", files.directory, kAuthorityDirectory)};
+  return session.ReadFile(config, &files.node_file) &&
+         OpenAuthority(session, local.authority, cluster.cluster_id(), &files.authority) &&
+         EnableClustering(session, {self->node_id(), self->hostname()}, local, files);
 }
 
 }  // namespace holdfast::cli

@@ -18,14 +18,14 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--by-sender --checksums --configured --csv --down --dry-run --ed25519 --everybody --failed "
      "--follow --force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline "
      "--partial --password-stdin --problems --purge --quarantined --removed --secret-stdin "
-     "--skip-invalid --skip-unhosted "
+     "--skip-invalid --skip-unhosted --ssh "
      "--store-only --test-mail --test-route --trusted-clients --undo --unreleased --unreported "
      "--version "
      "--waiting --watch --yes"},
     {"ADDRESS",
      "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
     {"CLUSTER_ID", "--cluster-id --yes-i-accept-loss"},
-    {"COMMAND", "--install --restart --verb"},
+    {"COMMAND", "--install --restart --ssh-command --verb"},
     {"CURSOR", "--after"},
     {"DATE", "--expires"},
     {"DIR", "--ca --data --directory --hosted --into --maildir --secrets"},
@@ -33,7 +33,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"DURATION", "--deadline --for --keep-old --older-than --settle --timeout --wait"},
     {"FILE",
      "--attach --authority --bundle --certificate --config --daemon --file --headers --html --key "
-     "--list --master --node-file --signing-table --template --text"},
+     "--list --master --node-file --package --signing-table --template --text"},
     {"HOST", "--host --hostname --next-hop --peers --primary --slot"},
     {"HOST:PORT", "--address --admin-address --listen --peer-address"},
     {"ID", "--mailing --job --message-id --remote-id --resume"},
@@ -42,14 +42,14 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"NAME",
      "--actor --cause --column --context --format --include --name --output --profile --role "
      "--scopes "
-     "--selector --service --sort --stage --state --stream --tag --types --user"},
+     "--selector --service --sort --ssh-user --stage --state --stream --tag --types --user"},
     {"NETWORK", "--client --networks --trust"},
     {"NODE_ID", "--node --replaces --store-only-node"},
     {"NUMBER",
      "--bits --connections-max --days --expected-version --from-version --group --keep --level "
      "--limit --policy-version --to-version"},
     {"PATH", "--out --socket"},
-    {"PORT", "--port"},
+    {"PORT", "--admin-port --port"},
     {"RATE", "--rate-limit"},
     {"SIZE", "--message-bytes-max"},
     {"TEXT", "--beside --header --note --reason --reply --subject"},

@@ -57,7 +57,7 @@ TEST(WrittenFilesTest, EachRoleHasFilesThatTheNodeReads) {
 TEST(WrittenFilesTest, ANewNodesFileIsRead) {
   const cli::NewNode one{1, "relay.example.com"};
   const std::string first =
-      cli::NodeFileText(Answers("bulk")) + cli::ClusterLines(one, "/etc/holdfast");
+      cli::WithClustering(cli::NodeFileText(Answers("bulk")), one, "/etc/holdfast", 7027);
   const auto grown = node::ReadNodeConfig(first, {});
   EXPECT_EQ(ProblemsOf(grown), "");
   const auto file = cli::NodeFileLike(first, {2, "relay2.example.com"}, {one}, "/etc/holdfast");
@@ -66,6 +66,7 @@ TEST(WrittenFilesTest, ANewNodesFileIsRead) {
   EXPECT_EQ(ProblemsOf(fresh), "");
   EXPECT_EQ(node::ProblemLines(fresh.warnings, "node"), "");
   ASSERT_TRUE(fresh.settings.cluster.has_value());
+  EXPECT_TRUE(fresh.settings.admin.tcp.has_value());
   EXPECT_TRUE(fresh.settings.cluster->join);
   EXPECT_EQ(fresh.settings.hostname, "relay2.example.com");
 }

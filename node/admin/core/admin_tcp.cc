@@ -1,10 +1,11 @@
 #include "node/admin/core/admin_tcp.h"
 
+#include <grpc/grpc_security.h>
 #include <grpcpp/grpcpp.h>
-#include <grpcpp/security/auth_metadata_processor.h>
 #include <grpcpp/support/server_interceptor.h>
 
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -16,31 +17,27 @@ namespace {
 
 namespace hooks = grpc::experimental;
 
+void AddCallerProperty(std::string_view name, std::string_view value, AdminCaller* caller) {
+  if (name == "x509_common_name" && caller->common_name.empty()) caller->common_name = value;
+  if (name == "x509_subject_alternative_name" && value.starts_with("holdfast:"))
+    caller->uris.emplace_back(value);
+}
+
 AdminCaller CallerOf(const grpc::AuthContext& context) {
   AdminCaller caller;
-  const auto names = context.FindPropertyValues("x509_common_name");
-  if (!names.empty()) caller.common_name.assign(names.front().data(), names.front().size());
-  for (const grpc::string_ref& name : context.FindPropertyValues("x509_subject_alternative_name")) {
-    if (name.starts_with("holdfast:")) caller.uris.emplace_back(name.data(), name.size());
-  }
+  for (const auto [name, value] : context)
+    AddCallerProperty({name.data(), name.size()}, {value.data(), value.size()}, &caller);
   return caller;
 }
 
-class CallCheck final : public grpc::AuthMetadataProcessor {
- public:
-  explicit CallCheck(CallAuthorizer authorize) : authorize_(std::move(authorize)) {}
-
-  bool IsBlocking() const override { return false; }
-  grpc::Status Process(const InputMetadata& metadata, grpc::AuthContext* context, OutputMetadata*,
-                       OutputMetadata*) override {
-    const auto path = metadata.find(":path");
-    if (path == metadata.end()) return {grpc::StatusCode::PERMISSION_DENIED, "no method was named"};
-    return ToGrpc(authorize_(CallerOf(*context), {path->second.data(), path->second.size()}));
+AdminCaller CallerOf(const grpc_auth_context* context) {
+  AdminCaller caller;
+  grpc_auth_property_iterator all = grpc_auth_context_property_iterator(context);
+  while (const grpc_auth_property* const one = grpc_auth_property_iterator_next(&all)) {
+    AddCallerProperty(one->name, {one->value, one->value_length}, &caller);
   }
-
- private:
-  const CallAuthorizer authorize_;
-};
+  return caller;
+}
 
 class StreamCheck final : public hooks::Interceptor {
  public:
@@ -85,22 +82,87 @@ absl::StatusOr<std::string> ReadPem(const std::string& path) {
   return std::move(file.text);
 }
 
+struct AdminPems {
+  std::string key;
+  std::string certificate;
+  std::string authorities;
+
+  bool operator==(const AdminPems&) const = default;
+};
+
+absl::StatusOr<AdminPems> ReadAdminPems(const AdminTcpSettings& settings) {
+  AdminPems pems;
+  HOLDFAST_ASSIGN_OR_RETURN(pems.key, ReadPem(settings.tls.key_file));
+  HOLDFAST_ASSIGN_OR_RETURN(pems.certificate, ReadPem(settings.tls.certificate_file));
+  HOLDFAST_ASSIGN_OR_RETURN(pems.authorities, ReadPem(settings.tls.authority_file));
+  if (settings.admin_authority_file.empty()) return pems;
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string more, ReadPem(settings.admin_authority_file));
+  pems.authorities += "\n" + more;
+  return pems;
+}
+
+// This needs gRPC's C API. The file watcher of its C++ API takes only one CA file, and refuses all
+// connections while a certificate and its key do not match.
+class ReloadingCredentials final : public grpc::ServerCredentials {
+ public:
+  ReloadingCredentials(const AdminTcpSettings& settings, const CallAuthorizer& authorize)
+      : initial_{settings, authorize, {}} {}
+
+  void SetAuthMetadataProcessor(const std::shared_ptr<grpc::AuthMetadataProcessor>&) override {}
+
+ private:
+  struct Port {
+    AdminTcpSettings settings;
+    CallAuthorizer authorize;
+    AdminPems offered;  // gRPC serializes the calls of Fetch().
+  };
+
+  int AddPortToServer(const std::string& address, grpc_server* server) override {
+    auto* const port = new Port(initial_);  // gRPC's credentials own it.
+    grpc_server_credentials* const credentials = grpc_ssl_server_credentials_create_with_options(
+        grpc_ssl_server_credentials_create_options_using_config_fetcher(
+            GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, Fetch, port));
+    const auto destroy = [](void* state) { delete static_cast<Port*>(state); };
+    grpc_server_credentials_set_auth_metadata_processor(credentials, {CheckCall, destroy, port});
+    const int number = grpc_server_add_http2_port(server, address.c_str(), credentials);
+    grpc_server_credentials_release(credentials);
+    return number;
+  }
+
+  // Called before each handshake. gRPC keeps the previous files if it cannot use the new ones.
+  static grpc_ssl_certificate_config_reload_status Fetch(
+      void* state, grpc_ssl_server_certificate_config** config) {
+    Port& port = *static_cast<Port*>(state);
+    const absl::StatusOr<AdminPems> pems = ReadAdminPems(port.settings);
+    if (!pems.ok() || *pems == port.offered) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
+    port.offered = *pems;
+    const grpc_ssl_pem_key_cert_pair pair{pems->key.c_str(), pems->certificate.c_str()};
+    *config = grpc_ssl_server_certificate_config_create(pems->authorities.c_str(), &pair, 1);
+    return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
+  }
+
+  static void CheckCall(void* state, grpc_auth_context* context, const grpc_metadata* metadata,
+                        size_t count, grpc_process_auth_metadata_done_cb done, void* call) {
+    grpc::Status verdict(grpc::StatusCode::PERMISSION_DENIED, "no method was named");
+    for (size_t i = 0; i < count; ++i) {
+      if (grpc::StringRefFromSlice(&metadata[i].key) != ":path") continue;
+      verdict = ToGrpc(static_cast<Port*>(state)->authorize(
+          CallerOf(context), grpc::StringFromCopiedSlice(metadata[i].value)));
+      break;
+    }
+    done(call, nullptr, 0, nullptr, 0, static_cast<grpc_status_code>(verdict.error_code()),
+         verdict.error_message().c_str());
+  }
+
+  const Port initial_;
+};
+
 }  // namespace
 
 absl::Status AddAdminTcpPort(const AdminTcpSettings& settings, const CallAuthorizer& authorize,
                              grpc::ServerBuilder& builder, int* port) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string key, ReadPem(settings.tls.key_file));
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string certificate, ReadPem(settings.tls.certificate_file));
-  grpc::SslServerCredentialsOptions options(
-      GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
-  options.pem_key_cert_pairs.push_back({key, certificate});
-  HOLDFAST_ASSIGN_OR_RETURN(options.pem_root_certs, ReadPem(settings.tls.authority_file));
-  if (!settings.admin_authority_file.empty()) {
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string more, ReadPem(settings.admin_authority_file));
-    options.pem_root_certs += "\n" + more;
-  }
-  const auto credentials = grpc::SslServerCredentials(options);
-  credentials->SetAuthMetadataProcessor(std::make_shared<CallCheck>(authorize));
+  HOLDFAST_RETURN_IF_ERROR(ReadAdminPems(settings).status());
+  const auto credentials = std::make_shared<ReloadingCredentials>(settings, authorize);
   std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> interceptors;
   interceptors.push_back(std::make_unique<StreamChecks>(authorize));
   builder.experimental().SetInterceptorCreators(std::move(interceptors));

@@ -1,5 +1,6 @@
 // node/admin/core/admin_tcp.h
 // The TCP port of the admin API: mutual TLS, and the authorization of each call.
+// Each new connection uses the current TLS files, or the last usable ones.
 // Threads: `authorize` is called on gRPC's threads and must not block.
 // Errors:  kInvalidArgument: a TLS file cannot be read.
 #pragma once

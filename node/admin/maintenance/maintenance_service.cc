@@ -37,6 +37,14 @@ absl::StatusOr<std::string> ContentOf(const std::string& path, FileText file) {
   return absl::FailedPreconditionError(file.problems.front().ToString(path));
 }
 
+void AddTlsFiles(const std::optional<TlsFileSettings>& tls, admin::NodeFilesResponse* files) {
+  if (!tls || tls->certificate_file.empty()) return;
+  for (const std::string& path : {tls->certificate_file, tls->key_file}) {
+    FileText file = ReadWholeFile(path);
+    if (file.problems.empty()) (*files->mutable_tls_files())[path] = std::move(file.text);
+  }
+}
+
 auto MembershipOf(const NodeSettings& node) {
   return std::tie(node.node_id, node.data_dir, node.timing.tick, node.timing.heartbeat,
                   node.timing.election_min);
@@ -226,6 +234,9 @@ class MaintenanceService final : public admin::Maintenance::Service {
     if (std::filesystem::exists(key, error)) {
       HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_secrets_key(), ContentOf(key, ReadWholeFile(key)));
     }
+    AddTlsFiles(parts_.settings.tls, files);
+    if (parts_.settings.api) AddTlsFiles(parts_.settings.api->tls, files);
+    if (parts_.settings.console) AddTlsFiles(parts_.settings.console->tls, files);
     const std::optional<AdminTcpSettings>& tcp = parts_.settings.admin.tcp;
     if (!tcp || tcp->admin_authority_file.empty()) return absl::OkStatus();
     const std::string& authority = tcp->admin_authority_file;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/tls_diagnosis.h"
 #include "raft/transport/peer_address.h"
 
@@ -102,6 +103,24 @@ std::string AdminAddressOf(const admin::ClusterNode& member, const RemoteNode& f
   address->port =
       member.admin_port() != 0 ? static_cast<uint16_t>(member.admin_port()) : known->port;
   return address->ToString();
+}
+
+std::string HostOfAddress(const std::string& address) {
+  return raft::ReadHostAndPort(address, kAdminPort).value_or(raft::HostAndPort()).host;
+}
+
+std::string PresentedCertificate(const RemoteNode& node) {
+  grpc::ClientContext context;
+  context.set_deadline(SecondsFromNow(kReachSeconds));
+  admin::ClusterStatusResponse response;
+  if (!admin::Admin::Stub(node.channel).ClusterStatus(&context, {}, &response).ok()) return "";
+  const auto pem = context.auth_context()->FindPropertyValues("x509_pem_cert");
+  return pem.empty() ? "" : std::string(pem.front().data(), pem.front().size());
+}
+
+std::string AdminAddressAt(const std::string& host, const std::string& listen) {
+  const std::optional<raft::HostAndPort> address = raft::ReadHostAndPort(listen, kAdminPort);
+  return raft::HostAndPort{host, address ? address->port : kAdminPort}.ToString();
 }
 
 }  // namespace holdfast::cli

@@ -66,4 +66,12 @@ absl::StatusOr<RemoteNode> ChooseNode(const std::vector<std::string>& addresses,
 // reports or else on that of `from`.
 std::string AdminAddressOf(const admin::ClusterNode& member, const RemoteNode& from);
 
+// The host part of "host:port" or "host", without brackets; empty if it is neither.
+std::string HostOfAddress(const std::string& address);
+// The certificate that the node presented, in PEM; empty if it does not answer.
+std::string PresentedCertificate(const RemoteNode& node);
+
+// "host:port", where `listen` is a node file's admin.tcp.address.
+std::string AdminAddressAt(const std::string& host, const std::string& listen);
+
 }  // namespace holdfast::cli

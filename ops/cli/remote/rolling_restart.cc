@@ -17,7 +17,6 @@
 #include "ops/cli/remote/restart_lease.h"
 #include "ops/cli/setup/run_program.h"
 #include "proto/maintenance.grpc.pb.h"
-#include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {
 namespace {
@@ -138,7 +137,7 @@ class RollingRestart {
       if (!needed.empty()) return Refusal("{}; use `holdfast node restart` on it", needed);
       admin::RestartCheckRequest check;
       check.set_version(options_.version);
-      check.set_supervisor_only(!options_.install_command.empty());
+      check.set_supervisor_only(Installs());
       HOLDFAST_RETURN_IF_ERROR(Annotate(HasRestartCall(id, check).status(), format("node {}", id)));
     }
     return locked_ ? lease_.SavePlan(plan_) : absl::OkStatus();
@@ -207,9 +206,19 @@ class RollingRestart {
         options_.version.empty() ? "" : " --expect-version {version}");
   }
 
+  std::string HostOf(uint64_t id) const { return HostOfAddress(addresses_.at(id)); }
+
+  bool Installs() const { return !options_.install_command.empty() || !options_.package.empty(); }
+
+  absl::Status Install(uint64_t id) const {
+    if (options_.package.empty()) return RunCommand(options_.install_command, id);
+    say_(format("node {}: installing the package on {}", id, HostOf(id)));
+    return SshHost{options_.ssh, HostOf(id), id == options_.local_node_id}.Install(
+        options_.package);
+  }
+
   absl::Status RunCommand(const std::string& pattern, uint64_t id) const {
-    const std::string host =
-        raft::ReadHostAndPort(addresses_.at(id)).value_or(raft::HostAndPort()).host;
+    const std::string host = HostOf(id);
     for (const std::string& word : {host, options_.version}) {
       if (!IsShellWord(word)) return Refusal("`{}` cannot be used in a shell command", word);
     }
@@ -241,8 +250,8 @@ class RollingRestart {
 
   absl::Status RestartNode(uint64_t id) {
     const int64_t started = StartOf(MemberOf(cluster_, id));
-    if (!options_.install_command.empty()) {
-      HOLDFAST_RETURN_IF_ERROR(RunCommand(options_.install_command, id));
+    if (Installs()) {
+      HOLDFAST_RETURN_IF_ERROR(Install(id));
       HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(kDegradedGrace));
     }
     admin::RestartCheckRequest check;

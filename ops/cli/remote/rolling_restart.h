@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "ops/cli/remote/ssh_host.h"
 #include "proto/bundle.pb.h"
 #include "proto/maintenance.pb.h"
 
@@ -21,6 +22,9 @@ struct RollingOptions {
   // Shell commands, with the placeholders {host}, {node} and {version}. Either may be empty.
   std::string install_command;
   std::string restart_command;  // For builds without the NodeRestart call.
+  std::string package;          // From ReadPackage(), instead of `install_command`.
+  SshOptions ssh;
+  uint64_t local_node_id = 0;  // The node on this machine, if any.
   std::string reason;
   uint32_t settle_seconds = 60;
   uint32_t wait_seconds = 600;  // For a restarted node to become healthy.

@@ -12,8 +12,11 @@ inline constexpr const char* kAuthorityFile = "ca.pem";
 inline constexpr const char* kAuthorityKeyFile = "ca.key";
 inline constexpr const char* kAdminAuthorityFile = "admin-ca.pem";
 inline constexpr const char* kAdminAuthorityKeyFile = "admin-ca.key";
+// Beside the node file, until `holdfast context add --ssh` moves it off the node.
+inline constexpr const char* kAuthorityDirectory = "ca";
 inline constexpr int kAuthorityDays = 3650;
 inline constexpr int kNodeDays = 730;
+inline constexpr int kAdminDays = 365;
 // For a certificate that the holder of the CA uses for admin calls. No member has this id.
 inline constexpr uint64_t kTransientNodeId = UINT32_MAX;
 
@@ -27,7 +30,9 @@ inline Validity FromNow(int days) {
 inline Validity NodeValidity(uint64_t node_id) {
   constexpr int kStepDays = 7;
   constexpr uint64_t kSteps = 7;  // The largest cluster.
-  return FromNow(kNodeDays - kStepDays * static_cast<int>((node_id - 1) % kSteps));
+  Validity validity = FromNow(kNodeDays - kStepDays * static_cast<int>((node_id - 1) % kSteps));
+  validity.may_shorten = true;
+  return validity;
 }
 
 }  // namespace holdfast::cli

@@ -2,6 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <filesystem>
+
+#include "ops/cli/setup/new_file.h"
+
 namespace holdfast::cli {
 namespace {
 
@@ -36,6 +40,53 @@ TEST(BundleTest, OneThatWasCutIsNone) {
     EXPECT_FALSE(ReadBundle(text.substr(0, size)).ok()) << size;
   }
   EXPECT_FALSE(ReadBundle("node_id: 1").ok());
+}
+
+class UnpackBundleTest : public testing::Test {
+ protected:
+  void SetUp() override { ASSERT_NE(mkdtemp(directory_.data()), nullptr); }
+  void TearDown() override { std::filesystem::remove_all(directory_); }
+
+  admin::Bundle BundleWith(const std::string& key) const {
+    admin::Bundle bundle;
+    bundle.set_node_id(2);
+    bundle.set_directory(directory_);
+    for (const char* const name : {"node2.key", "node2.pem", "ca.pem", "node.textproto"}) {
+      admin::BundledFile& file = *bundle.add_files();
+      file.set_name(name);
+      file.set_text(file.name().starts_with("node2") ? key : "node_id: 2");
+    }
+    admin::BundledCertificate& pair = *bundle.add_certificates();
+    pair.set_certificate_file(directory_ + "/tls/a/chain.pem");
+    pair.set_key_file(directory_ + "/tls/a/key.pem");
+    pair.set_certificate(key);
+    pair.set_key(key);
+    return bundle;
+  }
+  std::string Content(const char* name) const {
+    return ReadRegularFile(directory_ + name).value_or("");
+  }
+
+  std::string directory_ = testing::TempDir() + "/bundle-XXXXXX";
+};
+
+TEST_F(UnpackBundleTest, ASecondBundleReplacesOnlyAnIncompleteIdentity) {
+  ASSERT_TRUE(WriteNewFile(directory_ + "/node2.key", "interrupted", {}).ok());
+  ASSERT_TRUE(UnpackBundle(BundleWith("first")).ok());
+  ASSERT_TRUE(UnpackBundle(BundleWith("second")).ok());
+  for (const char* const name :
+       {"/node2.key", "/node2.pem", "/tls/a/chain.pem", "/tls/a/key.pem"}) {
+    EXPECT_EQ(Content(name), "first") << name;
+  }
+}
+
+TEST_F(UnpackBundleTest, NothingIsWrittenBesideTheFilesOfAnotherNodeOrCluster) {
+  for (const char* const name : {"/node.textproto", "/ca.pem"}) {
+    ASSERT_TRUE(WriteNewFile(directory_ + name, "node_id: 3", {}).ok());
+    EXPECT_TRUE(absl::IsAlreadyExists(UnpackBundle(BundleWith("key")))) << name;
+    std::filesystem::remove(directory_ + name);
+    EXPECT_TRUE(std::filesystem::is_empty(directory_));
+  }
 }
 
 }  // namespace

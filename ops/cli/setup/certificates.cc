@@ -382,6 +382,14 @@ absl::StatusOr<Issuer> FindIssuer(std::string_view pem, EVP_PKEY* key, Authority
   return Invalid("the key does not match the certificate");
 }
 
+absl::StatusOr<absl::Time> EndOfLeaf(const Issuer& issuer, const Validity& validity) {
+  const absl::Time end = TimeOf(X509_get0_notAfter(issuer.certificate.get()));
+  if (validity.until <= end) return validity.until;
+  if (validity.may_shorten && end > validity.from) return end;
+  return MakeStatus(StatusCode::kFailedPrecondition, "the CA expires on {}",
+                    absl::FormatTime("%Y-%m-%d", end, absl::UTCTimeZone()));
+}
+
 struct Leaf {
   AuthorityUse use;
   std::string common_name;
@@ -395,12 +403,7 @@ absl::StatusOr<KeyedCertificate> IssueLeaf(const KeyedCertificate& authority, co
   HOLDFAST_ASSIGN_OR_RETURN(Issuer issuer,
                             FindIssuer(authority.certificate_pem, issuer_key.get(), leaf.use));
   X509* const signer = issuer.certificate.get();
-  const absl::Time end = TimeOf(X509_get0_notAfter(signer));
-  if (validity.may_shorten && end > validity.from) validity.until = std::min(validity.until, end);
-  if (validity.until > end) {
-    return MakeStatus(StatusCode::kFailedPrecondition, "the CA expires on {}",
-                      absl::FormatTime("%Y-%m-%d", end, absl::UTCTimeZone()));
-  }
+  HOLDFAST_ASSIGN_OR_RETURN(validity.until, EndOfLeaf(issuer, validity));
   const NamesPtr all(GENERAL_NAMES_new());
   HOLDFAST_RETURN_IF_ERROR(AddText(all.get(), GEN_URI, leaf.uri(issuer.cluster_id)));
   for (const std::string& host : leaf.hosts) {
@@ -476,6 +479,27 @@ absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& aut
     return node::AdminIdentity{cluster_id, role}.ToUri();
   };
   return IssueLeaf(authority, {AuthorityUse::kAdministrators, name, uri, {}}, validity);
+}
+
+absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority,
+                                               std::string_view pem, const Validity& validity) {
+  HOLDFAST_ASSIGN_OR_RETURN(const KeyPtr key, ReadKey(authority.key_pem));
+  HOLDFAST_ASSIGN_OR_RETURN(const Issuer issuer,
+                            FindIssuer(authority.certificate_pem, key.get(), AuthorityUse::kNodes));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<CertificatePtr> found, Certificates(pem));
+  X509* const made = found.front().get();
+  const bool is_ours = X509_verify(made, key.get()) == 1;
+  ERR_clear_error();
+  if (!is_ours) return Invalid("another CA has issued it");
+  HOLDFAST_ASSIGN_OR_RETURN(const absl::Time until, EndOfLeaf(issuer, validity));
+  HOLDFAST_RETURN_IF_ERROR(SetSerial(made));
+  const BioPtr out(BIO_new(BIO_s_mem()));
+  if (ASN1_TIME_set(X509_getm_notBefore(made), absl::ToTimeT(validity.from)) == nullptr ||
+      ASN1_TIME_set(X509_getm_notAfter(made), absl::ToTimeT(until)) == nullptr ||
+      X509_sign(made, key.get(), EVP_sha256()) <= 0 || PEM_write_bio_X509(out.get(), made) != 1) {
+    return OpenSslFailed("renew the certificate");
+  }
+  return TextOf(out.get());
 }
 
 absl::StatusOr<std::string> ClusterIdOf(std::string_view pem) {

@@ -72,6 +72,11 @@ absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& aut
                                                      const std::string& role,
                                                      const Validity& validity);
 
+// The first certificate in `pem`, with its key and names and another validity. `authority` must have
+// issued it.
+absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority,
+                                               std::string_view pem, const Validity& validity);
+
 // Of the first cluster CA in `pem`.
 absl::StatusOr<std::string> ClusterIdOf(std::string_view pem);
 // Whether a CA in `authorities` signed the first certificate in `pem`. Expiry is ignored.

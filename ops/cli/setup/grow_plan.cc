@@ -1,5 +1,7 @@
 #include "ops/cli/setup/grow_plan.h"
 
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
 #include <arpa/inet.h>
 #include <fmt/ranges.h>
 #include <google/protobuf/text_format.h>
@@ -11,7 +13,6 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
-#include "proto/config.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -51,29 +52,64 @@ bool Covers(const std::string& all, const std::string& one) {
   return all.starts_with(every) && one.ends_with(all.substr(every.size() - 1));
 }
 
-void ForgetAddresses(config::NodeConfig& node) {
-  google::protobuf::RepeatedPtrField<config::Listener> kept;
-  for (config::Listener& listener : *node.mutable_listeners()) {
-    listener.set_address(OnAnyMachine(listener.address()));
-  }
-  for (int i = 0; i < node.listeners_size(); ++i) {
-    const std::string& address = node.listeners(i).address();
+// Applies OnAnyMachine(), and drops the entries that another one then covers.
+template <typename Entry, typename AddressOf>
+void ForgetAddresses(google::protobuf::RepeatedPtrField<Entry>& list, AddressOf address_of) {
+  google::protobuf::RepeatedPtrField<Entry> kept;
+  for (Entry& entry : list) *address_of(entry) = OnAnyMachine(*address_of(entry));
+  for (int i = 0; i < list.size(); ++i) {
+    const std::string& address = *address_of(list[i]);
     bool is_double = false;
-    for (int other = 0; other < node.listeners_size(); ++other) {
-      const std::string& all = node.listeners(other).address();
+    for (int other = 0; other < list.size(); ++other) {
+      const std::string& all = *address_of(list[other]);
       is_double |= other != i && Covers(all, address) && (all != address || other < i);
     }
-    if (!is_double) *kept.Add() = node.listeners(i);
+    if (!is_double) *kept.Add() = list[i];
   }
-  node.mutable_listeners()->Swap(&kept);
+  list.Swap(&kept);
+}
+
+// Returns the names of the settings that it removes.
+std::vector<std::string> ForgetPublicAddresses(config::NodeConfig& node) {
+  std::vector<std::string> left_out;
+  auto& listeners = *node.mutable_listeners();
+  for (auto one = listeners.begin(); one != listeners.end();) {
+    // Only its address keeps such a listener from being an open relay.
+    const bool is_guarded =
+        std::count(one->roles().begin(), one->roles().end(), config::TRUSTED) > 0 &&
+        OnAnyMachine(one->address()) != one->address();
+    if (is_guarded) left_out.push_back("the TRUSTED listener on " + one->address());
+    one = is_guarded ? listeners.erase(one) : one + 1;
+  }
+  ForgetAddresses(listeners, [](config::Listener& one) { return one.mutable_address(); });
+  ForgetAddresses(*node.mutable_acme_addresses(), [](std::string& one) { return &one; });
+  if (node.has_api()) node.mutable_api()->set_address(OnAnyMachine(node.api().address()));
+  if (!node.has_console()) return left_out;
+  const std::string console = OnAnyMachine(node.console().address());
+  node.mutable_console()->set_address(console);
+  if (Covers(node.api().address(), console) || Covers(console, node.api().address())) {
+    left_out.emplace_back("console (it has the port of api)");
+    node.clear_console();
+  }
+  return left_out;
+}
+
+void SetNodeHostname(const std::string& hostname, config::NodeConfig& node) {
+  const std::string url = node.console().url();
+  for (const char* const end : {":", "/"}) {
+    const std::string own = "//" + node.hostname();
+    if (const size_t at = (url + "/").find(own + end); at != std::string::npos) {
+      node.mutable_console()->mutable_url()->replace(at, own.size(), "//" + hostname);
+    }
+  }
+  node.set_hostname(hostname);
 }
 
 // Removes machine-specific settings, and returns their names.
 std::vector<std::string> ForgetTheMachine(config::NodeConfig& node) {
-  std::vector<std::string> left_out;
-  ForgetAddresses(node);
-  if (node.has_api()) node.mutable_api()->set_address(OnAnyMachine(node.api().address()));
-  if (node.admin().tcp().has_tls() && !node.admin().tcp().has_admin_authority_file()) {
+  std::vector<std::string> left_out = ForgetPublicAddresses(node);
+  if (node.admin().tcp().has_tls() && !node.admin().tcp().has_admin_authority_file() &&
+      node.admin().tcp().tls().authority_file() != node.cluster().tls().authority_file()) {
     left_out.emplace_back("admin.tcp");
     node.mutable_admin()->clear_tcp();
   } else if (node.admin().has_tcp()) {
@@ -102,6 +138,26 @@ void SetTls(uint64_t node_id, const std::string& directory, config::ClusterConfi
   tls.set_certificate_file(format("{}/node{}.pem", directory, node_id));
   tls.set_key_file(format("{}/node{}.key", directory, node_id));
   tls.set_authority_file(directory + "/ca.pem");
+}
+
+std::string ClusterLines(const NewNode& self, const std::string& directory) {
+  config::NodeConfig node;
+  node.mutable_cluster()->set_address("0.0.0.0:" + self.port);
+  SetTls(self.node_id, directory, *node.mutable_cluster());
+  std::string text;
+  google::protobuf::TextFormat::PrintToString(node, &text);
+  return "\n"
+         "# The other nodes are known to the cluster.\n" +
+         text;
+}
+
+std::string AdminTcpLines(const std::string& directory, uint16_t port) {
+  return format(
+      "\n  tcp {{\n"
+      "    address: \"0.0.0.0:{}\"\n"
+      "    admin_authority_file: \"{}/admin-ca.pem\"\n"
+      "  }}\n",
+      port, absl::CEscape(directory));
 }
 
 }  // namespace
@@ -165,42 +221,67 @@ absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector
       all.size(), all.size() - 1, all.size());
 }
 
-std::string SecretsKeyFileOf(std::string_view node_file) {
-  config::NodeConfig node;
+absl::StatusOr<config::NodeConfig> ParseMemberFile(std::string_view node_file) {
   const WrittenText written = ReadWrittenText(node_file);
-  const bool is_read = google::protobuf::TextFormat::ParseFromString(written.text, &node);
-  return is_read && node.has_secrets_key_file() ? node.secrets_key_file()
-                                                : "/etc/holdfast/secrets.key";
+  config::NodeConfig node;
+  if (written.problems.empty() &&
+      google::protobuf::TextFormat::ParseFromString(written.text, &node))
+    return node;
+  return absl::FailedPreconditionError(
+      "the node file has an error: run `holdfastd --check` for details");
+}
+
+uint64_t NodeIdOf(std::string_view node_file) {
+  const absl::StatusOr<config::NodeConfig> node = ParseMemberFile(node_file);
+  return node.ok() ? std::max<uint64_t>(node->node_id(), 1) : 0;
+}
+
+std::string SecretsKeyFileOf(std::string_view node_file) {
+  const absl::StatusOr<config::NodeConfig> node = ParseMemberFile(node_file);
+  return node.ok() && node->has_secrets_key_file() ? node->secrets_key_file()
+                                                   : "/etc/holdfast/secrets.key";
 }
 
 std::string AdminAuthorityFileOf(std::string_view node_file) {
-  config::NodeConfig node;
-  const WrittenText written = ReadWrittenText(node_file);
-  if (!google::protobuf::TextFormat::ParseFromString(written.text, &node)) return "";
-  return node.admin().tcp().admin_authority_file();
+  const absl::StatusOr<config::NodeConfig> node = ParseMemberFile(node_file);
+  return node.ok() ? node->admin().tcp().admin_authority_file() : "";
 }
 
-std::string ClusterLines(const NewNode& self, const std::string& directory) {
-  config::NodeConfig node;
-  node.mutable_cluster()->set_address("0.0.0.0:" + self.port);
-  SetTls(self.node_id, directory, *node.mutable_cluster());
-  std::string text;
-  google::protobuf::TextFormat::PrintToString(node, &text);
-  return "\n"
-         "# The other nodes are known to the cluster.\n" +
-         text;
+std::string WithClustering(std::string node_file, const NewNode& self, const std::string& directory,
+                           uint16_t admin_port) {
+  const config::NodeConfig node = ParseMemberFile(node_file).value_or(config::NodeConfig());
+  if (!node.has_cluster()) node_file += ClusterLines(self, directory);
+  if (admin_port == 0 || node.admin().has_tcp()) return node_file;
+  const std::string tcp = AdminTcpLines(directory, admin_port);
+  if (!node.has_admin()) return node_file + "\nadmin {" + tcp + "}\n";
+  // A block may occur only once. Its brace is the one after which the parser accepts `tcp`.
+  const google::protobuf::LogSilencer silent;
+  for (size_t at = 0; at < node_file.size(); ++at) {
+    if (node_file[at] != '{' && node_file[at] != '<') continue;
+    std::string changed = std::string(node_file).insert(at + 1, tcp);
+    if (!AdminAuthorityFileOf(changed).empty()) return changed;
+  }
+  return node_file;
+}
+
+std::string WithoutClustering(std::string node_file, const NewNode& self,
+                              const std::string& directory, uint16_t admin_port) {
+  const std::string tcp = AdminTcpLines(directory, admin_port);
+  absl::StrReplaceAll(
+      {{ClusterLines(self, directory), ""}, {"\nadmin {" + tcp + "}\n", ""}, {tcp, ""}},
+      &node_file);
+  return node_file;
+}
+
+std::vector<std::string> SettingsNotCopied(std::string_view pattern) {
+  config::NodeConfig node = ParseMemberFile(pattern).value_or(config::NodeConfig());
+  return ForgetTheMachine(node);
 }
 
 absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
                                          const std::vector<NewNode>& members,
                                          const std::string& directory) {
-  const WrittenText written = ReadWrittenText(pattern);
-  config::NodeConfig node;
-  if (!written.problems.empty() ||
-      !google::protobuf::TextFormat::ParseFromString(written.text, &node)) {
-    return absl::FailedPreconditionError(
-        "the node file has an error: run `holdfastd --check` for details");
-  }
+  HOLDFAST_ASSIGN_OR_RETURN(config::NodeConfig node, ParseMemberFile(pattern));
   const std::vector<std::string> left_out = ForgetTheMachine(node);
   if (node.store_only()) {
     return InvalidPlan(
@@ -211,6 +292,8 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
     node.set_store_only(true);
     node.clear_listeners();
     node.clear_api();
+    node.clear_console();
+    node.clear_acme_addresses();
     node.clear_tls();
   }
   if (node.admin().tcp().has_admin_authority_file()) {
@@ -221,11 +304,12 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
     return InvalidPlan("node {} needs a DNS name, not the IP address {}", fresh.node_id,
                        fresh.host);
   }
-  node.set_hostname(fresh.host);
+  SetNodeHostname(fresh.host, node);
   node.set_secrets_key_file(directory + "/secrets.key");
   config::ClusterConfig& cluster = *node.mutable_cluster();
+  const bool is_ipv6 = cluster.address().starts_with('[');
   cluster.Clear();
-  cluster.set_address("0.0.0.0:" + fresh.port);
+  cluster.set_address((is_ipv6 ? "[::]:" : "0.0.0.0:") + fresh.port);
   SetTls(fresh.node_id, directory, cluster);
   for (const NewNode& member : members) {
     config::Peer& peer = *cluster.add_peers();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "proto/config.pb.h"
 
 namespace holdfast::cli {
 
@@ -31,18 +32,29 @@ absl::StatusOr<NewNode> ReadNewNode(std::string_view text);
 // more failures than three. `members`: the ids of the current members.
 absl::Status CheckGrowth(const std::vector<uint64_t>& members, const std::vector<NewNode>& fresh);
 
+absl::StatusOr<config::NodeConfig> ParseMemberFile(std::string_view node_file);
+// 0 if the file does not parse.
+uint64_t NodeIdOf(std::string_view node_file);
+
 // The path of the secrets key according to that node file.
 std::string SecretsKeyFileOf(std::string_view node_file);
 
 // The same for the CA of administrators' certificates; empty if it names none.
 std::string AdminAuthorityFileOf(std::string_view node_file);
 
-// `directory`: where the node's files are.
-std::string ClusterLines(const NewNode& self, const std::string& directory);
+// `node_file` with a `cluster` block and with `admin.tcp`, where it lacks them. Comments and layout
+// are kept. `directory`: where the node's files are. `admin_port`: 0 for none.
+std::string WithClustering(std::string node_file, const NewNode& self, const std::string& directory,
+                           uint16_t admin_port);
+// Reverts that.
+std::string WithoutClustering(std::string node_file, const NewNode& self,
+                              const std::string& directory, uint16_t admin_port);
 
-// The node file for `fresh`, derived from the node file `pattern`. Machine-specific settings are
-// omitted and listed in a comment. The paths of public certificates stay, so that the node cannot
-// start without TLS. `members` become its peers.
+// The settings that NodeFileLike() omits, because they cannot be translated for another machine.
+std::vector<std::string> SettingsNotCopied(std::string_view pattern);
+
+// The node file for `fresh`, derived from the node file `pattern`. Addresses of the machine become
+// wildcard addresses. The paths of public certificates stay. `members` become its peers.
 absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
                                          const std::vector<NewNode>& members,
                                          const std::string& directory);

@@ -80,6 +80,50 @@ TEST(GrowPlanTest, NoDoorIsBoundTwiceOrOpenedFurther) {
   EXPECT_EQ(file->find("7080"), std::string::npos) << *file;
 }
 
+config::NodeConfig DerivedNode(std::string_view pattern, bool store_only = false) {
+  const auto file = NodeFileLike(pattern, {2, "b.example", "7026", store_only}, {}, "/etc");
+  EXPECT_TRUE(file.ok()) << file.status();
+  return *ParseMemberFile(file.value_or(""));
+}
+
+TEST(GrowPlanTest, HttpEndpointsFollowTheMachine) {
+  const std::string pattern =
+      "hostname: 'a.example' acme_addresses: ['192.0.2.1:80', '192.0.2.2:80', '[2001:db8::1]:80'] "
+      "console { address: '192.0.2.1:443' url: 'https://a.example/' }";
+  const config::NodeConfig node = DerivedNode(pattern);
+  EXPECT_EQ(node.console().address(), "0.0.0.0:443");
+  EXPECT_EQ(node.console().url(), "https://b.example/");
+  ASSERT_EQ(node.acme_addresses_size(), 2);
+  EXPECT_EQ(node.acme_addresses(1), "[::]:80");
+  EXPECT_FALSE(DerivedNode(pattern, /*store_only=*/true).has_console());
+  EXPECT_FALSE(DerivedNode(pattern + " api { address: '192.0.2.2:443' }").has_console());
+  EXPECT_EQ(
+      DerivedNode("hostname: 'a.example' console { url: 'https://a.example.org' }").console().url(),
+      "https://a.example.org");
+}
+
+TEST(GrowPlanTest, ATrustedListenerIsNotOpenedToOtherNetworks) {
+  const char* const pattern =
+      "listeners { address: '10.0.0.1:25' roles: TRUSTED } "
+      "listeners { address: '192.0.2.1:25' roles: MX }";
+  const config::NodeConfig node = DerivedNode(pattern);
+  ASSERT_EQ(node.listeners_size(), 1);
+  EXPECT_EQ(node.listeners(0).roles(0), config::MX);
+  EXPECT_EQ(SettingsNotCopied(pattern).size(), 1u);
+}
+
+TEST(GrowPlanTest, TheAdminPortIsAddedToAnyLayoutAndCanBeReverted) {
+  const NewNode self{1, "a.example"};
+  for (const char* const file : {"node_id: 1 # no newline", "admin: < threads_max: 9 >",
+                                 "# admin {\nlog { level: INFO } admin { socket: '{' }\n"}) {
+    const std::string grown = WithClustering(file, self, "/etc", 7027);
+    EXPECT_EQ(AdminAuthorityFileOf(grown), "/etc/admin-ca.pem") << grown;
+    EXPECT_EQ(WithClustering(grown, self, "/etc", 7027), grown);
+    EXPECT_EQ(WithoutClustering(grown, self, "/etc", 7027), file);
+    EXPECT_EQ(AdminAuthorityFileOf(WithClustering(file, self, "/etc", 0)), "");
+  }
+}
+
 TEST(GrowPlanTest, TheKeyOfTheSecretsIsWhereTheNodeHasIt) {
   EXPECT_EQ(SecretsKeyFileOf("secrets_key_file: \"/root/key\""), "/root/key");
   EXPECT_EQ(SecretsKeyFileOf("node_id: 1"), "/etc/holdfast/secrets.key");

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 
 namespace holdfast::cli {
 namespace {
@@ -44,13 +45,15 @@ absl::Status SetRights(int file, const std::string& path, const NewFileOptions& 
   mode_t mode = options.secret ? kSecretMode : kPublicMode;
   struct stat there {};
   const bool is_root = geteuid() == 0;
+  const std::string directory =
+      options.node_directory.empty() ? DirectoryOf(path) : options.node_directory;
   if (options.keep_rights && stat(path.c_str(), &there) == 0) {
     mode = there.st_mode & 0777;
     if (is_root && fchown(file, there.st_uid, there.st_gid) != 0) {
       return Refused("keep the owner of", path);
     }
   } else if (options.secret && options.for_node && is_root &&
-             stat(DirectoryOf(path).c_str(), &there) == 0 && there.st_gid != 0) {
+             stat(directory.c_str(), &there) == 0 && there.st_gid != 0) {
     mode = kGroupMode;
     if (fchown(file, 0, there.st_gid) != 0) return Refused("give the node read access to", path);
   }
@@ -119,6 +122,17 @@ absl::Status MakeDirectory(const std::string& path) {
 bool FileExists(const std::string& path) {
   struct stat facts {};
   return lstat(path.c_str(), &facts) == 0;
+}
+
+absl::StatusOr<std::string> ReadRegularFile(const std::string& path) {
+  struct stat facts {};
+  if (stat(path.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
+    return MakeStatus(StatusCode::kUnavailable, "{} is not a regular file", path);
+  }
+  std::ifstream file(path, std::ios::binary);
+  std::string bytes(static_cast<size_t>(facts.st_size), '\0');
+  if (!file.read(bytes.data(), facts.st_size)) return Refused("read", path);
+  return bytes;
 }
 
 }  // namespace holdfast::cli

@@ -23,6 +23,8 @@ struct NewFileOptions {
   bool for_node = false;
   // Whoever had a right to the file that is replaced has it still.
   bool keep_rights = false;
+  // With `for_node`: the directory whose group counts, if not the file's own.
+  std::string node_directory = {};
 };
 
 absl::Status WriteNewFile(const std::string& path, std::string_view bytes,
@@ -39,5 +41,8 @@ absl::Status StreamNewFile(const std::string& path,
 absl::Status MakeDirectory(const std::string& path);
 
 bool FileExists(const std::string& path);
+
+// The content of a regular file.
+absl::StatusOr<std::string> ReadRegularFile(const std::string& path);
 
 }  // namespace holdfast::cli

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -16,5 +17,9 @@ enum class ProgramOutput { kDiscarded, kToErrors, kPassedThrough };
 // `words`: the program, which is looked for in PATH, and its arguments.
 absl::Status RunProgram(std::vector<std::string> words,
                         ProgramOutput output = ProgramOutput::kDiscarded);
+
+// The same with `input` as its standard input; returns its standard output. Neither is written to
+// a disk.
+absl::StatusOr<std::string> RunFilter(std::vector<std::string> words, std::string_view input);
 
 }  // namespace holdfast::cli

@@ -1,0 +1,42 @@
+// ops/cli/ssh_steps.h
+// The steps that commands carry out on the nodes' machines over ssh. Each can be repeated after an
+// interruption.
+// Threads: the command's own.
+// Errors:  false means that the session has printed one.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "ops/cli/remote/ssh_host.h"
+#include "ops/cli/session.h"
+#include "ops/cli/setup/grow_plan.h"
+
+namespace CLI {
+class Option;
+}
+
+namespace holdfast::cli {
+
+// Adds --ssh-user and --ssh-command, which require the option `needed` unless that is null.
+void AddSshOptions(CLI::App* command, SshOptions* options, CLI::Option* needed);
+
+// Checks, without changing it, that the machine can become node `node_id`.
+absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::string& directory,
+                             bool gets_package);
+
+// Installs `package` unless it is empty, and runs `holdfast setup` with the bundle.
+bool SetUpMachine(Session& session, const SshHost& host, const std::string& package,
+                  const admin::Bundle& bundle);
+
+// Waits, until the session's deadline, for `nodes` to vote in all groups and for node `replaced` to
+// have left.
+bool AwaitVoters(Session& session, const std::vector<NewNode>& nodes, uint64_t replaced);
+
+// Moves the CA files in the host's directory `from`, if there are any, into the local directory
+// `to`. They are deleted only once the copy is on disk. Returns whether they were moved.
+absl::StatusOr<bool> MoveAuthority(const SshHost& host, const std::string& from,
+                                   const std::string& to);
+
+}  // namespace holdfast::cli
