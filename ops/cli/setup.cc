@@ -25,6 +25,7 @@
 #include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "ops/cli/setup_services.h"
 #include "ops/cli/setup_steps.h"
 
 namespace holdfast::cli {
@@ -39,6 +40,7 @@ constexpr std::string_view kNodeFile = "node.textproto";
 
 struct SetupRequest {
   SetupAnswers answers;
+  ServiceOptions services;
   std::string bundle;
   bool yes = false;
   bool try_way_out = false;
@@ -91,20 +93,22 @@ absl::Status CheckMayWrite(const std::string& directory) {
 struct GeneratedFile {
   std::string path;
   std::string existing;      // Empty: there is no file yet.
+  std::string appended;      // The end of `existing`, which is kept and is not an edit.
   std::string text;          // For the current answers.
   ConfigSettings requested;  // The settings that result from the options of this run.
   ConfigSettings missing;    // Those of them that `existing` lacks.
   ConfigSettings dropped;    // The settings of `existing` that `text` lacks.
   bool differs = false;      // `existing` has other settings than `text`.
 
-  bool edited() const { return !existing.empty() && !IsUntouched(existing); }
+  std::string head() const { return existing.substr(0, existing.size() - appended.size()); }
+  bool edited() const { return !existing.empty() && !IsUntouched(head()); }
 
   // `baseline` is the text without the options of this run.
   void Plan(const std::string& generated, const std::string& baseline,
             std::optional<ConfigSettings> (*parse)(std::string_view)) {
-    text = Signed(generated);
+    text = edited() ? existing : Signed(generated) + appended;
     const ConfigSettings all = parse(generated).value_or(ConfigSettings());
-    const ConfigSettings present = parse(existing).value_or(ConfigSettings());
+    const ConfigSettings present = parse(head()).value_or(ConfigSettings());
     requested = SettingsWithout(all, parse(baseline).value_or(ConfigSettings()));
     missing = SettingsWithout(requested, present);
     dropped = SettingsWithout(present, all);
@@ -115,7 +119,10 @@ struct GeneratedFile {
 class Setup {
  public:
   Setup(Session& session, SetupRequest request)
-      : session_(session), steps_(session), request_(std::move(request)) {}
+      : session_(session),
+        steps_(session),
+        request_(std::move(request)),
+        services_(steps_, request_.services) {}
 
   void Run() {
     Work();
@@ -137,35 +144,67 @@ class Setup {
     Recall(node_file, all);
     const bool is_backup = all.role == "backup-mx" && request_.bundle.empty();
     if (!StartNode(steps_, request_.config(), *facts)) {
-      if (is_backup && all.hosted_domains && !policy_.text.empty()) {
-        steps_.Say("Domain",
-                   all.relay_meanwhile
-                       ? "Recipient verification and backscatter protection are not in effect "
-                         "yet. When the node runs, run this command again."
-                       : "Not in effect yet. When the node runs, run this command again.",
-                   /*ok=*/false);
-      }
-      if (PolicyFileChanged()) {
-        steps_.Say("Policy",
-                   format("Not in effect yet. When the node runs, run `holdfast policy apply {}`.",
-                          policy_.path),
-                   /*ok=*/false);
-      }
-      return;
+      return SayWhatRemains(all, is_backup);
     }
     if (!request_.bundle.empty()) {
       steps_.Say("Cluster", "`holdfast cluster status` shows the progress");
+      if (request_.bundle == "-") return;
       return steps_.Say(
           "Bundle",
           format("delete it here and where it was created, because it contains private keys: rm {}",
                  request_.bundle));
     }
-    if (UpdateClusterPolicy() && (!is_backup || AddBackupDomains(steps_, all, given))) {
+    const bool regenerated = was_running && node_.differs && !node_.edited();
+    const ServiceOptions& services = services_.options();
+    if (regenerated || services.concern_node_file()) SayOtherNodes(facts->node_id);
+    if (UpdateClusterPolicy() && (!is_backup || AddBackupDomains(steps_, all, given)) &&
+        services_.Enable(request_.config())) {
       RunTests(*facts);
+      if (!services.empty()) steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");
     }
-    if (was_running && node_.differs && !node_.edited()) {
+    if (regenerated && !services.concern_node_file()) {
       steps_.Say("Node file", "Not in effect yet. Run `holdfast node restart`.", /*ok=*/false);
     }
+  }
+
+  // For a node that was not started.
+  void SayWhatRemains(const SetupAnswers& all, bool is_backup) {
+    constexpr const char* kAgain = "Not in effect yet. When the node runs, run this command again.";
+    if (is_backup && all.hosted_domains && !policy_.text.empty()) {
+      steps_.Say("Domain",
+                 all.relay_meanwhile
+                     ? "Recipient verification and backscatter protection are not in effect "
+                       "yet. When the node runs, run this command again."
+                     : kAgain,
+                 /*ok=*/false);
+    }
+    if (!services_.options().empty()) steps_.Say("Services", kAgain, /*ok=*/false);
+    if (PolicyFileChanged()) {
+      steps_.Say("Policy",
+                 format("Not in effect yet. When the node runs, run `holdfast policy apply {}`.",
+                        policy_.path),
+                 /*ok=*/false);
+    }
+  }
+
+  void SayOtherNodes(uint64_t node_id) {
+    admin::ClusterStatusResponse cluster;
+    if (!session_.Ask(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster).ok()) return;
+    std::vector<std::string> others;
+    for (const auto& node : cluster.nodes()) {
+      if (node.node_id() == node_id || node.store_only()) continue;
+      others.push_back(node.hostname().empty() ? format("node {}", node.node_id())
+                                               : node.hostname());
+    }
+    if (others.empty()) return;
+    steps_.Say(
+        "Other nodes",
+        format(
+            "ports change only on this node; the policy, certificates and keys apply to all. {} {}",
+            node_.differs ? "Check the listeners in the node files of"
+                          : "Give the same TLS and port options to `holdfast setup` on",
+            fmt::join(others, ", ")),
+        /*ok=*/false);
   }
 
   // Scripts are never prompted.
@@ -221,17 +260,19 @@ class Setup {
     node_.path = request_.config();
     policy_.path = request_.policy();
     if (!ReadExisting(node_)) return false;
-    if (FileExists(node_.path) && Remark(given) == Remark(SetupAnswers())) {
-      steps_.Say("Settings", format("{} already exists and is kept", node_.path));
-      return true;
-    }
+    if (RecordsLatestOptions()) node_.appended = AppendedText(node_.existing);
+    const bool node_runs = FindRunningNode(session_, node_.existing);
+    if (!services_.Prepare(node_runs)) return false;
+    if (!node_.edited()) answers.return_domain = services_.options().return_domain;
+    if (FileExists(node_.path) && Remark(answers) == Remark(SetupAnswers())) return KeepFiles();
     if (!session_.Check(CheckMayWrite(answers.directory)) || !ReadExisting(policy_)) return false;
     Recall(node_.existing, answers);
     if (getpwnam(kUser) != nullptr && geteuid() == 0) answers.user = kUser;
     answers.recipient_delimiter =
         node_.existing.empty() ||
         policy_.existing.find("\nrecipient_delimiter:") != std::string::npos;
-    ChooseDomainKind(answers);
+    ChooseDomainKind(answers, node_runs);
+    answers.ipv6 = ListensOnIpv6();
     const SetupAnswers baseline = AnswersWithout(answers, given);
     AskForSettings();
     if (!session_.Check(ReadAnswers(answers))) return false;
@@ -239,6 +280,7 @@ class Setup {
     node_.Plan(NodeFileText(answers), NodeFileText(baseline), NodeSettingsOf);
     const bool policy_fits = CanHoldOptions(policy_);
     if (!CanHoldOptions(node_) || !policy_fits) return false;
+    if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
     const std::string key = answers.directory + "/secrets.key";
     // The node file is written last: its presence means that the set is complete.
     return session_.Check(MakeNodeDirectory(answers.directory)) &&
@@ -246,8 +288,33 @@ class Setup {
            Write(node_);
   }
 
+  // After `cluster grow`, versions up to 0.3.0 put new options only into the policy file.
+  bool RecordsLatestOptions() const {
+    std::error_code ignored;
+    return AppendedText(node_.existing).starts_with(kServiceHeading) ||
+           std::filesystem::last_write_time(policy_.path, ignored) <=
+               std::filesystem::last_write_time(node_.path, ignored);
+  }
+
+  // Without an option for the generated settings, only services are added.
+  bool KeepFiles() {
+    node_.text = node_.existing;
+    if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
+    if (node_.text != node_.existing) return Write(node_);
+    steps_.Say("Settings", format("{} already exists and is kept", node_.path));
+    return true;
+  }
+
+  // A port 25 that is already public keeps its address families.
+  bool ListensOnIpv6() const {
+    constexpr std::string_view kIpv6 = "\"[::]:25\"";
+    if (node_.head().find(kIpv6) != std::string::npos) return true;
+    return !node_.edited() && node_.existing.find("]:25\"") == std::string::npos &&
+           node_.existing.find("\"0.0.0.0:25\"") == std::string::npos && HasIpv6();
+  }
+
   // The relay_domains of an earlier release, and those of an edited policy, are left as they are.
-  void ChooseDomainKind(SetupAnswers& answers) {
+  void ChooseDomainKind(SetupAnswers& answers, bool node_runs) {
     const bool relays = HasRelayDomain(policy_.existing);
     answers.hosted_domains =
         answers.recipient_delimiter &&
@@ -255,9 +322,7 @@ class Setup {
     if (node_.existing.empty()) {
       answers.relay_meanwhile = !CanStartNode(node_.path);
     } else if (relays) {
-      const absl::StatusOr<NodeFacts> facts = FactsOf(node_.existing);
-      if (facts.ok() && facts->socket.starts_with('/')) session_.options().socket = facts->socket;
-      answers.relay_meanwhile = policy_.edited() || !session_.NodeAnswers();
+      answers.relay_meanwhile = policy_.edited() || !node_runs;
     }
   }
 
@@ -286,7 +351,7 @@ class Setup {
   }
 
   bool Write(const GeneratedFile& file) {
-    if (file.edited()) {
+    if (file.edited() && file.existing == file.text) {
       steps_.Say("Settings", format("{} was edited and is kept", file.path), /*ok=*/false);
     } else if (file.existing == file.text) {
       steps_.Say("Settings", format("{} is unchanged", file.path));
@@ -298,7 +363,6 @@ class Setup {
     return true;
   }
 
-  // All or nothing: another node's files must not be mixed with these.
   bool Unpack() {
     std::string text;
     if (!session_.ReadFile(request_.bundle, &text)) return false;
@@ -307,37 +371,11 @@ class Setup {
     const std::string& directory = bundle->directory();
     request_.answers.directory = directory;
     if (!session_.Check(CheckMayWrite(directory))) return false;
-    std::vector<const admin::BundledFile*> missing;
-    for (const admin::BundledFile& file : bundle->files()) {
-      const std::string path = format("{}/{}", directory, file.name());
-      std::string there;
-      if (!FileExists(path)) {
-        missing.push_back(&file);
-      } else if (!session_.ReadFile(path, &there)) {
-        return false;
-      } else if (there != file.text() && !IsEdited(file, there, bundle->node_id())) {
-        session_.Fail(
-            format("{} already exists with other contents. If this is the machine for node {}, "
-                   "stop the node that runs here, and move {} and its data directory away",
-                   path, bundle->node_id(), directory));
-        return false;
-      }
-    }
-    if (!session_.Check(MakeNodeDirectory(directory))) return false;
-    for (const admin::BundledFile* const file : missing) {
-      const NewFileOptions options{.secret = file->secret(), .for_node = true};
-      const std::string path = format("{}/{}", directory, file->name());
-      if (!session_.Check(WriteNewFile(path, file->text(), options))) return false;
+    if (!session_.Check(MakeNodeDirectory(directory)) || !session_.Check(UnpackBundle(*bundle))) {
+      return false;
     }
     steps_.Say("Settings", format("node {} has its files in {}", bundle->node_id(), directory));
     return true;
-  }
-
-  // True for this node's own node file, edited since it was unpacked.
-  static bool IsEdited(const admin::BundledFile& file, const std::string& there, uint64_t node_id) {
-    if (file.name() != kNodeFile) return false;
-    const absl::StatusOr<NodeFacts> facts = FactsOf(there);
-    return facts.ok() && facts->node_id == node_id;
   }
 
   bool PolicyFileChanged() const { return policy_.differs && !policy_.edited(); }
@@ -367,24 +405,15 @@ class Setup {
     const ConfigSettings in_effect =
         PolicySettingsOf(current.policy_text()).value_or(ConfigSettings());
     const ConfigSettings missing = SettingsWithout(policy_.requested, in_effect);
+    const PolicyParts parts = SplitPolicy(current.policy_text());
     if (node_.edited() || policy_.edited() || policy_.existing.empty() ||
-        !IsUntouched(current.policy_text())) {
+        !IsUntouched(parts.rest)) {
       return NeedsNoEdit(in_effect, missing);
     }
     if (missing.empty() && !PolicyFileChanged()) return true;
-    admin::PolicyApplyRequest request;
-    request.set_policy_text(policy_.text);
-    request.set_expected_version(current.version().version());
-    request.set_comment("holdfast setup");
-    admin::PolicyApplyResponse response;
-    if (!session_.Call(&Stub::PolicyApply, request, &response)) return false;
-    for (const admin::PolicyProblem& problem : response.problems()) {
-      session_.Fail(
-          format("Not in effect: {}:{}: {}", policy_.path, problem.line(), problem.text()));
-    }
-    if (response.problems_size() > 0) return false;
-    steps_.Say("Policy", format("version {} applied", response.version()));
-    NoteRemovedSettings(session_, current.policy_text(), policy_.text);
+    const std::string text = policy_.text + parts.marked;
+    if (!ApplySetupPolicy(steps_, current, text, policy_.path)) return false;
+    NoteRemovedSettings(session_, current.policy_text(), text);
     return true;
   }
 
@@ -415,6 +444,7 @@ class Setup {
   Session& session_;
   Steps steps_;
   SetupRequest request_;
+  SetupServices services_;
   GeneratedFile node_;
   GeneratedFile policy_;
 };
@@ -438,6 +468,7 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
   setup->add_option(
       "--listen", answers.listen,
       "SMTP listen address; default: port 25, on loopback only unless there are other clients");
+  AddServiceOptions(*setup, request.services);
   setup->add_option("--directory", answers.directory, "configuration directory")
       ->capture_default_str();
   setup->add_option("--data", answers.data_dir, "data directory; default: /var/lib/holdfast");
@@ -458,16 +489,22 @@ void AddSetup(CLI::App& app, Session& session) {
   const auto request = std::make_shared<SetupRequest>();
   AddOptions(setup, *request);
   setup->footer(
-      "You can run it again with more options: earlier options are remembered, and edited files "
-      "are\n"
-      "never overwritten. Exit code 1 if an option cannot take effect because of such an edit.\n"
+      "You can run it again with more options: earlier ones are kept, and your edits are never\n"
+      "overwritten. Exit code 1 if an option cannot take effect because of such an edit. The "
+      "options\n"
+      "for TLS and further ports restart a running node.\n"
       "Examples:\n"
       "  holdfast setup\n"
       "  holdfast setup --role smarthost --hostname relay.example.com --postmaster ops@example.com "
       "--yes\n"
+      "  holdfast setup --acme --accept-terms --submission --dkim example.com\n"
       "  holdfast setup --bundle node2.bundle");
   session.OnLocal(setup, [&session, request, &app] {
     if (app.count("--timeout") == 0) session.AllowSeconds(kSetupSeconds);
+    if (!request->bundle.empty() && !request->services.empty()) {
+      throw CLI::ValidationError("--bundle",
+                                 "a bundle has its own services; add others in a second run");
+    }
     // The node may have another working directory.
     std::string& directory = request->answers.directory;
     directory = std::filesystem::absolute(directory).lexically_normal().string();

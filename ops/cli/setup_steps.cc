@@ -11,6 +11,8 @@
 #include <set>
 
 #include "base/text.h"
+#include "node/config/config_reader.h"
+#include "node/config/listen_check.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/host_names.h"
 #include "ops/cli/setup/new_file.h"
@@ -28,6 +30,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr useconds_t kPollMicroseconds = 100'000;
 constexpr std::chrono::seconds kStartTime(60);
+constexpr std::chrono::seconds kAdminSocketTime(10);
 constexpr std::chrono::seconds kMailTime(60);
 constexpr int kReplySeconds = 30;
 constexpr size_t kQueueIdDigits = 16;
@@ -183,6 +186,24 @@ void CheckName(Steps& steps, const std::string& hostname) {
             format("{} resolves to {}, and reverse DNS matches", hostname, addresses.front()));
 }
 
+bool HasIpv6() {
+  const int probe = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe >= 0) close(probe);
+  return probe >= 0;
+}
+
+bool FindRunningNode(Session& session, const std::string& node_file) {
+  const absl::StatusOr<NodeFacts> facts = FactsOf(node_file);
+  if (node_file.empty() || !facts.ok()) return false;
+  if (facts->socket.starts_with('/')) session.options().socket = facts->socket;
+  // A node binds its ports before it opens its admin socket.
+  const Clock::time_point until = Clock::now() + kAdminSocketTime;
+  while (!session.NodeAnswers() && IsTaken(*facts) && Clock::now() < until) {
+    usleep(kPollMicroseconds);
+  }
+  return session.NodeAnswers();
+}
+
 bool CanStartNode(const std::string& config) {
   return FileExists("/run/systemd/system") && config == kServiceConfig;
 }
@@ -190,12 +211,14 @@ bool CanStartNode(const std::string& config) {
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) {
   Session& session = steps.session();
   if (session.NodeAnswers()) return AwaitReady(steps, config, facts.node_id);
+  const std::string text = node::ReadConfigFile(config).text;
   if (!HasTlsFiles(steps, config, facts)) return false;
   if (!IsNodeFileRight(config)) {
     session.Fail("the node file has the error shown above");
     return false;
   }
   if (IsTaken(facts)) {
+    if (FindRunningNode(session, text)) return AwaitReady(steps, config, facts.node_id);
     session.Fail(
         format("another program listens on {}:{}. Remove that mail server, or choose another "
                "address with --listen",
@@ -209,10 +232,32 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
   }
   if (const absl::Status started = RunProgram({"systemctl", "enable", "--now", "holdfastd"});
       !started.ok()) {
-    session.Fail(format("{}; see `journalctl -u holdfastd`", Message(started)));
+    const absl::Status bound =
+        node::CheckListenAddresses(node::ReadNodeConfig(text).settings, /*running=*/nullptr);
+    session.Fail(
+        format("{}; see `journalctl -u holdfastd`", Message(bound.ok() ? started : bound)));
     return false;
   }
   return AwaitReady(steps, config, facts.node_id);
+}
+
+bool ApplySetupPolicy(Steps& steps, const admin::PolicyShowResponse& current,
+                      const std::string& text, std::string_view name) {
+  admin::PolicyApplyRequest request;
+  request.set_policy_text(text);
+  request.set_expected_version(current.version().version());
+  request.set_comment("holdfast setup");
+  admin::PolicyApplyResponse response;
+  if (!steps.session().Call(&admin::Admin::Stub::PolicyApply, request, &response)) return false;
+  for (const admin::PolicyProblem& problem : response.problems()) {
+    steps.session().Fail(format("Not in effect: {}:{}: {}", name, problem.line(), problem.text()));
+  }
+  if (response.problems_size() > 0) return false;
+  steps.Say("Policy", format("version {} applied", response.version()));
+  for (const admin::PolicyProblem& warning : response.warnings()) {
+    steps.Say("Policy", warning.text(), /*ok=*/false);
+  }
+  return true;
 }
 
 bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnswers& given) {

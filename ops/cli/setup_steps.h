@@ -34,11 +34,21 @@ class Steps {
 // Checks forward-confirmed reverse DNS for the host name.
 void CheckName(Steps& steps, const std::string& hostname);
 
+// Whether this machine can listen on "[::]".
+bool HasIpv6();
+
+// Points the session at the node of this node file, and says whether it runs. It waits for one that
+// is starting, as after an interrupted `setup`.
+bool FindRunningNode(Session& session, const std::string& node_file);
 // Whether systemd is there to run a node with this node file.
 bool CanStartNode(const std::string& config);
 // Checks the node file, starts the node with systemd and waits until it accepts mail. Without
 // systemd it prints the command. False: no node is running.
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts);
+
+// Replaces the policy `current` with `text`, which error messages call `name`.
+bool ApplySetupPolicy(Steps& steps, const admin::PolicyShowResponse& current,
+                      const std::string& text, std::string_view name);
 
 // Makes the domains of a backup MX hosted domains, except those that the policy relays. `answers`
 // include the remembered ones, `given` only the options of this run: without such options nothing

@@ -13,15 +13,13 @@ namespace {
 // A placeholder, and the options that take such a value.
 constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"",
-     "--accept-loss --again --aliases --all --allow-dead-link "
-     "--allow-raw-html --any-network --any-sender --body "
-     "--by-sender --checksums --configured --csv --down --dry-run --ed25519 --everybody --failed "
-     "--follow --force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline "
-     "--partial --password-stdin --problems --purge --quarantined --removed --secret-stdin "
-     "--skip-invalid --skip-unhosted --ssh "
-     "--store-only --test-mail --test-route --trusted-clients --undo --unreleased --unreported "
-     "--version "
-     "--waiting --watch --yes"},
+     "--accept-loss --accept-terms --acme --again --aliases --all --allow-dead-link "
+     "--allow-raw-html --any-network --any-sender --api --body --by-sender --checksums "
+     "--configured --console --csv --down --dry-run --ed25519 --everybody --failed --follow "
+     "--force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline --partial "
+     "--password-stdin --problems --purge --quarantined --remote-admin --removed --secret-stdin "
+     "--skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail --test-route "
+     "--trusted-clients --undo --unreleased --unreported --version --waiting --watch --yes"},
     {"ADDRESS",
      "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
     {"CLUSTER_ID", "--cluster-id --yes-i-accept-loss"},
@@ -29,13 +27,15 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"CURSOR", "--after"},
     {"DATE", "--expires"},
     {"DIR", "--ca --data --directory --hosted --into --maildir --secrets"},
-    {"DOMAIN", "--cname --destination --domain --via"},
+    {"DOMAIN", "--cname --destination --dkim --domain --return-domain --via"},
     {"DURATION", "--deadline --for --keep-old --older-than --settle --timeout --wait"},
     {"FILE",
      "--attach --authority --bundle --certificate --config --daemon --file --headers --html --key "
-     "--list --master --node-file --package --signing-table --template --text"},
-    {"HOST", "--host --hostname --next-hop --peers --primary --slot"},
-    {"HOST:PORT", "--address --admin-address --listen --peer-address"},
+     "--list --master --node-file --package --signing-table --template --text --tls-file"},
+    {"HOST", "--host --hostname --next-hop --peers --primary --shared-name --slot"},
+    {"HOST:PORT",
+     "--acme-address --address --admin-address --api-address --console-address --listen "
+     "--peer-address"},
     {"ID", "--mailing --job --message-id --remote-id --resume"},
     {"ID=HOST", "--new-node"},
     {"IP", "--source"},
@@ -54,6 +54,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"SIZE", "--message-bytes-max"},
     {"TEXT", "--beside --header --note --reason --reply --subject"},
     {"TIME", "--at --not-after --since --until"},
+    {"URL", "--acme-directory --unsubscribe-url"},
     {"VERSION", "--release"},
 };
 

@@ -47,6 +47,7 @@ std::vector<std::pair<const char*, std::string*>> WordsOf(SetupAnswers& answers)
           {"postmaster", &answers.postmaster},
           {"next-hop", &answers.next_hop},
           {"listen", &answers.listen},
+          {"return-domain", &answers.return_domain},
           {"data", &answers.data_dir}};
 }
 

@@ -26,6 +26,10 @@ struct SetupAnswers {
   std::string next_hop;
   // "0.0.0.0:25"; empty: the default for the role.
   std::string listen;
+  // Whether that default includes "[::]:25" beside "0.0.0.0:25".
+  bool ipv6 = false;
+  // Not empty: other servers send bounces to this node.
+  std::string return_domain;
   // The configuration directory, and the data directory (empty: /var/lib/holdfast).
   std::string directory = "/etc/holdfast";
   std::string data_dir;

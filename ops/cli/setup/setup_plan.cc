@@ -30,11 +30,16 @@ std::string Quoted(std::string_view text) {
   return quoted + '"';
 }
 
-std::string ListenOf(const SetupAnswers& answers) {
-  if (!answers.listen.empty()) return answers.listen;
+std::string MxListenerLines(const SetupAnswers& answers) {
+  const auto line = [](std::string_view address) {
+    return format("listeners {{ address: {} roles: MX }}\n", Quoted(address));
+  };
+  if (!answers.listen.empty()) return line(answers.listen);
   // Without other clients, loopback is enough.
-  const bool for_others = answers.role == "backup-mx" || !answers.trusted.empty();
-  return for_others ? "0.0.0.0:25" : "127.0.0.1:25";
+  if (answers.role != "backup-mx" && answers.trusted.empty() && answers.return_domain.empty()) {
+    return line("127.0.0.1:25");
+  }
+  return line("0.0.0.0:25") + (answers.ipv6 ? line("[::]:25") : "");
 }
 
 // Converts "smtp.example.net:587" to a route's next hop without MX lookup. The Postfix form,
@@ -146,11 +151,11 @@ std::string NodeFileText(const SetupAnswers& answers) {
       "node_id: 1\n"
       "data_dir: {}\n"
       "hostname: {}\n"
-      "listeners {{ address: {} roles: MX }}\n"
+      "{}"
       "policy_file: {}\n"
       "secrets_key_file: {}\n",
       Remark(answers), Quoted(answers.data_dir.empty() ? kDataDir : answers.data_dir),
-      Quoted(answers.hostname), Quoted(ListenOf(answers)),
+      Quoted(answers.hostname), MxListenerLines(answers),
       Quoted(answers.directory + "/policy.textproto"), Quoted(answers.directory + "/secrets.key"));
   if (!answers.user.empty()) text += format("user: {}\n", Quoted(answers.user));
   if (answers.role == "bulk") {
@@ -226,6 +231,14 @@ bool IsUntouched(std::string_view file) {
   if (!file.starts_with(kGeneratedHeader) || end == std::string_view::npos || end < kSumDigits)
     return false;
   return file.substr(end - kSumDigits, kSumDigits) == SumOf(file.substr(end + 1));
+}
+
+std::string_view AppendedText(std::string_view file) {
+  constexpr size_t kGeneratedBytesMax = 64 << 10;
+  for (size_t end = file.find('\n'); end < kGeneratedBytesMax; end = file.find('\n', end + 1)) {
+    if (IsUntouched(file.substr(0, end + 1))) return file.substr(end + 1);
+  }
+  return {};
 }
 
 }  // namespace holdfast::cli

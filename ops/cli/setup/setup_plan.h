@@ -29,6 +29,8 @@ std::string ContactOf(const SetupAnswers& answers);
 std::string Signed(std::string_view text);
 // True for unmodified output of Signed().
 bool IsUntouched(std::string_view file);
+// What follows such output at the start of `file`; empty if it does not start with any.
+std::string_view AppendedText(std::string_view file);
 
 // The identity and addresses of a node, from its node file.
 struct NodeFacts {

@@ -32,6 +32,13 @@ TEST(SetupPlanTest, AFileThatWasEditedIsKnown) {
   EXPECT_FALSE(IsUntouched(""));
 }
 
+TEST(SetupPlanTest, AppendedTextIsToldFromAnEdit) {
+  const std::string file = Signed(NodeFileText(PlanAnswers()));
+  EXPECT_EQ(AppendedText(file), "");
+  EXPECT_EQ(AppendedText(file + "\napi {}"), "\napi {}");
+  EXPECT_EQ(AppendedText(file.substr(0, file.size() - 1) + " \napi {}\n"), "");
+}
+
 TEST(SetupPlanTest, WhereANodeIsStandsInItsFile) {
   absl::StatusOr<NodeFacts> facts = FactsOf(NodeFileText(PlanAnswers()));
   ASSERT_TRUE(facts.ok()) << facts.status();

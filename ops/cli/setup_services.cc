@@ -1,0 +1,311 @@
+#include "ops/cli/setup_services.h"
+
+#include <absl/time/time.h>
+#include <fmt/ranges.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+
+#include "base/text.h"
+#include "node/config/config_reader.h"
+#include "node/config/listen_check.h"
+#include "ops/cli/commands.h"
+#include "ops/cli/member_files.h"
+#include "ops/cli/output/table_print.h"
+#include "proto/acme.grpc.pb.h"
+#include "proto/dkim.grpc.pb.h"
+#include "proto/secrets.grpc.pb.h"
+#include "proto/tls.grpc.pb.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr const char* kSetupReason = "holdfast setup";
+constexpr uint32_t kStoredCertificatesLevel = 4;
+constexpr std::chrono::seconds kFirstOrderTime(120);
+constexpr useconds_t kOrderPollMicroseconds = 200'000;
+
+// By the policy's own rules, before there is a cluster to ask.
+absl::Status CheckStreamOptions(const ServiceOptions& options) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, PolicyWithServices("", options));
+  const auto read = node::ReadPolicy(text);
+  if (read.ok()) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "--return-domain or --unsubscribe-url: {}",
+                    read.problems.front().text);
+}
+
+admin::AcmeName AcmeNameOf(const admin::AcmeStatusResponse& status, const std::string& name) {
+  for (const admin::AcmeName& one : status.names()) {
+    if (one.name() == name) return one;
+  }
+  return {};
+}
+
+}  // namespace
+
+void AddServiceOptions(CLI::App& setup, ServiceOptions& options) {
+  setup.add_flag("--acme", options.acme,
+                 "obtain and renew TLS certificates from Let's Encrypt; opens port 80");
+  setup.add_flag("--accept-terms", options.accept_terms, "accept the ACME CA's terms of service");
+  setup
+      .add_option("--shared-name", options.shared_names,
+                  "name with the addresses of all nodes, for which ACME also obtains a certificate")
+      ->delimiter(',');
+  setup.add_option("--acme-directory", options.acme_directory, "directory URL of another ACME CA");
+  setup.add_option("--acme-address", options.acme_address,
+                   "answer ACME challenges on this address instead, behind a web server");
+  setup.add_option("--tls-file", options.tls_files,
+                   "PEM files with a certificate, its chain and its key, to store in the cluster");
+  setup.add_flag("--submission", options.submission, "open ports 587 and 465 for SMTP AUTH");
+  setup.add_flag("--api", options.api, "serve the HTTP API on port 443");
+  setup.add_option("--api-address", options.api_address, "serve the HTTP API on this address");
+  setup.add_flag("--console", options.console,
+                 "serve the dashboard over HTTPS on port 7443, and create a login for it");
+  setup.add_option("--console-address", options.console_address,
+                   "the same as --console, on this address");
+  setup.add_option("--dkim", options.dkim_domains, "create a DKIM key for this sender domain")
+      ->delimiter(',');
+  setup.add_option("--return-domain", options.return_domain,
+                   "domain that receives the bounces of the stream `bulk`; opens port 25");
+  setup.add_option("--unsubscribe-url", options.unsubscribe_url,
+                   "public URL of the HTTP API, for one-click unsubscribe in the stream `bulk`");
+  setup.add_flag("--remote-admin", options.remote_admin,
+                 "open port 7027 for remote administration, as `cluster grow` does");
+}
+
+bool SetupServices::Accept(const absl::Status& status) {
+  return status.ok() || session_.Check(Annotate(status, "nothing was changed"));
+}
+
+bool SetupServices::Prepare(bool node_runs) {
+  node_ran_ = node_runs;
+  if (options_.empty()) return true;
+  for (const std::string& path : options_.tls_files) {
+    admin::TlsImportRequest::File& file = *certificate_.add_files();
+    file.set_name(path);
+    if (!session_.ReadBytes(path, file.mutable_content())) return false;
+  }
+  return Accept(ReadServiceOptions(options_)) && Accept(CheckStreamOptions(options_)) &&
+         Accept(CheckCluster());
+}
+
+// A call that fails here fails again in Enable(), which reports it.
+absl::Status SetupServices::CheckCluster() {
+  admin::AcmeStatusResponse acme;
+  admin::TlsListResponse stored;
+  admin::ClusterStatusResponse cluster;
+  admin::PolicyShowResponse policy;
+  if (node_ran_) {
+    session_.Ask(&admin::Acme::Stub::AcmeStatus, admin::AcmeStatusRequest(), &acme);
+    session_.Ask(&admin::Tls::Stub::TlsList, admin::TlsListRequest(), &stored);
+    session_.Ask(&admin::Admin::Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster);
+    session_.Ask(&admin::Admin::Stub::PolicyShow, admin::PolicyShowRequest(), &policy);
+  }
+  stored_certificates_ = acme.enabled() || !stored.certificates().empty();
+  if (options_.acme && !options_.accept_terms && !acme.enabled()) {
+    return MakeStatus(
+        absl::StatusCode::kInvalidArgument,
+        "ACME needs --accept-terms, by which you accept the CA's terms of service{}",
+        options_.acme_directory.empty() ? ": https://letsencrypt.org/repository/" : "");
+  }
+  if (options_.provide_certificates() && policy.version().version() != 0 &&
+      cluster.feature_level() < kStoredCertificatesLevel) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "--acme and --tls-file need feature level {}; see `holdfast cluster status`",
+                      kStoredCertificatesLevel);
+  }
+  return PolicyWithServices(policy.policy_text(), options_).status();
+}
+
+bool SetupServices::ExtendNodeFile(const std::string& existing, std::string& text) {
+  const absl::StatusOr<std::string> lines = ServiceLines(
+      text, options_, {.ipv6 = HasIpv6(), .stored_certificates = stored_certificates_});
+  if (!Accept(lines.status())) return false;
+  text += *lines;
+  if (text == existing) return true;
+  const auto next = node::ReadNodeConfig(text, {.check_files = false});
+  if (!next.ok()) {
+    return Accept(MakeStatus(absl::StatusCode::kInvalidArgument,
+                             "the node file would be invalid: {}", next.problems.front().text));
+  }
+  if (lines->empty()) return true;
+  const auto running = node::ReadNodeConfig(existing, {.check_files = false});
+  const absl::Status bound =
+      node::CheckListenAddresses(next.settings, node_ran_ ? &running.settings : nullptr);
+  return bound.ok() ||
+         Accept(MakeStatus(bound.code(),
+                           "{}. Free the port, or choose another with --listen, --acme-address, "
+                           "--api-address or --console-address",
+                           Message(bound)));
+}
+
+bool SetupServices::Enable(const std::string& config) {
+  if (options_.empty()) return true;
+  std::string text;
+  if (!session_.ReadFile(config, &text)) return false;
+  const node::NodeSettings node = node::ReadNodeConfig(text, {.check_files = false}).settings;
+  if (!ImportCertificate() || !RestartIfChanged(config) || !ExtendPolicy()) return false;
+  SayPorts(node);
+  // These do not depend on each other.
+  bool ok = !options_.acme || EnableAcme(node.hostname);
+  for (const std::string& domain : options_.dkim_domains) ok = AddDkimKey(domain) && ok;
+  if (!options_.remote_admin) return ok;
+  if (!EnableRemoteAdministration(session_, config)) return false;
+  steps_.Say("Administration",
+             format("on your own machine, run: holdfast context add NAME --ssh --host {} --ca ca",
+                    node.hostname));
+  return ok;
+}
+
+// The file's time also reveals a change by an earlier run that was interrupted.
+bool SetupServices::RestartIfChanged(const std::string& config) {
+  if (!node_ran_ || !options_.concern_node_file()) return true;
+  admin::StatusResponse status;
+  if (!session_.Call(&admin::Admin::Stub::Status, admin::StatusRequest(), &status)) return false;
+  const absl::Time started = absl::FromUnixSeconds(status.started().seconds()) +
+                             absl::Nanoseconds(status.started().nanos());
+  struct stat file {};
+  if (stat(config.c_str(), &file) != 0 || absl::TimeFromTimespec(file.st_mtim) <= started) {
+    return true;
+  }
+  if (!CanStartNode(config)) {
+    session_.Fail(format(
+        "not finished: {} has changed. Restart holdfastd, then run this command again", config));
+    return false;
+  }
+  if (!RestartThisNode(session_, "holdfastd", config)) return false;
+  steps_.Say("Node", "restarted with the new node file");
+  return true;
+}
+
+bool SetupServices::ImportCertificate() {
+  if (certificate_.files().empty()) return true;
+  certificate_.set_reason(kSetupReason);
+  admin::TlsImportResponse response;
+  if (!session_.Call(&admin::Tls::Stub::TlsImport, certificate_, &response)) return false;
+  steps_.Say("Certificate", format("{}: valid until {}; renew it with `holdfast tls import`",
+                                   fmt::join(response.certificate().hosts(), ", "),
+                                   TimeText(response.certificate().not_after())));
+  for (const std::string& text : response.warnings()) steps_.Say("Certificate", text, /*ok=*/false);
+  return true;
+}
+
+bool SetupServices::AddDkimKey(const std::string& domain) {
+  admin::DkimListRequest list;
+  list.set_domain(domain);
+  admin::DkimListResponse present;
+  if (session_.Ask(&admin::Dkim::Stub::DkimList, list, &present).ok() && !present.keys().empty()) {
+    const bool signs = std::any_of(present.keys().begin(), present.keys().end(),
+                                   [](const auto& key) { return key.state() == "signing"; });
+    steps_.Say(
+        "DKIM",
+        signs ? format("mail from {} is signed", domain)
+              : format("the key waits for its DNS record; see `holdfast dkim check {}`", domain),
+        signs);
+    return true;
+  }
+  admin::DkimAddRequest request;
+  request.set_domain(domain);
+  request.set_reason(kSetupReason);
+  admin::DkimAddResponse response;
+  if (!session_.Call(&admin::Dkim::Stub::DkimAdd, request, &response)) return false;
+  steps_.Say("DKIM", format("publish this record, then run `holdfast dkim check {}`", domain),
+             /*ok=*/false);
+  for (const admin::DkimRecord& record : response.key().records()) {
+    steps_.Say("DNS record",
+               format("{}. IN {} {}", record.name(), record.type(), record.zone_value()),
+               /*ok=*/false);
+  }
+  return true;
+}
+
+bool SetupServices::ExtendPolicy() {
+  admin::PolicyShowResponse current;
+  if (!session_.Call(&admin::Admin::Stub::PolicyShow, admin::PolicyShowRequest(), &current)) {
+    return false;
+  }
+  postmaster_ = PostmasterOf(current.policy_text());
+  const absl::StatusOr<std::string> text = PolicyWithServices(current.policy_text(), options_);
+  if (!session_.Check(text.status())) return false;
+  if (*text == current.policy_text()) return true;
+  // The password is shown before the policy names it: after an interruption there is a new one.
+  if (options_.console &&
+      !node::ReadPolicy(current.policy_text(), {.in_force = true}).settings.page_login) {
+    admin::SecretSetRequest request;
+    request.set_name(std::string(kConsoleSecret));
+    request.set_value(NewPassword());
+    request.set_reason(kSetupReason);
+    admin::SecretSetResponse response;
+    if (!session_.Call(&admin::Secrets::Stub::SecretSet, request, &response)) return false;
+    steps_.Say("Console login",
+               format("user {}; password, shown once: {}", kConsoleUser, request.value()));
+  }
+  return ApplySetupPolicy(steps_, current, *text, "policy");
+}
+
+bool SetupServices::EnableAcme(const std::string& hostname) {
+  using Acme = admin::Acme::Stub;
+  admin::AcmeStatusResponse status;
+  if (!session_.Call(&Acme::AcmeStatus, admin::AcmeStatusRequest(), &status)) return false;
+  admin::AcmeEnableRequest request;
+  request.set_accept_terms(options_.accept_terms);
+  request.set_directory(options_.acme_directory);
+  if (!status.enabled() && !postmaster_.empty()) request.set_contact(postmaster_);
+  for (const std::string& name : options_.shared_names) request.add_names(name);
+  request.set_reason(kSetupReason);
+  if (!session_.Call(&Acme::AcmeEnable, request, &status)) return false;
+  if (AcmeNameOf(status, hostname).state() == admin::AcmeName::FAILED) {
+    admin::AcmeRenewRequest again;
+    again.add_names(hostname);
+    again.set_reason(kSetupReason);
+    if (!session_.Call(&Acme::AcmeRenew, again, &status)) return false;
+  }
+  const auto until = std::chrono::steady_clock::now() + kFirstOrderTime;
+  while (AcmeNameOf(status, hostname).state() == admin::AcmeName::ORDERING &&
+         std::chrono::steady_clock::now() < until) {
+    usleep(kOrderPollMicroseconds);
+    if (!session_.Call(&Acme::AcmeStatus, admin::AcmeStatusRequest(), &status)) return false;
+  }
+  for (const std::string& text : status.warnings()) steps_.Say("ACME", text, /*ok=*/false);
+  for (const admin::AcmeName& name : status.names()) {
+    steps_.Say("Certificate",
+               name.has_expires()
+                   ? format("{}: valid until {}", name.name(), TimeText(name.expires()))
+                   : format("{}: none yet; it needs a node on each of the name's addresses. See "
+                            "`holdfast acme status`",
+                            name.name()),
+               name.has_expires());
+  }
+  const admin::AcmeName own = AcmeNameOf(status, hostname);
+  if (own.name().empty() || own.has_expires()) return true;
+  session_.Fail(format(
+      "no certificate for {}: {}. The node keeps trying; to try at once, run this command again",
+      hostname, own.problem().empty() ? "the order is still open" : own.problem()));
+  return false;
+}
+
+void SetupServices::SayPorts(const node::NodeSettings& node) {
+  if (options_.submission) {
+    steps_.Say("Submission", "on ports 587 and 465; `holdfast user add NAME` creates a login");
+  }
+  if (options_.api && node.api) {
+    steps_.Say("HTTP API", format("on {}; `holdfast user key add NAME` creates a key",
+                                  node.api->address.ToString()));
+  }
+  if (options_.console && node.console) steps_.Say("Console", node.console->url);
+  if (options_.return_domain.empty()) return;
+  const bool receives =
+      std::any_of(node.listeners.begin(), node.listeners.end(),
+                  [](const auto& one) { return one.mx && !one.address.IsLoopback(); });
+  steps_.Say(
+      "Return domain",
+      receives
+          ? format("{} needs MX and SPF records that name the nodes", options_.return_domain)
+          : R"(this node receives no bounces until its node file has: listeners { address: "0.0.0.0:25" roles: MX })",
+      receives);
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,57 @@
+// ops/cli/setup_services.h
+// Carries out the service options of `holdfast setup` (setup/service_plan.h). Each step starts from
+// the present state of the node and the cluster, so an interrupted run can be repeated.
+// Threads: one. Lifetime: `steps` outlives it. Errors: false means that the session has printed one.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "ops/cli/setup/service_plan.h"
+#include "ops/cli/setup_steps.h"
+#include "proto/tls.pb.h"
+
+namespace holdfast::node {
+struct NodeSettings;
+}
+
+namespace holdfast::cli {
+
+void AddServiceOptions(CLI::App& setup, ServiceOptions& options);
+
+class SetupServices {
+ public:
+  SetupServices(Steps& steps, ServiceOptions options)
+      : steps_(steps), session_(steps.session()), options_(std::move(options)) {}
+
+  // Checks the options and reads the certificate files. It changes nothing.
+  bool Prepare(bool node_runs);
+  const ServiceOptions& options() const { return options_; }
+
+  // Appends the services to `text`, and checks that a node could start with it instead of
+  // `existing`.
+  bool ExtendNodeFile(const std::string& existing, std::string& text);
+
+  // With a running node: restarts it if its node file `config` is newer, and configures the cluster.
+  bool Enable(const std::string& config);
+
+ private:
+  bool Accept(const absl::Status& status);
+  absl::Status CheckCluster();
+  bool RestartIfChanged(const std::string& config);
+  bool ImportCertificate();
+  bool AddDkimKey(const std::string& domain);
+  bool ExtendPolicy();
+  bool EnableAcme(const std::string& hostname);
+  void SayPorts(const node::NodeSettings& node);
+
+  Steps& steps_;
+  Session& session_;
+  ServiceOptions options_;
+  admin::TlsImportRequest certificate_;
+  bool node_ran_ = false;
+  bool stored_certificates_ = false;
+  std::string postmaster_;
+};
+
+}  // namespace holdfast::cli
