@@ -23,6 +23,7 @@
 #include "node/http/monitor/admin_json.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/replication/groups/fresh_rows.h"
+#include "node/replication/peers/member_ports.h"
 #include "node/replication/records/stored_secret.h"
 #include "node/runtime/cluster/cluster_gauges.h"
 #include "proto/admin.pb.h"
@@ -193,7 +194,10 @@ void AdminServices::AddServices() {
   services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));
   services_.push_back(
       MakeUserService({node_->records, state_.policy, node_->rates, clock_, node_->relay.groups(),
-                       state_.level, MakeFreshRows(), state_.leaders.queue_groups()}));
+                       state_.level, MakeFreshRows(), state_.leaders.queue_groups(), [this] {
+                         return NoMemberServes(peer_call::Port::SUBMISSION, settings_, node_->peers,
+                                               clock_.SinceBoot());
+                       }}));
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
   services_.push_back(
       MakeBackupService({*backend_, node_->relay.control(), state_.policy, state_.records,

@@ -91,7 +91,10 @@ void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) 
                     api_->router());
   services->push_back(
       MakePoolService({node_->relay.queues(), node_->relay.groups(), state_.policy, clock_}));
-  services->push_back(MakeApiKeyService({node_->records, state_.level, clock_}));
+  services->push_back(MakeApiKeyService({node_->records, state_.level, clock_, [this] {
+                                           return NoMemberServes(peer_call::Port::API, settings_,
+                                                                 node_->peers, clock_.SinceBoot());
+                                         }}));
   if (api_server_ == nullptr) return;
   api_server_->Start(*api_);
   Log(LogLevel::kInfo, "api_listening",

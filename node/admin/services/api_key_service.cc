@@ -51,6 +51,11 @@ class ApiKeyService final : public admin::ApiKeys::Service {
 
   grpc::Status ApiKeyAdd(grpc::ServerContext* context, const admin::ApiKeyAddRequest* request,
                          admin::ApiKeyAddResponse* response) override {
+    if (parts_.lacks_port()) {
+      response->add_warnings(
+          "the key cannot be used yet, because no node file has `api`; run `holdfast setup --api` "
+          "on each node");
+    }
     return Answer(Add(CallOf(*context), *request, response), response);
   }
   grpc::Status ApiKeyList(grpc::ServerContext*, const admin::ApiKeyListRequest* request,

@@ -4,6 +4,7 @@
 // Lifetime: everything in Parts outlives it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,7 @@ struct ApiKeyServiceParts {
   RecordStore& records;
   const FeatureLevel& level;
   const Clock& clock;
+  std::function<bool()> lacks_port;  // No member serves the HTTP API.
 };
 
 std::unique_ptr<grpc::Service> MakeApiKeyService(const ApiKeyServiceParts& parts);

@@ -207,7 +207,12 @@ class UserService final : public admin::Users::Service {
   explicit UserService(const UserServiceParts& parts) : parts_(parts) {}
 
   grpc::Status UserAdd(grpc::ServerContext* context, const admin::UserAddRequest* request,
-                       admin::UserAddResponse*) override {
+                       admin::UserAddResponse* response) override {
+    if (parts_.lacks_port()) {
+      response->add_warnings(
+          "the password cannot be used yet, because no node has a listener with `roles: "
+          "SUBMISSION`; run `holdfast setup --submission` on each node");
+    }
     return ToGrpc(Add(CallOf(*context), *request));
   }
   grpc::Status UserChange(grpc::ServerContext* context, const admin::UserChangeRequest* request,

@@ -4,6 +4,7 @@
 // Limits:   1,000 senders and 100 networks for a user.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "base/clock.h"
@@ -29,6 +30,7 @@ struct UserServiceParts {
   const FeatureLevel& level;
   FreshRows fresh;
   uint32_t queue_groups = 0;
+  std::function<bool()> lacks_port;  // No member has a submission listener.
 };
 
 std::unique_ptr<grpc::Service> MakeUserService(const UserServiceParts& parts);
