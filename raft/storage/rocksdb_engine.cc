@@ -99,8 +99,12 @@ rocksdb::ColumnFamilyOptions FamilyOptions(uint64_t memtable_bytes,
   table.block_cache = cache;
   table.cache_index_and_filter_blocks = true;  // So that the cache bounds their memory too.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  // The only format that salvage reads (raw_files.cc), whatever the library's defaults are.
   table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
   rocksdb::ColumnFamilyOptions out;
+  // With the default of RocksDB 9, opening a store would move its files between levels.
+  out.level_compaction_dynamic_level_bytes = false;
   out.write_buffer_size = memtable_bytes;
   out.max_write_buffer_number = kSmallMemtablesMax;
   out.compression = rocksdb::kNoCompression;
