@@ -55,6 +55,9 @@ void AddServiceOptions(CLI::App& setup, ServiceOptions& options) {
                   "name with the addresses of all nodes, for which ACME also obtains a certificate")
       ->delimiter(',');
   setup.add_option("--acme-directory", options.acme_directory, "directory URL of another ACME CA");
+  setup.add_option(
+      "--acme-authority", options.acme_authority_file,
+      "PEM certificates that verify that directory's server; default: the system's CAs");
   setup.add_option("--acme-address", options.acme_address,
                    "answer ACME challenges on this address instead, behind a web server");
   setup.add_option("--tls-file", options.tls_files,
@@ -88,6 +91,8 @@ bool SetupServices::Prepare(bool node_runs) {
     file.set_name(path);
     if (!session_.ReadBytes(path, file.mutable_content())) return false;
   }
+  const std::string& authority = options_.acme_authority_file;
+  if (!authority.empty() && !session_.ReadBytes(authority, &acme_authority_)) return false;
   return Accept(ReadServiceOptions(options_)) && Accept(CheckStreamOptions(options_)) &&
          Accept(CheckCluster());
 }
@@ -253,6 +258,7 @@ bool SetupServices::EnableAcme(const std::string& hostname) {
   admin::AcmeEnableRequest request;
   request.set_accept_terms(options_.accept_terms);
   request.set_directory(options_.acme_directory);
+  request.set_authority(acme_authority_);
   if (!status.enabled() && !postmaster_.empty()) request.set_contact(postmaster_);
   for (const std::string& name : options_.shared_names) request.add_names(name);
   request.set_reason(kSetupReason);
@@ -300,12 +306,12 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
   const bool receives =
       std::any_of(node.listeners.begin(), node.listeners.end(),
                   [](const auto& one) { return one.mx && !one.address.IsLoopback(); });
-  steps_.Say(
-      "Return domain",
-      receives
-          ? format("{} needs MX and SPF records that name the nodes", options_.return_domain)
-          : R"(this node receives no bounces until its node file has: listeners { address: "0.0.0.0:25" roles: MX })",
-      receives);
+  steps_.Say("Return domain",
+             receives
+                 ? format("{} needs MX and SPF records that name the nodes", options_.return_domain)
+                 : "this node receives no bounces until its node file has a listener with `roles: "
+                   "MX` on a public address",
+             receives);
 }
 
 }  // namespace holdfast::cli

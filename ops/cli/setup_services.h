@@ -49,6 +49,7 @@ class SetupServices {
   Session& session_;
   ServiceOptions options_;
   admin::TlsImportRequest certificate_;
+  std::string acme_authority_;
   bool node_ran_ = false;
   bool stored_certificates_ = false;
   std::string postmaster_;

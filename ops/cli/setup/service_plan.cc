@@ -177,7 +177,7 @@ absl::Status ReadServiceOptions(ServiceOptions& options) {
     HOLDFAST_RETURN_IF_ERROR(ReadServiceName("--return-domain", options.return_domain));
   }
   options.acme |= !options.shared_names.empty() || !options.acme_directory.empty() ||
-                  !options.acme_address.empty();
+                  !options.acme_authority_file.empty() || !options.acme_address.empty();
   options.api |= !options.api_address.empty() || !options.unsubscribe_url.empty();
   options.console |= !options.console_address.empty();
   if (options.accept_terms && !options.acme) {

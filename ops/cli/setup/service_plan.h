@@ -18,6 +18,7 @@ struct ServiceOptions {
   bool acme = false;
   bool accept_terms = false;
   std::string acme_directory;
+  std::string acme_authority_file;
   std::vector<std::string> shared_names;
   std::vector<std::string> tls_files;
   bool submission = false;
