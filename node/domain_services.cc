@@ -7,6 +7,7 @@
 
 #include "node/admin/services/dkim_service.h"
 #include "node/admin/services/domain_service.h"
+#include "node/admin/services/tls_service.h"
 #include "node/outbound/delivery/attempt_edges.h"
 
 namespace holdfast::node {
@@ -50,6 +51,11 @@ void DomainServices::Tick() {
   checks_.Tick();
 }
 
+void DomainServices::AddToBeat(peer_call::Beat* beat) {
+  identities_.AddToBeat(beat);
+  for (const std::string& id : parts_.records.KeyIds()) beat->add_secrets_key_ids(id);
+}
+
 void DomainServices::AddGauges(MetricRegistry& registry) const {
   registry.AddGaugeFunction(
       "holdfast_domains_with_problems",
@@ -61,6 +67,7 @@ std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services() {
   std::vector<std::unique_ptr<grpc::Service>> services;
   services.push_back(MakeDkimService({parts_.records, keys_, parts_.clock}));
   services.push_back(MakeDomainService({parts_.records, keys_, checks_}));
+  services.push_back(MakeTlsService({stored_certificates_, identities_, parts_.clock}));
   return services;
 }
 

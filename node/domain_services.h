@@ -1,6 +1,6 @@
 // node/domain_services.h
-// DomainServices joins a node's DNS-related services for sending domains: the DKIM key lifecycle
-// and the domain checks.
+// DomainServices joins a node's services for the cluster's domain names: the DKIM key lifecycle, the
+// domain checks and the stored certificates.
 //
 // Threads:  Tick() from the ticker; the rest is thread-safe.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy
@@ -23,6 +23,7 @@
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"
 #include "node/security/domains/outbound_identities.h"
+#include "node/security/tls/certificate_store.h"
 #include "node/security/tls/certificates.h"
 
 namespace grpc {
@@ -39,6 +40,7 @@ class DomainServices {
     const PolicyHolder& policy;
     const Certificates& certificates;
     const Peers& peers;
+    const FeatureLevel& level;
     const Clock& clock;
     boost::asio::any_io_executor executor;
     std::function<bool()> leads;  // This node runs the periodic checks.
@@ -47,8 +49,8 @@ class DomainServices {
 
   // Call about once a second.
   void Tick();
-  // Adds this node's outbound identity to its status heartbeat.
-  void AddToBeat(peer_call::Beat* beat) { identities_.AddToBeat(beat); }
+  // Adds this node's outbound identity and the ids of its secrets keys to its status heartbeat.
+  void AddToBeat(peer_call::Beat* beat);
   void AddGauges(MetricRegistry& registry) const;
   DomainWatch& checks() { return checks_; }
   // The gRPC services for the admin socket.
@@ -63,6 +65,7 @@ class DomainServices {
   const Parts parts_;
   const std::unique_ptr<smtp::Resolver> for_zones_;
   OutboundIdentities identities_;
+  CertificateStore stored_certificates_{{parts_.records, parts_.peers, parts_.level, parts_.clock}};
   DkimWatch keys_;
   DnsBatchResolver dns_;
   HttpsClient https_;

@@ -315,7 +315,7 @@ absl::Status Node::Impl::StartGroups() {
                          [this] { return state_.health.MayStamp(); }});
   HOLDFAST_ASSIGN_OR_RETURN(
       domains_, DomainServices::Open({settings_, *records_, state_.policy, certificates_, room_,
-                                      clock_, io_.first().get_executor(),
+                                      state_.level, clock_, io_.first().get_executor(),
                                       [this] { return relay_->control().leads(); }}));
   verbs_ = std::make_unique<ClusterVerbs>(ClusterVerbs::Parts{
       relay_->cluster(), relay_->groups(), room_, state_.level, *store_, state_.health,

@@ -185,6 +185,7 @@ admin::BackupContents ContentsOf(const admin::Backup& backup) {
     if (record.kind() == "secret") contents.add_secrets(record.name());
     if (record.kind() == "user") contents.add_users(record.name());
     if (record.kind() == "dkim") contents.add_dkim_keys(record.name());
+    if (record.kind() == "certificate") contents.add_certificates(record.name());
     if (record.kind() == "pause") contents.add_pauses(record.name());
     if (record.kind() == "revoked") contents.add_revoked_certificates(record.name());
   }
@@ -230,6 +231,7 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   AddNames("secrets", contents.secrets(), &table);
   AddNames("users", contents.users(), &table);
   AddNames("DKIM keys", contents.dkim_keys(), &table);
+  AddNames("certificates", contents.certificates(), &table);
   AddNames("pauses", contents.pauses(), &table);
   if (!contents.revoked_certificates().empty()) {
     AddNames("revoked certificates", contents.revoked_certificates(), &table);
@@ -258,6 +260,9 @@ void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer,
   }
   out << format("  secrets    {}\n  users      {}\n  DKIM keys  {}\n  pauses     {}\n",
                 answer.secrets(), answer.users(), answer.dkim_keys(), answer.pauses());
+  if (answer.certificates() != 0) {
+    out << format("  TLS        {}\n", CountOf(answer.certificates(), "certificate"));
+  }
   for (const admin::BackupTable& table : answer.tables()) {
     out << format("  table      {}: {}\n", Shown(table.name()), CountOf(table.rows(), "row"));
   }

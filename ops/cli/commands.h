@@ -44,6 +44,7 @@ void AddProviders(CLI::App& policy, Session& session);
 void AddPool(CLI::App& app, Session& session);
 void AddRoute(CLI::App& app, Session& session);
 void AddSecret(CLI::App& app, Session& session);
+void AddTls(CLI::App& app, Session& session);
 void AddUser(CLI::App& app, Session& session);
 void AddAuth(CLI::App& app, Session& session);
 void AddBackup(CLI::App& app, Session& session);

@@ -20,6 +20,7 @@
 #include "node/security/auth/logins.h"
 #include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"
+#include "node/security/tls/certificate_store.h"
 #include "proto/record.pb.h"
 
 namespace holdfast::node {
@@ -40,6 +41,7 @@ std::string_view NounOf(std::string_view kind) {
   if (kind == kSecretKind) return "secret";
   if (kind == kUserKind) return "user";
   if (kind == kDkimKind) return "DKIM key";
+  if (kind == kCertificateKind) return "certificate";
   if (kind == kWebhookKind) return "webhook";
   if (kind == kApiKeyKind) return "API key";
   return "";
@@ -49,10 +51,18 @@ void Count(std::string_view kind, admin::BackupRestoreResponse* summary) {
   if (kind == kSecretKind) summary->set_secrets(summary->secrets() + 1);
   if (kind == kUserKind) summary->set_users(summary->users() + 1);
   if (kind == kDkimKind) summary->set_dkim_keys(summary->dkim_keys() + 1);
+  if (kind == kCertificateKind) summary->set_certificates(summary->certificates() + 1);
   if (kind == kPauseKind) summary->set_pauses(summary->pauses() + 1);
 }
 
 bool IsSeeded(const PolicyVersionRow& row) { return row.version == 1 && row.actor == kSeeder; }
+
+bool KeepsCertificate(const RecordRow& there, const RecordRow& restored, bool force,
+                      absl::Time now) {
+  if (there.kind != kCertificateKind) return false;
+  return StoredCertificateOf(there).facts.ValidAt(now) &&
+         !(force && StoredCertificateOf(restored).facts.ValidAt(now));
+}
 
 void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, bool force,
                  absl::Time now, RestorePlan* plan) {
@@ -64,6 +74,7 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
     record::Value value = ValueOf(record.value());
     const RecordRow* const there = records.Find(record.kind(), record.name());
     if (there != nullptr) {
+      if (KeepsCertificate(*there, restored, force, now)) continue;
       const record::Value has = ValueOf(there->value);
       const bool is_same = has.sealed() == value.sealed();
       if (is_same) known.insert(format("{}/{}", record.kind(), record.name()));
@@ -82,6 +93,7 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
     Count(record.kind(), &plan->summary);
   }
   for (const RecordRow& row : records.All()) {
+    if (row.kind == kCertificateKind) continue;
     const std::string_view noun = NounOf(row.kind);
     if (noun.empty() || known.contains(format("{}/{}", row.kind, row.name))) continue;
     plan->conflicts.push_back(format("{} {}", noun, row.name));
@@ -213,7 +225,8 @@ std::vector<std::string> LeftToDo(const admin::Backup& backup, const PolicySetti
         "every node needs the same secrets.key; `holdfast cluster status` shows the nodes that "
         "refuse mail without it");
   }
-  lines.push_back("a backup does not include node files, certificates, monitoring or queued mail");
+  lines.push_back(
+      "a backup does not include node files, certificate files, monitoring or queued mail");
   return lines;
 }
 

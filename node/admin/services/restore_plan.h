@@ -10,6 +10,9 @@
 // A record counts as restored if its encrypted part is the same, because nodes and operators may
 // have changed the rest since an interrupted restore. With `force`, the backup's record replaces
 // it.
+//
+// Certificates are no conflict, because `holdfast setup` stores them. A valid one is replaced only
+// with `force`, and never by one that has expired.
 // Threads: pure functions.
 #pragma once
 

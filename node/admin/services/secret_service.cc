@@ -146,6 +146,7 @@ class SecretService final : public admin::Secrets::Service {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::vector<RecordEdit> edits;
+    size_t bytes = 0;
     const auto change = [&]() -> absl::Status {
       if (edits.empty()) return absl::OkStatus();
       HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
@@ -154,6 +155,7 @@ class SecretService final : public admin::Secrets::Service {
           call.deadline));
       response->set_renewed(response->renewed() + static_cast<uint32_t>(edits.size()));
       edits.clear();
+      bytes = 0;
       return absl::OkStatus();
     };
     for (const RecordRow& row : records->All()) {
@@ -163,7 +165,10 @@ class SecretService final : public admin::Secrets::Service {
       edit.with_newest_key = true;
       edit.author = RecordStore::AuthorOf(row);
       edits.push_back(std::move(edit));
-      if (edits.size() == kRenewedAtOnce) HOLDFAST_RETURN_IF_ERROR(change());
+      bytes += row.value.size();
+      if (edits.size() == kRenewedAtOnce || bytes > kChangeBytesMax / 2) {
+        HOLDFAST_RETURN_IF_ERROR(change());
+      }
     }
     return change();
   }

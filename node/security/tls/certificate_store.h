@@ -31,6 +31,8 @@ struct StoredCertificate {
 };
 
 StoredCertificate StoredCertificateOf(const RecordRow& row);
+// For RecordEdit::open.
+std::string CertificateOpenPart(const CertifiedKey& certified);
 
 // OK if the last status heartbeat of each of the other nodes lists the key `key_id`, or is that of
 // a store-only node. Otherwise kFailedPrecondition, also for a node that has sent none.
@@ -60,9 +62,6 @@ class CertificateStore {
   // `force`. A renewal does not, so that one failed node cannot let it expire on all others.
   absl::Status Put(std::string_view name, const CertifiedKey& certified, const ChangeNote& note,
                    absl::Time deadline, bool force = false);
-  // The checks and the edit of Put(), for a change together with other records.
-  absl::StatusOr<RecordEdit> Edit(std::string_view name, const CertifiedKey& certified,
-                                  bool force = false) const;
   absl::Status Remove(std::string_view name, const ChangeNote& note, absl::Time deadline);
 
  private:

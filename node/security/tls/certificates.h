@@ -20,16 +20,11 @@
 #include "base/status.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
+#include "node/security/tls/certificate_facts.h"
 #include "smtp/dns/followed_file.h"
 #include "smtp/stream/tls_context.h"
 
 namespace holdfast::node {
-
-// Warnings begin this long before a certificate expires.
-inline constexpr absl::Duration kCertificateWarning = absl::Hours(14 * 24);
-// The same for cluster and admin certificates, whose renewal needs the offline CA. It is limited to
-// a quarter of the lifetime, because short-lived certificates are renewed automatically.
-inline constexpr absl::Duration kClusterCertificateWarning = absl::Hours(60 * 24);
 
 class Certificates {
  public:
