@@ -96,6 +96,8 @@ def steps(minutes: int, rounds: int) -> list[Step]:
         *(Step(target.label.partition(":")[2], ["ops/dev", "test", target.label])
           for target in bazel_tests.list_targets() if target.has("soak")),
         Step("relocatable archive", ["ops/dev", "soak", "archive"]),
+        Step("Debian 13", ["ops/dev", "soak", "debian13"]),
+        Step("installation guide", ["ops/dev", "soak", "install"]),
         Step("each file on its own", ["ops/dev", "soak", "per-file"]),
         # Shared by some fifteen targets.
         Step("fuzzing", ["ops/dev", "fuzz", str(max(10, minutes * 4))]),

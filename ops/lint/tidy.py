@@ -101,6 +101,9 @@ def check_sizes(path, lines, report):
 
 
 def check_format(paths, report):
+    if " version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
+        print("lint: the format is not checked, because it is that of clang-format 14 (Debian 12)")
+        return
     for begin in range(0, len(paths), 50):
         run = subprocess.run(["clang-format", "--dry-run", *paths[begin:begin + 50]], cwd=ROOT, capture_output=True,
                              text=True, check=False)

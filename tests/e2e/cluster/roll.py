@@ -253,6 +253,7 @@ def main():
     parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
                         help="has that release's programs, as build/bin does; default: they are built from the history "
                              "of this clone")
+    parser.add_argument("--old-level", type=int, help="the feature level of --old, if that is no release")
     options = parser.parse_args()
     try:
         folder = options.old.absolute() if options.old else released.programs(options.release)
@@ -260,7 +261,7 @@ def main():
         sys.exit(f"ops/dev soak roll: {error}")
     counter = cases.Cases()
     run(counter, Build(str(options.old or f"release {options.release}"), str(folder / "node/holdfastd"),
-                       str(folder / "ops/cli/holdfast"), released.RELEASES[options.release].level))
+                       str(folder / "ops/cli/holdfast"), options.old_level or released.RELEASES[options.release].level))
     return counter.finish()
 
 
