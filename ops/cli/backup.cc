@@ -14,11 +14,11 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "node/common/backup_file.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
-#include "ops/cli/formats/backup_file.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup/new_file.h"
 #include "proto/backup.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -156,15 +156,7 @@ void MakeInFolder(Session& session, const std::string& folder, uint32_t keep) {
   const std::string path = format("{}/{}", folder, BackupName(SystemClock().Now()));
   if (!session.Check(MakeDirectory(folder)) || !WriteBackup(session, path)) return;
   session.out() << path << " written\n";
-  std::vector<std::string> names;
-  std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(folder, error)) {
-    names.push_back(entry.path().filename().string());
-  }
-  for (const std::string& name : TooManyBackups(std::move(names), keep)) {
-    std::filesystem::remove(std::filesystem::path(folder) / name, error);
-    if (error) session.Fail(format("cannot remove {}/{}: {}", folder, name, error.message()));
-  }
+  (void)session.Check(PruneBackups(folder, keep, SystemClock().Now()));
 }
 
 admin::BackupContents ContentsOf(const admin::Backup& backup) {

@@ -5,14 +5,14 @@
 #include <string>
 
 #include "base/check.h"
-#include "ops/cli/formats/backup_file.h"
+#include "node/common/backup_file.h"
 
 namespace {
 
 // The content and all sections, joined.
 absl::StatusOr<std::string> ReadAll(const std::string& file) {
   std::istringstream in(file);
-  holdfast::cli::BackupFileReader reader(in);
+  holdfast::BackupFileReader reader(in);
   HOLDFAST_ASSIGN_OR_RETURN(std::string all, reader.Content());
   while (true) {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string rows, reader.Rows());
@@ -33,7 +33,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   } else {
     HOLDFAST_CHECK(!holdfast::Message(read.status()).empty());
   }
-  holdfast::cli::BackupFileWriter writer;
+  holdfast::BackupFileWriter writer;
   const auto plain = ReadAll(writer.Content(bytes, /*has_rows=*/false));
   HOLDFAST_CHECK(plain.ok() && *plain == bytes);
   std::string file = writer.Content(bytes, /*has_rows=*/true);

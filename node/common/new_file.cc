@@ -1,4 +1,4 @@
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -7,9 +7,10 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
-namespace holdfast::cli {
+namespace holdfast {
 namespace {
 
 using absl::StatusCode;
@@ -94,7 +95,7 @@ absl::Status WriteNewFile(const std::string& path, std::string_view bytes,
 absl::Status StreamNewFile(const std::string& path,
                            const std::function<absl::Status(const AppendToFile& append)>& produce,
                            const NewFileOptions& options) {
-  std::string temporary = path + ".new-XXXXXX";
+  std::string temporary = path + kTemporaryInfix + "XXXXXX";
   // Exclusive, and 0600 from the beginning.
   const int file = mkostemp(temporary.data(), O_CLOEXEC);
   if (file < 0) return Refused("create", path);
@@ -119,6 +120,16 @@ absl::Status MakeDirectory(const std::string& path) {
   return Refused("create the directory", path);
 }
 
+std::vector<std::string> FileNamesIn(const std::string& directory) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(directory, error), end; entry != end;
+       entry.increment(error)) {
+    names.push_back(entry->path().filename().string());
+  }
+  return names;
+}
+
 bool FileExists(const std::string& path) {
   struct stat facts {};
   return lstat(path.c_str(), &facts) == 0;
@@ -135,4 +146,4 @@ absl::StatusOr<std::string> ReadRegularFile(const std::string& path) {
   return bytes;
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast

@@ -1,4 +1,4 @@
-// ops/cli/formats/backup_file.h
+// node/common/backup_file.h
 // The backup file format: a header line, followed by a serialized Backup (proto/backup.proto).
 //
 //   holdfast backup 1 48213 9d1f03ac
@@ -20,13 +20,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <istream>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
 
-namespace holdfast::cli {
+namespace holdfast {
 
 // Makes the bytes of a file, piece by piece.
 class BackupFileWriter {
@@ -61,7 +62,14 @@ class BackupFileReader {
 
 // "holdfast-20261223-031104.backup", in UTC, so that names sort by age.
 std::string BackupName(absl::Time made);
-// The backups among `names` that are to be deleted: all but the `keep` newest.
-std::vector<std::string> TooManyBackups(std::vector<std::string> names, size_t keep);
+// The time of the newest backup among `names`. Backups dated after `now` come from a wrong clock;
+// here and below they do not count.
+std::optional<absl::Time> NewestBackup(const std::vector<std::string>& names, absl::Time now);
+// The files among `names` that are to be deleted: all backups but the `keep` newest, and the
+// temporary files of interrupted ones.
+std::vector<std::string> TooManyBackups(std::vector<std::string> names, size_t keep,
+                                        absl::Time now);
+// Deletes those from `directory`. kUnavailable: one of them remains.
+absl::Status PruneBackups(const std::string& directory, size_t keep, absl::Time now);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast

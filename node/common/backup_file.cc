@@ -1,12 +1,14 @@
-#include "ops/cli/formats/backup_file.h"
+#include "node/common/backup_file.h"
 
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <filesystem>
 
 #include "base/crc32c.h"
+#include "node/common/new_file.h"
 
-namespace holdfast::cli {
+namespace holdfast {
 namespace {
 
 constexpr std::string_view kMagic = "holdfast backup ";
@@ -20,9 +22,9 @@ constexpr uint64_t kBackupReadBytes = 1 << 20;
 // An upper bound for the first line, and for those of sections.
 constexpr size_t kLineBytesMax = 80;
 
-constexpr std::string_view kNameBegin = "holdfast-";
-constexpr std::string_view kNameEnd = ".backup";
-constexpr std::string_view kNameDigits = "########-######";
+constexpr char kNameFormat[] = "holdfast-%E4Y%m%d-%H%M%S.backup";
+// No backup is still being written after this time.
+constexpr absl::Duration kAbandonedAfter = absl::Hours(12);
 
 absl::Status Wrong(std::string_view what) { return absl::InvalidArgumentError(ToAbsl(what)); }
 
@@ -35,15 +37,12 @@ bool TakeNumber(std::string_view* line, int base, char end, uint64_t* number) {
   return true;
 }
 
-bool IsBackupName(std::string_view name) {
-  if (name.size() != kNameBegin.size() + kNameDigits.size() + kNameEnd.size() ||
-      !name.starts_with(kNameBegin) || !name.ends_with(kNameEnd)) {
-    return false;
-  }
-  const std::string_view middle = name.substr(kNameBegin.size(), kNameDigits.size());
-  return std::equal(middle.begin(), middle.end(), kNameDigits.begin(), [](char c, char form) {
-    return form == '#' ? '0' <= c && c <= '9' : c == form;
-  });
+// The infinite future if `name` is not that of a backup.
+absl::Time TimeOfBackup(const std::string& name) {
+  absl::Time made;
+  const bool is_backup = absl::ParseTime(kNameFormat, name, &made, nullptr) &&
+                         BackupName(made) == name && made != absl::InfinitePast();
+  return is_backup ? made : absl::InfiniteFuture();
 }
 
 }  // namespace
@@ -134,15 +133,43 @@ absl::StatusOr<std::string> BackupFileReader::Rows() {
 }
 
 std::string BackupName(absl::Time made) {
-  return format("{}{}{}", kNameBegin, absl::FormatTime("%Y%m%d-%H%M%S", made, absl::UTCTimeZone()),
-                kNameEnd);
+  return absl::FormatTime(kNameFormat, made, absl::UTCTimeZone());
 }
 
-std::vector<std::string> TooManyBackups(std::vector<std::string> names, size_t keep) {
-  std::erase_if(names, [](const std::string& name) { return !IsBackupName(name); });
-  std::sort(names.begin(), names.end());
-  names.resize(names.size() - std::min(names.size(), keep));
-  return names;
+std::optional<absl::Time> NewestBackup(const std::vector<std::string>& names, absl::Time now) {
+  std::optional<absl::Time> newest;
+  for (const std::string& name : names) {
+    const absl::Time made = TimeOfBackup(name);
+    if (made <= now) newest = std::max(made, newest.value_or(made));
+  }
+  return newest;
 }
 
-}  // namespace holdfast::cli
+std::vector<std::string> TooManyBackups(std::vector<std::string> names, size_t keep,
+                                        absl::Time now) {
+  std::sort(names.rbegin(), names.rend());
+  std::vector<std::string> unwanted;
+  size_t backups = 0;
+  for (const std::string& name : names) {
+    const size_t suffix = name.find(kTemporaryInfix);
+    const absl::Time made = TimeOfBackup(name.substr(0, suffix));
+    if (made > now) continue;
+    if (suffix == name.npos ? ++backups > keep : now - made > kAbandonedAfter)
+      unwanted.push_back(name);
+  }
+  return unwanted;
+}
+
+absl::Status PruneBackups(const std::string& directory, size_t keep, absl::Time now) {
+  absl::Status status;
+  for (const std::string& name : TooManyBackups(FileNamesIn(directory), keep, now)) {
+    std::error_code error;
+    std::filesystem::remove(std::filesystem::path(directory) / name, error);
+    if (!error) continue;
+    status.Update(MakeStatus(absl::StatusCode::kUnavailable, "cannot remove {}/{}: {}", directory,
+                             name, error.message()));
+  }
+  return status;
+}
+
+}  // namespace holdfast

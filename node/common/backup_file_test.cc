@@ -1,10 +1,10 @@
-#include "ops/cli/formats/backup_file.h"
+#include "node/common/backup_file.h"
 
 #include <gtest/gtest.h>
 
 #include <sstream>
 
-namespace holdfast::cli {
+namespace holdfast {
 namespace {
 
 std::string WriteBackupFile(std::string_view content) {
@@ -100,11 +100,20 @@ TEST(BackupFileTest, TheNewestOfAFolderStay) {
                                           name,
                                           "holdfast-20231115-000000.backup",
                                           "holdfast-old.backup",
-                                          "holdfast-20231113-000000.backup.new-aX3v9b"};
-  EXPECT_EQ(TooManyBackups(names, 2), std::vector<std::string>{name});
-  EXPECT_TRUE(TooManyBackups(names, 3).empty());
-  EXPECT_EQ(TooManyBackups(names, 0).size(), 3u);
+                                          "holdfast-20231116-010000.backup.new-aX3v9b"};
+  const absl::Time now = absl::FromUnixSeconds(1'700'100'000);
+  EXPECT_EQ(TooManyBackups(names, 2, now), std::vector<std::string>{name});
+  EXPECT_TRUE(TooManyBackups(names, 3, now).empty());
+  EXPECT_EQ(TooManyBackups(names, 0, now).size(), 3u);
+  EXPECT_EQ(TooManyBackups(names, 3, now + absl::Hours(24)), std::vector<std::string>{names[5]});
+}
+
+TEST(BackupFileTest, ABackupFromTheFutureDoesNotCount) {
+  const absl::Time now = absl::FromUnixSeconds(1'700'000'000);
+  const std::vector<std::string> names = {BackupName(now), "holdfast-20991231-000000.backup"};
+  EXPECT_EQ(NewestBackup(names, now), now);
+  EXPECT_TRUE(TooManyBackups(names, 1, now).empty());
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast

@@ -1,4 +1,4 @@
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -8,12 +8,12 @@
 #include <fstream>
 #include <iterator>
 
-namespace holdfast::cli {
+namespace holdfast {
 namespace {
 
-class NewFileTest : public testing::Test {
+class NewFileTest : public ::testing::Test {
  protected:
-  NewFileTest() : directory_(testing::TempDir() + "/new-file-XXXXXX") {
+  NewFileTest() : directory_(::testing::TempDir() + "/new-file-XXXXXX") {
     EXPECT_NE(mkdtemp(directory_.data()), nullptr);
     path_ = directory_ + "/key";
   }
@@ -101,4 +101,4 @@ TEST_F(NewFileTest, DirectoriesAreMadeForTheOwnerAlone) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast
