@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/admin/services/acme_service.h"
 #include "node/admin/services/dkim_service.h"
 #include "node/admin/services/domain_service.h"
 #include "node/admin/services/tls_service.h"
@@ -49,6 +50,7 @@ DomainServices::DomainServices(const Parts& parts, std::unique_ptr<smtp::Resolve
 void DomainServices::Tick() {
   keys_.Tick();
   checks_.Tick();
+  acme_.Tick();
 }
 
 void DomainServices::AddToBeat(peer_call::Beat* beat) {
@@ -57,6 +59,10 @@ void DomainServices::AddToBeat(peer_call::Beat* beat) {
 }
 
 void DomainServices::AddGauges(MetricRegistry& registry) const {
+  registry.AddGaugeFunction(
+      "holdfast_acme_names_failing",
+      "Names for which ACME fails to obtain or renew a certificate, in the whole cluster.",
+      [this] { return static_cast<double>(acme_.Warnings().size()); });
   registry.AddGaugeFunction(
       "holdfast_domains_with_problems",
       "Sending domains that failed the last domain check, in the whole cluster.",
@@ -68,11 +74,13 @@ std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services() {
   services.push_back(MakeDkimService({parts_.records, keys_, parts_.clock}));
   services.push_back(MakeDomainService({parts_.records, keys_, checks_}));
   services.push_back(MakeTlsService({stored_certificates_, identities_, parts_.clock}));
+  services.push_back(MakeAcmeService({acme_, parts_.records, stored_certificates_, parts_.clock}));
   return services;
 }
 
 void DomainServices::Stop() {
   keys_.Stop();
+  acme_.Stop();
   https_.Stop();
   checks_.Stop();
 }

@@ -1,6 +1,6 @@
 // node/domain_services.h
 // DomainServices joins a node's services for the cluster's domain names: the DKIM key lifecycle, the
-// domain checks and the stored certificates.
+// domain checks, the stored certificates and ACME.
 //
 // Threads:  Tick() from the ticker; the rest is thread-safe.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy
@@ -20,6 +20,7 @@
 #include "node/replication/control/policy.h"
 #include "node/replication/peers/peers.h"
 #include "node/replication/records/record_store.h"
+#include "node/security/acme/acme.h"
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"
 #include "node/security/domains/outbound_identities.h"
@@ -52,6 +53,7 @@ class DomainServices {
   // Adds this node's outbound identity and the ids of its secrets keys to its status heartbeat.
   void AddToBeat(peer_call::Beat* beat);
   void AddGauges(MetricRegistry& registry) const;
+  Acme& acme() { return acme_; }
   DomainWatch& checks() { return checks_; }
   // The gRPC services for the admin socket.
   std::vector<std::unique_ptr<grpc::Service>> Services();
@@ -70,6 +72,8 @@ class DomainServices {
   DnsBatchResolver dns_;
   HttpsClient https_;
   DomainWatch checks_;
+  Acme acme_{{parts_.settings, parts_.records, stored_certificates_, parts_.peers, https_,
+              parts_.clock, parts_.leads}};
 };
 
 }  // namespace holdfast::node

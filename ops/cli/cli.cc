@@ -140,7 +140,7 @@ void AddVerbs(CLI::App& app, Session& session) {
   add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
   add("a backup MX", {AddHosted, AddRecipients, AddKept});
   add("bulk mail", {AddMailing, AddSuppression, AddWebhook});
-  add("the cluster", {AddCluster, AddNode, AddCert, AddTls, AddBackup});
+  add("the cluster", {AddCluster, AddNode, AddCert, AddTls, AddAcme, AddBackup});
   add("this program", {AddContext, AddVersion, AddHelp});
 }
 

@@ -39,6 +39,7 @@ void AddAutomaticActions(CLI::App& app, Session& session);
 void AddAudit(CLI::App& app, Session& session);
 void AddDestination(CLI::App& app, Session& session);
 void AddPolicy(CLI::App& app, Session& session);
+void AddAcme(CLI::App& app, Session& session);
 void AddCert(CLI::App& app, Session& session);
 void AddProviders(CLI::App& policy, Session& session);
 void AddPool(CLI::App& app, Session& session);

@@ -16,9 +16,11 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--accept-loss --accept-terms --acme --again --aliases --all --allow-dead-link "
      "--allow-raw-html --any-network --any-sender --api --body --by-sender --checksums "
      "--configured --console --csv --down --dry-run --ed25519 --everybody --failed --follow "
-     "--force --forget --help --hold-queued --no-lock --no-summary --no-wait --offline --partial "
+     "--force --forget --help --hold-queued --new-key --no-lock --no-summary --no-wait --offline "
+     "--partial "
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --secret-stdin "
-     "--skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail --test-route "
+     "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
+     "--test-route "
      "--trusted-clients --undo --unreleased --unreported --version --waiting --watch --yes"},
     {"ADDRESS",
      "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
@@ -30,7 +32,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"DOMAIN", "--cname --destination --dkim --domain --return-domain --via"},
     {"DURATION", "--deadline --for --keep-old --older-than --settle --timeout --wait"},
     {"FILE",
-     "--attach --authority --bundle --certificate --config --daemon --file --headers --html --key "
+     "--acme-authority --attach --authority --bundle --certificate --config --daemon --file "
+     "--headers --html --key "
      "--list --master --node-file --package --signing-table --template --text --tls-file"},
     {"HOST", "--host --hostname --next-hop --peers --primary --shared-name --slot"},
     {"HOST:PORT",

@@ -17,6 +17,7 @@
 #include "node/replication/control/restored_policy.h"
 #include "node/replication/records/record_store.h"
 #include "node/replication/records/secret_keys.h"
+#include "node/security/acme/acme_records.h"
 #include "node/security/auth/logins.h"
 #include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"
@@ -42,6 +43,7 @@ std::string_view NounOf(std::string_view kind) {
   if (kind == kUserKind) return "user";
   if (kind == kDkimKind) return "DKIM key";
   if (kind == kCertificateKind) return "certificate";
+  if (kind == kAcmeKind) return "ACME";
   if (kind == kWebhookKind) return "webhook";
   if (kind == kApiKeyKind) return "API key";
   return "";
@@ -93,7 +95,7 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
     Count(record.kind(), &plan->summary);
   }
   for (const RecordRow& row : records.All()) {
-    if (row.kind == kCertificateKind) continue;
+    if (row.kind == kCertificateKind || row.kind == kAcmeKind) continue;
     const std::string_view noun = NounOf(row.kind);
     if (noun.empty() || known.contains(format("{}/{}", row.kind, row.name))) continue;
     plan->conflicts.push_back(format("{} {}", noun, row.name));

@@ -1,7 +1,7 @@
 """A private Pebble, the ACME test CA. It validates HTTP-01 challenges for real, and rejects a share of good nonces.
 
     with Pebble(folder, http_port=80, dns="127.0.0.1:5353") as ca:
-        holdfast acme enable --accept-terms --directory ca.directory --authority ca.authority
+        holdfast acme enable --accept-terms --acme-directory ca.directory --acme-authority ca.authority
 """
 
 import json
@@ -21,7 +21,7 @@ class Pebble:
     `environment` adds to Pebble's variables."""
 
     def __init__(self, folder: pathlib.Path | str, http_port: int, dns: str, host: str = "127.0.0.1",
-                 environment: dict[str, str] | None = None) -> None:
+                 environment: dict[str, str] | None = None, lifetime_seconds: int = 90 * 86400) -> None:
         self._folder = pathlib.Path(folder) / "pebble"
         self._folder.mkdir(parents=True)
         self.authority, self.key = certs.self_signed(self._folder, "pebble.test", host)
@@ -31,7 +31,8 @@ class Pebble:
         config = self._folder / "config.json"
         config.write_text(json.dumps({"pebble": {
             "listenAddress": self.address, "managementListenAddress": self._management, "httpPort": http_port,
-            "tlsPort": harness.free_port(), "certificate": str(self.authority), "privateKey": str(self.key)}}))
+            "tlsPort": harness.free_port(), "certificate": str(self.authority), "privateKey": str(self.key),
+            "certificateValidityPeriod": lifetime_seconds}}))
         with open(self._folder / "log", "wb") as log:
             self._process = subprocess.Popen(
                 ["pebble", "-strict", "-config", str(config), "-dnsserver", dns],

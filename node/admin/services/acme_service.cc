@@ -1,0 +1,271 @@
+#include "node/admin/services/acme_service.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/security/acme/acme_records.h"
+#include "proto/acme.grpc.pb.h"
+#include "smtp/protocol/address.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr const char* kLetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
+constexpr size_t kSharedNamesMax = 100;
+constexpr int kAcmeChangeTriesMax = 5;
+constexpr absl::Duration kRegistrationTimeout = absl::Seconds(15);
+
+absl::Status SetAcmeDirectory(const admin::AcmeEnableRequest& request,
+                              record::AcmeAccount* account) {
+  std::string directory = request.directory().empty() ? account->directory() : request.directory();
+  if (directory.empty()) directory = kLetsEncrypt;
+  HOLDFAST_RETURN_IF_ERROR(Annotate(CheckHttpsUrl({.url = directory}), "--acme-directory"));
+  if (directory != account->directory()) {
+    if (!request.accept_terms()) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "read the CA's terms of service (termsOfService in {}), and accept them "
+                        "with --accept-terms",
+                        directory);
+    }
+    account->set_directory(directory);
+    account->clear_authority();
+  }
+  const std::string& authority = request.authority();
+  if (authority.empty()) return absl::OkStatus();
+  if (authority.size() > kChainBytesMax || !ReadCertificateFacts(authority) ||
+      authority.find("PRIVATE KEY") != std::string::npos) {
+    return MakeStatus(
+        absl::StatusCode::kInvalidArgument,
+        "--acme-authority: expected PEM certificates without a private key, at most {} bytes",
+        kChainBytesMax);
+  }
+  account->set_authority(authority);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<record::AcmeAccount> EnabledAccount(record::AcmeAccount account,
+                                                   const admin::AcmeEnableRequest& request) {
+  account.set_enabled(true);
+  HOLDFAST_RETURN_IF_ERROR(SetAcmeDirectory(request, &account));
+  const std::string& contact = request.contact();
+  // RFC 8555 7.3: a mailto URL with one address and no header fields.
+  if (!contact.empty() && (!smtp::ParseMailbox(contact, {}).path ||
+                           contact.find_first_of("?,%#\" ") != std::string::npos)) {
+    return absl::InvalidArgumentError("--contact: expected one address, such as ops@example.com");
+  }
+  if (request.has_contact()) account.set_contact(contact);
+  if (request.has_shared_only()) account.set_shared_only(request.shared_only());
+  std::set<std::string> names(account.shared_names().begin(), account.shared_names().end());
+  for (const std::string& given : request.names()) {
+    HOLDFAST_ASSIGN_OR_RETURN(std::string name, CertifiableName(given));
+    names.insert(std::move(name));
+  }
+  if (names.size() > kSharedNamesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "at most {} shared names are possible",
+                      kSharedNamesMax);
+  }
+  if (names.empty() && account.shared_only()) {
+    return absl::InvalidArgumentError("--shared-only needs at least one --shared-name");
+  }
+  account.mutable_shared_names()->Assign(names.begin(), names.end());
+  return account;
+}
+
+// The order records that change with the account.
+std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& before,
+                                                           const record::AcmeAccount& account) {
+  std::map<std::string, record::AcmeOrder> orders = before.orders;
+  const bool other_ca = account.directory() != before.account.directory();
+  for (auto& [name, order] : orders) {
+    order.clear_retry_us();  // The new settings may have removed the cause.
+    if (other_ca || account.thumbprint() != before.account.thumbprint()) order.clear_url();
+    if (!other_ca) continue;
+    order.set_requested(true);
+    order.clear_retry_after_us();
+    order.clear_invalid_us();
+  }
+  for (const AcmeCertificate& one : before.certificates) {
+    if (other_ca && !one.ordered_for.empty()) orders[one.ordered_for].set_requested(true);
+  }
+  return orders;
+}
+
+class AcmeService final : public admin::Acme::Service {
+ public:
+  explicit AcmeService(const AcmeServiceParts& parts) : parts_(parts) {}
+
+  grpc::Status AcmeEnable(grpc::ServerContext* context, const admin::AcmeEnableRequest* request,
+                          admin::AcmeStatusResponse* response) override {
+    return Respond(Enable(CallOf(*context), *request, response), response);
+  }
+  grpc::Status AcmeDisable(grpc::ServerContext* context, const admin::AcmeDisableRequest* request,
+                           admin::AcmeStatusResponse* response) override {
+    return Respond(Disable(CallOf(*context), *request), response);
+  }
+  grpc::Status AcmeStatus(grpc::ServerContext*, const admin::AcmeStatusRequest*,
+                          admin::AcmeStatusResponse* response) override {
+    return Respond(absl::OkStatus(), response);
+  }
+  grpc::Status AcmeRenew(grpc::ServerContext* context, const admin::AcmeRenewRequest* request,
+                         admin::AcmeStatusResponse* response) override {
+    const AdminCall call = CallOf(*context);
+    return Respond(Retried([&] { return Renew(call, *request); }), response);
+  }
+
+ private:
+  // The ordering node changes the same records.
+  static absl::Status Retried(const std::function<absl::Status()>& change) {
+    absl::Status status = change();
+    for (int i = 1; i < kAcmeChangeTriesMax && absl::IsAborted(status); ++i) status = change();
+    return status;
+  }
+
+  grpc::Status Respond(const absl::Status& status, admin::AcmeStatusResponse* response) const {
+    response->MergeFrom(parts_.acme.Status());
+    return Answer(status, response);
+  }
+
+  // Fails for settings that cannot work. An outage is only a warning: it may pass, or concern only
+  // this node.
+  absl::Status Register(const record::AcmeAccount& account, const AcmeAccountKey& key,
+                        const AdminCall& call, admin::AcmeStatusResponse* response) const {
+    const absl::Time now = parts_.clock.Now();
+    const absl::Time end = now + std::min(kRegistrationTimeout, (call.deadline - now) / 2);
+    bool untrusted = false;
+    const auto fetch = [&](HttpsRequest request) {
+      request.timeout =
+          absl::Ceil(std::max(end - parts_.clock.Now(), absl::Seconds(1)), absl::Seconds(1));
+      absl::StatusOr<HttpsAnswer> answer = parts_.acme.Fetch(std::move(request));
+      untrusted = absl::IsUnauthenticated(answer.status());
+      return answer;
+    };
+    const std::optional<AcmeStep> failure =
+        AcmeClient(account, key, fetch, parts_.clock).Register();
+    if (!failure) return absl::OkStatus();
+    if (untrusted || failure->kind == AcmeStep::Kind::kRefused) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition, "{}: {}{}", account.directory(),
+                        failure->text, untrusted ? "; a private CA needs --acme-authority" : "");
+    }
+    response->add_warnings(format("{}; the cluster keeps trying", failure->text));
+    return absl::OkStatus();
+  }
+
+  absl::Status Enable(const AdminCall& call, const admin::AcmeEnableRequest& request,
+                      admin::AcmeStatusResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    HOLDFAST_ASSIGN_OR_RETURN(record::AcmeAccount account,
+                              EnabledAccount(AcmeAccountOf(*records), request));
+    HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
+                              AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
+    if (edit.expected_version == 0) HOLDFAST_RETURN_IF_ERROR(parts_.certificates.CheckSecretsKey());
+    if (edit.secret.empty() || request.new_key()) edit.secret = AcmeAccountKey::Generate().pem();
+    HOLDFAST_ASSIGN_OR_RETURN(const AcmeAccountKey key, AcmeAccountKey::Read(edit.secret));
+    account.set_thumbprint(key.Thumbprint());
+    HOLDFAST_RETURN_IF_ERROR(Register(account, key, call, response));
+    edit.open = account.SerializeAsString();
+    const ChangeNote note{
+        call.Audited(), "acme enable", request.reason(),
+        format("{}{}{}{}{}", account.directory(), request.accept_terms() ? ", terms accepted" : "",
+               request.new_key() ? ", new key" : "", request.names().empty() ? "" : ", ",
+               fmt::join(request.names(), " "))};
+    return Retried([&]() -> absl::Status {
+      const std::shared_ptr<const RecordSnapshot> latest = parts_.records.Current();
+      std::vector<RecordEdit> edits = {edit};
+      for (const auto& [name, order] : OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account)) {
+        HOLDFAST_ASSIGN_OR_RETURN(edits.emplace_back(),
+                                  AcmeEditOf(parts_.records, *latest, kAcmeOrderKind, name));
+        edits.back().open = order.SerializeAsString();
+      }
+      return parts_.records.Change(edits, note, call.deadline);
+    });
+  }
+
+  absl::Status Disable(const AdminCall& call, const admin::AcmeDisableRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    record::AcmeAccount account = AcmeAccountOf(*records);
+    if (request.names().empty()) {
+      if (!account.enabled()) return absl::OkStatus();
+      account.set_enabled(false);
+    }
+    auto& names = *account.mutable_shared_names();
+    for (const std::string& given : request.names()) {
+      const auto found = std::find(names.begin(), names.end(), CertifiableName(given).value_or(""));
+      if (found == names.end()) {
+        return MakeStatus(absl::StatusCode::kNotFound,
+                          "`{}` is not a shared name; see `holdfast acme status`", given);
+      }
+      names.erase(found);
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
+                              AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
+    edit.open = account.SerializeAsString();
+    return parts_.records.Change({edit},
+                                 {call.Audited(), "acme disable", request.reason(),
+                                  format("{}", fmt::join(request.names(), " "))},
+                                 call.deadline);
+  }
+
+  absl::Status Renew(const AdminCall& call, const admin::AcmeRenewRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    if (!AcmeAccountOf(*records).enabled()) {
+      return absl::FailedPreconditionError("ACME is off; see `holdfast acme enable --help`");
+    }
+    const AcmePlan plan = PlanAcme(parts_.acme.ClusterOf(*records));
+    std::set<std::string> names;
+    for (const std::string& given : request.names()) {
+      const auto found = plan.find(CertifiableName(given).value_or(given));
+      if (found == plan.end()) {
+        return MakeStatus(
+            absl::StatusCode::kNotFound,
+            "ACME does not manage `{}`; add it with `holdfast acme enable --shared-name`", given);
+      }
+      if (found->second.imported) {
+        return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                          "the imported certificate `{}` covers {}; see `holdfast tls remove`",
+                          found->second.certificate->record, given);
+      }
+      names.insert(found->first);
+    }
+    std::vector<RecordEdit> edits;
+    for (const auto& [name, one] : plan) {
+      if (one.imported || (!names.empty() && !names.contains(name))) continue;
+      HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
+                                AcmeEditOf(parts_.records, *records, kAcmeOrderKind, name));
+      record::AcmeOrder order = one.order;
+      order.set_requested(true);
+      order.clear_retry_us();
+      if (request.new_key() || !one.needed) {
+        order.set_new_key(request.new_key());
+        order.clear_url();  // It may have been finalized with the old key.
+        edit.secret.clear();
+      }
+      edit.open = order.SerializeAsString();
+      edits.push_back(std::move(edit));
+    }
+    if (edits.empty()) return absl::OkStatus();
+    const std::string detail = format("{}{}{}", names.empty() ? "all names" : "",
+                                      fmt::join(names, " "), request.new_key() ? ", new key" : "");
+    return parts_.records.Change(edits, {call.Audited(), "acme renew", request.reason(), detail},
+                                 call.deadline);
+  }
+
+  const AcmeServiceParts parts_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeAcmeService(const AcmeServiceParts& parts) {
+  return std::make_unique<AcmeService>(parts);
+}
+
+}  // namespace holdfast::node
