@@ -166,6 +166,16 @@ groups:
             The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off the other nodes'. At 30 seconds the node refuses mail.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/overloaded-node.md
 
+      - alert: HoldfastAcmeFailing
+        expr: max by (job) (holdfast_acme_names_failing) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            ACME fails to obtain or renew a certificate of {{ $labels.job }}. `holdfast acme status` gives the reason.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/acme.md#an-order-fails
+
       - alert: HoldfastCertificateEnds
         expr: min by (job, use) (holdfast_certificate_days_left) < 14
         labels:

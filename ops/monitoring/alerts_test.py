@@ -212,6 +212,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "a node's certificate is over": (World().put("holdfast_certificate_days_left", -1, 2, use="cluster"), [
         Alert("HoldfastCertificateEnds", CRITICAL,
               "The cluster certificate has expired on mx2:7080.", {"use": "cluster"})]),
+    "an ACME order fails": (World().put("holdfast_acme_names_failing", 1), [
+        Alert("HoldfastAcmeFailing", WARNING,
+              "ACME fails to obtain or renew a certificate of holdfast. `holdfast acme status` gives the reason.")]),
     "no node takes mail": (World().put("holdfast_ready", 0), [
         Alert("HoldfastNoMailTaken", CRITICAL,
               "No node of holdfast accepts mail. `holdfast status` on any node gives the reason.")]),

@@ -25,7 +25,7 @@ from fleet import host
 # Not read from the .proto files, so that opening a method to viewers takes a change here too.
 FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList QueueSummary QueueList QueueShow PolicyCheck
 PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
-ExplainReply ActionList KeptList ScrubStatus TlsList
+ExplainReply ActionList KeptList AcmeStatus ScrubStatus TlsList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
 BlockList RevocationList""".split())
 

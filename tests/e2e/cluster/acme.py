@@ -1,0 +1,272 @@
+"""Three nodes obtain certificates from Pebble, through a proxy that records requests and injects faults."""
+
+import contextlib
+import dataclasses
+import email.utils
+import http.client
+import http.server
+import pathlib
+import smtplib
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+import cases
+import certs
+import cluster as cluster_module
+import dns_responder
+import harness
+import membership
+import pebble
+from cases import expect, expect_equal, wait_until
+
+SHARED, LATE = "relay.test", "late.test"
+HOSTS = ["node1.test", "node2.test", "node3.test"]
+FAILING = "holdfast_acme_names_failing"
+
+
+class Forward(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self):
+        front = self.server
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        answer = front.fault(self.path)
+        if not answer:
+            with contextlib.closing(http.client.HTTPSConnection(front.target, context=front.context)) as ca:
+                ca.request(self.command, self.path, body or None, dict(self.headers))
+                got = ca.getresponse()
+                answer = got.status, {name: got.headers[name] for name in ("Location", "Replay-Nonce", "Content-Type")
+                                      if name in got.headers}, got.read()
+        code, headers, content = answer
+        front.requests.append((time.time(), self.path, code, content))
+        self.send_response(code)
+        for name, value in {**headers, "Content-Length": len(content)}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_GET = do_POST
+
+    def log_message(self, *_):
+        pass
+
+
+class Front(http.server.ThreadingHTTPServer):
+    """`fault(path)` may return (code, headers, body) instead of Pebble's response."""
+
+    def __init__(self, folder, ca):
+        super().__init__(("127.0.0.1", 0), Forward)
+        self.authority, key = certs.self_signed(folder)
+        self.socket = certs.server_context(self.authority, key).wrap_socket(
+            self.socket, server_side=True, do_handshake_on_connect=False)
+        self.directory = f"https://localhost:{self.server_port}/dir"
+        self.target, self.context = ca.address, ssl.create_default_context(cafile=ca.authority)
+        self.fault, self.requests = lambda _: None, []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *arguments):
+        if not isinstance(sys.exc_info()[1], OSError):  # Nodes are killed, or distrust the certificate.
+            super().handle_error(*arguments)
+
+    def orders(self):
+        return sum(1 for _, path, code, _ in self.requests if (path, code) == ("/order-plz", 201))
+
+
+class Nodes(cluster_module.Cluster):
+    """Node N answers challenges on 127.0.0.N. Node 1 cannot reach the CA: its HTTPS proxy is a closed port."""
+
+    def __init__(self, key):
+        self.challenge_port, self.made = harness.free_port(), 0
+        super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n'))
+
+    def make_node(self, options):
+        self.made += 1
+        return harness.Node(dataclasses.replace(
+            options, node_extra=f'{options.node_extra}acme_addresses: "127.0.0.{self.made}:{self.challenge_port}"\n',
+            environment={"https_proxy": f"http://127.0.0.1:{harness.free_port()}",
+                         "no_proxy": "none.test" if self.made == 1 else "*"}))
+
+
+@dataclasses.dataclass
+class World:
+    folder: pathlib.Path
+    cluster: Nodes
+    ca: pebble.Pebble
+    front: Front
+    dns: str
+
+    @property
+    def node(self):
+        return self.cluster.nodes[2]
+
+    def acme(self, *arguments, code=0):
+        run = self.node.cli("acme", *map(str, arguments), check=False, timeout=120)
+        expect_equal(run.returncode, code, f"acme {arguments}: {run.stdout}{run.stderr}")
+        return run.stdout + run.stderr
+
+    def states(self):
+        return {one["name"]: one["state"] for one in self.node.cli_json("acme", "status")["names"]}
+
+    def served(self, name, node=None, other_than=None):
+        """Waits for a certificate that a verifying SMTP client accepts for the name."""
+        context = ssl.create_default_context(cafile=self.ca.root())
+
+        def fetch():
+            with contextlib.closing(smtplib.SMTP("127.0.0.1", (node or self.node).smtp_port, "client.test")) as client:
+                client.ehlo()
+                if client.docmd("STARTTLS")[0] != 220:
+                    return None
+                with contextlib.suppress(ssl.SSLError), context.wrap_socket(client.sock, server_hostname=name) as tls:
+                    pem = ssl.DER_cert_to_PEM_cert(tls.getpeercert(True))
+                    return pem != other_than and pem
+            return None
+
+        return wait_until(fetch, 60, lambda: f"a certificate for {name}: {self.acme('status')}", poll=0.3)
+
+
+def public_key(pem):
+    return subprocess.run(["openssl", "x509", "-noout", "-pubkey"], input=pem, text=True, capture_output=True,
+                          check=True).stdout
+
+
+def bad_settings(world):
+    url = world.front.directory
+    good = ("--accept-terms", "--acme-authority", world.front.authority)
+    for arguments, words in [((url,), "--accept-terms"),
+                             ((url, "--accept-terms"), "needs --acme-authority"),
+                             ((url, "--accept-terms", "--acme-authority", world.ca.key), "expected PEM certificates"),
+                             ((url.replace("https", "http"), *good), "only https"),
+                             ((url + "x", *good), "404"),
+                             ((url, *good, "--contact", "nobody"), "--contact"),
+                             ((url, *good, "--shared-name", "*.relay.test"), "DNS-01")]:
+        said = world.acme("enable", "--acme-directory", *arguments, code=1)
+        expect(words in said, said)
+    expect("ACME is off" in world.acme("renew", code=1), "a refused setting turned ACME on")
+
+
+def first_orders(world):
+    world.cluster.transfer(0, 1)
+    said = world.acme("enable", "--acme-directory", world.front.directory, "--acme-authority", world.front.authority,
+                      "--accept-terms", "--contact", "ops@relay.test", "--shared-name", SHARED, "--shared-name", LATE,
+                      "--wait", "90s", code=1)
+    expect_equal(world.states(), {**dict.fromkeys([*HOSTS, SHARED], "VALID"), LATE: "FAILED"}, said)
+    expect(f"{LATE}: validation failed" in said, said)
+    expect("event=acme_delegated" in world.cluster.nodes[0].log_text(), "node 1 did not pass the orders on")
+    for node, host in zip(world.cluster.nodes, HOSTS):
+        world.served(host, node)
+        world.served(SHARED, node)
+    expect_equal((world.front.orders(), world.node.metric(FAILING)), (5, 1), "orders and failing names")
+    expect(LATE in str(world.node.status()["warnings"]), "the status has no warning")
+
+
+def node_joins(world):
+    node = membership.join(world, world.node, 4)
+    world.served("node4.test", node)
+    world.served(LATE)
+    expect_equal((world.front.orders(), world.node.metric(FAILING)), (7, 0), "orders and failing names")
+
+
+def outage(world):
+    front, before, orders = world.front, world.served(SHARED), world.front.orders()
+    for form in (lambda: "3", lambda: email.utils.formatdate(time.time() + 4, usegmt=True)):
+        front.fault = lambda path, form=form: "finalize" in path and (503, {"Retry-After": form()}, b"maintenance")
+        seen = len(front.requests)
+        world.acme("renew", SHARED)
+        wait_until(lambda seen=seen: any(one[2] == 503 for one in front.requests[seen:]), 60, "a 503")
+        expect("503" in world.acme("status", "--wait", "60s", code=1), "the status does not name the failure")
+        expect_equal(world.served(SHARED), before, "the certificate during the outage")
+    front.fault = lambda _: None
+    world.acme("renew", SHARED)
+    expect_equal(public_key(world.served(SHARED, other_than=before)), public_key(before), "the key")
+    pauses = [later[0] - one[0] for one, later in zip(front.requests, front.requests[1:]) if one[2] == 503]
+    expect(min(pauses) >= 3, f"seconds after a Retry-After of at least 3: {pauses}")
+    expect_equal(front.orders(), orders + 1, "orders")
+
+
+def orderer_dies(world):
+    front, before, orders = world.front, world.served(SHARED), world.front.orders()
+    seen, orderer = len(front.requests), world.cluster.nodes[1]
+    logged = orderer.log_text().count("event=acme_ordered")
+
+    def finalized():
+        return any("finalize" in path and code == 200 for _, path, code, _ in front.requests[seen:])
+
+    front.fault = lambda path: "my-order" in path and finalized() and (200, {}, b'{"status": "processing"}')
+    world.cluster.transfer(0, 2)
+    world.acme("renew", SHARED, "--new-key")
+    wait_until(finalized, 60, "the order is finalized")
+    orderer.kill()
+    front.fault = lambda _: None
+    expect_equal(orderer.log_text().count("event=acme_ordered"), logged + 1, "orders of node 2")
+    expect(public_key(world.served(SHARED, other_than=before)) != public_key(before), "--new-key kept the key")
+    expect_equal(front.orders(), orders + 1, "orders")
+
+
+def replacement(world):
+    before, orders = world.served(HOSTS[1]), world.front.orders()
+    node = world.cluster.add(5)
+    node.config.write_text(node.config.read_text().replace("node5.test", HOSTS[1]))
+    node.spawn()
+    world.node.cli("cluster", "join", "--node", "5", "--address", membership.address(world, 5), "--replaces", "2",
+                   "--reason", "a test", "--timeout", "120", timeout=130)
+    wait_until(node.ready, 60, "node 5 is ready")
+    world.acme("status", "--wait", "60s")
+    expect_equal((world.served(HOSTS[1], node), world.front.orders()), (before, orders), "certificate and orders")
+
+
+def imported(world):
+    (world.folder / "own").mkdir()
+    world.node.cli("tls", "import", *map(str, certs.self_signed(world.folder / "own", "own.test")))
+    world.acme("enable", "--acme-directory", world.front.directory, "--shared-name", "own.test", "--shared-only",
+               "--contact", "other@relay.test")
+    world.acme("disable", "--shared-name", LATE)
+    expect_equal(world.states(), {SHARED: "VALID", "own.test": "IMPORTED"}, "states")
+    expect("imported certificate" in world.acme("renew", "own.test", code=1), "the reason")
+    for words in (b"other@relay.test", b"badNonce"):
+        expect(any(words in one[3] for one in world.front.requests), f"Pebble never sent {words}")
+
+
+def renewal(world):
+    with pebble.Pebble(world.folder / "short", world.cluster.challenge_port, world.dns, lifetime_seconds=12) as ca:
+        world.ca = ca
+        world.acme("enable", "--acme-directory", ca.directory, "--acme-authority", ca.authority, "--accept-terms",
+                   "--new-key")
+        first = world.served(SHARED)
+        expect_equal(public_key(world.served(SHARED, other_than=first)), public_key(first), "the key")
+        expect("ACME is off" in world.acme("disable"), "disable")
+
+
+def main():
+    counter = cases.Cases()
+    zone = {name: dns_responder.Answer(((dns_responder.A, f"127.0.0.{number}"),))
+            for number, name in [*enumerate([*HOSTS, "node4.test"], 1), (3, SHARED), (4, LATE)]}
+    with tempfile.TemporaryDirectory() as temporary, dns_responder.Responder(zone) as responder:
+        folder, dns = pathlib.Path(temporary), f"127.0.0.1:{responder.port}"
+        with Nodes(folder / "secrets.key") as cluster, pebble.Pebble(folder, cluster.challenge_port, dns) as ca:
+            cluster.nodes[0].cli("secret", "key", "create", "--file", str(folder / "secrets.key"))
+            cluster.start()
+            world = World(folder, cluster, ca, Front(folder, ca), dns)
+            wait_until(lambda: cluster.status(world.node)["feature_level"] >= 4 and
+                       all(one.get("ready") for one in cluster.status(world.node)["nodes"]), 60, "status heartbeats")
+            for name, case in [
+                    ("settings that cannot work are refused", bad_settings),
+                    ("a bad name, and a leader that cannot reach the CA, block no other name", first_orders),
+                    ("a new node gets a certificate, and ends the backoff of a shared name", node_joins),
+                    ("an outage keeps certificate, order and key, and Retry-After is honoured", outage),
+                    ("another node completes the order of a killed one", orderer_dies),
+                    ("a replacement serves the stored certificate", replacement),
+                    ("an imported certificate is left alone", imported),
+                    ("another CA replaces the certificates, which are then renewed unattended", renewal)]:
+                if not counter.run(name, case, world):
+                    cluster.print_logs()
+                    break
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
