@@ -187,6 +187,18 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   bulk.Serve(&services_);
 }
 
+void AdminServices::AddBackups() {
+  const BackupServiceParts parts{*backend_,       node_->relay.control(), state_.policy,
+                                 state_.records,  node_->secret_keys,     node_->relay.groups(),
+                                 state_.level,    state_.health,          clock_,
+                                 MakeFreshRows(), node_->relay.tables()};
+  services_.push_back(MakeBackupService(parts));
+  nightly_backup_ = std::make_unique<NightlyBackup>(NightlyBackup::Parts{
+      settings_, [this] { return state_.policy.known(); },
+      [parts](const AppendToFile& append) { return ProduceBackupFile(parts, append); },
+      state_.health, state_.registry, clock_});
+}
+
 void AdminServices::AddServices() {
   services_.push_back(MakeSecretService({node_->records, state_.policy, clock_}));
   services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_,
@@ -199,10 +211,7 @@ void AdminServices::AddServices() {
                                                clock_.SinceBoot());
                        }}));
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
-  services_.push_back(
-      MakeBackupService({*backend_, node_->relay.control(), state_.policy, state_.records,
-                         node_->secret_keys, node_->relay.groups(), state_.level, state_.health,
-                         clock_, MakeFreshRows(), node_->relay.tables()}));
+  AddBackups();
   questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
   AddDiagnosticServices(
       {*backend_, node_->relay, node_->host, node_->store, node_->peers, node_->apply,
@@ -255,6 +264,7 @@ void AdminServices::SetStopping() {
 void AdminServices::Stop() {
   if (overview_ != nullptr) overview_->Stop();
   if (scrubber_ != nullptr) scrubber_->Stop();
+  if (nightly_backup_ != nullptr) nightly_backup_->Stop();
   if (admin_ != nullptr) admin_->Stop();
   if (questions_context_ != nullptr) questions_context_->Stop();
   for (HttpServer* const http : {http_.get(), ready_http_.get()}) {

@@ -17,6 +17,7 @@
 
 #include "node/admin/core/admin_service.h"
 #include "node/admin/core/node_backend.h"
+#include "node/admin/maintenance/nightly_backup.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/admin/overview/overview_cache.h"
 #include "node/bulk_services.h"
@@ -53,6 +54,7 @@ class AdminServices {
   std::string StatusJson();
   void AddMetrics();
   void AddServices();
+  void AddBackups();
   FreshRows MakeFreshRows() const;
 
   const NodeSettings& settings_;
@@ -65,6 +67,7 @@ class AdminServices {
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<OverviewCache> overview_;
   std::unique_ptr<Scrubber> scrubber_;
+  std::unique_ptr<NightlyBackup> nightly_backup_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;
   std::unique_ptr<HttpServer> http_;
   std::unique_ptr<HttpServer> ready_http_;                // For load balancers.

@@ -31,6 +31,7 @@ std::vector<std::string> LocalWarnings(const LocalSources& sources) {
       DnssecWarning(sources.dnssec), sources.history != nullptr ? sources.history->Warning() : ""};
   all.push_back(sources.health.duplicate_node());
   all.push_back(sources.health.store_damage());
+  all.push_back(sources.health.backup().warning);
   all.push_back(sources.health.unapplied_policy());
   std::erase(all, "");
   for (std::string& one : sources.certificates.Warnings()) all.push_back(std::move(one));

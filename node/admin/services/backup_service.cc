@@ -21,6 +21,7 @@
 #include "node/admin/services/audit_service.h"
 #include "node/admin/services/restore_plan.h"
 #include "node/admin/services/table_backup.h"
+#include "node/common/backup_file.h"
 #include "node/common/version.h"
 #include "node/config/config_reader.h"
 #include "node/replication/control/hosted_domains.h"
@@ -77,6 +78,10 @@ class BackupService final : public admin::Backups::Service {
     return Answer(done, response);
   }
 
+  // All but the rows of the tables. Notes in `piece` whether this node may be out of date.
+  absl::StatusOr<admin::Backup> Collect(const AdminCall& call, bool with_tables,
+                                        admin::BackupPiece& piece) const;
+
  private:
   absl::Status Make(const AdminCall& call, bool with_tables,
                     grpc::ServerWriter<admin::BackupPiece>& writer) const;
@@ -101,13 +106,12 @@ class BackupService final : public admin::Backups::Service {
   std::atomic<bool> restoring_{false};
 };
 
-absl::Status BackupService::Make(const AdminCall& call, bool with_tables,
-                                 grpc::ServerWriter<admin::BackupPiece>& writer) const {
+absl::StatusOr<admin::Backup> BackupService::Collect(const AdminCall& call, bool with_tables,
+                                                     admin::BackupPiece& piece) const {
   if (!parts_.policy.known()) {
     return absl::UnavailableError(
         "this node has not received the cluster's policy yet; try again later");
   }
-  admin::BackupPiece piece;
   for (const LateGroup& late : parts_.fresh.Wait({kControlGroup}, kBackupFreshMax)) {
     admin::LateGroup& one = *piece.add_late_groups();
     one.set_group(late.group.value());
@@ -139,6 +143,13 @@ absl::Status BackupService::Make(const AdminCall& call, bool with_tables,
   backup.mutable_secrets_keys()->Assign(keys.begin(), keys.end());
   FillAudit(&backup);
   if (with_tables) HOLDFAST_RETURN_IF_ERROR(ListBackupTables(parts_.tables.reader(), &backup));
+  return backup;
+}
+
+absl::Status BackupService::Make(const AdminCall& call, bool with_tables,
+                                 grpc::ServerWriter<admin::BackupPiece>& writer) const {
+  admin::BackupPiece piece;
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::Backup backup, Collect(call, with_tables, piece));
   const std::string bytes = backup.SerializeAsString();
   for (size_t sent = 0; sent < bytes.size(); sent += kBackupPieceBytes) {
     piece.set_content(bytes.substr(sent, kBackupPieceBytes));
@@ -335,6 +346,19 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts) {
   return std::make_unique<BackupService>(parts);
+}
+
+absl::Status ProduceBackupFile(const BackupServiceParts& parts, const AppendToFile& append) {
+  admin::BackupPiece lateness;  // An out-of-date backup is better than none.
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::Backup backup,
+                            BackupService(parts).Collect({}, /*with_tables=*/true, lateness));
+  BackupFileWriter file;
+  const bool has_rows = !backup.tables().empty();
+  HOLDFAST_RETURN_IF_ERROR(append(file.Content(backup.SerializeAsString(), has_rows)));
+  if (!has_rows) return absl::OkStatus();
+  const auto add_rows = [&](const std::string& rows) { return append(file.Rows(rows)); };
+  HOLDFAST_RETURN_IF_ERROR(SendBackupRows(parts.tables.reader(), add_rows));
+  return add_rows("");
 }
 
 }  // namespace holdfast::node

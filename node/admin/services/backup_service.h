@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "node/admin/core/node_backend.h"
+#include "node/common/new_file.h"
 #include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
@@ -41,5 +42,8 @@ struct BackupServiceParts {
 };
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);
+
+// Passes the bytes of a backup file to `append`, as `holdfast backup` would write them.
+absl::Status ProduceBackupFile(const BackupServiceParts& parts, const AppendToFile& append);
 
 }  // namespace holdfast::node
