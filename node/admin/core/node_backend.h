@@ -77,7 +77,7 @@ class NodeBackend final : public AdminBackend {
     const Certificates& certificates;
     const smtp::DnssecWatch* dnssec;  // Null: nothing is validated.
     const History* history;           // Null: this node keeps none.
-    std::function<std::vector<std::string>()> primary_warnings;
+    std::function<std::vector<std::string>()> more_warnings;
   };
 
   explicit NodeBackend(const Parts& parts);
