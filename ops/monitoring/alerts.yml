@@ -156,6 +156,16 @@ groups:
             The scrub of {{ $labels.instance }} fails or is too slow, so damage may go unnoticed.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/damaged-body.md
 
+      - alert: HoldfastBackupFailing
+        expr: holdfast_backup_failing == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The nightly backup of {{ $labels.instance }} fails. `holdfast status` shows why.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/backup.md#nightly-backups
+
       - alert: HoldfastClockOff
         expr: abs(holdfast_clock_ahead_seconds) > 5
         for: 2m

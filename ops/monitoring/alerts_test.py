@@ -202,6 +202,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastScrubBehind", WARNING,
               "The scrub of mx2:7080 fails or is too slow, so damage may go unnoticed.",
               node(2))]),
+    "a backup fails": (World().put("holdfast_backup_failing", 1, 2), [
+        Alert("HoldfastBackupFailing", WARNING, "The nightly backup of mx2:7080 fails. `holdfast status` shows why.",
+              node(2))]),
     "a clock is wrong": (World().put("holdfast_clock_ahead_seconds", -75, 2).put("holdfast_ready", 0, 2), [
         Alert("HoldfastClockOff", WARNING,
               "The clock of mx2:7080 is 1m 15s off the other nodes'. At 30 seconds the node refuses mail.",

@@ -328,6 +328,54 @@ TEST_F(NameServersTest, ReadsTheHostsFileAndFollowsIt) {
   EXPECT_EQ(server_.udp_questions(), 0);
 }
 
+class SearchListTest : public NameServersTest {
+ protected:
+  void SetUp() override {
+    server_.AddA("mail.b.test", "192.0.2.1");
+    server_.AddA("imap.svc.b.test", "192.0.2.2");
+    WriteConf({&server_}, "domain old.test\nsearch a.test . b.test.\noptions ndots:5\n");
+    OpenByFile();
+  }
+  // The first address for mail to the domain imap.svc.
+  std::string AddressOf(std::string_view next_hop) {
+    const RoutePlan plan =
+        Await(PlanRoute(*resolver_, *ParseRoute(next_hop, "imap.svc", 25), MxPlanOptions{}, 1));
+    return plan.hops.empty() ? "none" : plan.hops[0].endpoint.address.ToString();
+  }
+};
+
+TEST_F(SearchListTest, CompletesConfiguredHosts) {
+  EXPECT_THAT(resolver_->SearchNames("mail"), ElementsAre("mail.a.test", "mail.b.test"));
+  EXPECT_EQ(AddressOf("[mail]"), "192.0.2.1");
+  EXPECT_EQ(AddressOf("[imap.svc]"), "192.0.2.2");
+  EXPECT_EQ(AddressOf("imap.svc"), "192.0.2.2");
+}
+
+TEST_F(SearchListTest, CompletesNeitherRecipientDomainsNorMxHosts) {
+  server_.AddName("imap.svc");
+  server_.AddMx("relay.test", 10, "imap.svc");
+  EXPECT_EQ(AddressOf("mx"), "none");
+  EXPECT_EQ(AddressOf("relay.test"), "none");
+}
+
+TEST_F(SearchListTest, TheNameAsWrittenComesFirst) {
+  server_.AddA("imap.svc", "192.0.2.3");
+  EXPECT_EQ(AddressOf("[imap.svc]"), "192.0.2.3");
+}
+
+TEST_F(SearchListTest, ANameWithEnoughDotsIsFullyQualified) {
+  WriteConf({&server_}, "domain b.test\n");
+  EXPECT_EQ(AddressOf("[mail]"), "192.0.2.1");
+  EXPECT_EQ(AddressOf("[imap.svc]"), "none");
+}
+
+TEST_F(SearchListTest, AFailedLookupDoesNotLeadToAnotherHost) {
+  server_.SetManner("mail.a.test", 0, DnsServer::Manner::kServFail);
+  server_.SetManner("imap.svc", 0, DnsServer::Manner::kServFail);
+  EXPECT_EQ(AddressOf("[mail]"), "none");
+  EXPECT_EQ(AddressOf("[imap.svc]"), "none");
+}
+
 TEST_F(UnboundResolverTest, FeedsAnMxPlan) {
   server_.AddMx("d.test", 20, "b.test");
   server_.AddMx("d.test", 10, "a.test");

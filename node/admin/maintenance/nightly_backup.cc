@@ -50,7 +50,12 @@ NightlyBackup::NightlyBackup(Parts parts)
       "holdfast_backup_failing", "1 while the nightly backup fails.",
       [this] { return parts_.health.backup().warning.empty() ? 0.0 : 1.0; });
   const BackupSettings& settings = parts_.settings.backup;
-  if (!settings.enabled || (!settings.is_explicit && HasCustomBackupUnits())) return;
+  if (!settings.enabled || (!settings.is_explicit && HasCustomBackupUnits())) {
+    Log(LogLevel::kInfo, "backup_off",
+        {{"reason", settings.enabled ? "/etc/systemd/system has holdfast-backup units"
+                                     : "backup.enabled is false"}});
+    return;
+  }
   parts_.health.SetBackup({.enabled = true});
   thread_.Post([this] { Run(); });
 }
