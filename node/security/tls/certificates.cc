@@ -53,6 +53,9 @@ Certificates::Certificates(const NodeSettings& settings, const Clock& clock) : c
   };
   if (settings.tls) tls_ = serve("smtp", "SMTP", *settings.tls);
   if (settings.api && settings.api->tls) api_tls_ = serve("api", "HTTP API", *settings.api->tls);
+  if (settings.console && settings.console->tls) {
+    console_tls_ = serve("console", "console", *settings.console->tls);
+  }
   if (settings.cluster && settings.cluster->tls) {
     watch("cluster", "cluster", settings.cluster->tls->certificate_file);
   }

@@ -35,6 +35,7 @@ class Certificates {
   const smtp::ReloadableTls* tls() const { return tls_; }
   // For the HTTP API. nullptr if it is off or has no TLS.
   const smtp::ReloadableTls* api_tls() const { return api_tls_; }
+  const smtp::ReloadableTls* console_tls() const { return console_tls_; }
   // Reloads the server certificates unconditionally. On failure the previous one stays in use.
   absl::Status Reload();
   // Checks the files for changes. Call about once a second.
@@ -67,6 +68,7 @@ class Certificates {
   const Clock& clock_;
   const smtp::ReloadableTls* tls_ = nullptr;
   const smtp::ReloadableTls* api_tls_ = nullptr;
+  const smtp::ReloadableTls* console_tls_ = nullptr;
   absl::Duration next_warning_;
   mutable Mutex mutex_;
   std::deque<Watched> watched_;  // No element is added after construction.
