@@ -14,7 +14,7 @@ policy:
 nodeConfig: ""
 
 image:
-  # Where you have pushed the result of `ops/dev image`.
+  # Where you have pushed the image.
   repository: localhost/holdfast
   # Default: the chart's appVersion.
   tag: ""
