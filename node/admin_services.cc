@@ -169,7 +169,12 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
                          node_->certificates,
                          node_->dnssec.get(),
                          node_->history,
-                         [this] { return state_.outages.Warnings(); }});
+                         [this] {
+                           std::vector<std::string> all = state_.outages.Warnings();
+                           for (std::string& one : node_->domains.acme().Warnings())
+                             all.push_back(std::move(one));
+                           return all;
+                         }});
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
       OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
                            state_.policy, state_.records, node_->statistics, clock_,

@@ -331,6 +331,7 @@ absl::Status Node::Impl::StartGroups() {
   room_.Open(*host_, [this] {
     peer_call::Beat beat = relay_->MakeBeat();
     beat.set_admin_port(admin_port());
+    domains_->acme().AddToBeat(&beat);
     *beat.mutable_ports() = PortsOf(settings_);
     if (state_.level.Speaks(2) && !settings_.store_only) domains_->AddToBeat(&beat);
     AddFindings(LocalWarnings(
