@@ -308,6 +308,12 @@ class _Controller(Controller):
         server.line_length_limit = options.line_bytes_max
         return server
 
+    def cancel_tasks(self, stop_loop=True):
+        # Python 3.13 waits for open connections when a server stops: 30 seconds for an idle one with TLS.
+        if hasattr(self.server, "abort_clients"):
+            self.server.abort_clients()
+        super().cancel_tasks(stop_loop)
+
     def _trigger_server(self):
         # The base class connects to self.port, which is 0 until the kernel has chosen.
         self.port = self.server.sockets[0].getsockname()[1]
