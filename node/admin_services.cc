@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/admin/core/attention_gauges.h"
+#include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/maintenance_service.h"
 #include "node/admin/maintenance/revocation_service.h"
@@ -144,42 +145,46 @@ FreshRows AdminServices::MakeFreshRows() const {
 
 void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   node_.emplace(node);
-  backend_ = std::make_unique<NodeBackend>(
-      NodeBackend::Parts{node_->host,
-                         node_->relay.groups(),
-                         node_->cluster,
-                         node_->store,
-                         node_->relay.control(),
-                         state_.policy,
-                         state_.records,
-                         state_.health,
-                         state_.metrics,
-                         clock_,
-                         settings_.node_id,
-                         settings_.hostname,
-                         settings_.BeyondLoopback(),
-                         settings_.ProxiesAtOpenDoors(),
-                         [this] { return node_->relay.submit().NextQueueId(); },
-                         [this] { return node_->listener.sessions(); },
-                         node_->relay.queues(),
-                         node_->apply,
-                         node_->own_hosts,
-                         MakeFreshRows(),
-                         state_.dead_letters,
-                         node_->certificates,
-                         node_->dnssec.get(),
-                         node_->history,
-                         [this] {
-                           std::vector<std::string> all = state_.outages.Warnings();
-                           for (std::string& one : node_->domains.acme().Warnings())
-                             all.push_back(std::move(one));
-                           return all;
-                         }});
+  backend_ = std::make_unique<NodeBackend>(NodeBackend::Parts{
+      node_->host,
+      node_->relay.groups(),
+      node_->cluster,
+      node_->store,
+      node_->relay.control(),
+      state_.policy,
+      state_.records,
+      state_.health,
+      state_.metrics,
+      clock_,
+      settings_.node_id,
+      settings_.hostname,
+      settings_.BeyondLoopback(),
+      settings_.ProxiesAtOpenDoors(),
+      [this] { return node_->relay.submit().NextQueueId(); },
+      [this] { return node_->listener.sessions(); },
+      node_->relay.queues(),
+      node_->apply,
+      node_->own_hosts,
+      MakeFreshRows(),
+      state_.dead_letters,
+      node_->certificates,
+      node_->dnssec.get(),
+      node_->history,
+      [this] {
+        std::vector<std::string> all = state_.outages.Warnings();
+        for (std::string& one : node_->domains.acme().Warnings()) all.push_back(std::move(one));
+        return all;
+      },
+      [this] {
+        return NoMemberServes(peer_call::Port::API, settings_, node_->peers, clock_.SinceBoot());
+      }});
+  AddDoctor();
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
       OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
                            state_.policy, state_.records, node_->statistics, clock_,
                            settings_.hostname, node_->cluster.beats(), state_.outages,
-                           state_.dead_letters},
+                           state_.dead_letters,
+                           [this](admin::OverviewResponse* view) { doctor_->AddTo(view); }},
       node_->statistics, node_->history,
       [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
   scrubber_ = std::make_unique<Scrubber>(Scrubber::Parts{settings_, node_->store, node_->host,
@@ -190,6 +195,26 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   backend_answers_.store(true);
   AddServices();
   bulk.Serve(&services_);
+}
+
+void AdminServices::AddDoctor() {
+  const auto local_warnings = [this] {
+    return LocalWarnings({node_->own_hosts, state_.health, node_->certificates, node_->dnssec.get(),
+                          node_->history});
+  };
+  const auto check_policy_file = [this] {
+    node_->check_policy_file();
+    return state_.health.unapplied_policy();
+  };
+  doctor_ = std::make_unique<Doctor>(
+      Doctor::Parts{
+          settings_, *backend_, state_.policy, state_.health, node_->peers, node_->relay.queues(),
+          node_->certificates,
+          DomainServiceParts{node_->records, node_->domains.keys(), node_->domains.checks()},
+          clock_, [this] { return node_->relay.control().leads(); }, local_warnings,
+          check_policy_file, [this] { return node_->domains.acme().Status(); }},
+      node_->peers.gate());
+  services_.push_back(MakeDoctorService(*doctor_));
 }
 
 void AdminServices::AddBackups() {
@@ -255,6 +280,7 @@ absl::Status AdminServices::ServeGrpc() {
 
 void AdminServices::Tick() {
   if (!admin_started_.load()) return;
+  doctor_->Tick();
   const bool ready = state_.health.Ready().ok();
   admin_->SetAcceptsMail(ready);
   if (!ready || caught_up_.load()) return;
@@ -268,6 +294,7 @@ void AdminServices::SetStopping() {
 
 void AdminServices::Stop() {
   if (overview_ != nullptr) overview_->Stop();
+  if (doctor_ != nullptr) doctor_->Stop();
   if (scrubber_ != nullptr) scrubber_->Stop();
   if (nightly_backup_ != nullptr) nightly_backup_->Stop();
   if (admin_ != nullptr) admin_->Stop();

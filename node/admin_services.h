@@ -17,6 +17,7 @@
 
 #include "node/admin/core/admin_service.h"
 #include "node/admin/core/node_backend.h"
+#include "node/admin/doctor/doctor.h"
 #include "node/admin/maintenance/nightly_backup.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/admin/overview/overview_cache.h"
@@ -55,6 +56,7 @@ class AdminServices {
   void AddMetrics();
   void AddServices();
   void AddBackups();
+  void AddDoctor();
   FreshRows MakeFreshRows() const;
 
   const NodeSettings& settings_;
@@ -65,6 +67,7 @@ class AdminServices {
   // Serves operators' requests from other nodes.
   std::unique_ptr<ThreadContext> questions_context_;
   std::unique_ptr<NodeBackend> backend_;
+  std::unique_ptr<Doctor> doctor_;
   std::unique_ptr<OverviewCache> overview_;
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<NightlyBackup> nightly_backup_;

@@ -54,6 +54,7 @@ class DomainServices {
   void AddToBeat(peer_call::Beat* beat);
   void AddGauges(MetricRegistry& registry) const;
   Acme& acme() { return acme_; }
+  DkimWatch& keys() { return keys_; }
   DomainWatch& checks() { return checks_; }
   // The gRPC services for the admin socket.
   std::vector<std::unique_ptr<grpc::Service>> Services();

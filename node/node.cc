@@ -272,7 +272,8 @@ NodeParts Node::Impl::Parts() {
                    *host_,
                    *records_,
                    *domains_,
-                   *verbs_};
+                   *verbs_,
+                   [this] { CheckPolicyFile(); }};
 }
 
 void Node::Impl::StartInboundChecks() {

@@ -4,6 +4,7 @@
 // Lifetime: all are members of the node, and valid until both services have stopped.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "base/context.h"
@@ -57,6 +58,7 @@ struct NodeParts {
   RecordStore& records;
   DomainServices& domains;
   ClusterVerbs& cluster;
+  std::function<void()> check_policy_file;  // Node::CheckPolicyFile(); from any thread.
 };
 
 }  // namespace holdfast::node

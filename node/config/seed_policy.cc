@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/config/config_reader.h"
 
@@ -39,8 +40,7 @@ std::string UnappliedSeedWarning(const NodeSettings& settings, absl::Time last_c
   for (const std::string& version : versions) {
     if (CanonicalPolicyText(version) == canonical) return "";
   }
-  return format("the policy file was changed, but is not in effect: run `holdfast policy apply {}`",
-                path);
+  return format("{}; run `holdfast policy apply {}`", kUnappliedSeedText, ShellWord(path));
 }
 
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -21,6 +22,9 @@ absl::StatusOr<std::string> ReadSeedPolicy(const NodeSettings& settings);
 
 // Checks that `text`, a result of ReadSeedPolicy(), needs no feature level above `level`.
 absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& text, uint32_t level);
+
+inline constexpr std::string_view kUnappliedSeedText =
+    "the policy file was changed, but is not in effect";
 
 // A warning if the file was modified after the policy's last change and equals none of its
 // `versions`, apart from layout and comments. Otherwise empty.

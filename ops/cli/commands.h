@@ -74,6 +74,9 @@ void AddEvents(CLI::App& app, Session& session);
 void AddWebhook(CLI::App& app, Session& session);
 void AddDebug(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
+void AddDoctor(CLI::App& app, Session& session);
+// How both print a verdict: "FAIL" for "fail".
+std::string_view VerdictMark(std::string_view verdict);
 void AddHosted(CLI::App& app, Session& session);
 void AddRecipients(CLI::App& app, Session& session);
 

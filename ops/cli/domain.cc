@@ -24,16 +24,10 @@ struct DomainArguments {
   bool problems = false;
 };
 
-std::string_view Mark(const std::string& verdict) {
-  if (verdict == "fail") return "FAIL";
-  if (verdict == "unknown") return "?";
-  return verdict;
-}
-
 void PrintFindings(Session& session, const Findings& findings, bool problems) {
   for (const admin::DomainFinding& one : findings) {
     if (problems && one.verdict() == "ok") continue;
-    session.out() << format("{:<6} {:<8} {}\n", Mark(one.verdict()), one.subject(),
+    session.out() << format("{:<6} {:<8} {}\n", VerdictMark(one.verdict()), one.subject(),
                             Shown(one.text()));
     for (const admin::DomainRecord& record : one.publish()) {
       session.out() << format("{:<15} {}  {}. IN {} {}\n", "",
@@ -93,7 +87,7 @@ void AddDomainCheck(CLI::App* domain, Session& session) {
       },
       "one or more domains of From addresses");
   verb->add_flag("--all", wanted->all,
-                 "all domains that have a DKIM key or are permitted senders of a user or client")
+                 "all domains that have a DKIM key, are permitted senders or are return domains")
       ->excludes(names);
   verb->add_flag("--problems", wanted->problems, "show only problems");
   verb->footer(
@@ -111,6 +105,12 @@ void AddDomainCheck(CLI::App* domain, Session& session) {
 }
 
 }  // namespace
+
+std::string_view VerdictMark(std::string_view verdict) {
+  if (verdict == "fail") return "FAIL";
+  if (verdict == "unknown") return "?";
+  return verdict;
+}
 
 void AddDomain(CLI::App& app, Session& session) {
   CLI::App* const domain = app.add_subcommand("domain", "Check the DNS setup of sending domains");

@@ -78,6 +78,7 @@ class NodeBackend final : public AdminBackend {
     const smtp::DnssecWatch* dnssec;  // Null: nothing is validated.
     const History* history;           // Null: this node keeps none.
     std::function<std::vector<std::string>()> more_warnings;
+    std::function<bool()> no_member_has_api;  // True only if it is certain.
   };
 
   explicit NodeBackend(const Parts& parts);

@@ -11,6 +11,7 @@
 #include "node/inbound/streams/streams.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/peers/member_ports.h"
 #include "proto/admin.pb.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
@@ -69,6 +70,10 @@ std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const 
       const absl::Status removed =
           CheckRemovedStreams(parts.groups, parts.policy.Current()->settings(), policy.settings);
       if (!removed.ok()) response->add_problems()->set_text(std::string(Message(removed)));
+      for (const auto& [name, stream] : policy.settings.streams->by_name) {
+        if (stream.unsubscribe_url.empty() || !parts.no_member_has_api()) continue;
+        response->add_warnings()->set_text(DeadLinkText(name));
+      }
     }
     AddProblems(policy.warnings, response->mutable_warnings());
     return std::move(plain.text);

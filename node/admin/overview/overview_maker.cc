@@ -340,7 +340,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   SummarizeHeldMail(status.queue(), &response);
   FillWarnings(status, cluster, logins, now, &response);
   SummarizePeerWarnings(cluster, &response);
-  RankConcerns(&response);
+  parts_.add_findings(&response);
 
   parts_.figures.Ask([&](const MailFigures& figures) {
     FillDay(figures.day(), now, response.mutable_day());

@@ -8,6 +8,7 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,8 @@ class OverviewMaker {
     const BeatTable& beats;
     const OutageStatus& outages;
     const DeadLetterStatus& dead_letters;
+    // Adds the findings of `holdfast doctor`, and calls RankConcerns(). Does not block.
+    std::function<void(admin::OverviewResponse*)> add_findings;
   };
 
   explicit OverviewMaker(const Parts& parts) : parts_(parts) {}

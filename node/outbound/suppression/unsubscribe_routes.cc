@@ -40,7 +40,7 @@ ApiResponse UnsubscribePage(int status, std::string_view title, std::string_view
 // Recipients read it, so it does not describe the cluster's state.
 ApiResponse UnsubscribeProblem(const ApiProblem& problem) {
   if (problem.status == 404) {
-    return UnsubscribePage(404, "This link is not valid",
+    return UnsubscribePage(404, kInvalidLinkTitle,
                            "<p>Check that the whole link was copied from the message.</p>");
   }
   if (problem.status >= 500 || problem.status == 429) {

@@ -18,6 +18,9 @@ class Feedback;
 
 namespace holdfast::node {
 
+// `holdfast doctor` recognizes the page by it, also on nodes of earlier releases.
+inline constexpr const char* kInvalidLinkTitle = "This link is not valid";
+
 class ApiRouter;
 class Suppressions;
 

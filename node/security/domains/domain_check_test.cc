@@ -245,6 +245,96 @@ TEST_F(DomainCheckTest, DmarcOfTheDomainOrItsParent) {
             "for this exact domain: `holdfast dkim add news.shop.example`");
 }
 
+TEST_F(DomainCheckTest, DmarcIsInheritedThroughTheTreeAndTheAdviceKeepsIt) {
+  facts_.domain = "news.dept.uni.example";
+  AddKey(DkimKey::SIGNING, true);
+  zone_.Add("_dmarc.dept.uni.example", "TXT", "v=DMARC1; p=reject");
+  ExpectFixedByAdvice("DMARC",
+                      "warn: p=reject of dept.uni.example: receivers reject spoofed mail, "
+                      "but those that predate RFC 9989 do not find that record");
+  EXPECT_EQ(Say("DMARC"), "ok: p=reject: receivers reject spoofed mail");
+}
+
+TEST_F(DomainCheckTest, DmarcOfTheShortestNameAppliesUnlessPsdEndsTheWalk) {
+  facts_.domain = "news.dept.uni.example";
+  AddKey(DkimKey::SIGNING, true);
+  const auto with = [this](const std::string& dept, const std::string& uni) {
+    for (const auto& [name, tags] :
+         {std::pair("_dmarc.dept.uni.example", dept), std::pair("_dmarc.uni.example", uni)}) {
+      zone_.Remove(name);
+      if (!tags.empty()) zone_.Add(name, "TXT", "v=DMARC1; " + tags);
+    }
+    return Say("DMARC").substr(0, Say("DMARC").rfind(':'));
+  };
+  EXPECT_EQ(with("p=reject", "p=none"), "ok: p=none of uni.example");
+  EXPECT_EQ(with("p=reject; psd=n", "p=none"), "ok: p=reject of dept.uni.example");
+  EXPECT_EQ(with("p=reject", "p=none; psd=y"), "ok: p=reject of dept.uni.example");
+  EXPECT_EQ(with("", "p=none; psd=y"), "ok: p=none of uni.example");
+  EXPECT_EQ(with("", "p=none; np=reject"), "ok: p=reject of uni.example");
+  zone_.Add(facts_.domain, "A", "192.0.2.9");
+  zone_.Break("_dmarc.example");
+  EXPECT_EQ(with("", "p=none; np=reject"), "ok: p=none of uni.example");
+  zone_.Break("_dmarc.dept.uni.example");
+  EXPECT_EQ(Say("DMARC"), "unknown: DNS lookup failed for _dmarc.dept.uni.example");
+}
+
+TEST_F(DomainCheckTest, DmarcInTestModeIsOneStepWeaker) {
+  AddKey(DkimKey::SIGNING, true);
+  zone_.Add("_dmarc.shop.example", "TXT", "v=DMARC1; p=reject; t=y");
+  EXPECT_EQ(Say("DMARC"), "ok: p=reject, in test mode (t=y): receivers treat spoofed mail as spam");
+}
+
+TEST_F(DomainCheckTest, ReturnDomainNeedsMxAndSpfOfItsPoolsButNoKey) {
+  facts_.domain = "b.example";
+  facts_.sends = false;
+  facts_.return_domains = {{"b.example", {"bulk"}}};
+  identities_.pooled = {{"bulk", Ip("192.0.2.40"), "m1.example.com"},
+                        {"other", Ip("192.0.2.41"), "m2.example.com"}};
+  zone_.Add("b.example", "TXT", "v=spf1 mx -all");
+  ExpectFixedByAdvice("MX",
+                      "fail: return domain b.example: no MX host: receivers may reject the "
+                      "mail, and late bounces are lost");
+  for (RelayNode& node : identities_.nodes) node.receives = false;
+  EXPECT_TRUE(Say("MX").ends_with("role MX beyond loopback")) << Say("MX");
+  ExpectFixedByAdvice("SPF",
+                      "fail: return domain b.example: does not authorize 192.0.2.40 (fail: -all)");
+  EXPECT_EQ(Say("DKIM") + Say("DMARC"), "");
+}
+
+TEST_F(DomainCheckTest, MxOfAReturnDomainMustLeadHere) {
+  facts_.return_domains = {{"b.shop.example", {""}}};
+  zone_.Add("alias.example", "A", "192.0.2.2");
+  zone_.Add("other.example", "A", "198.51.100.1");
+  for (const auto& [host, verdict] : {std::pair("10 alias.example", "ok"),
+                                      {"10 other.example", "warn"},
+                                      {"10 gone.example", "fail"},
+                                      {"0 ", "fail"}}) {
+    zone_.Remove("b.shop.example");
+    zone_.Add("b.shop.example", "MX", host);
+    EXPECT_TRUE(Say("MX").starts_with(verdict)) << host << ": " << Say("MX");
+  }
+  zone_.Break("b.shop.example");
+  EXPECT_TRUE(Say("MX").starts_with("unknown"));
+}
+
+TEST_F(DomainCheckTest, UnalignedReturnDomainNeedsDkim) {
+  facts_.return_domains = {{"b.shop.example", {""}}, {"b.esp.example", {""}, false}};
+  const auto unaligned = [this] {
+    std::string text;
+    for (const Finding& one : Findings()) {
+      if (one.subject != "DMARC" || one.return_domain.empty()) continue;
+      text += format("{} {};", ToString(one.verdict), one.return_domain);
+    }
+    return text;
+  };
+  zone_.Add("_dmarc.shop.example", "TXT", "v=DMARC1; p=reject");
+  EXPECT_EQ(unaligned(), "warn b.esp.example;");
+  AddKey(DkimKey::SIGNING, true);
+  zone_.Remove("_dmarc.shop.example");
+  zone_.Add("_dmarc.shop.example", "TXT", "v=DMARC1; p=reject; aspf=s");
+  EXPECT_EQ(unaligned(), "ok b.shop.example;ok b.esp.example;");
+}
+
 TEST_F(DomainCheckTest, DmarcThatIsInvalid) {
   AddKey(DkimKey::SIGNING, true);
   zone_.Add("_dmarc.shop.example", "TXT", "v=DMARC1; p=all");

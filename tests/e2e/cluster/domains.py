@@ -21,22 +21,10 @@ import dns_responder
 import harness
 import netns
 from cases import expect, expect_equal, wait_until
-from dns_responder import Answer
+from dns_zone import Zone
 
-TYPES = {"A": dns_responder.A, "TXT": dns_responder.TXT, "PTR": dns_responder.PTR, "MX": dns_responder.MX,
-         "NS": dns_responder.NS, "TLSA": dns_responder.TLSA}
 NAME_SERVERS = ("192.0.2.53", "192.0.2.54")
 SECONDS = 40
-
-
-class Zone(dict):
-    """What a name server answers, as the responder wants it."""
-
-    def add(self, name: str, kind: str, value: str, replaces: bool = False) -> None:
-        before = () if replaces or name not in self else self[name].records
-        if replaces and name in self:
-            before = tuple(one for one in self[name].records if one[0] != TYPES[kind])
-        self[name] = Answer((*before, (TYPES[kind], value)))
 
 
 class PublicCluster(cluster_module.Cluster):

@@ -1,0 +1,320 @@
+#include "node/admin/doctor/doctor.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/warnings.h"
+#include "node/admin/doctor/awaited.h"
+#include "node/admin/explain/route_question.h"
+#include "node/admin/overview/cluster_summary.h"
+#include "node/outbound/suppression/token_keys.h"
+#include "node/replication/peers/member_ports.h"
+#include "node/security/domains/route_source.h"
+#include "proto/doctor.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kInspectionsMax = 4;
+constexpr int kKeptFindingsMax = 50;
+// No further domains are checked once there are this many findings.
+constexpr size_t kReportedFindingsMax = 1000;
+constexpr absl::Duration kInspectTimeout = absl::Seconds(50);
+constexpr absl::Duration kLinkTimeout = absl::Seconds(10);
+constexpr absl::Duration kKeysTimeout = absl::Seconds(15);
+// Selects the default route. It is used only if that names a next hop, so it is never contacted.
+constexpr const char* kUnroutedDomain = "example.invalid";
+
+using AwaitedAnswer = Awaited<absl::StatusOr<peer_call::Answer>>;
+
+void AddNotInspected(uint64_t node_id, std::string_view why, Diagnosis* out) {
+  out->Add(NodeSubject(node_id), {Verdict::kUnknown, "state", format("not inspected: {}", why), {}},
+           "holdfast cluster status");
+}
+
+class DoctorService final : public admin::Doctor::Service {
+ public:
+  explicit DoctorService(Doctor& doctor) : doctor_(doctor) {}
+
+  grpc::Status Diagnose(grpc::ServerContext* context, const admin::DiagnoseRequest* request,
+                        admin::DiagnoseResponse* response) override {
+    return Answer(doctor_.Diagnose(CallOf(*context), *request, response), response);
+  }
+
+ private:
+  Doctor& doctor_;
+};
+
+}  // namespace
+
+Doctor::Doctor(Parts parts, PeerGate& gate)
+    : parts_(std::move(parts)),
+      self_(parts_.settings.node_id.value()),
+      next_probe_(parts_.settings.BeyondLoopback()
+                      ? parts_.clock.SinceBoot() + DomainWatch::kFirstAfter
+                      : absl::InfiniteDuration()),
+      periodic_("hf-doctor", 1),
+      inspections_("hf-inspect", kInspectionsMax) {
+  gate.Serve(peer_call::Request::kInspect,
+             [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
+               OnInspect(request.inspect(), reply);
+             });
+}
+
+void Doctor::Stop() {
+  stopping_ = true;
+  https_.Stop();
+  periodic_.Stop();
+  inspections_.Stop();
+}
+
+void Doctor::Tick() {
+  if (!parts_.leads()) return;
+  const absl::Duration now = parts_.clock.SinceBoot();
+  MutexLock lock(mutex_);
+  if (now < next_probe_) return;
+  next_probe_ = now + kInterval;
+  // It is refused only while an earlier run waits, or the node stops.
+  (void)periodic_.TryPost([this] {
+    Diagnosis found;
+    if (!stopping_) Probe("", &found);
+  });
+}
+
+std::vector<MemberFacts> Doctor::Members() const {
+  admin::ClusterStatusResponse cluster;
+  parts_.backend.ClusterStatus({}, &cluster).IgnoreError();  // Only its list of nodes is needed.
+  std::vector<MemberFacts> members;
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    MemberFacts member{node.node_id(),    node.hostname(),
+                       node.version(),    node.state() == admin::SILENT,
+                       node.store_only(), std::nullopt};
+    const std::optional<HeardBeat> last = parts_.peers.beats().Of(NodeId(member.id));
+    if (!member.silent && last && last->beat.has_ports()) member.ports = last->beat.ports();
+    if (member.id == self_) member.ports = PortsOf(parts_.settings);
+    members.push_back(std::move(member));
+  }
+  return members;
+}
+
+bool Doctor::NoMemberHasApi() const {
+  return NoMemberServes(peer_call::Port::API, parts_.settings, parts_.peers,
+                        parts_.clock.SinceBoot());
+}
+
+void Doctor::CheckSettings(Diagnosis* out) const {
+  DiagnoseDifferences(Members(), out);
+  const std::shared_ptr<const Streams> streams = parts_.policy.Current()->settings().streams;
+  if (streams != nullptr && NoMemberHasApi()) DiagnoseDeadLinks(*streams, out);
+}
+
+absl::Status Doctor::CheckState(Diagnosis* out) const {
+  admin::StatusResponse status;
+  admin::ClusterStatusResponse cluster;
+  HOLDFAST_RETURN_IF_ERROR(parts_.backend.GetStatus({}, &status));
+  HOLDFAST_RETURN_IF_ERROR(parts_.backend.ClusterStatus({}, &cluster));
+  if (status.removed()) return absl::FailedPreconditionError(RemovedHeadline().text);
+  const std::vector<std::string> local = parts_.local_warnings();
+  for (admin::ClusterNode& node : *cluster.mutable_nodes()) {
+    if (node.node_id() == self_) node.mutable_warnings()->Assign(local.begin(), local.end());
+  }
+  DiagnoseCluster(cluster, parts_.clock.Now(), out);
+  std::set<std::string> rest(status.warnings().begin(), status.warnings().end());
+  for (const std::vector<std::string>& reported :
+       {local, MemberWarnings(cluster), DomainWarnings(*parts_.domains.records.Current())}) {
+    for (const std::string& one : reported) rest.erase(one);
+  }
+  DiagnoseAcme(parts_.acme(), parts_.clock.Now(), out);
+  for (const std::string& one : rest) {
+    if (one.starts_with("ACME")) continue;
+    if (out->findings().size() < kReportedFindingsMax)
+      out->Add("cluster", {Verdict::kWarn, "state", one, {}});
+  }
+  return absl::OkStatus();
+}
+
+void Doctor::CheckDomains(const AdminCall& call, Diagnosis* out) const {
+  std::vector<std::string> left = parts_.domains.watch.Sending();
+  const size_t total = left.size();
+  const bool few = total <= DomainWatch::kDomainsMax;
+  const absl::Time begun = parts_.clock.Now();
+  const absl::Time until = begun + (call.deadline - begun) * 3 / 4;
+  if (few) {
+    AdminCall brief = call;
+    brief.deadline = std::min(begun + (until - begun) / 2, begun + kKeysTimeout);
+    InspectDomainKeys(parts_.domains, left, brief);
+  }
+  while (!left.empty() && parts_.clock.Now() < until &&
+         out->findings().size() < kReportedFindingsMax) {
+    const auto end =
+        left.begin() + static_cast<ptrdiff_t>(std::min(left.size(), DomainWatch::kDomainsMax));
+    const auto reports = parts_.domains.watch.Check({left.begin(), end}, call.actor);
+    if (!reports.ok()) break;
+    left.erase(left.begin(), end);
+    for (const DomainReport& report : reports->domains) DiagnoseDomain(report, few, out);
+  }
+  if (few && left.empty()) return;
+  out->Add("cluster",
+           {left.empty() ? Verdict::kOk : Verdict::kUnknown,
+            "state",
+            format("{} of {} domains were checked", total - left.size(), total),
+            {}},
+           "holdfast domain check --all --problems");
+}
+
+void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out) {
+  const std::shared_ptr<const Streams> streams = parts_.policy.Current()->settings().streams;
+  if (streams == nullptr || NoMemberHasApi()) return;
+  const ClusterIdentity identity = parts_.domains.watch.Identity();
+  std::map<std::string, std::vector<LinkProbe>> by_url;
+  for (const auto& named : streams->by_name) {
+    const StreamSettings& stream = named.second;
+    if (stream.unsubscribe_url.empty()) continue;
+    std::vector<smtp::IpAddress> addresses;
+    Diagnosis of_name;
+    const auto resolve = [&](smtp::DnsNotes& dns) {
+      of_name = {};
+      addresses = LinkAddresses(stream, members, identity, dns, &of_name);
+    };
+    if (!parts_.domains.watch.Resolve(resolve)) return;
+    out->Add(of_name.Response());
+    // Recipients may have IPv6 although this node does not.
+    const auto is_v6 = [](const smtp::IpAddress& one) { return !one.is_v4(); };
+    if (!std::ranges::all_of(addresses, is_v6) && !RouteSource(/*v4=*/false))
+      std::erase_if(addresses, is_v6);
+    std::vector<LinkProbe>& probes = by_url[stream.unsubscribe_url];
+    std::vector<Awaited<absl::StatusOr<HttpsAnswer>>> pages(probes.empty() ? addresses.size() : 0);
+    for (size_t i = 0; i < pages.size(); ++i) {
+      https_.Fetch({.url = format("{}{}doctor", stream.unsubscribe_url, kUnsubscribePath),
+                    .timeout = kLinkTimeout,
+                    .addresses = {addresses[i].ToString()}},
+                   pages[i].Callback());
+    }
+    for (size_t i = 0; i < pages.size(); ++i) {
+      const auto page = pages[i]
+                            .Wait(2 * kLinkTimeout, stopping_)
+                            .value_or(absl::DeadlineExceededError("no answer"));
+      const HttpsAnswer answer = page.value_or(HttpsAnswer());
+      probes.push_back({addresses[i].ToString(), page.status(), answer.code, answer.body});
+    }
+    DiagnoseLink(stream, probes, out);
+  }
+}
+
+void Doctor::Probe(const std::string& destination, Diagnosis* out) {
+  const std::vector<MemberFacts> members = Members();
+  std::map<uint64_t, AwaitedAnswer> asked;
+  peer_call::Request request;
+  request.mutable_inspect()->set_destination(destination);
+  for (const MemberFacts& one : members) {
+    if (one.id == self_) {
+      OnInspect(request.inspect(), asked[one.id].Callback());
+    } else if (one.ports) {
+      parts_.peers.Call(NodeId(one.id), request, kInspectTimeout, asked[one.id].Callback());
+    } else {
+      AddNotInspected(
+          one.id,
+          one.silent ? "it does not answer" : format("its version {} is too old", one.version),
+          out);
+    }
+  }
+  const ClusterIdentity identity = parts_.domains.watch.Identity();
+  Diagnosis names;
+  const bool resolved = parts_.domains.watch.Resolve([&](smtp::DnsNotes& dns) {
+    names = {};
+    DiagnoseNames(members, identity, dns, &names);
+    for (const Finding& one : parts_.domains.watch.CheckSources(dns))
+      names.Add("cluster", one, "holdfast doctor");
+  });
+  out->Add(names.Response());
+  ProbeLinks(members, out);
+  for (auto& [node, awaited] : asked) {
+    const auto answer =
+        awaited.Wait(kInspectTimeout, stopping_).value_or(absl::DeadlineExceededError("no answer"));
+    admin::DiagnoseResponse found;
+    if (answer.ok() && found.ParseFromString(answer->inspect().findings())) {
+      out->Add(found);
+      continue;
+    }
+    if (absl::IsResourceExhausted(answer.status())) {
+      AddNotInspected(node, Message(answer.status()), out);
+      continue;
+    }
+    // It may have died since its last heartbeat.
+    out->Add(
+        NodeSubject(node),
+        {Verdict::kFail,
+         "state",
+         format("it does not answer: {}", answer.ok() ? "invalid data" : Message(answer.status())),
+         {}},
+        "holdfast cluster status");
+  }
+  if (resolved && !stopping_) Share(members, *out);
+}
+
+void Doctor::Share(const std::vector<MemberFacts>& members, const Diagnosis& probed) {
+  // The overview has current sources for these.
+  const std::set<std::string> current = {"state", "policy", "backup", "outbound"};
+  admin::DiagnoseResponse problems;
+  for (const Verdict verdict : {Verdict::kFail, Verdict::kWarn}) {
+    for (const admin::DoctorFinding& one : probed.findings()) {
+      if (one.verdict() != ToString(verdict) || current.contains(one.check())) continue;
+      if (problems.findings_size() < kKeptFindingsMax) *problems.add_findings() = one;
+    }
+  }
+  peer_call::Request request;
+  request.mutable_inspect()->set_findings(problems.SerializeAsString());
+  for (const MemberFacts& one : members) {
+    if (one.id == self_ || !one.ports) continue;
+    // A node that misses this gets the next result.
+    parts_.peers.Call(NodeId(one.id), request, kInspectTimeout, [](const auto&) {});
+  }
+  Keep(std::move(problems));
+}
+
+void Doctor::Keep(admin::DiagnoseResponse problems) {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  MutexLock lock(mutex_);
+  kept_ = std::move(problems);
+  kept_until_ = now + kInterval;
+  next_probe_ = now + (kept_.findings().empty() ? kInterval : kIntervalWithProblems);
+}
+
+absl::Status Doctor::Diagnose(const AdminCall& call, const admin::DiagnoseRequest& request,
+                              admin::DiagnoseResponse* response) {
+  std::string destination;
+  if (!request.destination().empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(destination, ReadDestination(request.destination()));
+  } else if (parts_.policy.Current()->RouteFor(kUnroutedDomain).kind != NextHopKind::kMx) {
+    destination = kUnroutedDomain;
+  }
+  Diagnosis checked;
+  Probe(destination, &checked);
+  CheckDomains(call, &checked);
+  // These come last, because the checks above update the warnings.
+  Diagnosis all;
+  HOLDFAST_RETURN_IF_ERROR(CheckState(&all));
+  CheckSettings(&all);
+  all.Add(checked.Response());
+  if (stopping_) return absl::UnavailableError("the node is stopping");
+  *response = all.Response();
+  return absl::OkStatus();
+}
+
+void Doctor::AddTo(admin::OverviewResponse* overview) const {
+  Diagnosis all;
+  CheckSettings(&all);
+  MutexLock lock(mutex_);
+  if (parts_.clock.SinceBoot() < kept_until_) all.Add(kept_);
+  ShowInOverview(all, overview);
+}
+
+std::unique_ptr<grpc::Service> MakeDoctorService(Doctor& doctor) {
+  return std::make_unique<DoctorService>(doctor);
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,101 @@
+// node/admin/doctor/doctor.h
+// Doctor gathers the observations for findings.h, and serves proto/doctor.proto. Each node inspects
+// its own certificates, policy file, backups and outbound path, and connects to the ports of the
+// next member. The node that was asked checks DNS and the unsubscribe links.
+//
+// The overview never waits for the network: it shows what follows from status heartbeats, and the
+// problems that the last probes found, which every node keeps in memory. The control group's leader
+// repeats the probes, except those of domains (see DomainWatch) and next hops.
+//
+// Threads:  thread-safe. Diagnose() blocks; Tick() and AddTo() do not.
+// Lifetime: everything in Parts outlives Stop(). It outlives the transport's Stop().
+// Errors:   a check that cannot run is a finding, not an error.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/context.h"
+#include "base/mutex.h"
+#include "node/admin/core/admin_backend.h"
+#include "node/admin/doctor/findings.h"
+#include "node/admin/services/domain_service.h"
+#include "node/common/https_client.h"
+#include "node/replication/peers/peer_gate.h"
+#include "node/replication/peers/peers.h"
+#include "node/runtime/dispatch/queue_groups.h"
+#include "node/security/tls/certificates.h"
+
+namespace holdfast::node {
+
+class Doctor {
+ public:
+  static constexpr absl::Duration kInterval = absl::Hours(1);
+  static constexpr absl::Duration kIntervalWithProblems = absl::Minutes(10);
+
+  struct Parts {
+    const NodeSettings& settings;
+    AdminBackend& backend;
+    const PolicyHolder& policy;
+    const NodeHealth& health;
+    Peers& peers;
+    QueueGroups& queues;
+    const Certificates& certificates;
+    DomainServiceParts domains;
+    const Clock& clock;
+    std::function<bool()> leads;
+    std::function<std::vector<std::string>()> local_warnings;
+    // Compares the policy file with the policy now. Returns the warning, if any.
+    std::function<std::string()> check_policy_file;
+    std::function<admin::AcmeStatusResponse()> acme;
+  };
+  Doctor(Parts parts, PeerGate& gate);
+  ~Doctor() { Stop(); }
+
+  absl::Status Diagnose(const AdminCall& call, const admin::DiagnoseRequest& request,
+                        admin::DiagnoseResponse* response);
+  // See ShowInOverview().
+  void AddTo(admin::OverviewResponse* overview) const;
+  void Tick();
+  void Stop();
+
+ private:
+  std::vector<MemberFacts> Members() const;
+  bool NoMemberHasApi() const;
+  void CheckSettings(Diagnosis* out) const;
+  absl::Status CheckState(Diagnosis* out) const;
+  void CheckDomains(const AdminCall& call, Diagnosis* out) const;
+  // Has all nodes inspected, checks names and links, and shares the problems with all nodes.
+  // `destination`: empty if no next hop is to be tested.
+  void Probe(const std::string& destination, Diagnosis* out);
+  void ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out);
+  void Share(const std::vector<MemberFacts>& members, const Diagnosis& probed);
+  void Keep(admin::DiagnoseResponse problems);
+
+  // This node's part, in inspection.cc.
+  void OnInspect(const peer_call::Inspect& request, const PeerAnswer& reply);
+  void Inspect(const std::string& destination, Diagnosis* out) const;
+  void InspectCertificates(Diagnosis* out) const;
+  void InspectNextMember(Diagnosis* out) const;
+  void InspectOutbound(const std::string& destination, Diagnosis* out) const;
+
+  const Parts parts_;
+  const uint64_t self_;
+  std::atomic<bool> stopping_{false};
+  mutable Mutex mutex_;
+  admin::DiagnoseResponse kept_ ABSL_GUARDED_BY(mutex_);
+  absl::Duration kept_until_ ABSL_GUARDED_BY(mutex_);  // Clock::SinceBoot().
+  absl::Duration next_probe_ ABSL_GUARDED_BY(mutex_);
+  HttpsClient https_;
+  ThreadContext periodic_;
+  ThreadContext inspections_;  // Apart from periodic_, which waits for other nodes.
+};
+
+std::unique_ptr<grpc::Service> MakeDoctorService(Doctor& doctor);
+
+}  // namespace holdfast::node

@@ -1,0 +1,117 @@
+// node/admin/doctor/findings.h
+// The findings of `holdfast doctor`: each function turns observations into verdicts and advice.
+// FAIL means that mail, clients or unsubscribes are affected. What may be intended is a warning.
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "node/config/stream_settings.h"
+#include "node/inbound/health/node_health.h"
+#include "node/security/domains/domain_notes.h"
+#include "proto/acme.pb.h"
+#include "proto/admin.pb.h"
+#include "proto/doctor.pb.h"
+#include "proto/overview.pb.h"
+#include "proto/peer_call.pb.h"
+
+namespace holdfast::node {
+
+// Collects findings. An identical one is added only once.
+class Diagnosis {
+ public:
+  // Without `command`, a problem gets the one that its text names, or else `holdfast doctor`.
+  // Always give one for text that quotes DNS or a remote host.
+  void Add(std::string_view subject, const Finding& finding, std::string_view command = "");
+  void Add(const admin::DoctorFinding& finding);
+  void Add(const admin::DiagnoseResponse& response);
+  const std::vector<admin::DoctorFinding>& findings() const { return findings_; }
+  // Ordered by subject: the cluster, nodes, streams, then the rest.
+  admin::DiagnoseResponse Response() const;
+
+ private:
+  std::vector<admin::DoctorFinding> findings_;
+};
+
+std::string NodeSubject(uint64_t node_id);
+
+struct MemberFacts {
+  uint64_t id = 0;
+  std::string hostname;
+  std::string version;
+  bool silent = false;
+  bool store_only = false;
+  std::optional<peer_call::Ports> ports;  // Absent if it is silent, or its version sends none.
+};
+
+// ---- From what every node knows
+
+// Quorum, and the state and warnings of each node.
+void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now, Diagnosis* out);
+// Nodes that differ in version, ports or TLS.
+void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out);
+// Call if no member serves the HTTP API.
+void DiagnoseDeadLinks(const Streams& streams, Diagnosis* out);
+void DiagnoseAcme(const admin::AcmeStatusResponse& acme, absl::Time now, Diagnosis* out);
+
+// ---- From probes
+
+// The host name of each node that serves other machines must have an address.
+void DiagnoseNames(const std::vector<MemberFacts>& members, const ClusterIdentity& identity,
+                   smtp::DnsNotes& dns, Diagnosis* out);
+
+// `with_passes`: also the checks that found no problem.
+void DiagnoseDomain(const DomainReport& report, bool with_passes, Diagnosis* out);
+
+void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now, Diagnosis* out);
+
+struct PortProbe {
+  SocketAddress address;
+  std::string error;  // Empty: connected.
+};
+// Where clients connect to the member: a wildcard stands for the addresses of its host name.
+std::vector<PortProbe> PortsToProbe(const MemberFacts& member, smtp::DnsNotes& dns);
+void DiagnosePorts(uint64_t node_id, uint64_t from_node_id, const std::vector<PortProbe>& probes,
+                   Diagnosis* out);
+
+struct ObservedCertificate {
+  absl::Time not_before;
+  absl::Time not_after;
+  std::string verify_error;  // Why a client with this system's CAs rejects it; empty: it does not.
+};
+// `use`: "SMTP as relay.example". `presented` is absent if the handshake failed.
+void DiagnoseCertificate(uint64_t node_id, std::string_view use,
+                         const std::optional<ObservedCertificate>& presented, absl::Time now,
+                         Diagnosis* out);
+
+// A request for an invalid unsubscribe link, at one address of the link's host.
+struct LinkProbe {
+  std::string address;
+  absl::Status status;
+  int code = 0;
+  std::string body;
+};
+// The host of an unsubscribe_url, without port and brackets.
+std::string LinkHost(std::string_view url);
+// Adds a finding if there are none.
+std::vector<smtp::IpAddress> LinkAddresses(const StreamSettings& stream,
+                                           const std::vector<MemberFacts>& members,
+                                           const ClusterIdentity& identity, smtp::DnsNotes& dns,
+                                           Diagnosis* out);
+void DiagnoseLink(const StreamSettings& stream, const std::vector<LinkProbe>& probes,
+                  Diagnosis* out);
+
+// ---- For the overview
+
+// Adds the failures and warnings as concerns, and ranks all concerns. Only failures change the
+// overview's mood and headline.
+void ShowInOverview(const Diagnosis& diagnosis, admin::OverviewResponse* overview);
+
+}  // namespace holdfast::node

@@ -1,0 +1,109 @@
+// The part of Doctor that runs on every node.
+#include <algorithm>
+#include <utility>
+
+#include "base/shell_word.h"
+#include "base/text.h"
+#include "node/admin/doctor/awaited.h"
+#include "node/admin/doctor/doctor.h"
+#include "node/admin/doctor/probes.h"
+#include "node/admin/explain/route_question.h"
+
+namespace holdfast::node {
+namespace {
+
+// Three hosts that do not answer take 30 seconds.
+constexpr absl::Duration kOutboundTimeout = absl::Seconds(35);
+
+}  // namespace
+
+void Doctor::OnInspect(const peer_call::Inspect& request, const PeerAnswer& reply) {
+  peer_call::Answer answer;
+  answer.mutable_inspect();
+  if (request.has_findings()) {
+    admin::DiagnoseResponse problems;
+    if (problems.ParseFromString(request.findings())) Keep(std::move(problems));
+    return reply(std::move(answer));
+  }
+  if (!request.destination().empty()) {
+    const absl::Status valid = ReadDestination(request.destination()).status();
+    if (!valid.ok()) return reply(valid);
+  }
+  const bool is_posted = inspections_.TryPost([this, request, reply, answer]() mutable {
+    Diagnosis found;
+    if (!stopping_) Inspect(request.destination(), &found);
+    if (stopping_) return reply(absl::UnavailableError("it is stopping"));
+    answer.mutable_inspect()->set_findings(found.Response().SerializeAsString());
+    reply(std::move(answer));
+  });
+  if (!is_posted) reply(absl::ResourceExhaustedError("it is busy or stopping"));
+}
+
+void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
+  if (const std::string warning = parts_.check_policy_file(); !warning.empty()) {
+    out->Add(NodeSubject(self_), {Verdict::kWarn, "policy", warning, {}});
+  }
+  DiagnoseBackup(self_, parts_.health.backup(), parts_.clock.Now(), out);
+  if (parts_.settings.store_only) return;
+  InspectCertificates(out);
+  InspectNextMember(out);
+  if (!destination.empty()) InspectOutbound(destination, out);
+}
+
+void Doctor::InspectCertificates(Diagnosis* out) const {
+  const auto inspect = [&](const auto* source, std::string_view use, const std::string& name) {
+    if (source == nullptr) return;
+    const std::shared_ptr<const smtp::TlsContext> context = source->Current();
+    DiagnoseCertificate(self_, format("{}{}{}", use, name.empty() ? "" : " as ", name),
+                        context ? PresentedBy(*context, name) : std::nullopt, parts_.clock.Now(),
+                        out);
+  };
+  const Certificates& certificates = parts_.certificates;
+  const std::string& hostname = parts_.settings.hostname;
+  inspect(certificates.tls(), "SMTP", IsQualifiedName(hostname) ? hostname : "");
+  const admin::AcmeStatusResponse acme = parts_.acme();
+  for (const admin::AcmeName& one : acme.names()) {
+    if (one.node_id() == 0 && one.has_expires()) inspect(certificates.tls(), "SMTP", one.name());
+  }
+  // Their clients may use any name. That of the unsubscribe links is verified with the link.
+  inspect(certificates.api_tls(), "the HTTP API", "");
+  inspect(certificates.console_tls(), "the console", "");
+  if (certificates.tls() == nullptr && parts_.settings.BeyondLoopback()) {
+    out->Add(NodeSubject(self_),
+             {Verdict::kWarn,
+              "TLS",
+              "it has no TLS: mail arrives unencrypted, and users cannot authenticate",
+              {}},
+             "holdfast setup --acme");
+  }
+}
+
+void Doctor::InspectNextMember(Diagnosis* out) const {
+  std::vector<MemberFacts> members = Members();
+  std::erase_if(members, [](const MemberFacts& one) { return !one.ports || one.store_only; });
+  if (members.empty()) return;
+  const auto after =
+      std::ranges::find_if(members, [this](const auto& one) { return one.id > self_; });
+  const MemberFacts& next = after == members.end() ? members.front() : *after;
+  std::vector<PortProbe> probes;
+  if (!parts_.domains.watch.Resolve([&](smtp::DnsNotes& dns) { probes = PortsToProbe(next, dns); }))
+    return;
+  ConnectTo(&probes);
+  DiagnosePorts(next.id, self_, probes, out);
+}
+
+void Doctor::InspectOutbound(const std::string& destination, Diagnosis* out) const {
+  // The default policy would route the mail elsewhere.
+  if (stopping_ || !parts_.policy.known()) return;
+  Awaited<RouteProbeReport> awaited;
+  parts_.queues.Probe({destination, std::nullopt, parts_.policy.Current()}, awaited.Callback());
+  const std::optional<RouteProbeReport> report = awaited.Wait(kOutboundTimeout, stopping_);
+  Finding finding{Verdict::kFail, "outbound", "the next hop did not answer in time", {}};
+  if (report && !report->steps.empty()) {
+    if (report->ok) finding.verdict = Verdict::kOk;
+    finding.text = format("{}: {}", report->route, report->steps.back().what);
+  }
+  out->Add(NodeSubject(self_), finding, "holdfast route test " + ShellWord(destination));
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,76 @@
+#include "node/admin/doctor/probes.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <chrono>
+#include <deque>
+#include <memory>
+
+#include "base/check.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::chrono::seconds kConnectTimeout(4);
+constexpr int kHandshakeRoundsMax = 32;
+
+absl::Time TimeOfAsn1(const ASN1_TIME* time) {
+  struct tm parts {};
+  return ASN1_TIME_to_tm(time, &parts) == 1 ? absl::FromTM(parts, absl::UTCTimeZone())
+                                            : absl::UnixEpoch();
+}
+
+}  // namespace
+
+void ConnectTo(std::vector<PortProbe>* probes) {
+  for (PortProbe& probe : *probes) probe.error = "no answer";
+  try {
+    boost::asio::io_context context;
+    std::deque<boost::asio::ip::tcp::socket> sockets;
+    for (PortProbe& probe : *probes) {
+      sockets.emplace_back(context).async_connect(
+          {boost::asio::ip::make_address(probe.address.ip), probe.address.port},
+          [&probe](const boost::system::error_code& error) {
+            probe.error = error ? error.message() : "";
+          });
+    }
+    context.run_for(kConnectTimeout);
+  } catch (const boost::system::system_error& error) {  // No file descriptor is left.
+    for (PortProbe& probe : *probes) probe.error = error.code().message();
+  }
+}
+
+std::optional<ObservedCertificate> PresentedBy(const smtp::TlsContext& server,
+                                               const std::string& name) {
+  using Session = std::unique_ptr<SSL, decltype(&SSL_free)>;
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> roots(SSL_CTX_new(TLS_client_method()),
+                                                                SSL_CTX_free);
+  HOLDFAST_CHECK(roots != nullptr);
+  SSL_CTX_set_default_verify_paths(roots.get());
+  const Session client(SSL_new(roots.get()), SSL_free);
+  const Session served(SSL_new(server.native()), SSL_free);
+  BIO* client_end = nullptr;
+  BIO* server_end = nullptr;
+  HOLDFAST_CHECK(client && served && BIO_new_bio_pair(&client_end, 0, &server_end, 0) == 1);
+  SSL_set_bio(client.get(), client_end, client_end);
+  SSL_set_bio(served.get(), server_end, server_end);
+  if (!name.empty()) {
+    SSL_set_tlsext_host_name(client.get(), name.c_str());
+    SSL_set1_host(client.get(), name.c_str());
+  }
+  for (int round = 0; round < kHandshakeRoundsMax && SSL_connect(client.get()) != 1; ++round) {
+    SSL_accept(served.get());
+  }
+  ERR_clear_error();  // Later callers must not find these errors in OpenSSL's queue.
+  const X509* const leaf = SSL_get0_peer_certificate(client.get());
+  if (leaf == nullptr) return std::nullopt;
+  const auto result = SSL_get_verify_result(client.get());
+  return ObservedCertificate{TimeOfAsn1(X509_get0_notBefore(leaf)),
+                             TimeOfAsn1(X509_get0_notAfter(leaf)),
+                             result == X509_V_OK ? "" : X509_verify_cert_error_string(result)};
+}
+
+}  // namespace holdfast::node
