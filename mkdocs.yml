@@ -82,6 +82,7 @@ nav:
       - Backup and restore: guides/backup.md
       - Message history: guides/history.md
       - Follow SMTP dialogues: guides/debug.md
+      - Check an installation: guides/doctor.md
       - Monitoring: guides/monitoring.md
       - Load testing: guides/load-testing.md
   - Runbooks:
