@@ -1,6 +1,6 @@
 // node/domain_services.h
-// DomainServices joins a node's services for the cluster's domain names: the DKIM key lifecycle, the
-// domain checks, the stored certificates and ACME.
+// DomainServices joins a node's services for the cluster's domain names: the DKIM key lifecycle,
+// the domain checks, the stored certificates and ACME.
 //
 // Threads:  Tick() from the ticker; the rest is thread-safe.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy

@@ -1,4 +1,5 @@
 // `holdfast acme ...`: public certificates that the cluster orders and renews itself.
+#include <absl/strings/ascii.h>
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -11,7 +12,6 @@
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/acme.grpc.pb.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::cli {
 namespace {
@@ -40,7 +40,11 @@ std::string AcmeNamesIn(admin::AcmeName::State state, const admin::AcmeStatusRes
   for (const admin::AcmeName& one : status.names()) {
     const auto same = [&](std::string_view given) {
       if (given.ends_with('.')) given.remove_suffix(1);
-      return given == one.name() || smtp::DomainKey(given) == one.name();
+      // Only the node converts to A-labels, so such a name stands for all that have one.
+      if (!std::all_of(given.begin(), given.end(), absl::ascii_isascii)) {
+        return one.name().find("xn--") != std::string::npos;
+      }
+      return absl::AsciiStrToLower(ToAbsl(given)) == one.name();
     };
     if (one.state() == state &&
         (wait.names.empty() || std::any_of(wait.names.begin(), wait.names.end(), same))) {
@@ -62,7 +66,7 @@ void PrintAcme(Session& session, const admin::AcmeStatusResponse& status) {
   Table table({{"NAME"}, {"NODE"}, {"STATE"}, {"EXPIRES"}, {"NEXT ATTEMPT"}});
   for (const admin::AcmeName& one : status.names()) {
     table.AddRow({one.name(), one.node_id() == 0 ? "shared" : format("{}", one.node_id()),
-                  smtp::ToLowerAscii(admin::AcmeName::State_Name(one.state())),
+                  absl::AsciiStrToLower(admin::AcmeName::State_Name(one.state())),
                   TimeText(one.expires()), TimeText(one.next_attempt())});
   }
   table.Print(session.out());
