@@ -161,6 +161,8 @@ def a_dead_node_is_replaced(fleet):
         bundle.write_text(text)
         new.config.unlink()
         setup = ("setup", "--bundle", bundle, "--timeout", "1")
+        fleet.run(*setup, code=None, says="Start it with")  # With a copy of the member's certificate.
+        (new.directory / "key.pem").unlink()
         fleet.run(*setup, code=1, says=f"certbot certonly --standalone -d {host(4)}")
         certs.self_signed(new.directory)
         fleet.run(*setup, code=None, says="Start it with")
