@@ -1,10 +1,9 @@
 #include "node/admin_services.h"
 
-#include <boost/asio/post.hpp>
-#include <future>
 #include <set>
 #include <utility>
 
+#include "base/log.h"
 #include "node/admin/core/attention_gauges.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
@@ -36,7 +35,77 @@ constexpr size_t kQuestionsMax = 16;
 
 }  // namespace
 
-absl::Status AdminServices::ServeHttp(Logins& logins) {
+absl::Status AdminServices::BindHttp(const char* setting, const HttpListenerOptions& options,
+                                     std::unique_ptr<HttpService> pages,
+                                     const smtp::TlsSource* tls) {
+  // One thread for all listeners, so that the sources are never called concurrently.
+  auto server = std::make_unique<ApiServer>(options, clock_, std::vector{io_.executor(0)}, tls);
+  HOLDFAST_RETURN_IF_ERROR(Annotate(server->Bind(), setting));
+  listeners_.push_back({std::move(pages), std::move(server)});
+  return absl::OkStatus();
+}
+
+absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSource* tls) {
+  const ConsoleSettings& console = *settings_.console;
+  sources.may_view = [this](PageVisit visit) {
+    visit.at_console = true;
+    return dashboard_auth_->Ask(visit);
+  };
+  HttpListenerOptions options = MonitorListenerOptions(console.address, settings_.admin);
+  options.proxy_from = console.proxy_from;
+  HOLDFAST_RETURN_IF_ERROR(BindHttp("console", options, MakeMonitorPages(std::move(sources)), tls));
+  const smtp::Endpoint bound = listeners_.back().server->bound();
+  const bool has_name = tls != nullptr && !settings_.hostname.starts_with('[');
+  const std::string host =
+      has_name ? format("{}:{}", settings_.hostname, bound.port) : bound.ToString();
+  console_url_ = console.url.empty() ? format("{}://{}/", tls != nullptr ? "https" : "http", host)
+                                     : console.url;
+  Log(LogLevel::kInfo, "console_listening", {{"address", bound.ToString()}, {"url", console_url_}});
+  return absl::OkStatus();
+}
+
+absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates) {
+  dashboard_auth_ = std::make_unique<DashboardAuth>(
+      DashboardAuth::Parts{state_.policy,
+                           [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
+                             if (backend_answers_.load()) return StoredSecret(node_->records, name);
+                             return absl::UnavailableError("this node is starting");
+                           },
+                           logins.guard(), clock_});
+  const auto bind = [this](const char* setting, const SocketAddress& address, auto pages) {
+    return BindHttp(setting, MonitorListenerOptions(address, settings_.admin), std::move(pages));
+  };
+  for (const SocketAddress& address : settings_.acme_addresses) {
+    HOLDFAST_RETURN_IF_ERROR(bind("acme_addresses", address,
+                                  MakeChallengePages([this] { return answers_challenges_.load(); },
+                                                     std::cref(find_challenge_))));
+  }
+  // Each of the following listeners serves more than the one before it.
+  HttpSources sources;
+  sources.ready = [this] { return state_.health.Ready(); };
+  sources.caught_up = [this] { return caught_up_.load(); };
+  if (settings_.ready_address) {
+    HOLDFAST_RETURN_IF_ERROR(
+        bind("ready_address", *settings_.ready_address, MakeMonitorPages(sources)));
+  }
+  sources.overview_json = [this] { return backend_answers_.load() ? overview_->Json() : ""; };
+  if (settings_.console) HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, certificates.console_tls()));
+  if (!settings_.http_address) return absl::OkStatus();
+  sources.metrics_text = [this] { return state_.registry.Render(); };
+  sources.status_json = [this] { return StatusJson(); };
+  sources.may_view = [this](const PageVisit& visit) {
+    PageAnswer answer = dashboard_auth_->Ask(visit);
+    if (!console_url_.empty()) answer.text += format("The console is at:\n  {}\n", console_url_);
+    return answer;
+  };
+  HOLDFAST_RETURN_IF_ERROR(
+      bind("http_address", *settings_.http_address, MakeMonitorPages(sources)));
+  http_address_ =
+      format("{}:{}", settings_.http_address->ip, listeners_.back().server->bound().port);
+  return absl::OkStatus();
+}
+
+void AdminServices::ServeHttp() {
   state_.registry.AddGaugeFunction("holdfast_ready", "1 while mail is accepted.",
                                    [this] { return state_.health.Ready().ok() ? 1.0 : 0.0; });
   state_.registry.AddGaugeFunction("holdfast_store_only", "1 if the node is store-only.",
@@ -47,21 +116,12 @@ absl::Status AdminServices::ServeHttp(Logins& logins) {
                                    {{"node", format("{}", settings_.node_id.value())},
                                     {"hostname", settings_.hostname},
                                     {"version", std::string(kVersion)}});
-  HttpSources all;
-  all.metrics_text = [this] { return state_.registry.Render(); };
-  all.status_json = [this] { return StatusJson(); };
-  all.overview_json = [this] { return backend_answers_.load() ? overview_->Json() : ""; };
-  dashboard_auth_ = std::make_unique<DashboardAuth>(
-      DashboardAuth::Parts{state_.policy,
-                           [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
-                             if (backend_answers_.load()) return StoredSecret(node_->records, name);
-                             return absl::UnavailableError("this node is starting");
-                           },
-                           logins.guard(), clock_});
-  all.may_view = [this](const PageVisit& visit) { return dashboard_auth_->Ask(visit); };
-  HOLDFAST_RETURN_IF_ERROR(
-      StartHttp("http_address", settings_.http_address, std::move(all), &http_));
-  return StartHttp("ready_address", settings_.ready_address, HttpSources(), &ready_http_);
+  for (const HttpListener& listener : listeners_) listener.server->Start(*listener.pages);
+}
+
+void AdminServices::AnswerAcmeChallenges(FindAcmeChallenge find) {
+  find_challenge_ = std::move(find);
+  answers_challenges_.store(true);
 }
 
 std::string AdminServices::StatusJson() {
@@ -75,23 +135,6 @@ std::string AdminServices::StatusJson() {
     status.set_not_ready_reason(std::string(Message(state_.health.Ready())));
   }
   return AdminJson(status);
-}
-
-absl::Status AdminServices::StartHttp(const char* setting,
-                                      const std::optional<SocketAddress>& address,
-                                      HttpSources sources, std::unique_ptr<HttpServer>* server) {
-  if (!address) return absl::OkStatus();
-  HttpOptions options;
-  options.name = setting;
-  options.address = *address;
-  options.connections_max = settings_.admin.http_connections_max;
-  options.timeout = settings_.admin.http_timeout;
-  sources.ready = [this] { return state_.health.Ready(); };
-  sources.caught_up = [this] { return caught_up_.load(); };
-  auto started = HttpServer::Start(io_.first(), options, std::move(sources));
-  if (!started.ok()) return Annotate(started.status(), setting);
-  *server = *std::move(started);
-  return absl::OkStatus();
 }
 
 void AdminServices::AddMetrics() {
@@ -193,6 +236,7 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   ServeScrubCalls(node_->peers.gate(), *scrubber_);
   AddMetrics();
   backend_answers_.store(true);
+  AnswerAcmeChallenges(node_->domains.acme().Responder());
   AddServices();
   bulk.Serve(&services_);
 }
@@ -299,19 +343,7 @@ void AdminServices::Stop() {
   if (nightly_backup_ != nullptr) nightly_backup_->Stop();
   if (admin_ != nullptr) admin_->Stop();
   if (questions_context_ != nullptr) questions_context_->Stop();
-  for (HttpServer* const http : {http_.get(), ready_http_.get()}) {
-    if (http == nullptr) continue;
-    auto closed = std::make_shared<std::promise<void>>();
-    boost::asio::post(io_.first(), [http, closed] {
-      http->Stop();
-      closed->set_value();
-    });
-    closed->get_future().wait();
-  }
-}
-
-std::string AdminServices::HttpAddress() const {
-  return http_ == nullptr ? "off" : format("{}:{}", settings_.http_address->ip, http_->port());
+  for (const HttpListener& listener : listeners_) listener.server->Stop(absl::ZeroDuration());
 }
 
 }  // namespace holdfast::node

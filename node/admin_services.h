@@ -22,8 +22,9 @@
 #include "node/admin/maintenance/scrubber.h"
 #include "node/admin/overview/overview_cache.h"
 #include "node/bulk_services.h"
+#include "node/http/api_server/api_server.h"
 #include "node/http/monitor/dashboard_auth.h"
-#include "node/http/monitor/http_server.h"
+#include "node/http/monitor/monitor_pages.h"
 #include "node/node_parts.h"
 
 namespace holdfast::node {
@@ -33,8 +34,12 @@ class AdminServices {
   AdminServices(const NodeSettings& settings, RelayState& state, IoPool& io, const Clock& clock)
       : settings_(settings), state_(state), io_(io), clock_(clock) {}
 
-  // Starts the HTTP servers, which answer while the node is still starting.
-  absl::Status ServeHttp(Logins& logins);
+  // Binds the HTTP listeners, except that of the API.
+  absl::Status Bind(Logins& logins, Certificates& certificates);
+  // Starts them. They answer while the node is still starting, and until Stop().
+  void ServeHttp();
+  // Call once. Until then, acme_addresses answer 503. `find` runs on an io thread.
+  void AnswerAcmeChallenges(FindAcmeChallenge find);
   // Creates the gRPC services and the metrics, and has `bulk` serve. Call once the groups run.
   void Start(const NodeParts& node, BulkServices& bulk);
   // Opens the admin socket, which must be free.
@@ -45,13 +50,19 @@ class AdminServices {
   void SetStopping();
   void Stop();
 
-  // The dashboard's address, or "off". From any thread, after ServeHttp().
-  std::string HttpAddress() const;
+  // The dashboard's address, or "off". From any thread, after Bind().
+  const std::string& HttpAddress() const { return http_address_; }
 
  private:
-  // Does nothing if there is no address. The caller leaves `ready` in `sources` unset.
-  absl::Status StartHttp(const char* setting, const std::optional<SocketAddress>& address,
-                         HttpSources sources, std::unique_ptr<HttpServer>* server);
+  struct HttpListener {
+    std::unique_ptr<HttpService> pages;
+    std::unique_ptr<ApiServer> server;
+  };
+
+  // Appends to `listeners_`. `tls` is null for plain HTTP.
+  absl::Status BindHttp(const char* setting, const HttpListenerOptions& options,
+                        std::unique_ptr<HttpService> pages, const smtp::TlsSource* tls = nullptr);
+  absl::Status BindConsole(HttpSources sources, const smtp::TlsSource* tls);
   std::string StatusJson();
   void AddMetrics();
   void AddServices();
@@ -72,8 +83,11 @@ class AdminServices {
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<NightlyBackup> nightly_backup_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;
-  std::unique_ptr<HttpServer> http_;
-  std::unique_ptr<HttpServer> ready_http_;                // For load balancers.
+  std::vector<HttpListener> listeners_;
+  std::string http_address_ = "off";
+  std::string console_url_;           // Empty without a console.
+  FindAcmeChallenge find_challenge_;  // Set before `answers_challenges_`.
+  std::atomic<bool> answers_challenges_{false};
   std::vector<std::unique_ptr<grpc::Service>> services_;  // In addition to backend_'s service.
   std::unique_ptr<AdminService> admin_;
   std::atomic<bool> backend_answers_{false};

@@ -22,7 +22,7 @@ namespace holdfast::node {
 
 absl::Status BulkServices::Bind(IoPool& io, Certificates& certificates) {
   if (!settings_.api) return absl::OkStatus();
-  ApiSettings api = *settings_.api;
+  HttpListenerOptions api{*settings_.api};
   api.connections_max = static_cast<uint32_t>(ApiConnectionsWithinOpenFilesLimit(settings_));
   api_server_ = std::make_unique<ApiServer>(api, clock_, io.executors(), certificates.api_tls());
   return Annotate(api_server_->Bind(), "api");

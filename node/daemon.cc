@@ -127,7 +127,9 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
   };
   Node node(settings, ProcessClock(), levels, {config_file, restart});
   // Low ports need root, the data directory must belong to whom we become.
-  if (absl::Status status = node.Bind(); !status.ok()) return Refuse(kBadConfiguration, status);
+  if (absl::Status status = node.Bind(); !status.ok()) {
+    return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);
+  }
   if (absl::Status status = EnsureDataDirectory(settings.data_dir); !status.ok()) {
     return Refuse(kBadConfiguration, status);
   }
@@ -145,7 +147,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
   const auto give_up = [&signals] { return StopWasAsked(signals); };
   if (absl::Status status = node.Start(give_up); !status.ok()) {
     if (status.code() == absl::StatusCode::kCancelled) return exit_code.load();
-    const bool fatal = status.code() == absl::StatusCode::kDataLoss ||
+    const bool fatal = IsBindFailure(status) || status.code() == absl::StatusCode::kDataLoss ||
                        status.code() == absl::StatusCode::kInternal;
     return Refuse(fatal ? kFatal : kBadConfiguration, status);
   }

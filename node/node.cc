@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/common/guarded_clock.h"
+#include "node/config/listen_check.h"
 #include "node/config/process.h"
 #include "node/config/seed_policy.h"
 #include "node/node_impl.h"
@@ -45,6 +46,11 @@ constexpr absl::Duration kFlushConfirmsTimeout = absl::Seconds(2);
 [[noreturn]] void EndForForeignLevel(const absl::Status& foreign) {
   Log(LogLevel::kError, "foreign_level", {{"reason", Message(foreign)}});
   DieOfEnvironment(std::string(Message(foreign)).c_str());
+}
+
+// The start of a gRPC server fails with kUnavailable if it cannot bind its address.
+absl::Status OfGrpcServer(const absl::Status& started) {
+  return absl::IsUnavailable(started) ? AsBindFailure(started) : started;
 }
 
 }  // namespace
@@ -88,11 +94,13 @@ absl::Status Node::Impl::Bind() {
   };
   listener_ = std::make_unique<smtp::Listener>(io_.executors(), services, certificates_.tls(),
                                                std::move(options));
-  HOLDFAST_RETURN_IF_ERROR(Annotate(listener_->Bind(), "listeners"));
-  return bulk_.Bind(io_, certificates_);
+  absl::Status bound = Annotate(listener_->Bind(), "listeners");
+  if (bound.ok()) bound = bulk_.Bind(io_, certificates_);
+  if (bound.ok()) bound = admin_.Bind(logins_, certificates_);
+  return AsBindFailure(bound);
 }
 
-absl::Status Node::Impl::AnswerEarly() {
+void Node::Impl::AnswerEarly() {
   io_.Start();
   early_ = std::make_unique<StartupResponder>(
       StartupResponder::Parts{io_.first(), *listener_, state_.health, [this] { return Listen(); }},
@@ -106,7 +114,7 @@ absl::Status Node::Impl::AnswerEarly() {
     // Only `cluster recover` reads it, for a warning. The next start tries again.
     (void)WriteRemovedFile(settings_.data_dir);
   });
-  return admin_.ServeHttp(logins_);
+  admin_.ServeHttp();
 }
 
 absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
@@ -128,7 +136,7 @@ absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
   HOLDFAST_ASSIGN_OR_RETURN(const bool exists, NodeStoreExists(settings_, clock_));
   if (exists)
     HOLDFAST_RETURN_IF_ERROR(early_->WaitForSpace(settings_.data_dir, SpaceToOpen(), give_up));
-  HOLDFAST_RETURN_IF_ERROR(room_.Start(exists));
+  HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(room_.Start(exists)));
   absl::StatusOr<OpenedStore> opened;
   while (true) {
     opened = OpenNodeStore(settings_, clock_, room_.cluster_id(), first_nodes);
@@ -440,14 +448,14 @@ absl::Status Node::Impl::WaitForMail(const std::function<bool()>& give_up) const
 }
 
 absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
-  HOLDFAST_RETURN_IF_ERROR(AnswerEarly());
+  AnswerEarly();
   HOLDFAST_RETURN_IF_ERROR(OpenStore(give_up));
   early_->WaitsNoMore();
   HOLDFAST_RETURN_IF_ERROR(StartGroups());
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
   admin_.Start(Parts(), bulk_);
   early_->LeaveSocket();
-  HOLDFAST_RETURN_IF_ERROR(admin_.ServeGrpc());
+  HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(admin_.ServeGrpc()));
   state_.health.SetStarting("");
   if (!settings_.store_only) HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
   (void)Listen();  // It may have begun before.

@@ -61,7 +61,7 @@ class Node::Impl {
   // Starts accepting connections. False if it already did.
   bool Listen();
   // /healthz, /readyz, `holdfast status`: available from startup.
-  absl::Status AnswerEarly();
+  void AnswerEarly();
   // A node that joined and stopped before it heard from a leader knows only the node file's peers.
   absl::Status JoinAgain(const std::function<bool()>& give_up);
   // Fails for a cluster's directory without its peers, or a single node's directory with peers.

@@ -18,10 +18,11 @@ constexpr absl::Duration kRefusalLinger = absl::Seconds(10);
 constexpr uint64_t kDroppedBodyBytesMax = 64 << 10;
 constexpr uint64_t kChunkedReservationBytes = 64 << 10;
 
-std::string HeadOfResponse(const ApiResponse& response, absl::Time now, bool keep_alive) {
+std::string HeadOfResponse(const ApiResponse& response, absl::Time now, bool keep_alive,
+                           bool as_http_1_0) {
   std::string head =
-      format("HTTP/1.1 {} {}\r\nDate: {}\r\nX-Content-Type-Options: nosniff\r\n", response.status,
-             HttpStatusText(response.status),
+      format("HTTP/1.{} {} {}\r\nDate: {}\r\nX-Content-Type-Options: nosniff\r\n",
+             as_http_1_0 ? 0 : 1, response.status, HttpStatusText(response.status),
              absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", now, absl::UTCTimeZone()));
   const auto add = [&head](std::string_view name, std::string_view value) {
     const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7F; };
@@ -31,6 +32,7 @@ std::string HeadOfResponse(const ApiResponse& response, absl::Time now, bool kee
   add("Content-Type", response.content_type);
   if (response.status != 204) add("Content-Length", format("{}", response.body.size()));
   if (!keep_alive) add("Connection", "close");
+  if (keep_alive && as_http_1_0) add("Connection", "keep-alive");
   for (const auto& [name, value] : response.headers) add(name, value);
   return head.append("\r\n");
 }
@@ -64,7 +66,8 @@ ApiConnection::ApiConnection(const Parts& parts, std::unique_ptr<smtp::Stream> s
     : parts_(parts),
       stream_(std::move(stream)),
       client_(std::move(client)),
-      over_limit_(over_limit) {}
+      over_limit_(over_limit),
+      last_used_ns_(absl::ToInt64Nanoseconds(parts.clock.SinceBoot())) {}
 
 void ApiConnection::Stop() {
   stopping_ = true;
@@ -72,10 +75,13 @@ void ApiConnection::Stop() {
 }
 
 boost::asio::awaitable<void> ApiConnection::Run() {
-  bool is_open = true;
-  if (parts_.tls != nullptr) {
+  // A listener that has no certificate yet closes its connections.
+  bool is_open = parts_.tls == nullptr;
+  std::shared_ptr<const smtp::TlsContext> context;
+  if (parts_.tls != nullptr) context = parts_.tls->Current();
+  if (context != nullptr) {
     stream_->ExpireAfter(over_limit_ ? kRefusalLinger : parts_.settings.idle_timeout);
-    const absl::Status shaken = co_await stream_->StartTlsServer(parts_.tls->Current());
+    const absl::Status shaken = co_await stream_->StartTlsServer(context);
     is_open = shaken.ok();
     if (is_open) client_.tls = {true, stream_->tls().version, stream_->tls().cipher};
   }
@@ -84,9 +90,10 @@ boost::asio::awaitable<void> ApiConnection::Run() {
 }
 
 boost::asio::awaitable<bool> ApiConnection::Serve() {
-  const auto exchange = std::make_unique<Exchange>();
+  const auto exchange = std::make_unique<Exchange>(parts_.settings.syntax);
   const bool has_head = co_await ReadHead(exchange.get());
   if (!has_head) co_return false;
+  last_used_ns_ = absl::ToInt64Nanoseconds(parts_.clock.SinceBoot());
   if (!exchange->response) Admit(*exchange);
   const bool is_connected = co_await ReadBody(exchange.get());
   if (!is_connected) co_return false;
@@ -197,7 +204,9 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
       parser.done() && !parser.problem() && parser.head().keep_alive && !stopping_ && !over_limit_;
   ApiResponse response = WithProblemFormatted(*std::move(exchange->response), exchange->route);
   parts_.service.CountResponse(response.status);
-  std::string bytes = HeadOfResponse(response, parts_.clock.Now(), keep_alive);
+  const bool as_http_1_0 =
+      parser.head().is_http_1_0 && parts_.settings.syntax == HttpSyntax::kLenient;
+  std::string bytes = HeadOfResponse(response, parts_.clock.Now(), keep_alive, as_http_1_0);
   if (parser.head().wants_body && response.status != 204) bytes += std::exchange(response.body, {});
   stream_->ExpireAfterSilence(parts_.settings.idle_timeout, parts_.settings.body_timeout);
   const absl::Status written = co_await stream_->Write(std::move(bytes));

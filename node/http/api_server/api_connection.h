@@ -5,6 +5,7 @@
 // Lifetime: everything in Parts outlives it, and it outlives the coroutine of Run().
 #pragma once
 
+#include <atomic>
 #include <boost/asio/any_io_executor.hpp>
 #include <memory>
 #include <optional>
@@ -12,9 +13,8 @@
 
 #include "base/byte_budget.h"
 #include "base/clock.h"
-#include "node/config/node_settings.h"
-#include "node/http/api_server/api_service.h"
 #include "node/http/api_server/http_parser.h"
+#include "node/http/api_server/http_service.h"
 #include "smtp/stream/stream.h"
 
 namespace holdfast::node {
@@ -25,10 +25,10 @@ smtp::StreamOptions ApiStreamOptions();
 class ApiConnection {
  public:
   struct Parts {
-    const ApiSettings& settings;
+    const HttpListenerOptions& settings;
     const Clock& clock;
-    const smtp::ReloadableTls* tls;  // Null: plain HTTP.
-    ApiService& service;
+    const smtp::TlsSource* tls;  // Null: plain HTTP.
+    HttpService& service;
     ByteBudget& memory;
     boost::asio::any_io_executor workers;
   };
@@ -43,12 +43,16 @@ class ApiConnection {
   void Stop();
   // Cuts the connection. Run() still waits for a handler that is running.
   void Abort() { stream_->Close(); }
+  // When the last request, or else the connection, arrived. From any thread.
+  absl::Duration last_used() const { return absl::Nanoseconds(last_used_ns_.load()); }
 
  private:
   // One request and its response.
   struct Exchange {
+    explicit Exchange(HttpSyntax syntax) : parser(&request, syntax) {}
+
     ApiRequest request;
-    HttpRequestParser parser{&request};
+    HttpRequestParser parser;
     const ApiRoute* route = nullptr;
     std::optional<ApiResponse> response;
     std::vector<ByteBudget::Reservation> memory;
@@ -71,6 +75,7 @@ class ApiConnection {
   const std::unique_ptr<smtp::Stream> stream_;
   smtp::ClientFacts client_;
   const bool over_limit_;
+  std::atomic<int64_t> last_used_ns_;
   bool idle_ = true;  // No byte of a request has arrived.
   bool stopping_ = false;
 };

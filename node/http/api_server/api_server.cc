@@ -36,12 +36,20 @@ std::string ApiClientKey(const smtp::IpAddress& address) {
   return {address.octets().begin(), address.octets().begin() + 8};
 }
 
+void PostToConnection(const std::weak_ptr<ApiConnection>& connection,
+                      const boost::asio::any_io_executor& executor,
+                      void (ApiConnection::*method)()) {
+  boost::asio::post(executor, [connection, method] {
+    if (const std::shared_ptr<ApiConnection> open = connection.lock()) (open.get()->*method)();
+  });
+}
+
 }  // namespace
 
 class ApiServer::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(const ApiSettings& settings, const Clock& clock,
-       std::vector<boost::asio::any_io_executor> executors, const smtp::ReloadableTls* tls)
+  Impl(const HttpListenerOptions& settings, const Clock& clock,
+       std::vector<boost::asio::any_io_executor> executors, const smtp::TlsSource* tls)
       : settings_(settings),
         clock_(clock),
         executors_(std::move(executors)),
@@ -51,7 +59,7 @@ class ApiServer::Impl : public std::enable_shared_from_this<Impl> {
 
   absl::Status Bind();
   smtp::Endpoint bound() const { return bound_; }
-  void Start(ApiService& service);
+  void Start(HttpService& service);
   void Stop(absl::Duration deadline);
 
  private:
@@ -62,18 +70,19 @@ class ApiServer::Impl : public std::enable_shared_from_this<Impl> {
   // Reads the load balancer's header, if there are any. nullopt: the connection is not served.
   boost::asio::awaitable<std::optional<smtp::ClientFacts>> Identify(
       std::shared_ptr<ApiSocket> socket);
+  void EvictIdlest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ForEachConnection(void (ApiConnection::*method)());
   // False if coroutines are still running after `timeout`.
   bool WaitForCoroutines(absl::Duration timeout);
 
-  const ApiSettings settings_;
+  const HttpListenerOptions settings_;
   const Clock& clock_;
   const std::vector<boost::asio::any_io_executor> executors_;
-  const smtp::ReloadableTls* const tls_;
+  const smtp::TlsSource* const tls_;
   ByteBudget memory_;
   boost::asio::ip::tcp::acceptor acceptor_;  // Owned by the first executor after Start().
   smtp::Endpoint bound_;
-  ApiService* service_ = nullptr;
+  HttpService* service_ = nullptr;
   std::optional<boost::asio::thread_pool> workers_;
 
   Mutex mutex_;
@@ -98,14 +107,14 @@ absl::Status ApiServer::Impl::Bind() {
   if (!error) bound_ = smtp::FromAsio(acceptor_.local_endpoint(error));
   if (!error) return absl::OkStatus();
   const bool lacks_right = error == boost::asio::error::access_denied;
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "cannot listen on {}: {}{}",
+  return MakeStatus(absl::StatusCode::kUnavailable, "cannot listen on {}: {}{}",
                     settings_.address.ToString(), error.message(),
                     lacks_right ? "; ports below 1024 need root or CAP_NET_BIND_SERVICE" : "");
 }
 
-void ApiServer::Impl::Start(ApiService& service) {
+void ApiServer::Impl::Start(HttpService& service) {
   service_ = &service;
-  workers_.emplace(settings_.threads);
+  if (settings_.threads > 0) workers_.emplace(settings_.threads);
   Spawn(executors_[0], Accept());
 }
 
@@ -179,29 +188,47 @@ boost::asio::awaitable<void> ApiServer::Impl::Serve(std::shared_ptr<ApiSocket> s
   std::shared_ptr<ApiConnection> connection;
   {
     MutexLock lock(mutex_);
+    if (stopping_) co_return;
     size_t& of_client = by_client_[key];
-    if (stopping_ || of_client >= settings_.connections_per_client_max + kApiRefusalsMax) co_return;
+    if (settings_.evicts_idlest) {
+      if (connections_.size() >= settings_.connections_max) EvictIdlest();
+      over_limit = false;
+    } else if (of_client >= settings_.connections_per_client_max) {
+      if (of_client >= settings_.connections_per_client_max + kApiRefusalsMax) co_return;
+      over_limit = true;
+    }
+    ApiConnection::Parts parts{settings_, clock_, tls_, *service_, memory_, executor};
+    if (workers_) parts.workers = workers_->get_executor();
     connection = std::make_shared<ApiConnection>(
-        ApiConnection::Parts{settings_, clock_, tls_, *service_, memory_, workers_->get_executor()},
-        smtp::MakeTcpStream(std::move(*socket), ApiStreamOptions()), *client,
-        over_limit || of_client >= settings_.connections_per_client_max);
+        parts, smtp::MakeTcpStream(std::move(*socket), ApiStreamOptions()), *client, over_limit);
     ++of_client;
     connections_.emplace(connection, executor);
   }
-  service_->connections().Add(1);
-  co_await connection->Run();
-  service_->connections().Add(-1);
+  service_->CountConnections(1);
+  try {
+    co_await connection->Run();
+  } catch (const std::exception& error) {
+    // A bug in a page costs its connection, not the node.
+    Log(LogLevel::kError, "http_server", {{"text", error.what()}});
+  }
+  service_->CountConnections(-1);
   MutexLock lock(mutex_);
   connections_.erase(connection);
   if (--by_client_[key] == 0) by_client_.erase(key);
 }
 
+void ApiServer::Impl::EvictIdlest() {
+  const auto idlest = std::min_element(
+      connections_.begin(), connections_.end(),
+      [](const auto& a, const auto& b) { return a.first->last_used() < b.first->last_used(); });
+  PostToConnection(idlest->first, idlest->second, &ApiConnection::Abort);
+  connections_.erase(idlest);
+}
+
 void ApiServer::Impl::ForEachConnection(void (ApiConnection::*method)()) {
   MutexLock lock(mutex_);
   for (const auto& [connection, executor] : connections_) {
-    boost::asio::post(executor, [weak = std::weak_ptr<ApiConnection>(connection), method] {
-      if (const std::shared_ptr<ApiConnection> open = weak.lock()) (open.get()->*method)();
-    });
+    PostToConnection(connection, executor, method);
   }
 }
 
@@ -215,7 +242,7 @@ bool ApiServer::Impl::WaitForCoroutines(absl::Duration timeout) {
 }
 
 void ApiServer::Impl::Stop(absl::Duration deadline) {
-  if (!workers_) return;
+  if (service_ == nullptr) return;
   {
     MutexLock lock(mutex_);
     stopping_ = true;
@@ -226,22 +253,22 @@ void ApiServer::Impl::Stop(absl::Duration deadline) {
   });
   ForEachConnection(&ApiConnection::Stop);
   if (!WaitForCoroutines(deadline)) {
-    service_->CancelSubmissions();
+    service_->CancelHandlers();
     ForEachConnection(&ApiConnection::Abort);
     WaitForCoroutines(absl::InfiniteDuration());
   }
-  workers_->join();
+  if (workers_) workers_->join();
 }
 
-ApiServer::ApiServer(const ApiSettings& settings, const Clock& clock,
+ApiServer::ApiServer(const HttpListenerOptions& settings, const Clock& clock,
                      std::vector<boost::asio::any_io_executor> executors,
-                     const smtp::ReloadableTls* tls)
+                     const smtp::TlsSource* tls)
     : impl_(std::make_shared<Impl>(settings, clock, std::move(executors), tls)) {}
 ApiServer::~ApiServer() = default;
 
 absl::Status ApiServer::Bind() { return impl_->Bind(); }
 smtp::Endpoint ApiServer::bound() const { return impl_->bound(); }
-void ApiServer::Start(ApiService& service) { impl_->Start(service); }
+void ApiServer::Start(HttpService& service) { impl_->Start(service); }
 void ApiServer::Stop(absl::Duration deadline) { impl_->Stop(deadline); }
 
 }  // namespace holdfast::node

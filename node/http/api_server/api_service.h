@@ -17,7 +17,7 @@
 
 #include "base/clock.h"
 #include "node/common/metrics.h"
-#include "node/http/api_server/http_parser.h"
+#include "node/http/api_server/http_service.h"
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/api/router.h"
@@ -36,7 +36,7 @@ namespace holdfast::node {
 
 class SubmitPath;
 
-class ApiService final : private MessageSubmitter {
+class ApiService final : public HttpService, private MessageSubmitter {
  public:
   struct Parts {
     const RecordHolder& records;
@@ -63,16 +63,13 @@ class ApiService final : private MessageSubmitter {
   // Removes expired idempotency keys. Every node calls it, also one without a listener.
   void Tick();
 
-  // --- for the server ---
-
-  // Decides about a request before its body is read. Returns the refusal, or completes `request`.
-  // `route` is set whenever the path is known, so that refusals have its format.
+  // Sets `route` whenever the path is known, so that refusals have its format.
   std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
-                                   const ApiRoute** route) const;
-  void CountResponse(int status);
-  Gauge& connections() { return connections_; }
+                                   const ApiRoute** route) const override;
+  void CountResponse(int status) override;
+  void CountConnections(int change) override { connections_.Add(change); }
   // From now on, submissions do not wait for milters.
-  void CancelSubmissions() { cancelled_ = true; }
+  void CancelHandlers() override { cancelled_ = true; }
 
  private:
   SubmitResult Submit(const smtp::ClientFacts& client, ApiMessage message) override;
@@ -90,8 +87,5 @@ class ApiService final : private MessageSubmitter {
   std::atomic<bool> cancelled_{false};
   absl::Duration next_sweep_;
 };
-
-// The 413 of a route.
-ApiProblem BodyTooLarge(const ApiRoute& route);
 
 }  // namespace holdfast::node

@@ -36,7 +36,8 @@ bool IsHostAndPort(std::string_view text) {
 
 class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*isRequest=*/true> {
  public:
-  explicit Impl(ApiRequest* request) : request_(*request) {
+  Impl(ApiRequest* request, HttpSyntax syntax)
+      : request_(*request), is_strict_(syntax == HttpSyntax::kStrict) {
     header_limit(kHttpHeaderBytesMax);
     body_limit(std::numeric_limits<uint64_t>::max());
   }
@@ -73,7 +74,7 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
     head.wants_body = method != "HEAD";
     request_.method = head.wants_body ? std::string(method) : "GET";
     target_ = std::string(target);
-    version_ = version;
+    head.is_http_1_0 = version < 11;
   }
   void on_field_impl(boost::beast::http::field, Text name, Text value, Error&) override {
     if (++fields_ > kHttpFieldsMax || head_read_) return;  // Trailer fields are ignored.
@@ -94,16 +95,17 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
 
   std::optional<ApiProblem> ReadHead() {
     if (!chunked()) head.body_bytes = content_length().value_or(0);
-    head.keep_alive = version_ >= 11 && keep_alive();
+    head.keep_alive = keep_alive() && !(is_strict_ && head.is_http_1_0);
     ApiFields& fields = request_.headers;
     for (const std::string_view name : {"host", "authorization", "transfer-encoding"}) {
+      if (name == "host" && !is_strict_) continue;
       const auto is_named = [name](const ApiField& field) { return field.name == name; };
       if (std::count_if(fields.begin(), fields.end(), is_named) > 1) {
         return MalformedHttp(format("the field {} occurs twice", name));
       }
     }
     if (const auto coding = request_.Header("transfer-encoding")) {
-      if (version_ < 11 || !smtp::EqualsIgnoreCase(*coding, "chunked")) {
+      if (head.is_http_1_0 || !smtp::EqualsIgnoreCase(*coding, "chunked")) {
         return MalformedHttp("the only supported Transfer-Encoding is chunked, in HTTP/1.1");
       }
     }
@@ -112,7 +114,7 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
       return ApiProblem{415, "unsupported_media_type", "The body must not be compressed."};
     }
     head.expects_continue =
-        version_ >= 11 &&
+        !head.is_http_1_0 &&
         smtp::EqualsIgnoreCase(request_.Header("expect").value_or(""), "100-continue");
     head.host = request_.Header("host").value_or("");
     head.authorization = request_.Header("authorization").value_or("");
@@ -128,7 +130,7 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
       head.host = target.substr(0, target.find_first_of("/?"));
       target.remove_prefix(head.host.size());
     }
-    if (!IsHostAndPort(head.host) && (version_ >= 11 || !head.host.empty())) {
+    if (is_strict_ && !IsHostAndPort(head.host) && (!head.is_http_1_0 || !head.host.empty())) {
       return MalformedHttp("the field Host is missing or invalid");
     }
     request_.path = target.substr(0, target.find('?'));
@@ -140,15 +142,15 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
   }
 
   ApiRequest& request_;
+  const bool is_strict_;
   std::string target_;
-  int version_ = 0;
   size_t header_bytes_ = 0;
   size_t fields_ = 0;
   bool head_read_ = false;
 };
 
-HttpRequestParser::HttpRequestParser(ApiRequest* request)
-    : impl_(std::make_unique<Impl>(request)) {}
+HttpRequestParser::HttpRequestParser(ApiRequest* request, HttpSyntax syntax)
+    : impl_(std::make_unique<Impl>(request, syntax)) {}
 HttpRequestParser::~HttpRequestParser() = default;
 
 size_t HttpRequestParser::Feed(std::string_view bytes) { return impl_->Feed(bytes); }

@@ -21,20 +21,28 @@ namespace holdfast::node {
 inline constexpr size_t kHttpHeaderBytesMax = 64 << 10;
 inline constexpr size_t kHttpFieldsMax = 100;
 
+enum class HttpSyntax {
+  kStrict,
+  // For health checks, whose requests are often written by hand: Host is not checked, and HTTP/1.0
+  // is answered in its own version, with keep-alive if it asks for that.
+  kLenient,
+};
+
 // What the header says besides the fields of ApiRequest.
 struct HttpHead {
-  std::string host;  // Empty only in HTTP/1.0.
+  std::string host;  // With kStrict: valid, and empty only in HTTP/1.0.
   std::string authorization;
   std::optional<uint64_t> body_bytes;  // nullopt: the body is chunked.
   bool wants_body = true;              // False for HEAD.
   bool expects_continue = false;
   bool keep_alive = false;
+  bool is_http_1_0 = false;
 };
 
 class HttpRequestParser {
  public:
   // Fills method, path, query, headers and body of `request`, which outlives the parser.
-  explicit HttpRequestParser(ApiRequest* request);
+  explicit HttpRequestParser(ApiRequest* request, HttpSyntax syntax = HttpSyntax::kStrict);
   ~HttpRequestParser();
 
   // Returns how many bytes it used. The others must be offered again; after 0, with more.

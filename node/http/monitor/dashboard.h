@@ -1,6 +1,6 @@
 // node/http/monitor/dashboard.h
-// The dashboard that HttpServer serves at `/`: the files of node/http/monitor/dashboard, embedded
-// at build time. They load nothing from other hosts.
+// The dashboard that is served at `/`: the files of node/http/monitor/dashboard, embedded at build
+// time. They load nothing from other hosts.
 // Threads: constants.
 #pragma once
 

@@ -51,7 +51,8 @@ AuthThrottle::Try TryOf(const PageVisit& visit, uint64_t version) {
   // Not the given name: it is no cluster user, and may be a mistyped password.
   one.user = std::string(1, kNobodysMark) + "page";
   one.version = version;
-  if (!FromThisMachine(visit) || !visit.proxied) return one;
+  one.unnamed = visit.unnamed;
+  if (visit.unnamed || !FromThisMachine(visit) || !visit.proxied) return one;
   std::optional<smtp::IpAddress> client = smtp::IpAddress::Parse(visit.forwarded_for);
   if (!client) {
     const std::optional<smtp::Endpoint> with_port = smtp::Endpoint::Parse(visit.forwarded_for);

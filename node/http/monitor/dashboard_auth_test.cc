@@ -120,5 +120,14 @@ TEST_F(DashboardAuthTest, SaysWhenItCannotTell) {
   EXPECT_EQ(Try("ops:hush: now"), PageAccess::kBroken);
 }
 
+TEST_F(DashboardAuthTest, TheConsoleAsksLocalClientsToo) {
+  PageVisit visit = Visit("127.0.0.1");
+  visit.host = "localhost";
+  EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kOpen);
+  visit.at_console = true;
+  EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kLogIn);
+  EXPECT_EQ(Try("ops:hush: now", visit), PageAccess::kOpen);
+}
+
 }  // namespace
 }  // namespace holdfast::node

@@ -40,12 +40,18 @@ bool FromThisMachine(const PageVisit& visit) {
 }
 
 bool IsLocal(const PageVisit& visit) {
-  return FromThisMachine(visit) && !visit.proxied &&
+  return FromThisMachine(visit) && !visit.proxied && !visit.at_console &&
          (visit.host.empty() || NamesThisMachine(visit.host, visit)) &&
          (visit.referer.empty() || NamesThisMachine(AuthorityOf(visit.referer), visit));
 }
 
 std::string AccessAdvice(const PageVisit& visit) {
+  if (visit.at_console) {
+    return "The dashboard shows mail addresses, and has no login yet. Store a password:\n"
+           "  holdfast secret set page\n"
+           "Then add this line with `holdfast policy edit`:\n"
+           "  page_login { user: \"ops\" password_secret: \"page\" }\n";
+  }
   const std::string server = visit.server.ToString();
   const bool known = !visit.server.address.IsLoopback();
   return format(

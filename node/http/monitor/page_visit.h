@@ -29,6 +29,9 @@ struct PageVisit {
   // The last value of X-Forwarded-For, which the nearest proxy wrote.
   std::string_view forwarded_for;
   bool proxied = false;  // The request came, or may have come, through a proxy.
+  bool unnamed = false;  // `client` is a load balancer whose PROXY header names no client.
+  // It came to the console, where no client counts as local: a TCP proxy leaves no sign in HTTPS.
+  bool at_console = false;
 };
 
 enum class PageAccess { kOpen, kLogIn, kClosed, kLater, kBroken };

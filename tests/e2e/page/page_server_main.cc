@@ -12,9 +12,11 @@
 #include <string>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/status.h"
+#include "node/http/api_server/api_server.h"
 #include "node/http/monitor/admin_json.h"
-#include "node/http/monitor/http_server.h"
+#include "node/http/monitor/monitor_pages.h"
 #include "proto/overview.pb.h"
 
 namespace holdfast {
@@ -31,19 +33,21 @@ std::string OverviewOf(const std::string& path) {
 }
 
 int Serve(uint16_t port, const std::string& path) {
+  const SystemClock clock;
   boost::asio::io_context io;
-  node::HttpOptions options;
-  options.address = node::SocketAddress{"127.0.0.1", port};
   node::HttpSources sources;
   sources.metrics_text = [] { return ""; };
   sources.status_json = [] { return "{}"; };
   sources.ready = [] { return absl::UnavailableError("no quorum yet"); };
   sources.overview_json = [&path] { return OverviewOf(path); };
-  const auto server = node::HttpServer::Start(io, options, sources);
-  if (!server.ok()) {
-    std::cerr << Message(server.status()) << "\n";
+  const auto pages = node::MakeMonitorPages(sources);
+  node::ApiServer server(node::MonitorListenerOptions({"127.0.0.1", port}, {}), clock,
+                         {io.get_executor()}, nullptr);
+  if (const absl::Status bound = server.Bind(); !bound.ok()) {
+    std::cerr << Message(bound) << "\n";
     return 1;
   }
+  server.Start(*pages);
   io.run();
   return 0;
 }

@@ -1,4 +1,4 @@
-#include "node/http/monitor/http_server.h"
+#include "node/http/monitor/monitor_pages.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -12,8 +12,10 @@
 #include <future>
 #include <thread>
 
+#include "base/clock.h"
 #include "base/status.h"
 #include "base/text.h"
+#include "node/http/api_server/api_server.h"
 
 namespace holdfast::node {
 namespace {
@@ -56,30 +58,39 @@ class Client {
   bool connected_ = false;
 };
 
-class HttpServerTest : public ::testing::Test {
+class MonitorPagesTest : public ::testing::Test {
  protected:
-  ~HttpServerTest() override {
+  ~MonitorPagesTest() override {
     if (server_ == nullptr) return;
-    RunOnIo([this] { server_->Stop(); });
+    server_->Stop(absl::ZeroDuration());
     guard_.reset();
     thread_.join();  // Ends only when every connection's coroutine has.
   }
 
   // `all`: not only for load balancers.
-  void Start(HttpOptions options = {}, bool all = true) {
-    options.address = SocketAddress{"127.0.0.1", 0};
+  void Start(AdminSettings options = {}, bool all = true) {
     HttpSources sources;
     if (all) {
       sources.metrics_text = [] { return std::string("up 1\n"); };
       sources.status_json = [] { return std::string("{\"ready\":true}"); };
-      sources.queue_json = [] { return std::string("{\"rows\":[]}"); };
       sources.overview_json = [this] { return overview_; };
       sources.may_view = may_look_;
     }
     sources.ready = [this] { return ready_; };
-    auto server = HttpServer::Start(io_, options, sources);
-    ASSERT_TRUE(server.ok()) << Message(server.status());
-    server_ = *std::move(server);
+    Serve(MakeMonitorPages(sources), options);
+  }
+
+  std::unique_ptr<ApiServer> MakeServer(uint16_t port, const AdminSettings& options) {
+    return std::make_unique<ApiServer>(
+        MonitorListenerOptions({"127.0.0.1", port}, options), clock_,
+        std::vector<boost::asio::any_io_executor>{io_.get_executor()}, nullptr);
+  }
+
+  void Serve(std::unique_ptr<HttpService> pages, const AdminSettings& options) {
+    pages_ = std::move(pages);
+    server_ = MakeServer(0, options);
+    EXPECT_EQ(Message(server_->Bind()), "");
+    server_->Start(*pages_);
     thread_ = std::thread([this] { io_.run(); });
   }
 
@@ -98,18 +109,20 @@ class HttpServerTest : public ::testing::Test {
   }
   // `head`: the request line and fields, each with its line end.
   std::string Ask(const std::string& head) {
-    Client client(server_->port());
+    Client client(server_->bound().port);
     client.Send(head + "Connection: close\r\n\r\n");
     return client.ReadAll();
   }
 
+  SystemClock clock_;
   boost::asio::io_context io_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard_{
       io_.get_executor()};
   absl::Status ready_;
   std::string overview_ = "{\"mood\":\"WELL\"}";
   std::function<PageAnswer(const PageVisit&)> may_look_;
-  std::unique_ptr<HttpServer> server_;
+  std::unique_ptr<HttpService> pages_;
+  std::unique_ptr<ApiServer> server_;
   std::thread thread_;
 };
 
@@ -118,16 +131,15 @@ std::string BodyOf(const std::string& response) {
   return end == std::string::npos ? "" : response.substr(end + 4);
 }
 
-TEST_F(HttpServerTest, ServesItsPages) {
+TEST_F(MonitorPagesTest, ServesItsPages) {
   Start();
   EXPECT_EQ(BodyOf(Get("/metrics")), "up 1\n");
   EXPECT_NE(Get("/metrics").find("Content-Type: text/plain; version=0.0.4"), std::string::npos);
   EXPECT_EQ(BodyOf(Get("/healthz")), "ok\n");
   EXPECT_EQ(BodyOf(Get("/status.json?x=1")), "{\"ready\":true}");
-  EXPECT_EQ(BodyOf(Get("/queue.json")), "{\"rows\":[]}");
 }
 
-TEST_F(HttpServerTest, ServesThePageWithAllThatItNeeds) {
+TEST_F(MonitorPagesTest, ServesThePageWithAllThatItNeeds) {
   Start();
   const std::string page = Get("/");
   EXPECT_NE(page.find("<title>Holdfast</title>"), std::string::npos);
@@ -139,7 +151,7 @@ TEST_F(HttpServerTest, ServesThePageWithAllThatItNeeds) {
   }
 }
 
-TEST_F(HttpServerTest, FiguresOfTheFirstScreenAreForThisMachine) {
+TEST_F(MonitorPagesTest, FiguresOfTheFirstScreenAreForThisMachine) {
   Start();
   const std::string overview = "GET /overview.json HTTP/1.1\r\n";
   EXPECT_EQ(BodyOf(Ask(overview + "Host: localhost:7080\r\n")), overview_);
@@ -163,7 +175,7 @@ TEST_F(HttpServerTest, FiguresOfTheFirstScreenAreForThisMachine) {
   EXPECT_EQ(BodyOf(early), "This node is starting\n");
 }
 
-TEST_F(HttpServerTest, AsksWhoMayView) {
+TEST_F(MonitorPagesTest, AsksWhoMayView) {
   may_look_ = [](const PageVisit& visit) -> PageAnswer {
     if (visit.authorization == "Basic cGFnZTpodXNo") return {};
     if (visit.forwarded_for == "192.0.2.7")
@@ -184,7 +196,7 @@ TEST_F(HttpServerTest, AsksWhoMayView) {
   EXPECT_NE(later.find("Retry-After: 61\r\n"), std::string::npos);
 }
 
-TEST_F(HttpServerTest, ReadinessSaysWhyNot) {
+TEST_F(MonitorPagesTest, ReadinessSaysWhyNot) {
   ready_ = MakeStatus(absl::StatusCode::kUnavailable, "no majority");
   Start();
   const std::string response = Get("/readyz");
@@ -194,17 +206,16 @@ TEST_F(HttpServerTest, ReadinessSaysWhyNot) {
   EXPECT_EQ(Get("/readyz").substr(0, 13), "HTTP/1.1 200 ");
 }
 
-TEST_F(HttpServerTest, LoadBalancersSeeNothingButReadiness) {
+TEST_F(MonitorPagesTest, LoadBalancersSeeNothingButReadiness) {
   Start({}, /*all=*/false);
   EXPECT_EQ(Get("/readyz").substr(0, 13), "HTTP/1.1 200 ");
   EXPECT_EQ(Get("/healthz").substr(0, 13), "HTTP/1.1 200 ");
-  for (const char* page :
-       {"/", "/page.js", "/metrics", "/status.json", "/queue.json", "/overview.json"}) {
+  for (const char* page : {"/", "/page.js", "/metrics", "/status.json", "/overview.json"}) {
     EXPECT_EQ(Get(page).substr(0, 13), "HTTP/1.1 404 ") << page;
   }
 }
 
-TEST_F(HttpServerTest, AnswersOnlyGetAndHeadAndOnlyWhatItHas) {
+TEST_F(MonitorPagesTest, AnswersOnlyGetAndHeadAndOnlyWhatItHas) {
   Start();
   EXPECT_EQ(Get("/etc/passwd").substr(0, 13), "HTTP/1.1 404 ");
   const std::string refused = Get("/metrics", "DELETE");
@@ -215,45 +226,83 @@ TEST_F(HttpServerTest, AnswersOnlyGetAndHeadAndOnlyWhatItHas) {
   EXPECT_EQ(BodyOf(head), "");
 }
 
-TEST_F(HttpServerTest, KeepsAConnectionForMoreRequests) {
+TEST_F(MonitorPagesTest, KeepsAConnectionForMoreRequests) {
   Start();
-  Client client(server_->port());
+  Client client(server_->bound().port);
   for (int i = 0; i < 3; ++i) {
     client.Send("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
     EXPECT_NE(client.ReadUntil("ok\n").find("200 OK"), std::string::npos);
   }
 }
 
-TEST_F(HttpServerTest, ClosesOnASilentClient) {
-  HttpOptions options;
-  options.timeout = absl::Milliseconds(50);
+TEST_F(MonitorPagesTest, ClosesOnASilentClient) {
+  AdminSettings options;
+  options.http_timeout = absl::Milliseconds(50);
   Start(options);
-  Client silent(server_->port());
+  Client silent(server_->bound().port);
   EXPECT_EQ(silent.ReadAll(), "");
-  Client slow(server_->port());
+  Client slow(server_->bound().port);
   slow.Send("GET / HT");
   EXPECT_EQ(slow.ReadAll(), "");
 }
 
-TEST_F(HttpServerTest, ClosesOnNonsenseAndOnHeadersOrBodiesTooLarge) {
+TEST_F(MonitorPagesTest, ClosesOnNonsense) {
   Start();
-  for (const std::string& text :
-       {std::string("EHLO me\r\n\r\n"),
-        "GET / HTTP/1.1\r\nX: " + std::string(20000, 'x') + "\r\n\r\n",
-        std::string("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello")}) {
-    Client client(server_->port());
-    client.Send(text);
-    EXPECT_EQ(client.ReadAll().find(" 200 "), std::string::npos);
-  }
+  Client client(server_->bound().port);
+  client.Send("EHLO me\r\n\r\n");
+  EXPECT_TRUE(client.ReadAll().starts_with("HTTP/1.1 400 "));
   EXPECT_EQ(BodyOf(Get("/healthz")), "ok\n") << "others are served on";
 }
 
-TEST_F(HttpServerTest, BoundsItsConnections) {
-  HttpOptions options;
-  options.connections_max = 2;
+TEST_F(MonitorPagesTest, AWrongMethodWithABodyGets405) {
+  Start();
+  for (const std::string& rest :
+       {std::string("Content-Length: 2\r\n\r\n{}"),
+        std::string("Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"),
+        "Content-Length: 200000\r\n\r\n" + std::string(200'000, 'x')}) {
+    Client client(server_->bound().port);
+    client.Send("POST /overview.json HTTP/1.1\r\nHost: x\r\n" + rest);
+    EXPECT_EQ(client.ReadUntil("\r\n"), "HTTP/1.1 405 Method Not Allowed\r\n");
+  }
+}
+
+TEST_F(MonitorPagesTest, AnswersHandWrittenHealthChecks) {
+  Start();
+  for (const char* host :
+       {"", "Host: \r\n", "Host: [fe80::1%eth0]\r\n", "Host: a\r\nHost: b\r\n"}) {
+    EXPECT_EQ(BodyOf(Ask(format("GET /readyz HTTP/1.1\r\n{}", host))), "ready\n") << host;
+  }
+  Client client(server_->bound().port);
+  client.Send("GET /healthz HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+  EXPECT_NE(client.ReadUntil("ok\n").find("Connection: keep-alive\r\n"), std::string::npos);
+  client.Send("GET /healthz HTTP/1.0\r\n\r\n");
+  EXPECT_TRUE(client.ReadAll().starts_with("HTTP/1.0 200 OK\r\n"));
+}
+
+TEST_F(MonitorPagesTest, TheChallengeListenerServesNothingElse) {
+  ready_ = absl::UnavailableError("starting");
+  const auto find = [](const std::string& token) -> std::optional<std::string> {
+    if (token == "unknown") return std::nullopt;
+    return token + ".key";
+  };
+  Serve(MakeChallengePages([this] { return ready_.ok(); }, find), {});
+  const std::string prefix = "/.well-known/acme-challenge/";
+  EXPECT_EQ(Get(prefix + "a-Z_9").substr(0, 13), "HTTP/1.1 503 ");
+  RunOnIo([this] { ready_ = absl::OkStatus(); });
+  EXPECT_EQ(BodyOf(Get(prefix + "a-Z_9")), "a-Z_9.key");
+  for (const std::string& path :
+       {std::string("/"), std::string("/healthz"), prefix, prefix + "unknown", prefix + "a/b",
+        prefix + "<b>", prefix + std::string(129, 'a')}) {
+    EXPECT_EQ(Get(path).substr(0, 13), "HTTP/1.1 404 ") << path;
+  }
+}
+
+TEST_F(MonitorPagesTest, BoundsItsConnections) {
+  AdminSettings options;
+  options.http_connections_max = 2;
   Start(options);
-  Client first(server_->port());
-  Client second(server_->port());
+  Client first(server_->bound().port);
+  Client second(server_->bound().port);
   for (Client* client : {&first, &second}) {
     client->Send("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
     client->ReadUntil("ok\n");
@@ -267,33 +316,28 @@ TEST_F(HttpServerTest, BoundsItsConnections) {
   EXPECT_TRUE(first.ReadUntil("ok\n").ends_with("ok\n"));
 }
 
-TEST_F(HttpServerTest, ALargeHeaderGets431) {
+TEST_F(MonitorPagesTest, ALargeHeaderGets431) {
   Start();
-  Client client(server_->port());
+  Client client(server_->bound().port);
   client.Send("GET / HTTP/1.1\r\nX: " + std::string(200'000, 'x') + "\r\n\r\n");
   EXPECT_TRUE(client.ReadAll().starts_with("HTTP/1.1 431 "));
 }
 
-TEST_F(HttpServerTest, StopClosesEverything) {
+TEST_F(MonitorPagesTest, StopClosesEverything) {
   Start();
-  Client client(server_->port());
+  Client client(server_->bound().port);
   client.Send("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
   client.ReadUntil("ok\n");
-  RunOnIo([this] { server_->Stop(); });
+  server_->Stop(absl::ZeroDuration());
   EXPECT_EQ(client.ReadAll(), "");
-  EXPECT_FALSE(Client(server_->port()).connected());
+  EXPECT_FALSE(Client(server_->bound().port).connected());
 }
 
-TEST_F(HttpServerTest, SaysWhichAddressCannotBeHad) {
+TEST_F(MonitorPagesTest, SaysWhichAddressCannotBeHad) {
   Start();
-  HttpOptions options;
-  options.address = SocketAddress{"127.0.0.1", server_->port()};
-  HttpSources sources{[] { return ""; }, [] { return ""; }, nullptr,
-                      [] { return absl::OkStatus(); }};
-  const auto second = HttpServer::Start(io_, options, sources);
-  EXPECT_EQ(Message(second.status()),
-            "cannot listen on http_address 127.0.0.1:" + std::to_string(server_->port()) +
-                ": Address already in use");
+  const uint16_t port = server_->bound().port;
+  EXPECT_EQ(Message(MakeServer(port, {})->Bind()),
+            format("cannot listen on 127.0.0.1:{}: Address already in use", port));
 }
 
 }  // namespace

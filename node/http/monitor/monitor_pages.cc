@@ -1,0 +1,176 @@
+#include "node/http/monitor/monitor_pages.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/status.h"
+#include "node/http/monitor/dashboard.h"
+
+namespace holdfast::node {
+namespace {
+
+ApiResponse TextPage(int status, std::string text) {
+  return {status, "text/plain; charset=utf-8", std::move(text)};
+}
+
+ApiResponse WithField(ApiResponse response, std::string name, std::string value) {
+  response.headers.emplace_back(std::move(name), std::move(value));
+  return response;
+}
+
+class ReadOnlyPages final : public HttpService {
+ public:
+  using Get = std::function<ApiResponse(const HttpHead&, const ApiRequest&)>;
+  explicit ReadOnlyPages(Get get) : get_(std::move(get)) {}
+
+  std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
+                                   const ApiRoute**) const override {
+    ApiResponse response =
+        request->method == "GET"
+            ? get_(head, *request)
+            : WithField(TextPage(405, "only GET and HEAD are allowed\n"), "Allow", "GET, HEAD");
+    response.headers.emplace_back("Server", "Holdfast");
+    response.headers.emplace_back("Cache-Control", "no-store");
+    return response;
+  }
+
+ private:
+  const Get get_;
+};
+
+PageVisit VisitOf(const HttpHead& head, const ApiRequest& request) {
+  PageVisit visit;
+  visit.client = {request.client.address, request.client.port};
+  visit.unnamed = request.client.unnamed;
+  visit.server = request.client.listener;
+  visit.host = request.Header("host").value_or("");
+  visit.referer = request.Header("referer").value_or("");
+  visit.authorization = head.authorization;
+  // Many proxies speak HTTP/1.0 to the server behind them, and browsers don't.
+  visit.proxied = head.is_http_1_0;
+  for (const ApiField& field : request.headers) {
+    visit.proxied |= field.name == "forwarded" || field.name == "via" ||
+                     field.name == "x-real-ip" || field.name.starts_with("x-forwarded-");
+    if (field.name != "x-forwarded-for") continue;
+    visit.forwarded_for = Trimmed(std::string_view(field.value).substr(field.value.rfind(',') + 1));
+  }
+  return visit;
+}
+
+ApiResponse OverviewPage(const HttpSources& sources, const PageVisit& visit) {
+  PageAnswer answer;
+  if (sources.may_view) {
+    answer = sources.may_view(visit);
+  } else if (!IsLocal(visit)) {
+    answer = {PageAccess::kClosed, AccessAdvice(visit), {}};
+  }
+  switch (answer.access) {
+    case PageAccess::kOpen:
+      break;
+    case PageAccess::kLogIn:
+      return WithField(TextPage(401, answer.text), "WWW-Authenticate",
+                       R"(Basic realm="Holdfast", charset="UTF-8")");
+    case PageAccess::kClosed:
+      return TextPage(403, answer.text);
+    case PageAccess::kLater:
+      return WithField(
+          TextPage(429, answer.text), "Retry-After",
+          std::to_string(absl::ToInt64Seconds(absl::Ceil(answer.wait, absl::Seconds(1)))));
+    case PageAccess::kBroken:
+      return TextPage(503, answer.text);
+  }
+  std::string json = sources.overview_json();
+  if (!json.empty()) return ApiResponse::Json(200, std::move(json));
+  const absl::Status ready = sources.ready();
+  return TextPage(503,
+                  format("This node is starting{}{}\n", ready.ok() ? "" : ": ", Message(ready)));
+}
+
+ApiResponse ReadyPage(const absl::Status& ready, bool caught_up) {
+  if (!ready.ok()) return TextPage(503, format("not ready: {}\n", Message(ready)));
+  if (caught_up) return TextPage(200, "ready\n");
+  return TextPage(503, "not ready: this node has not caught up with all groups yet\n");
+}
+
+ApiResponse FilePage(const DashboardFile& file) {
+  ApiResponse response(200, std::string(file.type), std::string(file.text));
+  response.headers = {
+      {"Content-Security-Policy",
+       "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; "
+       "img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
+      // IsLocal() reads the Referer.
+      {"Referrer-Policy", "same-origin"},
+      {"Cross-Origin-Resource-Policy", "same-origin"}};
+  return response;
+}
+
+ApiResponse MonitorPage(const HttpSources& sources, const HttpHead& head,
+                        const ApiRequest& request) {
+  const std::string& path = request.path;
+  if (path == "/healthz") return TextPage(200, "ok\n");
+  if (path == "/readyz") return ReadyPage(sources.ready(), /*caught_up=*/true);
+  if (path == "/readyz/caught-up") return ReadyPage(sources.ready(), sources.caught_up());
+  if (path == "/metrics" && sources.metrics_text) {
+    return {200, "text/plain; version=0.0.4; charset=utf-8", sources.metrics_text()};
+  }
+  if (path == "/status.json" && sources.status_json) {
+    return ApiResponse::Json(200, sources.status_json());
+  }
+  if (!sources.overview_json) return TextPage(404, "not found; try /healthz or /readyz\n");
+  if (path == "/overview.json") {
+    return WithField(OverviewPage(sources, VisitOf(head, request)), "Cross-Origin-Resource-Policy",
+                     "same-origin");
+  }
+  if (const std::optional<DashboardFile> file = FindDashboardFile(path)) return FilePage(*file);
+  return TextPage(404, format("not found; try /{}, /healthz, /readyz{} or /overview.json\n",
+                              sources.metrics_text ? ", /metrics" : "",
+                              sources.status_json ? ", /status.json" : ""));
+}
+
+// Empty if `path` is not that of a challenge.
+std::string ChallengeTokenOf(std::string_view path) {
+  constexpr std::string_view kPrefix = "/.well-known/acme-challenge/";
+  constexpr size_t kTokenBytesMax = 128;
+  if (!path.starts_with(kPrefix)) return "";
+  path.remove_prefix(kPrefix.size());
+  const bool is_base64url = std::all_of(path.begin(), path.end(), [](unsigned char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_';
+  });
+  return std::string(is_base64url && path.size() <= kTokenBytesMax ? path : "");
+}
+
+}  // namespace
+
+std::unique_ptr<HttpService> MakeMonitorPages(HttpSources sources) {
+  return std::make_unique<ReadOnlyPages>(std::bind_front(MonitorPage, std::move(sources)));
+}
+
+std::unique_ptr<HttpService> MakeChallengePages(std::function<bool()> has_started,
+                                                FindAcmeChallenge find) {
+  return std::make_unique<ReadOnlyPages>([=](const HttpHead&, const ApiRequest& request) {
+    const std::string token = ChallengeTokenOf(request.path);
+    if (token.empty()) return TextPage(404, "not found; this port serves only ACME challenges\n");
+    if (!has_started()) return TextPage(503, "This node is starting\n");
+    std::optional<std::string> answer = find(token);
+    if (!answer) return TextPage(404, "there is no such challenge\n");
+    return ApiResponse(200, "application/octet-stream", *std::move(answer));
+  });
+}
+
+HttpListenerOptions MonitorListenerOptions(const SocketAddress& address,
+                                           const AdminSettings& admin) {
+  HttpListenerOptions options;
+  options.address = address;
+  options.connections_max = admin.http_connections_max;
+  options.idle_timeout = options.body_timeout = admin.http_timeout;
+  options.threads = 0;
+  options.evicts_idlest = true;
+  options.syntax = HttpSyntax::kLenient;
+  return options;
+}
+
+}  // namespace holdfast::node
