@@ -26,6 +26,7 @@
 #include "node/runtime/store/amnesia.h"
 #include "node/runtime/store/divergence_file.h"
 #include "node/runtime/store/free_space.h"
+#include "node/security/auth/users.h"
 
 namespace holdfast::node {
 namespace {
@@ -65,7 +66,8 @@ Node::Impl::Impl(const NodeSettings& settings, const Clock& clock, LevelRange le
       logins_(state_.records, secret_keys_, clock),
       tokens_(clock, records_, [this] { return room_.nodes().size(); }),
       io_(settings.sessions.io_threads),
-      certificates_(settings_, clock),
+      certificates_({settings_, state_.records, secret_keys_, state_.policy, clock,
+                     [this] { return !state_.records.Current()->All(kUserKind).empty(); }}),
       // Hellos compare system clocks.
       room_(settings_, state_.level, ProcessClock().system(), kQueueGroupsDefault),
       own_hosts_(settings_, clock, [this] { return room_.HostsOfOthers(); }) {

@@ -141,7 +141,8 @@ std::vector<std::string> NodeBackend::Warnings() const {
   for (const std::vector<std::string>& some :
        {parts_.dead_letters.Warnings(now), SecretWarnings(*records, now), LoginWarnings(logins),
         PauseWarnings(*policy, now), UserWarnings(*records), DkimWarnings(*records, now),
-        DomainWarnings(*records), MemberWarnings(cluster), parts_.more_warnings()}) {
+        DomainWarnings(*records), MemberWarnings(cluster), parts_.certificates.ClusterWarnings(),
+        parts_.more_warnings()}) {
     all.insert(all.end(), some.begin(), some.end());
   }
   return all;

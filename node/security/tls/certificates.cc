@@ -1,16 +1,11 @@
 #include "node/security/tls/certificates.h"
 
-#include <openssl/bio.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
-
 #include <algorithm>
-#include <ctime>
 #include <utility>
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/security/tls/certificate_store.h"
 
 namespace holdfast::node {
 namespace {
@@ -19,148 +14,283 @@ constexpr absl::Duration kLookInterval = absl::Seconds(1);
 constexpr absl::Duration kWarnInterval = absl::Hours(24);
 // A renewal writes two files in sequence, so a brief mismatch is not an error.
 constexpr int kTries = 3;
+constexpr std::string_view kGetCertificate =
+    "run `holdfast tls import`, or see `holdfast acme status`";
 
-// A date of the first certificate in `pem`; infinite if there is none.
-absl::Time CertificateDate(const std::string& pem, const ASN1_TIME* (*field)(const X509*)) {
-  BIO* const text = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
-  X509* const certificate =
-      text == nullptr ? nullptr : PEM_read_bio_X509(text, nullptr, nullptr, nullptr);
-  BIO_free(text);
-  ERR_clear_error();  // Later callers must not find these errors in OpenSSL's queue.
-  struct tm date {};
-  const bool known = certificate != nullptr && ASN1_TIME_to_tm(field(certificate), &date) == 1;
-  X509_free(certificate);
-  return known ? absl::FromTM(date, absl::UTCTimeZone()) : absl::InfiniteFuture();
+bool IsForAuth(const ListenerSettings& listener) {
+  return listener.submission && !listener.mx && !listener.trusted &&
+         (!listener.address.IsLoopback() || listener.ignore_trusted_networks);
 }
 
-std::string DayOf(absl::Time time) {
-  return absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone());
+// The file, unless stored certificates have taken its place for all names.
+std::shared_ptr<const ServerCertificate> FileInUse(const CertificateSelector& selector) {
+  std::shared_ptr<const ServerCertificate> file = selector.file();
+  if (file == nullptr || selector.Default() == file) return file;
+  for (const std::string& name : file->facts().names) {
+    if (selector.Covering(name) == file) return file;
+  }
+  return nullptr;
+}
+
+// Whether each of its names has a certificate that can take over when it expires.
+bool IsSuperseded(const CertificateFacts& facts, const CertificateIndex& stored, absl::Time now) {
+  return std::ranges::all_of(facts.names, [&](const std::string& name) {
+    return std::ranges::any_of(stored.Covering(name), [&](const auto& other) {
+      return other->facts().ValidAt(std::max(now, facts.not_after)) &&
+             (!other->facts().self_signed || facts.self_signed);
+    });
+  });
 }
 
 }  // namespace
 
-Certificates::Certificates(const NodeSettings& settings, const Clock& clock) : clock_(clock) {
-  const auto watch = [this](const char* use, const char* whose, const std::string& file) {
-    watched_.push_back({use, whose, smtp::FollowedFile(file, kLookInterval)});
+Certificates::Certificates(Parts parts)
+    : parts_(std::move(parts)), stored_(parts_.records, parts_.keys) {
+  const NodeSettings& settings = parts_.settings;
+  const auto serve = [&](const char* use, const char* whose, const TlsFileSettings& tls) {
+    servers_.push_back({use, whose,
+                        std::make_unique<CertificateSelector>(
+                            settings.hostname, tls.stored ? &stored_ : nullptr, parts_.clock),
+                        smtp::FollowedFile(tls.certificate_file, kLookInterval),
+                        smtp::FollowedFile(tls.key_file, kLookInterval)});
   };
-  const auto serve = [&](const char* use, const char* whose, const TlsFileSettings& files) {
-    watch(use, whose, files.certificate_file);
-    Watched& served = watched_.back();
-    served.tls = std::make_unique<smtp::ReloadableTls>(
-        smtp::TlsServerOptions{files.certificate_file, files.key_file});
-    served.key.emplace(files.key_file, kLookInterval);
-    return served.tls.get();
+  const auto watch = [this](const char* use, const MutualTlsSettings& tls) {
+    watched_.push_back({use, smtp::FollowedFile(tls.certificate_file, kLookInterval)});
   };
-  if (settings.tls) tls_ = serve("smtp", "SMTP", *settings.tls);
-  if (settings.api && settings.api->tls) api_tls_ = serve("api", "HTTP API", *settings.api->tls);
-  if (settings.console && settings.console->tls) {
-    console_tls_ = serve("console", "console", *settings.console->tls);
+  if (settings.tls) serve("smtp", "SMTP", *settings.tls);
+  if (settings.api && settings.api->tls) serve("api", "HTTP API", *settings.api->tls);
+  if (settings.console && settings.console->tls)
+    serve("console", "console", *settings.console->tls);
+  if (settings.cluster && settings.cluster->tls) watch("cluster", *settings.cluster->tls);
+  if (settings.admin.tcp) watch("admin", settings.admin.tcp->tls);
+}
+
+const CertificateSelector* Certificates::SelectorOf(std::string_view use) const {
+  for (const Server& server : servers_) {
+    if (server.use == use) return server.selector.get();
   }
-  if (settings.cluster && settings.cluster->tls) {
-    watch("cluster", "cluster", settings.cluster->tls->certificate_file);
-  }
-  if (settings.admin.tcp) {
-    watch("admin", "admin", settings.admin.tcp->tls.certificate_file);
-  }
+  return nullptr;
 }
 
 absl::Status Certificates::Reload() {
   absl::Status status;
-  for (Watched& watched : watched_) {
-    if (watched.tls != nullptr) status.Update(Reload(watched));
+  for (const Server& server : servers_) {
+    if (server.file.path().empty()) continue;
+    status.Update(server.selector->LoadFile({server.file.path(), server.key.path()}));
   }
   return status;
 }
 
-absl::Status Certificates::Reload(Watched& served) {
-  HOLDFAST_RETURN_IF_ERROR(served.tls->Reload());
-  SetEnd(served, CertificateDate(served.file.text(), X509_get0_notAfter), kCertificateWarning);
-  return absl::OkStatus();
-}
-
-void Certificates::SetEnd(Watched& watched, absl::Time ends, absl::Duration warning) {
-  MutexLock lock(mutex_);
-  watched.ends = ends;
-  watched.warning = warning;
-}
-
 void Certificates::Look() {
-  const absl::Duration now = clock_.SinceBoot();
-  for (Watched& watched : watched_) {
-    if (watched.tls != nullptr) {
-      InspectPair(watched);
-    } else if (watched.file.Look(now)) {
-      const absl::Time begins = CertificateDate(watched.file.text(), X509_get0_notBefore);
-      const absl::Time ends = CertificateDate(watched.file.text(), X509_get0_notAfter);
-      SetEnd(watched, ends,
-             std::clamp((ends - begins) / 4, kCertificateWarning, kClusterCertificateWarning));
-    }
+  for (Server& server : servers_) {
+    if (server.selector->file() != nullptr) InspectPair(server);
   }
-  WarnDaily();
+  for (Watched& watched : watched_) {
+    if (!watched.file.Look(parts_.clock.SinceBoot())) continue;
+    std::optional<CertificateFacts> facts = ReadCertificateFacts(watched.file.text());
+    MutexLock lock(mutex_);
+    if (facts) watched.facts = *std::move(facts);
+  }
+  InspectClientCertificates();
+  LogWarnings();
 }
 
-void Certificates::InspectPair(Watched& served) {
-  const absl::Duration now = clock_.SinceBoot();
-  smtp::FollowedFile& certificate = served.file;
-  const bool first = !std::exchange(served.followed, true);
-  const bool certificate_changed = certificate.Look(now);
-  if (served.key->Look(now) || certificate_changed) served.tries = kTries;
-  if (served.tries == 0) return;
-  --served.tries;
-  const absl::Time before = CertificateDate(served.file.text(), X509_get0_notAfter);
-  const absl::Status read = Reload(served);
+void Certificates::InspectPair(Server& server) {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const bool first = !std::exchange(server.followed, true);
+  const bool certificate_changed = server.file.Look(now);
+  if (server.key.Look(now) || certificate_changed) server.tries = kTries;
+  if (server.tries == 0) return;
+  --server.tries;
+  const absl::Status read = server.selector->LoadFile({server.file.path(), server.key.path()});
+  const std::string ends = CertificateDate(server.selector->file()->facts().not_after);
   if (read.ok()) {
-    served.tries = 0;
+    server.tries = 0;
     if (first) return;  // The pair was already loaded at startup.
     next_warning_ = now;
-    Log(LogLevel::kInfo, "certificate_renewed",
-        {{"file", certificate.path()},
-         {"ends", DayOf(CertificateDate(served.file.text(), X509_get0_notAfter))}});
-  } else if (served.tries == 0) {
+    Log(LogLevel::kInfo, "certificate_renewed", {{"file", server.file.path()}, {"ends", ends}});
+  } else if (server.tries == 0) {
     Log(LogLevel::kError, "certificate_not_taken",
         {{"reason", Message(read)},
          {"advice", format("the previous certificate, which expires {}, stays in use; write both "
                            "files and make them readable by this process",
-                           DayOf(before))}});
+                           ends)}});
   }
 }
 
-void Certificates::WarnDaily() {
-  const absl::Duration now = clock_.SinceBoot();
+void Certificates::InspectClientCertificates() {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (std::exchange(inspected_policy_, policy->version()) != policy->version()) {
+    std::map<std::string, uint64_t> used;
+    for (const auto& [key, route] : policy->settings().routes) {
+      const std::string& name = route.client_certificate;
+      if (!name.empty()) used[name] = client_secrets_[name];
+    }
+    client_secrets_ = std::move(used);
+    MutexLock lock(mutex_);
+    std::erase_if(clients_,
+                  [this](const auto& one) { return !client_secrets_.contains(one.first); });
+  }
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  for (auto& [name, version] : client_secrets_) {
+    const RecordRow* const row = records->Find(kSecretKind, name);
+    if (row == nullptr || row->version == version) continue;
+    const absl::StatusOr<std::string> pem = RecordStore::Secret(*row, parts_.keys);
+    if (!pem.ok()) continue;  // The node reports a missing secrets key.
+    version = row->version;
+    CertificateFacts facts = ReadCertificateFacts(*pem).value_or(CertificateFacts());
+    MutexLock lock(mutex_);
+    clients_[name] = std::move(facts);
+  }
+}
+
+void Certificates::LogWarnings() {
+  if (std::string missing = MissingWarning(); missing != logged_missing_) {
+    if (!missing.empty()) Log(LogLevel::kWarn, "certificate_missing", {{"reason", missing}});
+    logged_missing_ = std::move(missing);
+  }
+  const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_warning_) return;
   next_warning_ = now + kWarnInterval;
-  for (const std::string& warning : Warnings()) {
-    Log(LogLevel::kWarn, "certificate_ends", {{"reason", warning}});
+  for (const std::vector<std::string>& some : {WarningsOf(NodeExpiries()), ClusterWarnings()}) {
+    for (const std::string& warning : some) {
+      Log(LogLevel::kWarn, "certificate_ends", {{"reason", warning}});
+    }
   }
 }
 
-std::vector<std::string> Certificates::Warnings() const {
-  const absl::Time now = clock_.Now();
-  std::vector<std::string> warnings;
+std::vector<PresentedCertificate> Certificates::Served(std::string_view host) const {
+  std::vector<PresentedCertificate> all;
+  for (const Server& server : servers_) {
+    std::shared_ptr<const ServerCertificate> one = server.selector->Covering(host);
+    if (one == nullptr) one = server.selector->Default();
+    if (one == nullptr) {
+      all.push_back({server.use, std::nullopt, ""});
+    } else {
+      all.push_back({server.use, one->facts(), one->origin(), one->is_file()});
+    }
+  }
+  return all;
+}
+
+std::string Certificates::MissingWarning() const {
+  const NodeSettings& settings = parts_.settings;
+  if (settings.store_only) return "";
+  for (const Server& server : servers_) {
+    const std::shared_ptr<const ServerCertificate> one = server.selector->Default();
+    if (one == nullptr) {
+      return format(
+          "there is no {} certificate yet, so clients that need TLS get temporary errors: {}",
+          server.whose, kGetCertificate);
+    }
+    if (server.use == "smtp" && !one->is_file() && !one->facts().Covers(settings.hostname)) {
+      return format("no certificate covers the hostname {}: {}", settings.hostname,
+                    kGetCertificate);
+    }
+  }
+  if (settings.tls) return "";
+  const bool needs_auth = std::ranges::any_of(settings.listeners, IsForAuth) && parts_.has_users();
+  const bool ignores_stored = servers_.empty() && !stored_.All().empty();
+  if (!needs_auth && !ignores_stored) return "";
+  return "neither STARTTLS nor SMTP AUTH is offered: add `tls { stored: true }` to the node file, "
+         "and restart the node";
+}
+
+std::vector<Certificates::Expiry> Certificates::NodeExpiries() const {
+  std::vector<Expiry> all;
+  for (const Server& server : servers_) {
+    if (const auto file = FileInUse(*server.selector)) {
+      all.push_back({server.use, format("the {} certificate", server.whose),
+                     format("renew {}", file->origin()), file->facts()});
+    } else if (const auto stored = server.selector->Default()) {
+      all.push_back({server.use, "", "", stored->facts()});
+    }
+  }
   MutexLock lock(mutex_);
   for (const Watched& watched : watched_) {
-    if (watched.ends > now + watched.warning) continue;
-    const int64_t days = absl::ToInt64Hours(watched.ends - now) / 24;
-    const std::string when =
-        watched.ends <= now
-            ? "expired on " + DayOf(watched.ends)
-            : format("expires in {} day{}, on {}", days, days == 1 ? "" : "s", DayOf(watched.ends));
-    warnings.push_back(
-        format("the {} certificate {}: renew {}", watched.whose, when, watched.file.path()));
+    all.push_back({watched.use, format("the {} certificate", watched.use),
+                   format("renew {}", watched.file.path()), watched.facts,
+                   kClusterCertificateWarning});
+  }
+  return all;
+}
+
+std::vector<Certificates::Expiry> Certificates::ClusterExpiries() const {
+  std::vector<Expiry> all;
+  for (const auto& one : stored_.All()) {
+    if (IsSuperseded(one->facts(), stored_, parts_.clock.Now())) continue;
+    all.push_back({"stored", format("the stored certificate {}", one->origin()),
+                   one->origin().starts_with(kAcmePrefix)
+                       ? "see `holdfast acme status`"
+                       : "renew it and run `holdfast tls import`",
+                   one->facts()});
+  }
+  MutexLock lock(mutex_);
+  for (const auto& [name, facts] : clients_) {
+    all.push_back({"client", format("the client certificate {}", name),
+                   format("renew it and run `holdfast secret set {}`", name), facts});
+  }
+  return all;
+}
+
+std::vector<std::string> Certificates::WarningsOf(const std::vector<Expiry>& expiries) const {
+  const absl::Time now = parts_.clock.Now();
+  std::vector<std::string> warnings;
+  for (const Expiry& one : expiries) {
+    if (one.advice.empty() || !one.facts.ExpiresSoon(now, one.warning_max)) continue;
+    warnings.push_back(format("{} {}: {}", one.subject, one.facts.ExpiryText(now), one.advice));
   }
   return warnings;
 }
 
-void Certificates::AddGauges(MetricRegistry& registry) const {
-  for (const Watched& watched : watched_) {
-    registry.AddGaugeFunction("holdfast_certificate_days_left",
-                              "Days until a certificate of this node expires.",
-                              [this, &watched] {
-                                MutexLock lock(mutex_);
-                                return absl::ToDoubleHours(watched.ends - clock_.Now()) / 24;
-                              },
-                              {{"use", watched.use}});
+std::vector<std::string> Certificates::Warnings() const {
+  std::vector<std::string> warnings = WarningsOf(NodeExpiries());
+  if (std::string missing = MissingWarning(); !missing.empty())
+    warnings.push_back(std::move(missing));
+  return warnings;
+}
+
+std::vector<std::string> Certificates::ClusterWarnings() const {
+  return WarningsOf(ClusterExpiries());
+}
+
+std::vector<MetricSample> Certificates::Samples(
+    const std::function<absl::Duration(const Expiry&)>& value) const {
+  const auto urgency = [now = parts_.clock.Now()](const Expiry& one) {
+    return std::pair(!one.facts.ExpiresSoon(now, one.warning_max), one.facts.not_after);
+  };
+  std::map<std::string, Expiry> by_use;
+  for (const std::vector<Expiry>& some : {NodeExpiries(), ClusterExpiries()}) {
+    for (const Expiry& one : some) {
+      Expiry& first = by_use.try_emplace(one.use, one).first->second;
+      if (urgency(one) < urgency(first)) first = one;
+    }
   }
+  std::vector<MetricSample> samples;
+  samples.reserve(by_use.size());
+  for (const auto& [use, one] : by_use)
+    samples.push_back({{{"use", use}}, absl::ToDoubleHours(value(one)) / 24});
+  return samples;
+}
+
+void Certificates::AddGauges(MetricRegistry& registry) const {
+  registry.AddSeriesFunction(
+      "holdfast_certificate_days_left",
+      "Days until a certificate expires. For the uses stored and client, the most urgent one.",
+      MetricKind::kGauge, [this] {
+        return Samples(
+            [this](const Expiry& one) { return one.facts.not_after - parts_.clock.Now(); });
+      });
+  registry.AddSeriesFunction(
+      "holdfast_certificate_warning_days",
+      "The value of holdfast_certificate_days_left below which renewal is overdue.",
+      MetricKind::kGauge, [this] {
+        return Samples([](const Expiry& one) { return one.facts.WarningPeriod(one.warning_max); });
+      });
+  registry.AddGaugeFunction(
+      "holdfast_certificate_missing",
+      "1 if this node needs a server certificate and has none for its hostname.",
+      [this] { return MissingWarning().empty() ? 0.0 : 1.0; });
 }
 
 }  // namespace holdfast::node

@@ -1,15 +1,17 @@
 // node/security/tls/certificates.h
-// Certificates holds the server certificates of SMTP and the HTTP API, and tracks their expiry and
-// that of the cluster and admin certificates. A renewed certificate and key take effect within
-// seconds. While the two files do not match, the previous pair stays in use and the error is logged
-// once.
+// Certificates holds the certificate selectors of SMTP, the HTTP API and the console, reloads their
+// files, and reports certificates of any kind that are missing or expire. Renewed files take effect
+// within seconds. While the two do not match, the previous pair stays in use and the error is
+// logged once.
 // Threads:  thread-safe, except that Look() must always be called from the same thread.
-// Lifetime: the clock outlives it.
+// Lifetime: everything in Parts outlives it.
 #pragma once
 
 #include <absl/time/time.h>
 
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,58 +22,99 @@
 #include "base/status.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
-#include "node/security/tls/certificate_facts.h"
+#include "node/replication/control/policy.h"
+#include "node/security/tls/certificate_selector.h"
 #include "smtp/dns/followed_file.h"
-#include "smtp/stream/tls_context.h"
 
 namespace holdfast::node {
 
+struct PresentedCertificate {
+  std::string use;                        // "smtp", "api" or "console".
+  std::optional<CertificateFacts> facts;  // Nullopt: the service has no certificate yet.
+  std::string origin;                     // The file's path, or the stored certificate's name.
+  bool is_file = false;
+};
+
 class Certificates {
  public:
+  struct Parts {
+    const NodeSettings& settings;
+    const RecordHolder& records;
+    SecretKeys& keys;
+    const PolicyHolder& policy;
+    const Clock& clock;
+    std::function<bool()> has_users;  // For SMTP AUTH.
+  };
   // Reads nothing yet.
-  Certificates(const NodeSettings& settings, const Clock& clock);
+  explicit Certificates(Parts parts);
 
-  // For the listeners. nullptr if TLS is not configured.
-  const smtp::ReloadableTls* tls() const { return tls_; }
-  // For the HTTP API. nullptr if it is off or has no TLS.
-  const smtp::ReloadableTls* api_tls() const { return api_tls_; }
-  const smtp::ReloadableTls* console_tls() const { return console_tls_; }
-  // Reloads the server certificates unconditionally. On failure the previous one stays in use.
+  // For the listeners, the HTTP API and the console. nullptr if it is off or has no TLS.
+  const smtp::TlsSource* tls() const { return SelectorOf("smtp"); }
+  const smtp::TlsSource* api_tls() const { return SelectorOf("api"); }
+  const smtp::TlsSource* console_tls() const { return SelectorOf("console"); }
+  // Reloads the servers' files unconditionally. On failure the previous pair stays in use.
   absl::Status Reload();
-  // Checks the files for changes. Call about once a second.
+  // Checks for changes. Call about once a second.
   void Look();
 
-  // One warning for each certificate that has expired or expires soon.
+  // What each service with TLS presents to a client that asks for `host`, or for no name.
+  std::vector<PresentedCertificate> Served(std::string_view host = "") const;
+  // About this node: a missing certificate, and files that have expired or expire soon.
   std::vector<std::string> Warnings() const;
-  // Registers holdfast_certificate_days_left. The registry must not read it after destruction.
+  // The same on all nodes: the expiry of stored certificates and of routes' client certificates.
+  std::vector<std::string> ClusterWarnings() const;
+  // Registers holdfast_certificate_*. The registry must not read them after destruction.
   void AddGauges(MetricRegistry& registry) const;
 
  private:
-  struct Watched {
-    std::string use;    // For the metric: "smtp", "api", "cluster" or "admin".
+  struct Server {
+    std::string use;    // For metrics.
     std::string whose;  // For warnings.
-    smtp::FollowedFile file;
-    absl::Time ends = absl::InfiniteFuture();      // Guarded by mutex_; infinite if unknown.
-    absl::Duration warning = kCertificateWarning;  // Guarded by mutex_.
-    // The rest is only for server certificates.
-    std::unique_ptr<smtp::ReloadableTls> tls = nullptr;
-    std::optional<smtp::FollowedFile> key = std::nullopt;
+    std::unique_ptr<CertificateSelector> selector;
+    smtp::FollowedFile file;  // Its path is empty if there are no files.
+    smtp::FollowedFile key;
     int tries = 0;  // Remaining attempts to load the changed pair.
     bool followed = false;
   };
+  // A cluster or admin certificate, which its user loads itself.
+  struct Watched {
+    std::string use;
+    smtp::FollowedFile file;
+    CertificateFacts facts = {};  // Guarded by mutex_. It never expires while it is unknown.
+  };
+  struct Expiry {
+    std::string use;
+    std::string subject;
+    std::string advice;  // Empty: only for metrics.
+    CertificateFacts facts;
+    absl::Duration warning_max = kCertificateWarning;
+  };
 
-  absl::Status Reload(Watched& served);
-  void InspectPair(Watched& served);
-  void SetEnd(Watched& watched, absl::Time ends, absl::Duration warning);
-  void WarnDaily();
+  const CertificateSelector* SelectorOf(std::string_view use) const;
+  void InspectPair(Server& server);
+  void InspectClientCertificates();
+  // Why clients cannot use or verify TLS on this node; empty if they can.
+  std::string MissingWarning() const;
+  std::vector<Expiry> NodeExpiries() const;
+  std::vector<Expiry> ClusterExpiries() const;
+  std::vector<std::string> WarningsOf(const std::vector<Expiry>& expiries) const;
+  // For each use, `value` in days of its most urgent certificate.
+  std::vector<MetricSample> Samples(
+      const std::function<absl::Duration(const Expiry&)>& value) const;
+  void LogWarnings();
 
-  const Clock& clock_;
-  const smtp::ReloadableTls* tls_ = nullptr;
-  const smtp::ReloadableTls* api_tls_ = nullptr;
-  const smtp::ReloadableTls* console_tls_ = nullptr;
+  const Parts parts_;
+  const CertificateIndex stored_;
+  // No element is added to these two after construction.
+  std::deque<Server> servers_;
+  std::deque<Watched> watched_;
+  // These four belong to Look().
   absl::Duration next_warning_;
+  std::string logged_missing_;
+  std::optional<uint64_t> inspected_policy_;
+  std::map<std::string, uint64_t> client_secrets_;  // The version of each that was last read.
   mutable Mutex mutex_;
-  std::deque<Watched> watched_;  // No element is added after construction.
+  std::map<std::string, CertificateFacts> clients_ ABSL_GUARDED_BY(mutex_);  // By secret.
 };
 
 }  // namespace holdfast::node
