@@ -76,6 +76,7 @@ nav:
       - Clusters across sites: guides/multiple-sites.md
       - Remote administration: guides/remote-administration.md
       - Load balancer: guides/load-balancer.md
+      - TLS certificates: guides/tls.md
       - Automatic certificates (ACME): guides/acme.md
       - Certificates: guides/certificates.md
       - Secrets: guides/secrets.md

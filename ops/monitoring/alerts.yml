@@ -187,7 +187,10 @@ groups:
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/acme.md#an-order-fails
 
       - alert: HoldfastCertificateEnds
-        expr: min by (job, use) (holdfast_certificate_days_left) < 14
+        # Nodes before 0.4.0 export no threshold.
+        expr: >-
+          min by (job, use) (holdfast_certificate_days_left
+          < (holdfast_certificate_warning_days or holdfast_certificate_days_left * 0 + 14))
         labels:
           severity: '{{ if lt $value 3.0 }}critical{{ else }}warning{{ end }}'
         annotations:
@@ -195,9 +198,20 @@ groups:
             The {{ $labels.use }} certificate
             {{- if lt $value 0.0 }} has expired{{ else if lt $value 2.0 }} expires within two days
             {{- else }} expires in {{ printf "%.0f" $value }} days{{ end }} on
-            {{- range query (printf "holdfast_certificate_days_left{job=%q,use=%q} < 14" $labels.job $labels.use)
+            {{- range query (printf "holdfast_certificate_days_left{job=%q,use=%q} < (%s)" $labels.job $labels.use
+            "holdfast_certificate_warning_days or holdfast_certificate_days_left * 0 + 14")
             | sortByLabel "instance" }} {{ .Labels.instance }}{{ end }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/certificates.md#renew-a-nodes-certificate
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/tls.md#expiry
+
+      - alert: HoldfastCertificateMissing
+        expr: holdfast_certificate_missing == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has no TLS certificate for its hostname. `holdfast status` there gives the next step.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/tls.md#a-node-without-a-certificate
 
   - name: holdfast-receiving
     rules:

@@ -212,6 +212,16 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "one certificate on all nodes ends": (World().put("holdfast_certificate_days_left", 9.7, use="smtp"), [
         Alert("HoldfastCertificateEnds", WARNING,
               "The smtp certificate expires in 10 days on mx1:7080 mx2:7080 mx3:7080.", {"use": "smtp"})]),
+    "a short-lived certificate is not due": (World().put("holdfast_certificate_days_left", 2, use="smtp")
+                                             .put("holdfast_certificate_warning_days", 1.5, use="smtp"), []),
+    "a node certificate is due": (World().put("holdfast_certificate_days_left", 59, 2, use="cluster")
+                                  .put("holdfast_certificate_warning_days", 60, use="cluster"), [
+        Alert("HoldfastCertificateEnds", WARNING,
+              "The cluster certificate expires in 59 days on mx2:7080.", {"use": "cluster"})]),
+    "a node has no certificate": (World().put("holdfast_certificate_missing", 1, 2), [
+        Alert("HoldfastCertificateMissing", WARNING,
+              "mx2:7080 has no TLS certificate for its hostname. `holdfast status` there gives the next step.",
+              node(2))]),
     "a node's certificate is over": (World().put("holdfast_certificate_days_left", -1, 2, use="cluster"), [
         Alert("HoldfastCertificateEnds", CRITICAL,
               "The cluster certificate has expired on mx2:7080.", {"use": "cluster"})]),

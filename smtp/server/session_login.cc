@@ -109,14 +109,16 @@ Reply SessionCore::WithLoginAdvice(const Reply& refusal) const {
     return Reply(450, {4, 7, 0},
                  "Authentication required, and the previous attempt failed; try again later");
   }
-  if (wants_login && !client_.tls.active && !Mechanisms().empty()) {
-    // The server's fault, and another node may have its certificate.
-    if (!tls_available_) {
-      return Reply(454, {4, 7, 0},
-                   "Authentication required, but TLS is not available on this port");
-    }
-    return Reply(530, {5, 7, 0}, "Authentication required; send STARTTLS first");
+  if (client_.tls.active || logins_ == nullptr || (!wants_login && !no_relay)) return refusal;
+  const bool has_auth = !Mechanisms().empty();
+  // The server's fault, and another node may have its certificate. While one is awaited, a client
+  // that is denied relaying may only have been unable to authenticate.
+  if (!tls_available_ &&
+      (options_.starttls_offered ? wants_login || has_auth : wants_login && has_auth)) {
+    return Reply(454, {4, 7, 0}, "Authentication required, but TLS is not available on this port");
   }
+  if (wants_login && has_auth)
+    return Reply(530, {5, 7, 0}, "Authentication required; send STARTTLS first");
   return refusal;
 }
 

@@ -153,6 +153,24 @@ class RestorePlanTest : public ::testing::Test {
   World new_;
 };
 
+TEST_F(RestorePlanTest, AnExpiredCertificateNeverReplacesAValidOne) {
+  const auto certificate = [](int hours) {
+    record::Certificate open;
+    open.set_not_after_us(absl::ToUnixMicros(kNow + absl::Hours(hours)));
+    return Value(open.SerializeAsString(), std::to_string(hours));
+  };
+  old_.Put("certificate", "renewed", certificate(-1));
+  new_.Put("certificate", "renewed", certificate(1));
+  old_.Put("certificate", "stale", certificate(1));
+  new_.Put("certificate", "stale", certificate(-1));
+  for (const bool force : {false, true}) {
+    const RestorePlan plan = new_.Plan(old_.Backup(), force);
+    EXPECT_TRUE(plan.conflicts.empty());
+    ASSERT_EQ(plan.summary.replaced_size(), 1);
+    EXPECT_EQ(plan.summary.replaced(0), "certificate stale");
+  }
+}
+
 TEST_F(RestorePlanTest, ANewClusterGetsAllInOneCommand) {
   const RestorePlan plan = new_.Plan(old_.Backup());
   EXPECT_EQ(plan.summary.policy_version(), 6u);

@@ -24,11 +24,12 @@ import prometheus
 import sink as sink_module
 import smtp_auth
 from cases import expect, expect_equal, wait_until
+from issuing_ca import IssuingCa
 
 SECONDS = 60
 PAUSED = "one.test"
 MONITORING = harness.ROOT / "ops/monitoring"
-# The nodes' own certificate, which is made for two days, ends all the while.
+# The certificate of the HTTP API expires in two days.
 ALWAYS = {"HoldfastCertificateEnds"}
 BLOCKED = "550 5.7.25 Your address has no PTR record"
 VARIABLES = {"$job": "holdfast", "$__rate_interval": "5m", "$__range": "5m"}
@@ -67,6 +68,9 @@ def world():
         provider = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={"us": "right"})))
         options.routes["dead.test"] = f"[127.0.0.1]:{harness.free_port()}"
         options.retry_waits = ("1h",)
+        chain, key = IssuingCa(directory).issue("localhost", days=(-88, 2))
+        options.node_extra += (
+            f'\napi {{ address: "127.0.0.1:0" tls {{ certificate_file: "{chain}" key_file: "{key}" }} }}\n')
         options.environment = {"SSL_CERT_FILE": f"{directory}/cert.pem"}
         options.policy_extra = (
             f'routes {{ destination: "provider.test" next_hop: "[127.0.0.1]:{provider.port}" '

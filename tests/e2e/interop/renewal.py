@@ -13,6 +13,7 @@ import emails
 import harness
 import tools
 from cases import expect, expect_equal, wait_until
+from issuing_ca import IssuingCa
 
 HOOK = harness.ROOT / "ops" / "package" / "certbot-hook"
 CLIENTS = 4
@@ -106,13 +107,13 @@ def warned_of(node: harness.Node) -> None:
 def run(counter) -> None:
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         lineage, place = pathlib.Path(name, "live"), pathlib.Path(name, "tls")
-        issue(lineage)
+        shutil.copytree(IssuingCa(name).issue("localhost", days=(-88, 2))[0].parent, lineage)
         run_hook(lineage, place)
         options = harness.NodeOptions(
             routes={"*": "[127.0.0.1]:1"},
             node_extra=f'tls {{ certificate_file: "{place}/fullchain.pem" key_file: "{place}/key.pem" }}')
         with harness.Node(options) as node:
             node.start()
-            counter.run("certificates: two weeks before the end there are warnings", warned_of, node)
+            counter.run("certificates: before the expiry there are warnings", warned_of, node)
             counter.run("certificates: renewed under load", renewed_under_load, node, lineage, place)
             counter.run("certificates: half a pair is not taken", half_a_pair, node, lineage, place)
