@@ -47,7 +47,7 @@ class Node(harness.Node):
         self.certificate, key = certs.self_signed(self.directory, "relay.test")
         tools.create_secrets_key(self.directory / "secrets.key")
         self.files = f'certificate_file: "{self.certificate}" key_file: "{key}"'
-        self.base = self.config.read_text() + f'hostname: "relay.test" secrets_key_file: "{self.directory}/secrets.key"\n'
+        self.base = self.config.read_text() + 'hostname: "relay.test" secrets_key_file: "secrets.key"\n'
 
     def configure(self, lines, tls=None):
         self.config.write_text(f"{self.base}tls {{ {tls or self.files} }}\n{lines}\n")
@@ -111,7 +111,8 @@ def certificates_are_selected_by_name():
 
 @contextlib.contextmanager
 def nginx(directory, locations):
-    paths = " ".join(f"{kind}_temp_path {directory}/temporary;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    paths = " ".join(f"{kind}_temp_path {directory}/temporary;"
+                     for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     (directory / "nginx.conf").write_text(f"daemon off; master_process off; user root; pid nginx.pid; events {{}}\n"
                                           f"http {{ access_log off; {paths} server {{ listen 80; {locations} }} }}\n")
     program = unpacked.find("holdfast-unpacked/nginx/usr/sbin/nginx")
@@ -163,8 +164,8 @@ def restart_says(node, lines, text):
     node.configure(lines)
     if not (node.directory / "systemctl").exists():
         (node.directory / "systemctl").symlink_to("/bin/false")
-    said = tools.run_client([harness.find_binary(node.client), "--socket", node.socket, "node", "restart", "--service", "none"],
-                            environment={**os.environ, "PATH": str(node.directory)}, codes=(1,))
+    command = [harness.find_binary(node.client), "--socket", node.socket, "node", "restart", "--service", "none"]
+    said = tools.run_client(command, environment={**os.environ, "PATH": str(node.directory)}, codes=(1,))
     expect(text in said, f"with {lines}: {said}")
 
 
