@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/config/tls_files.h"
 #include "node/security/tls/certificate_store.h"
 
 namespace holdfast::node {
@@ -55,7 +56,8 @@ Certificates::Certificates(Parts parts)
                         smtp::FollowedFile(tls.key_file, kLookInterval)});
   };
   const auto watch = [this](const char* use, const MutualTlsSettings& tls) {
-    watched_.push_back({use, smtp::FollowedFile(tls.certificate_file, kLookInterval)});
+    watched_.push_back({use, smtp::FollowedFile(tls.certificate_file, kLookInterval),
+                        smtp::FollowedFile(tls.key_file, kLookInterval)});
   };
   if (settings.tls) serve("smtp", "SMTP", *settings.tls);
   if (settings.api && settings.api->tls) serve("api", "HTTP API", *settings.api->tls);
@@ -85,12 +87,7 @@ void Certificates::Look() {
   for (Server& server : servers_) {
     if (server.selector->file() != nullptr) InspectPair(server);
   }
-  for (Watched& watched : watched_) {
-    if (!watched.file.Look(parts_.clock.SinceBoot())) continue;
-    std::optional<CertificateFacts> facts = ReadCertificateFacts(watched.file.text());
-    MutexLock lock(mutex_);
-    if (facts) watched.facts = *std::move(facts);
-  }
+  for (Watched& watched : watched_) InspectPair(watched);
   InspectClientCertificates();
   LogWarnings();
 }
@@ -116,6 +113,28 @@ void Certificates::InspectPair(Server& server) {
                            "files and make them readable by this process",
                            ends)}});
   }
+}
+
+void Certificates::InspectPair(Watched& watched) {
+  const absl::Duration now = parts_.clock.SinceBoot();
+  const bool certificate_changed = watched.file.Look(now);
+  if (!watched.key.Look(now) && !certificate_changed && watched.failures == 0) return;
+  const std::vector<TlsFinding> findings =
+      InspectTlsFiles(watched.file.path(), watched.key.path(), "", parts_.clock.Now());
+  const auto error = std::ranges::find(findings, false, &TlsFinding::warning);
+  watched.failures = error == findings.end() ? 0 : std::min(watched.failures, kTries) + 1;
+  std::optional<CertificateFacts> facts = ReadCertificateFacts(watched.file.text());
+  constexpr std::string_view kAdvice = "write both files and make them readable by the node";
+  if (watched.failures == kTries) {
+    Log(LogLevel::kError, "certificate_not_taken", {{"reason", error->text}, {"advice", kAdvice}});
+  }
+  MutexLock lock(mutex_);
+  const bool is_unknown = watched.facts.not_after == absl::InfiniteFuture();
+  if (facts && (watched.failures == 0 || is_unknown)) watched.facts = *std::move(facts);
+  watched.problem = watched.failures < kTries
+                        ? ""
+                        : format("the {} certificate cannot be reloaded: {}; {}", watched.use,
+                                 error->text, kAdvice);
 }
 
 void Certificates::InspectClientCertificates() {
@@ -247,6 +266,10 @@ std::vector<std::string> Certificates::Warnings() const {
   std::vector<std::string> warnings = WarningsOf(NodeExpiries());
   if (std::string missing = MissingWarning(); !missing.empty())
     warnings.push_back(std::move(missing));
+  MutexLock lock(mutex_);
+  for (const Watched& watched : watched_) {
+    if (!watched.problem.empty()) warnings.push_back(watched.problem);
+  }
   return warnings;
 }
 

@@ -80,7 +80,11 @@ class Certificates {
   struct Watched {
     std::string use;
     smtp::FollowedFile file;
-    CertificateFacts facts = {};  // Guarded by mutex_. It never expires while it is unknown.
+    smtp::FollowedFile key;
+    int failures = 0;  // Consecutive looks at which the pair was unusable.
+    // These two are guarded by mutex_.
+    CertificateFacts facts = {};  // Of the last usable pair. It never expires while it is unknown.
+    std::string problem = {};
   };
   struct Expiry {
     std::string use;
@@ -92,6 +96,7 @@ class Certificates {
 
   const CertificateSelector* SelectorOf(std::string_view use) const;
   void InspectPair(Server& server);
+  void InspectPair(Watched& watched);
   void InspectClientCertificates();
   // Why clients cannot use or verify TLS on this node; empty if they can.
   std::string MissingWarning() const;
