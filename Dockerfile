@@ -8,7 +8,7 @@ COPY ops/dev ops/packages.txt ops/
 RUN ops/dev setup build && ops/dev setup package
 COPY . .
 # The number of compilers that run at once. Default: as many as processors and memory allow.
-ARG JOBS
+ARG JOBS=""
 RUN printf 'startup --batch\nbuild --jobs=%s\n' "${JOBS:-$(ops/container/compile-jobs)}" | tee user.bazelrc \
  && DEB_BUILD_OPTIONS=noautodbgsym ops/dev package --only deb --out /package \
  && rm -rf ~/.cache/bazel

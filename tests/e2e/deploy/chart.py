@@ -27,7 +27,7 @@ class Release:
     def __init__(self, testbed: Testbed, plane: ControlPlane, machines: Machines) -> None:
         self.testbed, self.plane, self.machines = testbed, plane, machines
         self.mail = Mail(testbed)
-        self.values: dict[str, Any] = {"policy": {"extra": testbed.route}}
+        self.values: dict[str, Any] = {"policy": {"extra": testbed.route}, "shutdownDelaySeconds": 2}
         self.home = testbed.directory / "workstation"
         self.home.mkdir()
         os.chown(self.home, 10025, 10025)
@@ -107,13 +107,19 @@ def upgrade_keeps_secrets(release: Release) -> None:
     release.save("ca", "ca.pem")
     release.cli("cert", "admin", "--name", "ops1", "--role", "operator", "--ca", ".",
                 *(f"--node=holdfast-{ordinal}-admin.{SERVICE_DOMAIN}:7027" for ordinal in range(3)))
-    enabled = {"enabled": True}
+    enabled, pods = {"enabled": True}, release.machines.ready().values()
+    members.miss_backups(before)
     with release.load():
-        release.apply(api=enabled, dashboard=enabled, metrics=enabled,
+        release.apply(api=enabled, dashboard=enabled, metrics=enabled, extraEnv=[{"name": "EXTRA", "value": "/mnt"}],
+                      extraVolumes=[{"name": "extra", "emptyDir": {}}],
+                      extraVolumeMounts=[{"name": "extra", "mountPath": "/mnt"}],
                       admin={**enabled, "authority": (release.home / "admin-ca.pem").read_text()},
                       smtp={"ports": {"submissions": 465}, "service": {"type": "LoadBalancer"}})
         expect_equal(release.voters(), ids, "the nodes")
     expect_equal([node.process.poll() for node in before], [0, 0, 0], "the exit codes of the old containers")
+    expect(all(pod.served_until_stopped for pod in pods), "a pod did not serve during the shutdown delay")
+    release.nodes()[0].execute("sh", "-c", 'touch "$EXTRA/file"')
+    members.wait_backups(release.nodes())
     expect(release.secrets() == secrets, "the Secrets have changed")
 
 

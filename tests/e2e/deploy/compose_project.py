@@ -6,6 +6,7 @@ import dataclasses
 import json
 import os
 import pathlib
+from typing import Any
 
 import cases
 import harness
@@ -15,14 +16,18 @@ from testbed import Testbed, address_record
 FILE = harness.ROOT / "ops/container/compose.yaml"
 
 
+def resolve(directory: pathlib.Path, home: pathlib.Path) -> Any:
+    """The project that Compose finds in `directory`."""
+    resolved = runc.command("docker-compose", "--env-file", os.devnull, "config", "--format=json", cwd=directory, env={
+        "PATH": os.environ["PATH"], "HOME": str(home), "DOCKER_HOST": f"unix://{home}/no-engine"})
+    cases.expect_equal(resolved.stderr, "", "warnings of docker-compose")
+    return json.loads(resolved.stdout)
+
+
 class Project:
     def __init__(self, testbed: Testbed) -> None:
         self.testbed = testbed
-        resolved = runc.command("docker-compose", "--file", FILE, "--env-file", os.devnull, "config", "--format=json",
-                                env={"PATH": os.environ["PATH"], "HOME": str(testbed.directory),
-                                     "DOCKER_HOST": f"unix://{testbed.directory}/no-engine"})
-        cases.expect_equal(resolved.stderr, "", "warnings of docker-compose")
-        self.services = json.loads(resolved.stdout)["services"]
+        self.services = resolve(harness.ROOT, testbed.directory)["services"]
         self.containers: dict[str, runc.Container] = {}
         self._threads = concurrent.futures.ThreadPoolExecutor(len(self.services))
         self._runs: dict[str, concurrent.futures.Future[int]] = {}

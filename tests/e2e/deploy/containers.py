@@ -8,11 +8,15 @@ import pathlib
 import shutil
 
 import cases
+import certs
+import harness
 import members
+import netns
 import runc
+import sink
 from cases import expect, expect_equal
-from compose_project import FILE, Project
-from mail import Mail, expect_no_relay
+from compose_project import FILE, Project, resolve
+from mail import SWAKS, Mail, expect_no_relay
 from testbed import Testbed
 
 NODES = ("mx-0", "mx-1", "mx-2")
@@ -54,6 +58,52 @@ def image_is_clean(project: Project) -> None:
     expect_equal((found.returncode, found.stdout), (1, ""), "files with the build machine's settings")
 
 
+def image_is_complete(project: Project) -> None:
+    script = r"""printf '\244' | iconv -f ISO-8859-15 -t UTF-8; LC_ALL=C.utf8 locale charmap
+        test -s /usr/share/doc/holdfast/docs/guides/containers.md -a -s /etc/ssl/certs/ca-certificates.crt"""
+    expect_exit(project, runc.Spec("files", ["sh", "-ec", script]), 0, "€UTF-8")
+    labels = project.testbed.runtime.image["config"]["Labels"]
+    expect_equal(expect_exit(project, runc.Spec("version", ["--version"]), 0),
+                 labels["org.opencontainers.image.version"], "the version")
+
+
+def is_docker_archive(project: Project, image: pathlib.Path) -> None:
+    store = project.testbed.directory / "buildah"
+    buildah = ("buildah", f"--root={store}/root", f"--runroot={store}/run", "--storage-driver=vfs")
+    runc.command(*buildah, "pull", f"docker-archive:{image}")
+    runc.command(*buildah, "inspect", "--type=image", project.testbed.runtime.image_name)
+
+
+def clone_only_adds_the_build(project: Project) -> None:
+    top, plain = (resolve(directory, project.testbed.directory) for directory in (harness.ROOT, FILE.parent))
+    expect_equal(top["services"]["keys"].pop("build"), {"context": str(harness.ROOT), "dockerfile": "Dockerfile"},
+                 "the build")
+    for part in ("name", "services", "volumes", "networks"):
+        expect_equal(top[part], plain[part], part)
+    expect_equal(top["volumes"]["data-0"]["name"], "holdfast_data-0", "the name of a volume")
+
+
+def single_relay(project: Project) -> None:
+    """tests/e2e/package/container_relay.py has the details."""
+    testbed = project.testbed
+    mounts = [mount for mount in project.spec("mx-0", None, **{"data-0": "single"}).mounts if mount.target == DATA]
+    expect_exit(project, runc.Spec("relay", None, mounts), 2, "set HOLDFAST_HOSTNAME")
+    with testbed.host() as host, testbed.host() as client, sink.Sink(sink.SinkOptions(address=netns.HUB)) as provider:
+        runc.command(*host.enter, "ip", "route", "add", "default", "via", netns.HUB)
+        relay = testbed.runtime.start(runc.Spec("relay", None, mounts, {
+            "HOLDFAST_HOSTNAME": "relay.example.com", "HOLDFAST_TRUSTED_NETWORKS": "10.0.0.0/8,127.0.0.0/8",
+            "HOLDFAST_RELAY_HOST": f"{netns.HUB}:{provider.port}"}, host))
+        cases.wait_until(lambda: relay.execute("holdfast-ready", check=False).returncode == 0, 90, relay.log, poll=0.5)
+        expect_no_relay(relay, 2525)
+        runc.command(*client.enter, *SWAKS, "--server", f"{host.address}:2525", "--tls", "--to", "anna@people.test")
+        cases.wait_until(provider.records, 60, relay.log)
+        members.miss_backups([relay])
+        expect_equal(relay.stop(90), 0, "the exit code")
+        relay = testbed.runtime.start(relay.spec)
+        members.wait_backups([relay])
+        expect_equal(relay.stop(90), 0, "the exit code")
+
+
 def compose_file_is_restrictive(project: Project) -> None:
     for name, service in project.services.items():
         expect_equal((service["image"], service["read_only"], service["cap_drop"], service.get("user")),
@@ -79,7 +129,6 @@ def no_volume_is_refused(project: Project) -> None:
         spec = project.spec("mx-0", arguments)
         spec.mounts.append(runc.Mount("/tmp/node", file))
         expect_exit(project, spec, 1, "/srv/queue is not a mounted volume")
-    expect_exit(project, runc.Spec("version", ["--version"]), 0)
 
 
 def lost_secrets_key_is_not_replaced(project: Project) -> None:
@@ -115,6 +164,37 @@ def cluster_forms(project: Project, mail: Mail) -> str:
 def no_open_relay(project: Project, _: Mail) -> None:
     for node in nodes(project):
         expect_no_relay(node, 2525)
+
+
+def certificate_is_imported(project: Project, _: Mail) -> None:
+    authority, key = certs.self_signed(project.testbed.directory)
+    issued = runc.command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mx", "-keyout", "-",
+                          "-addext", "subjectAltName=DNS:*.example.com", "-addext", "basicConstraints=CA:FALSE",
+                          "-CA", authority, "-CAkey", key).stdout
+    nodes(project)[0].execute("holdfast", "tls", "import", "-", stdin=issued + authority.read_text())
+    for node in nodes(project):
+        for port, options in ((2525, ["-starttls", "smtp"]), (8443, [])):
+            verify = ("openssl", "s_client", "-connect", f"{node.address}:{port}", "-CAfile", authority, *options)
+            cases.wait_until(lambda: runc.command(*verify, "-verify_return_error", check=False).returncode == 0, 30,
+                             f"port {port} of {node.spec.name} presents it", poll=0.5)
+
+
+def lost_ca_is_replaced(project: Project, _: Mail) -> None:
+    """The steps of docs/guides/containers.md."""
+    ids, cluster = wait_cluster(project), nodes(project)[0].cli_json("cluster", "status")["cluster_id"]
+    for name in NODES:
+        project.stop(name)
+    shutil.rmtree(project.volume("ca"))
+    expect_exit(project, project.spec("keys"), 1, "ca.pem is missing")
+    expect_exit(project, project.spec("mx-0", "holdfast cert show enrollment/ca.pem".split()), 0, cluster)
+    create = f"holdfast cert ca --out /etc/holdfast/ca --cluster-id {cluster}"
+    expect_exit(project, project.spec("keys", create.split()), 0)
+    for slot, name in enumerate(NODES):
+        issue = (f"holdfast cert node --ca /etc/holdfast/ca --node 1 --host {name}.holdfast.internal --out /tmp/new && "
+                 "cp /tmp/new/node1.pem enrollment/node.pem")
+        expect_exit(project, project.spec(f"enroll-{slot}", ["sh", "-c", issue]), 0)
+    project.up(*NODES)
+    expect_equal(wait_cluster(project), ids, "the nodes")
 
 
 def enrollment_is_repeated(project: Project, _: Mail) -> None:
@@ -168,6 +248,7 @@ def foreign_volume_is_refused(project: Project, _: Mail) -> str:
 
 def all_addresses_change(project: Project, _: Mail) -> None:
     ids = wait_cluster(project)
+    members.miss_backups(nodes(project))
     for name in NODES:
         expect_equal(project.stop(name), 0, f"the exit code of {name}")
     project.up(*NODES)
@@ -198,6 +279,10 @@ def run(counter: cases.Cases, image: pathlib.Path) -> None:
         testbed = Testbed(image, stack)
         project = stack.enter_context(contextlib.closing(Project(testbed)))
         counter.run("the image is unprivileged and has no settings of the build machine", image_is_clean, project)
+        counter.run("the image has character sets, C.utf8, the manual and its version", image_is_complete, project)
+        counter.run("the archive is also a docker-archive", is_docker_archive, project, image)
+        counter.run("the clone's compose file only adds the build", clone_only_adds_the_build, project)
+        counter.run("one container relays for a trusted network, but not for its gateway", single_relay, project)
         counter.run("the compose file is valid, and no node mounts the CA", compose_file_is_restrictive, project)
         counter.run("a data directory that is not a volume is refused", no_volume_is_refused, project)
         counter.run("a lost secrets key is not replaced", lost_secrets_key_is_not_replaced, project)
@@ -205,12 +290,15 @@ def run(counter: cases.Cases, image: pathlib.Path) -> None:
             ("the first slot alone waits, and exits on SIGTERM", one_slot_waits),
             ("three containers form a cluster", cluster_forms),
             ("neither the bridge nor loopback may relay", no_open_relay),
+            ("an imported certificate serves SMTP and the API on all nodes", certificate_is_imported),
             ("enrolling beside a running node renews its certificate", enrollment_is_repeated),
             ("a node is killed under load, and returns with another address", node_is_killed),
             *((f"the volume of {name} is deleted under load; the new node authenticates and signs",
                functools.partial(volume_is_deleted, slot)) for slot, name in enumerate(NODES)),
             ("another cluster's volume is refused and unchanged", foreign_volume_is_refused),
             ("all nodes stop, and return with other addresses", all_addresses_change),
+            ("each node writes the missed backup", lambda project, _: members.wait_backups(nodes(project))),
+            ("a lost CA stops the start, and can be replaced", lost_ca_is_replaced),
             ("two lost volumes wait for cluster recover, and then join", two_volumes_are_lost),
             ("all mail arrives signed, including that queued before the first fault",
              lambda project, mail: mail.settle(nodes(project)[0])),

@@ -28,3 +28,16 @@ def recover_command(node: Container) -> list[str]:
     """The command that makes this node the only voter, once it is stopped."""
     return ["holdfast", "cluster", "recover", "--config", NODE_FILE, "--accept-loss",
             "--yes-i-accept-loss", node.cli_json("cluster", "status")["cluster_id"]]
+
+
+def miss_backups(nodes: list[Container]) -> None:
+    """Makes the nightly backup overdue, so that each node writes one at its next start."""
+    for node in nodes:
+        node.execute("install", "-D", "/dev/null", "backups/holdfast-20200101-000000.backup")
+
+
+def wait_backups(nodes: list[Container]) -> None:
+    for node in nodes:
+        found = cases.wait_until(lambda: node.execute("find", "backups", "-name", "*.backup", "-size", "+0").stdout,
+                                 120, f"{node.spec.name} writes a backup", poll=0.5)
+        node.execute("holdfast", "backup", "show", found.split()[0])

@@ -25,6 +25,7 @@ class Pod:
         self.name: str = manifest["metadata"]["name"]
         self.spec = manifest["spec"]
         self.deleted = threading.Event()
+        self.served_until_stopped = False  # Whether it was still ready after its preStop hook.
         self.container: runc.Container
         self._reported: tuple[str, bool] | None = None
 
@@ -40,6 +41,9 @@ class Pod:
                 self._start(self.spec["containers"][0], host)
                 while not self.deleted.wait(POLL_SECONDS):
                     self._report("Running", self.probe("startupProbe") and self.probe("readinessProbe"))
+                if hook := self.spec["containers"][0].get("lifecycle", {}).get("preStop"):
+                    result = self.container.execute(*hook["exec"]["command"], check=False)
+                    self.served_until_stopped = result.returncode == 0 and self.probe("readinessProbe")
             self.container.stop(self.spec["terminationGracePeriodSeconds"])
         self._plane.call("DELETE", f"{CORE}/pods/{self.name}", {"gracePeriodSeconds": 0, "preconditions": {"uid": uid}})
 

@@ -15,7 +15,7 @@ import cases
 import harness
 import netns
 
-DEBIAN_TOOLS = ("runc", "umoci", "swaks", "curl", *netns.TOOLS)
+DEBIAN_TOOLS = ("buildah", "runc", "umoci", "swaks", "curl", *netns.TOOLS)
 DEBIAN_MODULES = ("aiosmtpd", "dkim", "yaml")
 OTHER_TOOLS = {
     "containers": ("docker-compose",),
@@ -29,7 +29,7 @@ def missing(suite: str) -> list[str]:
     others = [tool for tool in OTHER_TOOLS[suite] if not shutil.which(tool)]
     problems = [] if os.geteuid() == 0 else ["runc needs root"]
     if debian:
-        problems.append(f"not installed: {', '.join(debian)}; run: ops/dev setup && ops/dev setup deploy")
+        problems.append(f"not installed: {', '.join(debian)}; run `ops/dev setup GROUP` for test, image and deploy")
     if others:
         problems.append(f"not on PATH: {', '.join(others)}; see \"Containers and Kubernetes\" in docs/dependencies.md")
     return problems
