@@ -5,7 +5,8 @@ ARG BASE=docker.io/library/debian:bookworm-slim
 FROM ${BASE} AS build
 WORKDIR /src
 COPY ops/dev ops/packages.txt ops/
-RUN ops/dev setup build && ops/dev setup package
+# Java, which Bazel needs, fails to install on a slim image without this directory.
+RUN mkdir -p /usr/share/man/man1 && ops/dev setup build && ops/dev setup package
 COPY . .
 # The number of compilers that run at once. Default: as many as processors and memory allow.
 ARG JOBS=""
