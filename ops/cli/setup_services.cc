@@ -117,7 +117,7 @@ absl::Status SetupServices::CheckCluster() {
         options_.acme_directory.empty() ? ": https://letsencrypt.org/repository/" : "");
   }
   if (options_.provide_certificates() && policy.version().version() != 0 &&
-      cluster.feature_level() < kStoredCertificatesLevel) {
+      cluster.feature_level() != 0 && cluster.feature_level() < kStoredCertificatesLevel) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "--acme and --tls-file need feature level {}; see `holdfast cluster status`",
                       kStoredCertificatesLevel);
