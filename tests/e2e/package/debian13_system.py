@@ -11,7 +11,6 @@ from cases import expect
 
 SUITE = "trixie"
 ENVIRONMENT = ("PATH=/usr/sbin:/usr/bin", "HOME=/root", "USER=root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive")
-APT_OPTIONS = ("Acquire::http", "Acquire::https", "Acquire::Check-Valid-Until", "Acquire::Check-Date")
 DOWNLOADS = "var/cache/apt/archives"
 
 
@@ -27,8 +26,7 @@ class System:
             install.put(root / "usr/sbin/policy-rc.d", b"#!/bin/sh\nexit 101\n", 0o755)  # Starts no service.
         for name in ("resolv.conf", "hosts"):
             shutil.copy(f"/etc/{name}", root / "etc")
-        (root / "etc/apt/apt.conf.d/99host").write_text(
-            base_system.output("apt-config", "dump", "--no-empty", *APT_OPTIONS))
+        (root / "etc/apt/apt.conf.d/99host").write_text(base_system.apt_settings())
         sources.write_text("\n".join(base_system.apt_sources(SUITE)) + "\n")
 
     def _enter(self, shared: dict[str, str], *namespaces: str) -> list[str]:
