@@ -3,13 +3,13 @@
 #include <memory>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
-#include "ops/cli/setup/new_file.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {

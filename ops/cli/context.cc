@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
@@ -16,7 +17,6 @@
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/ssh_steps.h"
 

@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "node/config/config_reader.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
@@ -18,7 +19,6 @@
 #include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/enroll_plan.h"
-#include "ops/cli/setup/new_file.h"
 
 namespace holdfast::cli {
 namespace {

@@ -10,6 +10,7 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
@@ -19,7 +20,6 @@
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/grow_plan.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"

@@ -11,11 +11,11 @@
 #include <memory>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/postfix/postfix_import.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup/new_file.h"
 #include "proto/postfix_import.pb.h"
 
 namespace holdfast::cli {

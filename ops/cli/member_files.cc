@@ -5,10 +5,10 @@
 #include <filesystem>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 

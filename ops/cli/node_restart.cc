@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/new_file.h"
 #include "node/common/version.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
@@ -16,7 +17,6 @@
 #include "ops/cli/remote/restart_lease.h"
 #include "ops/cli/remote/rolling_restart.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/setup_plan.h"

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/written_text.h"
+#include "node/common/new_file.h"
 #include "node/config/config_reader.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
@@ -19,7 +20,6 @@
 #include "ops/cli/formats/size_units.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/run_program.h"
 
 namespace holdfast::cli {

@@ -17,12 +17,12 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/bundle.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"
 #include "ops/cli/setup_services.h"

@@ -11,11 +11,11 @@
 #include <set>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/host_names.h"
-#include "ops/cli/setup/new_file.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 #include "ops/cli/setup/test_mail.h"

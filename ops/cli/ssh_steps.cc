@@ -10,9 +10,9 @@
 #include "base/shell_word.h"
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/new_file.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
-#include "ops/cli/setup/new_file.h"
 
 namespace holdfast::cli {
 namespace {

@@ -13,7 +13,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 #include "raft/transport/peer_address.h"
 #include "raft/transport/peer_identity.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 #include "ops/cli/setup/run_program.h"
 
 namespace holdfast::cli {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/setup/grow_plan.h"
-#include "ops/cli/setup/new_file.h"
 
 namespace holdfast::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 
 namespace holdfast::cli {
 namespace {

@@ -13,7 +13,7 @@
 #include "base/characters.h"
 #include "base/check.h"
 #include "base/text.h"
-#include "ops/cli/setup/new_file.h"
+#include "node/common/new_file.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,3 +1,0 @@
-#pragma once
-
-#include "node/common/new_file.h"
