@@ -38,7 +38,7 @@ struct ImportRequest {
 };
 
 // Devices and pipes are refused, because reading them may never end.
-std::optional<std::string> ReadRegularFile(const std::string& path) {
+std::optional<std::string> ReadImportedFile(const std::string& path) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(path, error) ||
       std::filesystem::file_size(path, error) > kImportedFileBytesMax || error) {
@@ -59,7 +59,7 @@ std::optional<std::string> ReadNamedFile(const std::string& folder, const std::s
   }
   places.push_back(path);
   for (const std::string& place : places) {
-    if (std::optional<std::string> text = ReadRegularFile(place)) return text;
+    if (std::optional<std::string> text = ReadImportedFile(place)) return text;
   }
   return std::nullopt;
 }
@@ -101,7 +101,7 @@ class ImportRun {
       folder = std::filesystem::absolute(folder.empty() ? "." : folder).lexically_normal().string();
       if (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
       if (request_.master.empty()) {
-        source->master = ReadRegularFile(folder + "/master.cf").value_or("");
+        source->master = ReadImportedFile(folder + "/master.cf").value_or("");
       }
     } else {
       folder = kPostfixFolder;
