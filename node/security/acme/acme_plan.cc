@@ -58,15 +58,19 @@ absl::Time NextAttempt(const record::AcmeOrder& order, const std::vector<AcmeMem
 }
 
 void FindCertificate(const std::string& name, const AcmeCluster& cluster, AcmeNamePlan* plan) {
+  const auto is_valid_import = [&](const AcmeCertificate& one) {
+    return one.ordered_for.empty() && one.facts.ValidAt(cluster.now);
+  };
+  // Nodes prefer an ordered certificate to a self-signed one, so it still needs renewal.
   const auto rank = [&](const AcmeCertificate& one) {
-    return std::tuple(one.ordered_for.empty() && one.facts.ValidAt(cluster.now),
-                      one.ordered_for == name, one.facts.not_after);
+    return std::tuple(is_valid_import(one) && !one.facts.self_signed, one.ordered_for == name,
+                      is_valid_import(one), one.facts.not_after);
   };
   for (const AcmeCertificate& one : cluster.certificates) {
     if (one.ordered_for.empty() ? !one.facts.Covers(name) : one.ordered_for != name) continue;
     if (!plan->certificate || rank(one) > rank(*plan->certificate)) plan->certificate = one;
   }
-  plan->imported = plan->certificate && std::get<0>(rank(*plan->certificate));
+  plan->imported = plan->certificate && is_valid_import(*plan->certificate);
 }
 
 std::string ObstacleOf(const std::string& name, uint64_t node_id, const AcmeCluster& cluster) {
@@ -170,8 +174,7 @@ AcmeLeftovers LeftoversOf(const AcmeCluster& cluster, const AcmePlan& plan) {
     if (one.ordered_for.empty()) continue;
     const auto found = plan.find(one.ordered_for);
     if (found == plan.end() ? plan_is_complete && cluster.now >= one.facts.not_after
-                            : found->second.imported && cluster.now >= RenewalTime(one) &&
-                                  !found->second.certificate->facts.self_signed) {
+                            : found->second.imported && cluster.now >= RenewalTime(one)) {
       left.certificates.push_back(one.record);
     }
   }

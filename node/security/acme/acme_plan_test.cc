@@ -72,6 +72,12 @@ TEST_F(AcmePlanTest, AnImportCountsUntilItExpiresAndThenProvidesTheKey) {
   EXPECT_EQ(Plan().certificate.value().record, "*.example.com");
 }
 
+TEST_F(AcmePlanTest, ASelfSignedImportDoesNotStopRenewal) {
+  Store(kShared, 90 * kDay);
+  Store("*.example.com", 900 * kDay).self_signed = true;
+  EXPECT_EQ(Delay(), 60 * kDay);
+}
+
 TEST_F(AcmePlanTest, ADeadNodesNameWaitsForItsReplacement) {
   Kill(Join(2));
   EXPECT_EQ(Plan("mx2.example.com").obstacle, "node 2 is down");
