@@ -43,7 +43,7 @@ class Node(harness.Node):
     """With a secrets key and a certificate for relay.test."""
 
     def __init__(self):
-        super().__init__(harness.NodeOptions())
+        super().__init__(harness.NodeOptions(policy_extra='postmaster_address: "admin@one.test"'))
         self.certificate, key = certs.self_signed(self.directory, "relay.test")
         tools.create_secrets_key(self.directory / "secrets.key")
         self.files = f'certificate_file: "{self.certificate}" key_file: "{key}"'
