@@ -1,0 +1,139 @@
+"""The service options of `holdfast setup` on one node without systemd, on their real ports in a network namespace.
+`ops/dev soak install` covers ACME, systemd and clusters.
+"""
+
+import contextlib
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+
+import cases
+import certs
+import harness
+import netns
+import sink
+import tools
+from cases import expect, expect_equal, wait_until
+
+NAME = "relay.example.com"
+SECONDS = 60
+
+
+class Machine:
+    def __init__(self, stack: contextlib.ExitStack):
+        self.sink = stack.enter_context(sink.Sink())
+        self.node = stack.enter_context(harness.Node(harness.NodeOptions()))
+        self.node.smtp_port, self.node.http_port = 25, 7080
+        folder = self.node.directory
+        for name, text in (("hosts", f"127.0.0.1 localhost {NAME}\n"), ("passwd", "root:x:0:0::/root:/bin/sh\n")):
+            (folder / name).write_text(text)
+            tools.must("mount", "--bind", folder / name, f"/etc/{name}")
+        self.certificate, key = certs.self_signed(folder, NAME)
+        self.command = [harness.find_binary("ops/cli/holdfast"), "setup", "--yes", "--directory", str(folder)]
+        self.tls = ("--tls-file", str(self.certificate), str(key))
+        self.services = (*self.tls, "--submission", "--console", "--dkim", "example.com",
+                         "--unsubscribe-url", f"https://{NAME}")
+        self.output = self.key = ""
+        self.node.config.unlink()
+        (folder / "policy.textproto").unlink()
+        self.setup("--role", "smarthost", "--hostname", NAME, "--postmaster", "ops@example.org", "--next-hop",
+                   f"127.0.0.1:{self.sink.port}", "--data", str(self.node.data))
+        with open(self.node.config, "a") as file:
+            file.write(f"{self.node.options.overload}storage {{ disk_reserve_bytes: {16 << 20} }}\n")
+        self.node.start()
+
+    def setup(self, *options: str, code: int = 0, says: str = "") -> str:
+        said = tools.run_client([*self.command, *options], codes=(code,))
+        expect(says in said, f"{options}: {said}")
+        return said
+
+    def curl(self, *arguments: str) -> None:
+        tools.must("curl", "-sS", "--noproxy", "*", "--fail-with-body", "--cacert", self.certificate, *arguments)
+
+    def credentials_without_a_port_get_a_note(self) -> None:
+        run = self.node.cli("user", "add", "shop", "--password-stdin", input_text="a long password\n")
+        expect("`holdfast setup --submission`" in run.stderr, run.stderr)
+        run = self.node.cli("user", "key", "add", "shop")
+        expect("`holdfast setup --api`" in run.stderr, run.stderr)
+        self.key = run.stdout.strip()
+
+    def what_cannot_work_changes_nothing(self) -> None:
+        before = self.node.config.read_text()
+        with socket.create_server(("127.0.0.1", 443)):
+            for options, words in (
+                    (("--submission",), "--submission needs a TLS certificate"),
+                    (("--acme-directory", "https://127.0.0.1:1/"), "needs --accept-terms"),
+                    (("--tls-file", "absent.pem"), "absent.pem"),
+                    ((*self.tls, "--dkim", "a@b"), "invalid --dkim"),
+                    ((*self.tls, "--unsubscribe-url", f"http://{NAME}"), "expected an https URL"),
+                    ((*self.tls, "--console-address", 'x" }'), "would be invalid"),
+                    ((*self.tls, "--api"), "0.0.0.0:443")):
+                self.setup(*options, code=1, says=words)
+        expect_equal(self.node.config.read_text(), before, "the node file")
+
+    def kill_after(self, step: str) -> None:
+        with subprocess.Popen([*self.command, *self.services], stdout=subprocess.PIPE, text=True) as process:
+            for line in process.stdout:
+                self.output += line
+                if line.startswith(step):
+                    process.kill()
+
+    def a_killed_setup_is_repeated(self) -> None:
+        self.kill_after("Settings")
+        self.setup(*self.services, code=1, says="Restart holdfastd")
+        self.node.terminate()
+        self.node.start()
+        for step in ("Certificate", "Console login", "Submission"):
+            self.kill_after(step)
+        self.output += self.setup(*self.services)
+        expect_equal(len(self.node.cli_json("dkim", "list")["keys"]), 1, "DKIM keys")
+        password = re.findall(r"shown once: (\S+)", self.output)[-1]
+        self.curl("--user", f"admin:{password}", f"https://{NAME}:7443/overview.json")
+        self.curl("--user", f"shop:{self.key}", f"https://{NAME}/v1/messages", "--json",
+                  '{"from": "a@example.com", "to": ["b@example.org"], "subject": "s", "text": "t", "stream": "bulk"}')
+        wait_until(lambda: any(f"<https://{NAME}/".encode() in one.content for one in self.sink.records()), SECONDS,
+                   "a message with an unsubscribe link")
+        notes = self.node.cli("user", "add", "other").stderr + self.node.cli("user", "key", "add", "other").stderr
+        expect("cannot be used" not in notes, notes)
+
+    def mutt_works_with_its_defaults(self) -> None:
+        for scheme, port in (("smtp", 587), ("smtps", 465)):
+            (self.node.directory / ".muttrc").write_text(
+                f'set smtp_url="{scheme}://shop@{NAME}:{port}" smtp_pass="a long password" from="a@example.com"\n'
+                f'set ssl_ca_certificates_file="{self.certificate}"\n')
+            tools.run_client(["mutt", "-s", "x", "mutt@example.org"], b"x\n",
+                             {"HOME": str(self.node.directory), "PATH": "/usr/bin:/bin"})
+            if pathlib.Path("/proc/net/if_inet6").exists() and tools.must("ip", "-6", "addr"):
+                socket.create_connection(("::1", port), SECONDS).close()
+        wait_until(lambda: sum(b"with ESMTPSA" in one.content for one in self.sink.records()) == 2, SECONDS,
+                   "two authenticated messages")
+
+    def later_options_keep_the_earlier_ones(self) -> None:
+        self.setup("--return-domain", "bounce.example.com", code=1, says="Restart holdfastd")
+        self.node.terminate()
+        self.node.start()
+        self.setup("--return-domain", "bounce.example.com", says="needs MX and SPF")
+        self.setup("--trust", "192.0.2.0/24")
+        both = self.node.config.read_text() + self.node.cli("policy", "show").stdout
+        for part in ('"0.0.0.0:25"', '"0.0.0.0:587"', "disk_reserve_bytes", '"192.0.2.0/24"', "page_login",
+                     "return_domain", "unsubscribe_url", "next_hop"):
+            expect_equal(both.count(part), 1, f"{part} in {both}")
+
+
+def main() -> int:
+    netns.require()
+    tools.must("ip", "link", "set", "lo", "up")
+    counter = cases.Cases()
+    with contextlib.ExitStack() as stack:
+        machine = Machine(stack)
+        for case in (machine.credentials_without_a_port_get_a_note, machine.what_cannot_work_changes_nothing,
+                     machine.a_killed_setup_is_repeated, machine.mutt_works_with_its_defaults,
+                     machine.later_options_keep_the_earlier_ones):
+            counter.run(case.__name__.replace("_", " "), case)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
