@@ -164,10 +164,12 @@ ClientStep Connection::Impl::OnFailure(const absl::Status& why) {
     return core.OnNotSent(absl::AbortedError("the attempt was cancelled locally"));
   }
   // With TLS 1.3 the server rejects a certificate only after our side of the handshake has ended.
-  const bool begins_tls = (remote.tls.active || !tls_fault.empty()) &&
-                          (core.phase() == Phase::kGreeting || core.phase() == Phase::kEhlo ||
+  // A handshake that fails without the server's alert has another cause, such as its certificate.
+  const bool by_server =
+      tls_fault.empty() ? remote.tls.active : tls_fault.find(" alert ") != std::string::npos;
+  const bool begins_tls = (core.phase() == Phase::kGreeting || core.phase() == Phase::kEhlo ||
                            core.phase() == Phase::kStartTls);
-  if (begins_tls && !silent && TlsFor(options.core.tls)->LacksClientAuth()) {
+  if (by_server && begins_tls && !silent && TlsFor(options.core.tls)->LacksClientAuth()) {
     return core.OnLost(
         format("{}; the route's client certificate lacks the extended key usage clientAuth, which "
                "the server may require",

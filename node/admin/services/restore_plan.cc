@@ -76,7 +76,14 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
     record::Value value = ValueOf(record.value());
     const RecordRow* const there = records.Find(record.kind(), record.name());
     if (there != nullptr) {
-      if (KeepsCertificate(*there, restored, force, now)) continue;
+      if (KeepsCertificate(*there, restored, force, now)) {
+        if (ValueOf(there->value).open() == value.open()) continue;
+        plan->summary.add_left_to_do(
+            format("this cluster keeps its own certificate {}; update TLSA records that pin the "
+                   "backup's key",
+                   record.name()));
+        continue;
+      }
       const record::Value has = ValueOf(there->value);
       const bool is_same = has.sealed() == value.sealed();
       if (is_same) known.insert(format("{}/{}", record.kind(), record.name()));

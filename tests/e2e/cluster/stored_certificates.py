@@ -3,6 +3,7 @@
   ops/dev run tests/e2e/cluster/stored_certificates.py
 """
 
+import logging
 import os
 import pathlib
 import shutil
@@ -97,6 +98,9 @@ class Trial:
         self.nodes, self.first, self.folder = cluster.nodes, cluster.nodes[0], folder
         self.ca = IssuingCa(folder)
         self.own, self.shop = self.ca.issue(*HOSTS), self.ca.issue("*.shop.test")
+        self.next_hop = certs.self_signed(folder)
+        for node in self.nodes:
+            node.options.environment = {"SSL_CERT_FILE": str(self.next_hop[0])}
 
     def without_a_certificate_errors_are_temporary(self):
         node = self.first
@@ -152,7 +156,8 @@ class Trial:
         expect("--force" in refusal(self.first, "tls", "remove", "relay.test"), "no advice")
 
     def a_client_certificate_is_checked(self):
-        context = certs.server_context(*self.own)
+        logging.getLogger("mail.log").disabled = True  # The sink logs each failed handshake.
+        context = certs.server_context(*self.next_hop)
         context.load_verify_locations(self.ca.root)
         context.verify_mode = ssl.CERT_REQUIRED
         pem = "".join(path.read_text() for path in self.ca.issue("client.test", days=(-84, 6)))
@@ -163,6 +168,11 @@ class Trial:
             wait_says(self.first, "lacks the extended key usage clientAuth", "route", "test", "one.test")
             wait_says(self.first, "lacks the extended key usage clientAuth", "--output", "json", "queue", "list")
             wait_says(self.first, "the client certificate ours expires in 5 days", "status")
+            context.maximum_version = ssl.TLSVersion.TLSv1_2
+            wait_says(self.first, "unsupported certificate; the route's client", "route", "test", "one.test")
+            context.load_cert_chain(*self.own)
+            said = self.first.cli("route", "test", "one.test", check=False).stdout
+            expect("handshake: certificate" in said and "clientAuth" not in said, f"an untrusted server: {said}")
             self.first.apply_policy()
 
     def the_secrets_key_is_rotated(self):
@@ -200,7 +210,8 @@ class Trial:
             node.wait_admin_service()
             newer = self.ca.issue(*HOSTS)
             node.cli("tls", "import", "-", input_text=newer[1].read_text() + newer[0].read_text())
-            expect_equal(node.cli_json("restore", str(backup))["certificates"], 1, "restored certificates")
+            said = " ".join(node.cli("restore", str(backup)).stdout.split())
+            expect("TLS 1 certificate" in said and "keeps its own certificate relay.test" in said, said)
             wait_served([node], SHOP, self.shop, self.ca)
             wait_served([node], "relay.test", newer, self.ca)
             node.cli("restore", str(backup), "--force")
