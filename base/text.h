@@ -15,8 +15,8 @@ namespace holdfast {
 inline absl::string_view ToAbsl(std::string_view text) { return {text.data(), text.size()}; }
 inline std::string_view FromAbsl(absl::string_view text) { return {text.data(), text.size()}; }
 
-// format("{} of {}", a, b): checked at compile time. It is an object, because a call of a function would also find
-// std::format by argument-dependent lookup, and be ambiguous.
+// format("{} of {}", a, b): checked at compile time. It is an object, because a call of a function
+// would also find std::format by argument-dependent lookup, and be ambiguous.
 struct FormatFunction {
   template <typename... Args>
   [[nodiscard]] std::string operator()(fmt::format_string<Args...> pattern, Args&&... args) const {
