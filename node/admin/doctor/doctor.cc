@@ -11,6 +11,7 @@
 #include "node/admin/doctor/awaited.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/overview/cluster_summary.h"
+#include "node/common/https_client.h"
 #include "node/outbound/suppression/token_keys.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/security/domains/route_source.h"
@@ -67,7 +68,6 @@ Doctor::Doctor(Parts parts, PeerGate& gate)
 
 void Doctor::Stop() {
   stopping_ = true;
-  https_.Stop();
   periodic_.Stop();
   inspections_.Stop();
 }
@@ -188,11 +188,13 @@ void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out)
       std::erase_if(addresses, is_v6);
     std::vector<LinkProbe>& probes = by_url[stream.unsubscribe_url];
     std::vector<Awaited<absl::StatusOr<HttpsAnswer>>> pages(probes.empty() ? addresses.size() : 0);
+    // One client would reuse its connection to the host for the other addresses.
+    std::vector<HttpsClient> clients(pages.size());
     for (size_t i = 0; i < pages.size(); ++i) {
-      https_.Fetch({.url = format("{}{}doctor", stream.unsubscribe_url, kUnsubscribePath),
-                    .timeout = kLinkTimeout,
-                    .addresses = {addresses[i].ToString()}},
-                   pages[i].Callback());
+      clients[i].Fetch({.url = format("{}{}doctor", stream.unsubscribe_url, kUnsubscribePath),
+                        .timeout = kLinkTimeout,
+                        .addresses = {addresses[i].ToString()}},
+                       pages[i].Callback());
     }
     for (size_t i = 0; i < pages.size(); ++i) {
       const auto page = pages[i]

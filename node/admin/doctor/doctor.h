@@ -25,7 +25,6 @@
 #include "node/admin/core/admin_backend.h"
 #include "node/admin/doctor/findings.h"
 #include "node/admin/services/domain_service.h"
-#include "node/common/https_client.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
 #include "node/runtime/dispatch/queue_groups.h"
@@ -91,7 +90,6 @@ class Doctor {
   admin::DiagnoseResponse kept_ ABSL_GUARDED_BY(mutex_);
   absl::Duration kept_until_ ABSL_GUARDED_BY(mutex_);  // Clock::SinceBoot().
   absl::Duration next_probe_ ABSL_GUARDED_BY(mutex_);
-  HttpsClient https_;
   ThreadContext periodic_;
   ThreadContext inspections_;  // Apart from periodic_, which waits for other nodes.
 };

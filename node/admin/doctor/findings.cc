@@ -330,7 +330,7 @@ void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now
   } else if (!backup.warning.empty()) {
     finding = {Verdict::kFail, "backup", "no backup could be written yet", {}};
   }
-  out->Add(NodeSubject(node_id), finding, "holdfast backup holdfast.backup");
+  out->Add(NodeSubject(node_id), finding, "holdfast status");
 }
 
 std::vector<PortProbe> PortsToProbe(const MemberFacts& member, smtp::DnsNotes& dns) {
@@ -408,6 +408,15 @@ std::vector<smtp::IpAddress> LinkAddresses(const StreamSettings& stream,
                                            const std::vector<MemberFacts>& members,
                                            const ClusterIdentity& identity, smtp::DnsNotes& dns,
                                            Diagnosis* out) {
+  if (!stream.unsubscribe_url.starts_with("https://")) {
+    out->Add(StreamSubject(stream),
+             {Verdict::kWarn,
+              "unsubscribe",
+              format("{} is only for tests: recipients need an https URL", stream.unsubscribe_url),
+              {}},
+             "holdfast policy edit");
+    return {};
+  }
   const std::string host = LinkHost(stream.unsubscribe_url);
   if (const auto literal = smtp::IpAddress::Parse(host)) return {*literal};
   HostAddresses found = LookUpHost(host, dns);

@@ -98,7 +98,7 @@ struct LinkProbe {
   int code = 0;
   std::string body;
 };
-// The host of an unsubscribe_url, without port and brackets.
+// The host of an https URL, without port and brackets.
 std::string LinkHost(std::string_view url);
 // Adds a finding if there are none.
 std::vector<smtp::IpAddress> LinkAddresses(const StreamSettings& stream,

@@ -138,6 +138,15 @@ TEST_F(FindingsTest, LinkMustReachOurPageAtEveryAddress) {
   EXPECT_EQ(Take(), "ok unsubscribe stream news;fail unsubscribe stream news;");
 }
 
+TEST_F(FindingsTest, PlainLinkOnLoopbackIsNotFetched) {
+  StreamSettings stream;
+  stream.name = "news";
+  stream.unsubscribe_url = "http://127.0.0.1:8080";
+  smtp::DnsNotes dns;
+  EXPECT_TRUE(LinkAddresses(stream, {}, {}, dns, &found_).empty());
+  EXPECT_EQ(Take(), "warn unsubscribe stream news;");
+}
+
 TEST_F(FindingsTest, TextFromDnsNeverBecomesTheCommand) {
   DiagnoseDomain({"a.example", {{Verdict::kFail, "SPF", "\xff `holdfast queue remove`", {}}}}, true,
                  &found_);

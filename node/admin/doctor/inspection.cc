@@ -44,6 +44,12 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
     out->Add(NodeSubject(self_), {Verdict::kWarn, "policy", warning, {}});
   }
   DiagnoseBackup(self_, parts_.health.backup(), parts_.clock.Now(), out);
+  if (parts_.settings.console && !parts_.policy.Current()->settings().page_login) {
+    out->Add(
+        NodeSubject(self_),
+        {Verdict::kWarn, "ports", "its console admits nobody: the policy has no page_login", {}},
+        "holdfast setup --console");
+  }
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
   InspectNextMember(out);

@@ -55,6 +55,7 @@ std::optional<ObservedCertificate> PresentedBy(const smtp::TlsContext& server,
   BIO* client_end = nullptr;
   BIO* server_end = nullptr;
   HOLDFAST_CHECK(client && served && BIO_new_bio_pair(&client_end, 0, &server_end, 0) == 1);
+  SSL_set_app_data(served.get(), const_cast<smtp::TlsContext*>(&server));  // For its selector.
   SSL_set_bio(client.get(), client_end, client_end);
   SSL_set_bio(served.get(), server_end, server_end);
   if (!name.empty()) {
