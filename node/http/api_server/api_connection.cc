@@ -211,7 +211,8 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
   stream_->ExpireAfterSilence(parts_.settings.idle_timeout, parts_.settings.body_timeout);
   const absl::Status written = co_await stream_->Write(std::move(bytes));
   if (!written.ok() || keep_alive) co_return written.ok();
-  if (parser.done()) {
+  // A hand-written health check may read until the connection ends.
+  if (parser.done() || (parts_.settings.syntax == HttpSyntax::kLenient && !client_.tls.active)) {
     co_await stream_->CloseGracefully(kRefusalLinger);
   } else {
     co_await DropInput();

@@ -250,7 +250,9 @@ TEST_F(MonitorPagesTest, ClosesOnNonsense) {
   Start();
   Client client(server_->bound().port);
   client.Send("EHLO me\r\n\r\n");
+  const absl::Duration sent = clock_.SinceBoot();
   EXPECT_TRUE(client.ReadAll().starts_with("HTTP/1.1 400 "));
+  EXPECT_LT(clock_.SinceBoot() - sent, absl::Seconds(9)) << "it waited for the client to close";
   EXPECT_EQ(BodyOf(Get("/healthz")), "ok\n") << "others are served on";
 }
 
