@@ -19,12 +19,13 @@ std::shared_ptr<const ServerCertificate> BestLoadable(const ServerCertificates& 
   return best;
 }
 
-// The length of the longest ending that `host` shares with one of the names.
-ptrdiff_t CommonEnding(const CertificateFacts& facts, const std::string& host) {
-  ptrdiff_t longest = 0;
+// The lengths of the ending and of the beginning that `host` shares with the most similar name.
+std::pair<ptrdiff_t, ptrdiff_t> Similarity(const CertificateFacts& facts, const std::string& host) {
+  std::pair<ptrdiff_t, ptrdiff_t> longest;
   for (const std::string& name : facts.names) {
     const auto differs = std::mismatch(host.rbegin(), host.rend(), name.rbegin(), name.rend());
-    longest = std::max(longest, differs.first - host.rbegin());
+    longest = std::max(longest, std::pair(differs.first - host.rbegin(),
+                                          std::ranges::mismatch(host, name).in1 - host.begin()));
   }
   return longest;
 }
@@ -125,7 +126,7 @@ std::shared_ptr<const ServerCertificate> CertificateSelector::Default() const {
   if (auto covering = Covering(hostname_)) return covering;
   if (auto own = file(); own != nullptr || stored_ == nullptr) return own;
   return BestLoadable(stored_->All(), [this, now = clock_.Now()](const ServerCertificate& one) {
-    return std::pair(one.facts().ValidAt(now), CommonEnding(one.facts(), hostname_));
+    return std::pair(one.facts().ValidAt(now), Similarity(one.facts(), hostname_));
   });
 }
 

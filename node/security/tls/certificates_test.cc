@@ -237,7 +237,8 @@ TEST_F(CertificatesTest, ReportsAMissingCertificate) {
   EXPECT_EQ(certificates_->tls()->Current(), nullptr);
   EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("no SMTP certificate yet")));
   Store("a", {"shop.test", &ca_});
-  Store("shared", {"relay.test", &ca_});
+  Store("b", {"shop.relay.test", &ca_});
+  Store("shared", {"mail.relay.test", &ca_});
   EXPECT_EQ(Origin(), "shared");
   EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("covers the hostname")));
   EXPECT_THAT(Metrics(), HasSubstr("\nholdfast_certificate_missing 1"));
