@@ -301,7 +301,12 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
     steps_.Say("HTTP API", format("on {}; `holdfast user key add NAME` creates a key",
                                   node.api->address.ToString()));
   }
-  if (options_.console && node.console) steps_.Say("Console", node.console->url);
+  if (options_.console && node.console) {
+    const std::string own = format("https://{}:{}/", node.hostname, node.console->address.port);
+    const std::string direct =
+        node.console->tls ? own : format("http://{}/", node.console->address.ToString());
+    steps_.Say("Console", node.console->url.empty() ? direct : node.console->url);
+  }
   if (options_.return_domain.empty()) return;
   const bool receives =
       std::any_of(node.listeners.begin(), node.listeners.end(),

@@ -87,7 +87,7 @@ class Machine:
         self.node.start()
         for step in ("Certificate", "Console login", "Submission"):
             self.kill_after(step)
-        self.output += self.setup(*self.services)
+        self.output += self.setup(*self.services, says=f"https://{NAME}:7443/")
         expect_equal(len(self.node.cli_json("dkim", "list")["keys"]), 1, "DKIM keys")
         password = re.findall(r"shown once: (\S+)", self.output)[-1]
         self.curl("--user", f"admin:{password}", f"https://{NAME}:7443/overview.json")
