@@ -17,6 +17,8 @@ constexpr int kInvalidPerHourWhileIncomplete = 3;
 constexpr absl::Duration kFirstBackoffAfterRefusal = absl::Minutes(5);
 constexpr absl::Duration kFirstBackoff = absl::Seconds(10);
 constexpr absl::Duration kBackoffMax = absl::Hours(4);
+// An import that nobody renews is replaced this long before it expires, or later if short-lived.
+constexpr absl::Duration kImportMargin = absl::Hours(7 * 24);
 // By its age, an open order is polled less often, then reported, and finally abandoned.
 constexpr absl::Duration kOrderQuick = absl::Seconds(20);
 constexpr absl::Duration kOrderSlow = absl::Minutes(15);
@@ -59,7 +61,8 @@ absl::Time NextAttempt(const record::AcmeOrder& order, const std::vector<AcmeMem
 
 void FindCertificate(const std::string& name, const AcmeCluster& cluster, AcmeNamePlan* plan) {
   const auto is_valid_import = [&](const AcmeCertificate& one) {
-    return one.ordered_for.empty() && one.facts.ValidAt(cluster.now);
+    return one.ordered_for.empty() && one.facts.ValidAt(cluster.now) &&
+           one.facts.ValidAt(cluster.now + one.facts.WarningPeriod(kImportMargin));
   };
   // Nodes prefer an ordered certificate to a self-signed one, so it still needs renewal.
   const auto rank = [&](const AcmeCertificate& one) {

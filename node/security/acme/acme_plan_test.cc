@@ -64,8 +64,9 @@ TEST_F(AcmePlanTest, ABackdatedCertificateIsNotDueOnArrival) {
   EXPECT_EQ(Delay(), kDay);
 }
 
-TEST_F(AcmePlanTest, AnImportCountsUntilItExpiresAndThenProvidesTheKey) {
-  Store("*.example.com", kDay);
+TEST_F(AcmePlanTest, AnImportCountsUntilItsLastWeekAndThenProvidesTheKey) {
+  Store("*.example.com", 90 * kDay);
+  cluster_.now += 82.5 * kDay;
   EXPECT_FALSE(Plan().needed);
   cluster_.now += kDay;
   EXPECT_TRUE(Due());
