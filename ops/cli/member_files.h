@@ -57,7 +57,7 @@ bool WriteBundle(Session& session, const admin::Bundle& bundle, const std::strin
 bool EnableClustering(Session& session, const NewNode& self, const LocalService& local,
                       MemberFiles& files);
 
-// The same for `holdfast setup`, with the CA beside the node file `config`. The node must be running.
+// The same for `holdfast setup`, with the CA beside the node file `config` of a running node.
 // Does nothing if it has an admin port.
 bool EnableRemoteAdministration(Session& session, const std::string& config);
 

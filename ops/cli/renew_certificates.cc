@@ -1,5 +1,5 @@
-// `holdfast cluster renew-certificates`: signs each node's certificate again. The key stays, so only
-// one file changes, and an interruption cannot leave a pair that does not match. It uses ssh,
+// `holdfast cluster renew-certificates`: signs each node's certificate again. The key stays, so
+// only one file changes, and an interruption cannot leave a mismatched pair. It uses ssh,
 // because a node may not write its own configuration, and because that works after the expiry too.
 #include <fmt/ranges.h>
 

@@ -72,7 +72,7 @@ absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& aut
                                                      const std::string& role,
                                                      const Validity& validity);
 
-// The first certificate in `pem`, with its key and names and another validity. `authority` must have
+// The first certificate in `pem`, with the same key and a new validity. `authority` must have
 // issued it.
 absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority,
                                                std::string_view pem, const Validity& validity);
