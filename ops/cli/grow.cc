@@ -134,6 +134,10 @@ class Growth {
   }
 
   absl::Status ReadNewNodes() {
+    // The cluster forgets whom a node replaced once that one has left.
+    const bool has_left =
+        request_.replaces < cluster_.next_node_id() &&
+        std::ranges::count(cluster_.nodes(), request_.replaces, &admin::ClusterNode::node_id) == 0;
     for (const std::string& text : request_.nodes) {
       const bool lacks_id = request_.replaces != 0 && text.find('=') == std::string::npos &&
                             cluster_.next_node_id() != 0;
@@ -142,7 +146,10 @@ class Growth {
           ReadNewNode(lacks_id ? format("{}={}", cluster_.next_node_id(), text) : text));
       for (const admin::ClusterNode& node : cluster_.nodes()) {
         if (node.node_id() == request_.replaces) fresh.store_only = node.store_only();
-        if (node.replaces_node_id() != request_.replaces || !lacks_id) continue;
+        const bool is_successor =
+            node.replaces_node_id() == request_.replaces ||
+            (has_left && node.node_id() > request_.replaces && AddressOf(node) == fresh.address());
+        if (!is_successor || !lacks_id) continue;
         fresh.node_id = node.node_id();  // An earlier run announced it.
         if (AddressOf(node) == fresh.address()) continue;
         return MakeStatus(absl::StatusCode::kFailedPrecondition,
