@@ -305,11 +305,12 @@ class Setup {
     return true;
   }
 
-  // A port 25 that is already public keeps its address families.
+  // Commands of earlier versions, and a port 25 that is already public, stay on IPv4.
   bool ListensOnIpv6() const {
     constexpr std::string_view kIpv6 = "\"[::]:25\"";
     if (node_.head().find(kIpv6) != std::string::npos) return true;
-    return !node_.edited() && node_.existing.find("]:25\"") == std::string::npos &&
+    return !services_.options().empty() && !node_.edited() &&
+           node_.existing.find("]:25\"") == std::string::npos &&
            node_.existing.find("\"0.0.0.0:25\"") == std::string::npos && HasIpv6();
   }
 
