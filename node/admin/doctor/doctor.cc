@@ -260,7 +260,7 @@ void Doctor::Probe(const std::string& destination, Diagnosis* out) {
 
 void Doctor::Share(const std::vector<MemberFacts>& members, const Diagnosis& probed) {
   // The overview has current sources for these.
-  const std::set<std::string> current = {"state", "policy", "backup", "outbound"};
+  const std::set<std::string> current = {"state", "policy", "outbound"};
   admin::DiagnoseResponse problems;
   for (const Verdict verdict : {Verdict::kFail, Verdict::kWarn}) {
     for (const admin::DoctorFinding& one : probed.findings()) {

@@ -226,7 +226,8 @@ void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now
     for (const std::string& warning : node.warnings()) {
       // The policy file is compared anew by each node.
       if (warning == node.cannot_lead() || warning.starts_with(kUnappliedSeedText)) continue;
-      out->Add(NodeSubject(node.node_id()), {Verdict::kWarn, "state", warning, {}});
+      out->Add(NodeSubject(node.node_id()), {Verdict::kWarn, "state", warning, {}},
+               warning.starts_with("DANE") ? kRestartCommand : "");
     }
   }
 }
@@ -322,7 +323,10 @@ void DiagnoseDomain(const DomainReport& report, bool with_passes, Diagnosis* out
 void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now, Diagnosis* out) {
   Finding finding{Verdict::kOk, "backup", "the first nightly backup is not due yet", {}};
   if (!backup.enabled) {
-    finding = {Verdict::kUnknown, "backup", "nightly backups are off in the node file", {}};
+    finding = {Verdict::kUnknown,
+               "backup",
+               "the daemon writes no backups: they are disabled or left to a systemd timer",
+               {}};
   } else if (backup.newest) {
     const absl::Duration age = std::max(now - *backup.newest, absl::ZeroDuration());
     if (age > kBackupAgeMax) finding.verdict = Verdict::kFail;

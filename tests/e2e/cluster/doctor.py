@@ -151,10 +151,16 @@ def an_edited_policy_file_is_found_without_a_reload(at):
     wait_until(lambda: ("warn", "policy", "node 2") not in at.doctor(), SECONDS, "applied", poll=0.5)
 
 
-def a_node_without_tls_fails(at):
+def a_node_without_tls_or_a_recent_backup_fails(at):
+    backups = at.nodes[2].data / "backups"
+    backups.mkdir(exist_ok=True)
+    (backups / "holdfast-20200101-000000.backup").touch()
+    read_only = f'mount --bind -o ro {backups} {backups} && exec "$@"'
+    at.nodes[2].options = dataclasses.replace(at.nodes[2].options, enter=("unshare", "-m", "sh", "-c", read_only, "sh"))
     at.restart(3, at.tls, "")
     at.wait_in_overviews("port 25 offers neither STARTTLS nor AUTH, unlike node 1")
-    at.wait_for(("fail", "TLS", "node 3"))
+    at.wait_for(("fail", "TLS", "node 3"), ("fail", "backup", "node 3"))
+    at.wait_in_overviews("the last backup is")
 
 
 def dead_nodes_fail_with_or_without_quorum(at):
@@ -177,7 +183,7 @@ def main():
         at.nodes[0].cli("secret", "key", "create", "--file", f"{folder}/secrets.key")
         for case in (a_next_hop_is_tested_and_needs_no_ptr, published_advice_makes_it_pass,
                      a_dead_link_and_return_domain_are_named, the_link_is_fetched_at_each_address,
-                     an_edited_policy_file_is_found_without_a_reload, a_node_without_tls_fails,
+                     an_edited_policy_file_is_found_without_a_reload, a_node_without_tls_or_a_recent_backup_fails,
                      dead_nodes_fail_with_or_without_quorum):
             counter.run(case.__name__.replace("_", " "), case, at)
     return counter.finish()
