@@ -16,6 +16,8 @@
 #include <system_error>
 #include <vector>
 
+#include "node/config/dual_stack.h"
+
 namespace holdfast::node {
 namespace {
 
@@ -115,8 +117,11 @@ std::vector<ListenAddress> ListenAddressesOf(const NodeSettings& node) {
   std::vector<ListenAddress> all;
   all.reserve(node.listeners.size());
   for (const ListenerSettings& one : node.listeners) all.push_back({"listeners", one.address});
-  if (node.api) all.push_back({"api", node.api->address});
-  if (node.console) all.push_back({"console", node.console->address});
+  const auto add_http = [&all](const char* setting, const HttpEndpointSettings& http) {
+    for (const SocketAddress& one : ExpandDualStack(http.address)) all.push_back({setting, one});
+  };
+  if (node.api) add_http("api", *node.api);
+  if (node.console) add_http("console", *node.console);
   for (const SocketAddress& one : node.acme_addresses) all.push_back({"acme_addresses", one});
   if (node.http_address) all.push_back({"http_address", *node.http_address});
   if (node.ready_address) all.push_back({"ready_address", *node.ready_address});

@@ -18,6 +18,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
 #include "node/config/config_values.h"
+#include "node/config/dual_stack.h"
 #include "node/config/listener_reader.h"
 #include "node/config/memory_budgets.h"
 #include "node/config/node_limits_reader.h"
@@ -361,10 +362,17 @@ class NodeReader {
                         std::string_view credentials, HttpEndpointSettings* endpoint) {
     endpoint->proxy_from = ReadProxyFrom(scope);
     if (scope.Has("tls")) endpoint->tls = ReadServerTls(scope.Nested("tls"));
-    const std::optional<SocketAddress> address = ReadAddress(scope, "address");
+    const std::string text = scope.Has("address") ? scope.Text("address") : "";
+    std::optional<SocketAddress> address;
+    if (text.starts_with("*:")) address = SocketAddress::Parse("0.0.0.0" + text.substr(1));
+    if (address) {
+      address->ip = kDualStackIp;
+    } else {
+      address = ReadAddress(scope, "address");
+    }
     if (!address) return;
     endpoint->address = *address;
-    Occupy(scope, "address", *address, name);
+    for (const SocketAddress& one : ExpandDualStack(*address)) Occupy(scope, "address", one, name);
     if (endpoint->tls || address->IsLoopback()) return;
     endpoint->tls = settings_.tls;
     if (endpoint->tls) return;

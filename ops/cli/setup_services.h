@@ -1,7 +1,8 @@
 // ops/cli/setup_services.h
 // Carries out the service options of `holdfast setup` (setup/service_plan.h). Each step starts from
 // the present state of the node and the cluster, so an interrupted run can be repeated.
-// Threads: one. Lifetime: `steps` outlives it. Errors: false means that the session has printed one.
+// Threads: one. Lifetime: `steps` outlives it.
+// Errors:  false means that the session has printed one.
 #pragma once
 
 #include <string>
@@ -32,7 +33,7 @@ class SetupServices {
   // `existing`.
   bool ExtendNodeFile(const std::string& existing, std::string& text);
 
-  // With a running node: restarts it if its node file `config` is newer, and configures the cluster.
+  // Restarts the running node if its node file `config` is newer, and configures the cluster.
   bool Enable(const std::string& config);
 
  private:

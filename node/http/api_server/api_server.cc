@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "base/mutex.h"
+#include "node/config/dual_stack.h"
 #include "node/http/api_server/api_connection.h"
 #include "node/security/auth/users.h"
 #include "smtp/server/proxied_client.h"
@@ -95,13 +96,15 @@ class ApiServer::Impl : public std::enable_shared_from_this<Impl> {
 };
 
 absl::Status ApiServer::Impl::Bind() {
-  const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(settings_.address.ip);
+  const bool dual_stack = settings_.address.ip == kDualStackIp;
+  const std::optional<smtp::IpAddress> ip =
+      smtp::IpAddress::Parse(dual_stack ? "::" : settings_.address.ip);
   if (!ip) return absl::InvalidArgumentError("not an IP address");
   const auto endpoint = smtp::ToAsio({*ip, settings_.address.port});
   boost::system::error_code error;
   acceptor_.open(endpoint.protocol(), error);
   if (!error) acceptor_.set_option(boost::asio::socket_base::reuse_address(true), error);
-  if (!error && !ip->is_v4()) acceptor_.set_option(boost::asio::ip::v6_only(true), error);
+  if (!error && !ip->is_v4()) acceptor_.set_option(boost::asio::ip::v6_only(!dual_stack), error);
   if (!error) acceptor_.bind(endpoint, error);
   if (!error) acceptor_.listen(boost::asio::socket_base::max_listen_connections, error);
   if (!error) bound_ = smtp::FromAsio(acceptor_.local_endpoint(error));

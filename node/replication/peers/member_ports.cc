@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/config/dual_stack.h"
 
 namespace holdfast::node {
 namespace {
@@ -24,7 +25,9 @@ peer_call::Ports PortsOf(const NodeSettings& settings) {
     port.set_proxied(proxied);
   };
   const auto add_http = [&add](PortUse use, const HttpEndpointSettings& http) {
-    add(use, http.address, http.tls.has_value(), !http.proxy_from.empty());
+    for (const SocketAddress& one : ExpandDualStack(http.address)) {
+      add(use, one, http.tls.has_value(), !http.proxy_from.empty());
+    }
   };
   for (const ListenerSettings& one : settings.listeners) {
     const bool tls = one.tls != ListenerTls::kNone;

@@ -40,6 +40,7 @@ bool IsOwnPort(std::string_view port) {
 // port.
 std::string OnAnyMachine(const std::string& address) {
   const bool is_ipv6 = address.starts_with('[');
+  if (address.starts_with("*:")) return address;
   if (address.starts_with("127.") || address.starts_with("[::1]")) return address;
   const size_t colon = address.rfind(':');
   return (is_ipv6 ? "[::]" : "0.0.0.0") +

@@ -126,12 +126,12 @@ absl::StatusOr<std::string> WebServiceLines(const config::NodeConfig& node,
       if (!options.acme_address.empty()) break;
     }
   }
+  const std::string web = hosts[0] == "0.0.0.0" && hosts.back() == "[::]" ? "*" : hosts[0];
   if (options.api && !node.has_api()) {
-    lines += format("api {{ address: {} }}\n", quoted(options.api_address, hosts[0] + ":443"));
+    lines += format("api {{ address: {} }}\n", quoted(options.api_address, web + ":443"));
   }
   if (options.console && !node.has_console()) {
-    lines +=
-        format("console {{ address: {} }}\n", quoted(options.console_address, hosts[0] + ":7443"));
+    lines += format("console {{ address: {} }}\n", quoted(options.console_address, web + ":7443"));
   }
   return lines;
 }

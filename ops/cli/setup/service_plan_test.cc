@@ -21,7 +21,8 @@ ServiceOptions AllServicePorts() {
 
 TEST(ServicePlanTest, ASecondRunAddsNothing) {
   const std::string lines = ServiceResult(ServiceLines("", AllServicePorts(), {.ipv6 = true}));
-  for (const char* const address : {"0.0.0.0:587", "[::]:465", "[::]:80", "127.0.0.1:2525"}) {
+  for (const char* const address :
+       {"0.0.0.0:587", "[::]:465", "[::]:80", "*:443", "127.0.0.1:2525"}) {
     EXPECT_THAT(lines, HasSubstr(address));
   }
   EXPECT_EQ(ServiceResult(ServiceLines(lines, AllServicePorts(), {.ipv6 = true})), "");

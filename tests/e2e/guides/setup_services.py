@@ -3,7 +3,6 @@
 """
 
 import contextlib
-import pathlib
 import re
 import socket
 import subprocess
@@ -53,7 +52,8 @@ class Machine:
         tools.must("curl", "-sS", "--noproxy", "*", "--fail-with-body", "--cacert", self.certificate, *arguments)
 
     def credentials_without_a_port_get_a_note(self) -> None:
-        run = self.node.cli("user", "add", "shop", "--password-stdin", input_text="a long password\n")
+        run = self.node.cli("user", "add", "shop", "--networks", "127.0.0.0/8", "--password-stdin",
+                            input_text="a long password\n")
         expect("`holdfast setup --submission`" in run.stderr, run.stderr)
         run = self.node.cli("user", "key", "add", "shop")
         expect("`holdfast setup --api`" in run.stderr, run.stderr)
@@ -105,8 +105,6 @@ class Machine:
                 f'set ssl_ca_certificates_file="{self.certificate}"\n')
             tools.run_client(["mutt", "-s", "x", "mutt@example.org"], b"x\n",
                              {"HOME": str(self.node.directory), "PATH": "/usr/bin:/bin"})
-            if pathlib.Path("/proc/net/if_inet6").exists() and tools.must("ip", "-6", "addr"):
-                socket.create_connection(("::1", port), SECONDS).close()
         wait_until(lambda: sum(b"with ESMTPSA" in one.content for one in self.sink.records()) == 2, SECONDS,
                    "two authenticated messages")
 
@@ -121,6 +119,10 @@ class Machine:
                      "return_domain", "unsubscribe_url", "next_hop"):
             expect_equal(both.count(part), 1, f"{part} in {both}")
 
+    def all_ports_have_ipv6(self) -> None:
+        for port in (25, 443, 465, 587, 7443):
+            socket.create_connection(("::1", port), SECONDS).close()
+
 
 def main() -> int:
     netns.require()
@@ -132,6 +134,10 @@ def main() -> int:
                      machine.a_killed_setup_is_repeated, machine.mutt_works_with_its_defaults,
                      machine.later_options_keep_the_earlier_ones):
             counter.run(case.__name__.replace("_", " "), case)
+        if tools.must("ip", "-6", "addr"):
+            counter.run("all ports have IPv6", machine.all_ports_have_ipv6)
+        else:
+            counter.skip("all ports have IPv6", "this machine has no IPv6")
     return counter.finish()
 
 
