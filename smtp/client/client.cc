@@ -164,9 +164,11 @@ ClientStep Connection::Impl::OnFailure(const absl::Status& why) {
     return core.OnNotSent(absl::AbortedError("the attempt was cancelled locally"));
   }
   // With TLS 1.3 the server rejects a certificate only after our side of the handshake has ended.
-  // A handshake that fails without the server's alert has another cause, such as its certificate.
+  // It may close without an alert, so only our own rejections of its certificate are excluded.
   const bool by_server =
-      tls_fault.empty() ? remote.tls.active : tls_fault.find(" alert ") != std::string::npos;
+      tls_fault.empty()
+          ? remote.tls.active
+          : !remote.tls.active && !tls_fault.starts_with("TLS handshake: certificate");
   const bool begins_tls = (core.phase() == Phase::kGreeting || core.phase() == Phase::kEhlo ||
                            core.phase() == Phase::kStartTls);
   if (by_server && begins_tls && !silent && TlsFor(options.core.tls)->LacksClientAuth()) {

@@ -169,7 +169,7 @@ class Trial:
             wait_says(self.first, "lacks the extended key usage clientAuth", "--output", "json", "queue", "list")
             wait_says(self.first, "the client certificate ours expires in 5 days", "status")
             context.maximum_version = ssl.TLSVersion.TLSv1_2
-            wait_says(self.first, "unsupported certificate; the route's client", "route", "test", "one.test")
+            wait_says(self.first, "lacks the extended key usage clientAuth", "route", "test", "one.test")
             context.load_cert_chain(*self.own)
             said = self.first.cli("route", "test", "one.test", check=False).stdout
             expect("handshake: certificate" in said and "clientAuth" not in said, f"an untrusted server: {said}")
