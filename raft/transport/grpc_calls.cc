@@ -39,8 +39,13 @@ GrpcCallLink::GrpcCallLink(const GrpcTransportOptions& options, const GrpcCreden
     : options_(options),
       handler_(handler),
       peer_(std::move(peer)),
-      channel_(credentials.Connect(options, peer_.address)),
-      stub_(peer::Peer::NewStub(channel_)) {}
+      credentials_(credentials),
+      connection_(std::make_shared<Connection>(credentials.Connect(options, peer_.address))) {}
+
+std::shared_ptr<GrpcCallLink::Connection> GrpcCallLink::connection() {
+  MutexLock lock(mutex_);
+  return connection_;
+}
 
 absl::Status GrpcCallLink::CheckRoom(uint64_t bytes) const {
   if (stopping_) return Stopped();
@@ -66,7 +71,7 @@ void GrpcCallLink::Call(std::string request, absl::Duration timeout, CallReply d
       MakeHello(options_, peer_.node, peer::STREAM_CALL, /*host=*/std::string());
   asked->request.set_request(std::move(request));
   // True: connect, if there is no connection.
-  const bool ready = channel_->GetState(true) == GRPC_CHANNEL_READY;
+  const bool ready = connection()->channel->GetState(true) == GRPC_CHANNEL_READY;
   std::shared_ptr<Asked> greeting;
   bool waiting = true;
   absl::Status refused;
@@ -127,7 +132,7 @@ void GrpcCallLink::Greet(const std::shared_ptr<Asked>& greeting) {
   *greeting->request.mutable_hello() =
       MakeHello(options_, peer_.node, peer::STREAM_CALL, handler_.Hello(peer_.node));
   greeting->context->set_deadline(DeadlineIn(options_.connect_timeout + options_.hello_timeout));
-  stub_->async()->Call(
+  connection()->stub.async()->Call(
       greeting->context.get(), &greeting->request, &greeting->answer,
       [this, greeting](const grpc::Status& status) { OnGreeted(*greeting, status); });
 }
@@ -192,8 +197,9 @@ void GrpcCallLink::OnGreeted(Asked& greeting, const grpc::Status& status) {
 
 void GrpcCallLink::Ask(const std::shared_ptr<Asked>& asked) {
   asked->context->set_deadline(asked->deadline);
-  stub_->async()->Call(asked->context.get(), &asked->request, &asked->answer,
-                       [this, asked](const grpc::Status& status) { OnAnswered(*asked, status); });
+  connection()->stub.async()->Call(
+      asked->context.get(), &asked->request, &asked->answer,
+      [this, asked](const grpc::Status& status) { OnAnswered(*asked, status); });
 }
 
 absl::StatusOr<std::string> GrpcCallLink::ResultOf(Asked& asked, const grpc::Status& status) {
@@ -253,7 +259,15 @@ void GrpcCallLink::LogDown(const absl::Status& why) {
        {"reason", why.ToString()}});
 }
 
-void GrpcCallLink::PeerCame() { grpc::experimental::ChannelResetConnectionBackoff(channel_.get()); }
+void GrpcCallLink::PeerCame() {
+  const std::shared_ptr<Connection> old = connection();
+  grpc::experimental::ChannelResetConnectionBackoff(old->channel.get());
+  // That does not end the backoff of gRPC's resolver, which grows to two minutes.
+  MutexLock lock(mutex_);
+  if (last_error_.find("DNS resolution failed") == std::string::npos) return;
+  last_error_.clear();
+  connection_ = std::make_shared<Connection>(credentials_.Connect(options_, peer_.address));
+}
 
 void GrpcCallLink::RequestStop() {
   // Under the lock, so that none is done meanwhile. Those that wait end with the greeting.

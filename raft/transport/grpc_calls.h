@@ -65,6 +65,14 @@ class GrpcCallLink : public std::enable_shared_from_this<GrpcCallLink> {
     grpc::Alarm alarm;     // Of the deadline, while it waits.
   };
 
+  struct Connection {
+    explicit Connection(std::shared_ptr<grpc::Channel> made)
+        : channel(std::move(made)), stub(channel) {}
+    std::shared_ptr<grpc::Channel> channel;
+    peer::Peer::Stub stub;
+  };
+
+  std::shared_ptr<Connection> connection();
   absl::Status CheckRoom(uint64_t bytes) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Remove(const Asked& asked) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Ends a call that was removed while running_ was counted up.
@@ -83,11 +91,11 @@ class GrpcCallLink : public std::enable_shared_from_this<GrpcCallLink> {
   const GrpcTransportOptions& options_;
   PeerHandler& handler_;
   const PeerAddress peer_;
-  const std::shared_ptr<grpc::Channel> channel_;
-  const std::unique_ptr<peer::Peer::Stub> stub_;
+  const GrpcCredentials& credentials_;
 
   Mutex mutex_;
   CondVar changed_;
+  std::shared_ptr<Connection> connection_ ABSL_GUARDED_BY(mutex_);
   std::map<uint64_t, std::shared_ptr<Asked>> calls_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<Asked> greeting_ ABSL_GUARDED_BY(mutex_);  // While it is under way.
   uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = 0;
