@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <istream>
 #include <memory>
+#include <utility>
 
 #include "base/ascii.h"
 #include "base/text.h"
@@ -263,7 +264,12 @@ class Setup {
     if (RecordsLatestOptions()) node_.appended = AppendedText(node_.existing);
     const bool node_runs = FindRunningNode(session_, node_.existing);
     if (!services_.Prepare(node_runs)) return false;
-    if (!node_.edited()) answers.return_domain = services_.options().return_domain;
+    // Recorded only where it opens port 25, because a changed node file means a restart.
+    SetupAnswers known = answers;
+    Recall(node_.existing, known);
+    if (!node_.edited() && known.listen.empty() && known.trusted.empty()) {
+      answers.return_domain = services_.options().return_domain;
+    }
     if (FileExists(node_.path) && Remark(answers) == Remark(SetupAnswers())) return KeepFiles();
     if (!session_.Check(CheckMayWrite(answers.directory)) || !ReadExisting(policy_)) return false;
     Recall(node_.existing, answers);
@@ -370,7 +376,11 @@ class Setup {
     const absl::StatusOr<admin::Bundle> bundle = ReadBundle(text);
     if (!session_.Check(bundle.status())) return false;
     const std::string& directory = bundle->directory();
-    request_.answers.directory = directory;
+    const std::string asked = std::exchange(request_.answers.directory, directory);
+    if (asked != directory && asked != SetupAnswers().directory) {
+      session_.err() << format("note: --directory is ignored, because the bundle is for {}\n",
+                               Shown(directory));
+    }
     if (!session_.Check(CheckMayWrite(directory))) return false;
     if (!session_.Check(MakeNodeDirectory(directory)) || !session_.Check(UnpackBundle(*bundle))) {
       return false;

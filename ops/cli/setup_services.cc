@@ -277,13 +277,13 @@ bool SetupServices::EnableAcme(const std::string& hostname) {
   }
   for (const std::string& text : status.warnings()) steps_.Say("ACME", text, /*ok=*/false);
   for (const admin::AcmeName& name : status.names()) {
-    steps_.Say("Certificate",
-               name.has_expires()
-                   ? format("{}: valid until {}", name.name(), TimeText(name.expires()))
-                   : format("{}: none yet; it needs a node on each of the name's addresses. See "
-                            "`holdfast acme status`",
-                            name.name()),
-               name.has_expires());
+    std::string state = "being ordered; see `holdfast acme status`";
+    if (name.has_expires()) {
+      state = "valid until " + TimeText(name.expires());
+    } else if (name.state() == admin::AcmeName::FAILED) {
+      state = "none yet; it needs a node on each of its addresses. See `holdfast acme status`";
+    }
+    steps_.Say("Certificate", format("{}: {}", name.name(), state), name.has_expires());
   }
   const admin::AcmeName own = AcmeNameOf(status, hostname);
   if (own.name().empty() || own.has_expires()) return true;
