@@ -17,6 +17,13 @@ std::string IncarnationText(std::string_view incarnation) {
 
 std::string Milliseconds(uint64_t microseconds) { return format("{} ms", microseconds / 1000); }
 
+absl::Status RemovedRefusal(NodeId peer) {
+  return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                    "node {} was removed from this cluster: stop it; it may join again under a "
+                    "new id with an empty directory",
+                    peer.value());
+}
+
 }  // namespace
 
 void PeerGate::Serve(peer_call::Request::KindCase kind, CallServer server) {
@@ -139,12 +146,7 @@ absl::Status PeerGate::CheckHello(NodeId peer, const peer_call::Hello& hello) {
   const peer_call::Hello* const said = &hello;
   {
     MutexLock lock(mutex_);
-    if (removed_.contains(peer)) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "node {} was removed from this cluster: stop it; it may join again under a "
-                        "new id with an empty directory",
-                        peer.value());
-    }
+    if (removed_.contains(peer)) return RemovedRefusal(peer);
   }
   absl::StatusOr<peer_call::Hello> own = DecodeHello(Hello(peer));
   HOLDFAST_RETURN_IF_ERROR(own.status());
@@ -240,11 +242,15 @@ void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
     return;
   }
   std::shared_ptr<const CallServer> server;
+  bool is_removed = false;
   {
     MutexLock lock(mutex_);
+    is_removed = removed_.contains(peer);
     const auto found = servers_.find(decoded->kind_case());
     if (found != servers_.end()) server = found->second;
   }
+  // A node that is replaced while it runs keeps its connections, and learns of it only here.
+  if (is_removed && decoded->has_beat()) return reply(RemovedRefusal(peer));
   if (server == nullptr) {
     reply(absl::UnavailableError("the node is starting"));
     return;

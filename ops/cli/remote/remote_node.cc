@@ -22,8 +22,13 @@ bool AcceptsMail(const admin::ClusterStatusResponse& cluster) {
   });
 }
 
+// A node that no longer votes keeps its last leader, also when it has lost all contact.
 bool HasControlLeader(const admin::ClusterStatusResponse& cluster) {
-  return !cluster.groups().empty() && cluster.groups(0).leader_node_id() != 0;
+  const uint64_t leader = cluster.groups().empty() ? 0 : cluster.groups(0).leader_node_id();
+  return leader != 0 &&
+         std::ranges::none_of(cluster.nodes(), [leader](const admin::ClusterNode& node) {
+           return node.node_id() == leader && node.state() == admin::SILENT;
+         });
 }
 
 }  // namespace
