@@ -33,6 +33,8 @@ using Stub = admin::Admin::Stub;
 
 // Needed for learners that wait until they make an odd number of voters.
 constexpr uint32_t kFeatureLevel = 2;
+// Builds that lack this level reject a bundle with certificate files.
+constexpr uint32_t kBundledCertificatesLevel = 4;
 // Includes the restart of a single node.
 constexpr double kGrowSeconds = 600;
 // ClusterJoin waits for a replacement until its deadline, but the node cannot start before it has
@@ -171,9 +173,16 @@ class Growth {
     return absl::OkStatus();
   }
 
+  // Then the new node may get that build too.
+  bool HasOldBuild() const {
+    return std::ranges::any_of(cluster_.nodes(), [](const admin::ClusterNode& node) {
+      return node.feature_level() != 0 && node.feature_level() < kBundledCertificatesLevel;
+    });
+  }
+
   bool ReadLocalFiles() {
     if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
-    files_.tls_files = ReadTlsFilesOf(files_.node_file);
+    if (!HasOldBuild()) files_.tls_files = ReadTlsFilesOf(files_.node_file);
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
            (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
@@ -209,7 +218,8 @@ class Growth {
     files_.directory = files->directory();
     files_.secrets_key = files->secrets_key();
     files_.admin_authority = files->admin_authority();
-    files_.tls_files.insert(files->tls_files().begin(), files->tls_files().end());
+    if (!HasOldBuild())
+      files_.tls_files.insert(files->tls_files().begin(), files->tls_files().end());
     return CanBeWritten();
   }
 
@@ -376,6 +386,14 @@ class Growth {
   }
 
   void NoteDifferences() {
+    if (!alone_ &&
+        !ParseMemberFile(files_.node_file).value_or(config::NodeConfig()).admin().has_tcp()) {
+      session_.err() << "note: this member has no admin port, so new nodes get none; `holdfast "
+                        "setup --remote-admin` on each node opens it\n";
+    } else if (!alone_ && request_.admin_port != kAdminPort) {
+      session_.err() << "note: --admin-port applies only to a single node; new nodes get this "
+                        "member's admin port\n";
+    }
     for (const std::string& setting : SettingsNotCopied(files_.node_file)) {
       session_.err() << format("note: not copied, because it is specific to the machine: {}\n",
                                Shown(setting));

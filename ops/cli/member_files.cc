@@ -59,31 +59,31 @@ void RestoreNodeFile(Session& session, const LocalService& local, const std::str
   session.Fail(format("{} was restored, and the node is running with it", local.config));
 }
 
-bool WriteOwnFiles(Session& session, const NewNode& self, const LocalService& local,
-                   const MemberFiles& files) {
+bool WriteOwnFiles(Session& session, const NewNode& self, const MemberFiles& files) {
   const std::string& directory = files.directory;
   const std::string name = format("{}/node{}", directory, self.node_id);
   const absl::StatusOr<KeyedCertificate> made = CertificateOf(self, files.authority);
   const NewFileOptions secret{.secret = true, .replace = true, .for_node = true};
   const NewFileOptions open{.replace = true, .keep_rights = true};
-  // Validated before it replaces the working file.
-  const std::string draft = local.config + ".grown";
   const bool has_pair =
       FileExists(name + ".key") &&
       IsIssuedBy(ReadRegularFile(name + ".pem").value_or(""), files.authority.certificate_pem);
-  if (!session.Check(made.status()) ||
-      (!has_pair && (!session.Check(WriteNewFile(name + ".key", made->key_pem, secret)) ||
-                     !session.Check(WriteNewFile(name + ".pem", made->certificate_pem, open)))) ||
-      !session.Check(WriteNewFile(directory + "/ca.pem", files.authority.certificate_pem, open)) ||
-      !session.Check(WriteNewFile(draft, files.node_file, open))) {
-    return false;
-  }
+  return session.Check(made.status()) &&
+         (has_pair || (session.Check(WriteNewFile(name + ".key", made->key_pem, secret)) &&
+                       session.Check(WriteNewFile(name + ".pem", made->certificate_pem, open)))) &&
+         session.Check(WriteNewFile(directory + "/ca.pem", files.authority.certificate_pem, open));
+}
+
+bool ReplaceNodeFile(Session& session, const LocalService& local, const std::string& text) {
+  const NewFileOptions open{.replace = true, .keep_rights = true};
+  // Validated before it replaces the working file.
+  const std::string draft = local.config + ".grown";
+  if (!session.Check(WriteNewFile(draft, text, open))) return false;
   const bool is_right = IsNodeFileRight(draft);
   std::remove(draft.c_str());
-  if (is_right) return session.Check(WriteNewFile(local.config, files.node_file, open));
-  session.Fail(
-      format("{} was not changed, because adding a `cluster` block causes the error shown above",
-             local.config));
+  if (is_right) return session.Check(WriteNewFile(local.config, text, open));
+  session.Fail(format("{} was not changed, because opening the ports causes the error shown above",
+                      local.config));
   return false;
 }
 
@@ -116,6 +116,41 @@ std::vector<config::TlsFiles> PublicTlsOf(const std::string& node_file) {
     return !pair.certificate_file().starts_with('/') || !pair.key_file().starts_with('/');
   });
   return pairs;
+}
+
+bool RestartWithNodeFile(Session& session, const LocalService& local, const std::string& before,
+                         const std::string& after) {
+  if (!ReplaceNodeFile(session, local, after)) return false;
+  if (!CanBindAfterRestart(session)) {
+    RestoreNodeFile(session, local, before);
+    return false;
+  }
+  if (!FileExists("/run/systemd/system")) {
+    session.Fail(
+        format("not finished: ports were added to {}. Restart holdfastd, then run "
+               "this command again",
+               local.config));
+    return false;
+  }
+  if (!session.json()) {
+    session.out() << "restarting this node once to open its new ports\n" << std::flush;
+  }
+  if (RestartThisNode(session, local.service, local.config)) return true;
+  if (!session.NodeAnswers()) RestoreNodeFile(session, local, before);
+  return false;
+}
+
+// All members must trust the same admin CA, so none can create its own.
+bool OpenAdminPortOfMember(Session& session, const LocalService& local, const MemberFiles& files) {
+  const std::string after = WithClustering(files.node_file, {}, files.directory, local.admin_port);
+  const std::string authority = AdminAuthorityFileOf(after);
+  if (authority.empty() || FileExists(authority))
+    return RestartWithNodeFile(session, local, files.node_file, after);
+  session.Fail(
+      format("{} is missing. Run `holdfast cert admin` where you keep the cluster's CA, copy its "
+             "{} to each node, and run this command again",
+             authority, kAdminAuthorityFile));
+  return false;
 }
 
 }  // namespace
@@ -232,26 +267,9 @@ bool EnableClustering(Session& session, const NewNode& self, const LocalService&
   files.node_file = WithClustering(before, self, files.directory, local.admin_port);
   const bool adds_admin = AdminAuthorityFileOf(before) != AdminAuthorityFileOf(files.node_file);
   if ((adds_admin && !WriteAdminAuthority(session, local, files)) ||
-      !WriteOwnFiles(session, self, local, files))
+      !WriteOwnFiles(session, self, files))
     return false;
-  if (!CanBindAfterRestart(session)) {
-    RestoreNodeFile(session, local, before);
-    return false;
-  }
-  if (!FileExists("/run/systemd/system")) {
-    session.Fail(
-        format("not finished: a `cluster` block was added to {}. Restart holdfastd, then run "
-               "this command again",
-               local.config));
-    return false;
-  }
-  if (!session.json()) {
-    session.out() << "restarting this node once to open its cluster and admin ports\n"
-                  << std::flush;
-  }
-  if (RestartThisNode(session, local.service, local.config)) return true;
-  if (!session.NodeAnswers()) RestoreNodeFile(session, local, before);
-  return false;
+  return RestartWithNodeFile(session, local, before, files.node_file);
 }
 
 bool EnableRemoteAdministration(Session& session, const std::string& config) {
@@ -259,18 +277,17 @@ bool EnableRemoteAdministration(Session& session, const std::string& config) {
   if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster)) return false;
   const auto self =
       std::ranges::find(cluster.nodes(), cluster.node_id(), &admin::ClusterNode::node_id);
-  if (self != cluster.nodes().end() && self->admin_port() != 0) return true;
-  if (self == cluster.nodes().end() || !self->address().empty()) {
-    session.Fail(
-        "this node is part of a cluster: enable its admin port as described in "
-        "docs/guides/remote-administration.md");
+  if (self == cluster.nodes().end()) {
+    session.Fail("this node is not a member of its cluster; see `holdfast status`");
     return false;
   }
+  if (self->admin_port() != 0) return true;
   MemberFiles files{.directory = std::filesystem::path(config).parent_path()};
   const LocalService local{config, "holdfastd",
                            format("{}/{}", files.directory, kAuthorityDirectory)};
-  return session.ReadFile(config, &files.node_file) &&
-         OpenAuthority(session, local.authority, cluster.cluster_id(), &files.authority) &&
+  if (!session.ReadFile(config, &files.node_file)) return false;
+  if (!self->address().empty()) return OpenAdminPortOfMember(session, local, files);
+  return OpenAuthority(session, local.authority, cluster.cluster_id(), &files.authority) &&
          EnableClustering(session, {self->node_id(), self->hostname()}, local, files);
 }
 

@@ -90,8 +90,10 @@ def make_bundle(node: harness.Node, site: credentials.Site) -> dict[str, str]:
     # Nor can they share its certificate files, or the API's fixed port.
     node.config.write_text(re.sub(r"(?m)^(api|tls) \{.*\n", "", node.config.read_text()))
     grow = ("cluster", "grow", "--config", str(node.config), "--ca", str(site.folder / "ca"), "--out", str(site.folder),
-            "--host", "127.0.0.1", "--port", ports["peer1"], "--service", "holdfast-sample", "--admin-port", "0",
+            "--host", "127.0.0.1", "--port", ports["peer1"], "--service", "holdfast-sample",
             "--node", f"2=localhost:{ports['peer2']}", "--node", f"3=localhost:{ports['peer3']}")
+    if "--admin-port" in node.cli("cluster", "grow", "--help").stdout:
+        grow += ("--admin-port", "0")
     cases.expect(not os.path.exists("/run/systemd/system"),
                  "`cluster grow` would ask systemd to restart the node: make samples in a container")
     node.start()
