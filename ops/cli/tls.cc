@@ -79,7 +79,8 @@ void AddTlsImport(CLI::App* tls, Session& session) {
                    "replaces the certificate of this name; default: its first DNS name");
   verb->add_flag_function(
       "--force", [options](int64_t) { options->request.set_force(true); },
-      "store it even if a node may lack the secrets key, or if it is not valid yet");
+      "store it even if a node may lack the secrets key or lose its certificate, or if it is not "
+      "valid yet");
   verb->add_option("--reason", *options->request.mutable_reason(), "recorded in the audit log");
   verb->footer(
       "Without FILE, it works as a hook of certbot or lego, and reads their variables.\n"

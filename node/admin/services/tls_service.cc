@@ -83,7 +83,8 @@ class TlsService final : public admin::Tls::Service {
     for (const auto& file : request.files()) files.push_back({file.name(), file.content()});
     HOLDFAST_ASSIGN_OR_RETURN(const CertifiedKey certified, ReadCertificatePem(files));
     const CertificateFacts& facts = certified.facts;
-    const std::string name = request.name().empty() ? facts.names.front() : request.name();
+    const std::string name =
+        absl::AsciiStrToLower(request.name().empty() ? facts.names.front() : request.name());
     if (!IsCertificateName(name)) {
       return absl::InvalidArgumentError(
           "invalid certificate name: give --name with 1 to 253 of the characters a-z A-Z 0-9 - _ . "
@@ -102,6 +103,7 @@ class TlsService final : public admin::Tls::Service {
                  facts.issuer));
     }
     if (facts.self_signed) response->add_warnings("the certificate is self-signed");
+    if (!request.force()) HOLDFAST_RETURN_IF_ERROR(CheckNotNeeded(name, &facts));
     CompareWithCluster(name, facts, response);
     DescribeCertificate({name, "", facts, {call.Audited(), now}}, now,
                         response->mutable_certificate());
@@ -158,24 +160,32 @@ class TlsService final : public admin::Tls::Service {
     }
   }
 
+  // Fails if a node would lose its certificate when `name` is replaced, or removed (null).
+  absl::Status CheckNotNeeded(const std::string& name, const CertificateFacts* replacement) const {
+    const std::optional<StoredCertificate> stored = parts_.store.Find(name);
+    if (!stored || !stored->facts.ValidAt(parts_.clock.Now())) return absl::OkStatus();
+    const std::vector<StoredCertificate> all = parts_.store.All();
+    for (const RelayNode& node : parts_.identities.Current().nodes) {
+      const StoredCertificate* const presented = DefaultCertificateOf(node, all);
+      const bool covers = stored->facts.Covers(node.name);
+      const bool loses = replacement != nullptr
+                             ? covers && !replacement->Covers(node.name)
+                             : covers || (presented != nullptr && presented->name == name);
+      if (!loses || AnotherCovers(all, name, node.name)) continue;
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "no stored certificate would cover {}, the hostname of node {}: {}, or use "
+                        "--force; if ACME is on, it then orders one",
+                        node.name, node.id,
+                        replacement != nullptr ? "give another --name" : "import one first");
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status Remove(const AdminCall& call, const admin::TlsRemoveRequest& request) {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
-    const std::optional<StoredCertificate> stored = parts_.store.Find(request.name());
-    if (stored && !request.force() && stored->facts.ValidAt(parts_.clock.Now())) {
-      const std::vector<StoredCertificate> all = parts_.store.All();
-      for (const RelayNode& node : parts_.identities.Current().nodes) {
-        const StoredCertificate* const presented = DefaultCertificateOf(node, all);
-        const bool is_used = stored->facts.Covers(node.name) ||
-                             (presented != nullptr && presented->name == stored->name);
-        if (!is_used || AnotherCovers(all, stored->name, node.name)) continue;
-        return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                          "no other stored certificate covers {}, the hostname of node {}: import "
-                          "one first, or use --force",
-                          node.name, node.id);
-      }
-    }
-    return parts_.store.Remove(request.name(),
-                               {call.Audited(), "tls remove", request.reason(), request.name()},
+    const std::string name = absl::AsciiStrToLower(request.name());
+    if (!request.force()) HOLDFAST_RETURN_IF_ERROR(CheckNotNeeded(name, nullptr));
+    return parts_.store.Remove(name, {call.Audited(), "tls remove", request.reason(), name},
                                call.deadline);
   }
 

@@ -241,6 +241,13 @@ absl::StatusOr<CertifiedKey> ReadCertificatePem(const std::vector<PemFile>& file
     return MakeStatus(kBadPem, "a server cannot use the certificate for {}: {}",
                       read.facts.names.front(), why);
   };
+  // `openssl req -x509` marks a server's certificate as a CA too, so its name decides.
+  const std::string& name = read.facts.names.front();
+  if (X509_check_ca(chain.front()) != 0 &&
+      X509_get_ext_by_NID(chain.front(), NID_subject_alt_name, -1) < 0 &&
+      (name.find('.') == std::string::npos || name.find(' ') != std::string::npos)) {
+    return unusable("it is a CA certificate without host names; give the server's own files");
+  }
   if ((X509_get_extended_key_usage(chain.front()) & XKU_SSL_SERVER) == 0) {
     return unusable("it lacks the extended key usage serverAuth");
   }

@@ -150,6 +150,8 @@ class Trial:
                 *(((self.own[0], path), f"{path}:1: the private key is encrypted") for path in encrypted),
                 (self.ca.issue(*HOSTS, days=(-9, -1)), "expired on"),
                 (self.ca.issue(*HOSTS, days=(1, 9)), "not valid before"),
+                ((self.ca.root, self.ca.root.with_suffix(".key")), "a CA certificate without host names"),
+                ((*self.shop, "--name", "Relay.test"), "no stored certificate would cover node1.test"),
                 ((*self.own, "--name", "acme:x"), "invalid certificate name")):
             said = refusal(self.first, "tls", "import", *map(str, arguments))
             expect(text in said, said)
@@ -193,7 +195,7 @@ class Trial:
         self.own = self.ca.issue(*HOSTS)
         said = run_hook(self.first, RENEWED_LINEAGE=f"{self.own[0].parent}/")
         expect("relay.test was replaced" in said, said)
-        self.first.cli("tls", "remove", "new.test")
+        self.first.cli("tls", "remove", "New.test")
         self.nodes[2].start()
         wait_served(self.nodes, "new.test", self.own)
 
