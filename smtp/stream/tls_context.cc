@@ -189,17 +189,4 @@ bool TlsContext::LacksClientAuth() const {
   return certificate != nullptr && (X509_get_extended_key_usage(certificate) & XKU_SSL_CLIENT) == 0;
 }
 
-absl::Status ReloadableTls::Reload() {
-  absl::StatusOr<std::shared_ptr<const TlsContext>> loaded = TlsContext::LoadServer(options_);
-  if (!loaded.ok()) return loaded.status();
-  MutexLock lock(mutex_);
-  current_ = *std::move(loaded);
-  return absl::OkStatus();
-}
-
-std::shared_ptr<const TlsContext> ReloadableTls::Current() const {
-  MutexLock lock(mutex_);
-  return current_;
-}
-
 }  // namespace holdfast::smtp

@@ -3,9 +3,8 @@
 // checking others. TLS 1.2 and newer, no renegotiation, no compression, and the server's choice of
 // cipher. It never changes; a reload makes a new one, and sessions keep the one they began with
 // (they hold a reference).
-// A TlsSource gives a server the context for each new connection. ReloadableTls is one that swaps
-// its context when files changed.
-// Threads: all are thread-safe.
+// A TlsSource gives a server the context for each new connection.
+// Threads: both are thread-safe.
 // Errors:  kInvalidArgument, with the file name and OpenSSL's reason, for a certificate or key that
 //          is missing, unreadable, or not a pair.
 #pragma once
@@ -110,22 +109,6 @@ class TlsSource {
   virtual ~TlsSource() = default;
   // Null while the server has no certificate.
   virtual std::shared_ptr<const TlsContext> Current() const = 0;
-};
-
-class ReloadableTls final : public TlsSource {
- public:
-  // Call Reload() once before the first Current().
-  explicit ReloadableTls(TlsServerOptions options) : options_(std::move(options)) {}
-
-  // Loads the files again. On failure the former context stays in use.
-  absl::Status Reload();
-  // Null before the first successful Reload().
-  std::shared_ptr<const TlsContext> Current() const override;
-
- private:
-  const TlsServerOptions options_;
-  mutable Mutex mutex_;
-  std::shared_ptr<const TlsContext> current_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::smtp

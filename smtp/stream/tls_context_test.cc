@@ -35,23 +35,6 @@ TEST(TlsContextTest, SaysWhichFileIsWrongAndWhy) {
   EXPECT_THAT(ErrorOf({junk, one.file()}), HasSubstr("no start line"));
 }
 
-TEST(TlsContextTest, ReloadKeepsTheOldOneOnFailure) {
-  TestCertificate certificate("one.example");
-  const std::string copy = certificate.file() + "-copy";
-  std::ofstream(copy) << std::ifstream(certificate.file()).rdbuf();
-  ReloadableTls tls({copy, copy});
-  EXPECT_EQ(tls.Current(), nullptr);
-  ASSERT_TRUE(tls.Reload().ok());
-  const auto first = tls.Current();
-  ASSERT_NE(first, nullptr);
-  ASSERT_TRUE(tls.Reload().ok());
-  EXPECT_NE(tls.Current(), first);
-  const auto second = tls.Current();
-  std::ofstream(copy) << "broken\n";
-  EXPECT_FALSE(tls.Reload().ok());
-  EXPECT_EQ(tls.Current(), second);
-}
-
 TEST(TlsContextTest, ClientRootsMustExist) {
   EXPECT_TRUE(TlsContext::LoadClient({}).ok());
   EXPECT_FALSE(TlsContext::LoadClient({.verify = true, .roots_file = "/nonexistent.pem"}).ok());

@@ -41,6 +41,11 @@ SessionOptions Options(const DialogueWorld& world) {
   return options;
 }
 
+struct FixedTls final : TlsSource {
+  std::shared_ptr<const TlsContext> Current() const override { return context; }
+  std::shared_ptr<const TlsContext> context;
+};
+
 std::shared_ptr<const TlsContext> ServerTls(const DialogueWorld& world) {
   if (!world.tls) return nullptr;
   absl::StatusOr<std::shared_ptr<const TlsContext>> context =
@@ -201,12 +206,8 @@ class MemoryConversation final : public Conversation {
 
 class SocketConversation final : public Conversation {
  public:
-  explicit SocketConversation(DialogueWorld& world)
-      : guard_(asio::make_work_guard(io_)), tls_(TestCertificate()) {
-    if (world.tls) {
-      const absl::Status loaded = tls_.Reload();
-      HOLDFAST_CHECK(loaded.ok()) << loaded;
-    }
+  explicit SocketConversation(DialogueWorld& world) : guard_(asio::make_work_guard(io_)) {
+    tls_.context = ServerTls(world);
     ListenerOptions options;
     options.ports = {{Endpoint::Parse("127.0.0.1:0").value(),
                       Loopback(world).roles,
@@ -297,7 +298,7 @@ class SocketConversation final : public Conversation {
 
   asio::io_context io_;
   asio::executor_work_guard<asio::io_context::executor_type> guard_;
-  ReloadableTls tls_;
+  FixedTls tls_;
   std::unique_ptr<Listener> listener_;
   std::thread thread_;
   std::promise<void> stopped_;
