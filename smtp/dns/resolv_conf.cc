@@ -75,7 +75,8 @@ std::vector<std::string> ReadSearchList(std::string_view words, size_t most) {
 
 std::vector<std::string> ResolvConf::SearchNames(std::string_view name) const {
   std::vector<std::string> names;
-  if (name.ends_with('.') || std::count(name.begin(), name.end(), '.') >= ndots) return names;
+  // Docker sets ndots to 0, with which glibc still searches for a name without dots.
+  if (name.ends_with('.') || std::ranges::count(name, '.') >= std::max(ndots, 1)) return names;
   for (const std::string& domain : search) names.push_back(format("{}.{}", name, domain));
   return names;
 }

@@ -17,6 +17,7 @@
 #include "smtp/dns/mx_lookup.h"
 #include "smtp/dns/mx_plan.h"
 #include "smtp/dns/next_hop.h"
+#include "smtp/dns/resolv_conf.h"
 #include "smtp/protocol/dns_records.h"
 #include "smtp/protocol/ip_address.h"
 #include "smtp/stream/asio.h"
@@ -343,6 +344,14 @@ class SearchListTest : public NameServersTest {
     return plan.hops.empty() ? "none" : plan.hops[0].endpoint.address.ToString();
   }
 };
+
+TEST(SearchNamesTest, ANameWithoutDotsIsSearchedWithNdotsZero) {
+  ResolvConf conf;
+  conf.search = {"a.test"};
+  conf.ndots = 0;
+  EXPECT_EQ(conf.SearchNames("mail"), std::vector<std::string>{"mail.a.test"});
+  EXPECT_TRUE(conf.SearchNames("mail.b").empty());
+}
 
 TEST_F(SearchListTest, CompletesConfiguredHosts) {
   EXPECT_THAT(resolver_->SearchNames("mail"), ElementsAre("mail.a.test", "mail.b.test"));
