@@ -32,11 +32,14 @@ def unpack(archive: pathlib.Path, tree: pathlib.Path, resolver: str) -> None:
     must("tar", "-C", str(tree), "-xf", str(archive))
     (tree / "etc/resolv.conf").write_text(f"nameserver {resolver}\n")
     (tree / "etc/hosts").write_text("127.0.0.1 localhost\n::1 localhost\n")
+    (tree / "etc/apt/apt.conf.d/no-progress").write_text('Dpkg::Use-Pty "false";\n')
     ssh = tree / "root/.ssh"
     ssh.mkdir(mode=0o700, exist_ok=True)
     must("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(ssh / "id_ed25519"))
     (ssh / "authorized_keys").write_text((ssh / "id_ed25519.pub").read_text())
-    (ssh / "known_hosts").write_text("* " + (tree / "etc/ssh/ssh_host_ed25519_key.pub").read_text())
+    (ssh / "config").write_text("StrictHostKeyChecking accept-new\n")  # In place of the operator's "yes".
+    for key in tree.glob("etc/ssh/ssh_host_*"):
+        key.unlink()
 
 
 class System:
@@ -51,6 +54,7 @@ class System:
         must("mount", "-t", "overlay", "-o", f"lowerdir={tree},upperdir={upper},workdir={work}", "overlay",
              str(self.root))
         (self.root / "etc/hostname").write_text(f"{name}\n")
+        must("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.root / "etc/ssh/ssh_host_ed25519_key")
         own = pathlib.Path("/proc/self/cgroup").read_text().rpartition("0::/")[2].strip()
         self._cgroup = CGROUPS / own / f"holdfast-{self._folder.name}"
         self._cgroup.mkdir()

@@ -134,6 +134,9 @@ class Job:
             for check in checks:
                 check(own, address)
                 check(SHARED, address)
+            if self.role != "Backup MX":
+                port = 443 if self.role == "Bulk relay" else 7443
+                self.site.run(own.partition(".")[0], f": </dev/tcp/::1/{port} && : </dev/tcp/::1/587")
             status = f"holdfast --context prod --address {own} cluster status"
             wait_until(lambda: "tolerates the failure of 1 of 3" in self.site.run("workstation", status), SECONDS,
                        lambda: self.site.run("workstation", status), poll=1)
@@ -146,7 +149,7 @@ class Job:
         return count
 
     def a_member_gets_another_port(self) -> None:
-        said = self.site.run("relay2", "holdfast setup --console --yes")
+        said = self.site.run("relay2", "holdfast setup --api --console --yes")
         expect(re.search(r"only on this node.*relay3\.example\.com", said), said)
         self.output += said
         self.check_console(SHARED, NODES["relay2.example.com"])
@@ -154,14 +157,17 @@ class Job:
     def setup_is_killed_and_repeated(self) -> str:
         """Each run gets one line further."""
         self.site.boot("relay1", with_package=True)
-        install, setup, user = (command for _, command in commands_of(self.site, "Smarthost"))
+        install, setup, user, dkim_check = (command for _, command in commands_of(self.site, "Smarthost"))
         self.site.run("relay1", install)
         kills = range(1, 12)
         for lines in kills:
             self.output += self.site.run("relay1", f"exec 3< <(exec {setup} --remote-admin); "
                                          f"sed -u {lines}q <&3; kill -9 $!; cat <&3", noted=True)
-        for command in (f"{setup} --remote-admin", user, "holdfast dkim check example.com"):
+        for command in (f"{setup} --remote-admin", user):
             self.output += self.site.run("relay1", command, noted=True)
+        # A run may have died before it printed the record, which this command then does.
+        wait_until(lambda: self.site.run("relay1", f"{dkim_check}; echo $?", noted=True).endswith("\n0\n"), SECONDS,
+                   "the DKIM key signs", poll=1)
         name, address = next(iter(NODES.items()))
         self.check_submission(name, address)
         self.check_console(name, address)

@@ -24,7 +24,8 @@ SHARED = "relay.example.com"
 def prepared_zone() -> dict[str, Answer]:
     spf = (TXT, f"v=spf1 a:{SHARED} -all")
     nodes = tuple((MX, f"20 {name}") for name in NODES)
-    zone = {SHARED: Answer(tuple((A, address) for address in NODES.values())),
+    # Pebble takes the first address, so the shared name fails until the last node has joined.
+    zone = {SHARED: Answer(tuple((A, address) for address in reversed(NODES.values()))),
             "example.com": Answer((spf, (MX, "10 mail.example.com"), *nodes)),
             "_dmarc.example.com": Answer(((TXT, "v=DMARC1; p=reject; rua=mailto:dmarc@example.com"),)),
             "bounce.example.com": Answer((spf, *nodes)),
@@ -75,13 +76,13 @@ class Site:
         with open(self.transcript, "a") as file:
             file.write(f"{text}\n")
 
-    def run(self, name: str, command: str, code: int = 0, noted: bool = False) -> str:
-        """Also publishes the TXT records that `setup` prints."""
+    def run(self, name: str, command: str, noted: bool = False) -> str:
+        """Also publishes the DKIM records that the command prints."""
         run = self.machines[name].run(command)
         shown = f"{name}# {command}\n{run.stdout}"
         if noted:
             self.note(shown)
-        cases.expect(run.returncode == code, f"exit code {run.returncode}:\n{shown}")
-        for owner, value in re.findall(r"^DNS record +(\S+)\. IN TXT (.*)", run.stdout, re.M):
+        cases.expect(run.returncode == 0, f"exit code {run.returncode}:\n{shown}")
+        for owner, value in re.findall(r"(\S+\._domainkey\.\S+)\. IN TXT (.*)", run.stdout, re.M):
             self.zone[owner] = Answer(((TXT, "".join(re.findall(r'"([^"]*)"', value))),))
         return run.stdout
