@@ -157,6 +157,18 @@ def host_of_a_route_is_in_the_hosts_file() -> None:
         hosts.write_text(before)
 
 
+def host_of_a_route_is_in_a_search_domain() -> None:
+    pathlib.Path("/etc/resolv.conf").write_text("nameserver 127.0.0.1\nsearch own.test\n")
+    try:
+        with waiting_node(routes={"one.test": "[primary]"}) as node, Inbox() as inbox:
+            node.start()
+            plain_mail.send(node, "user@one.test", "short")
+            wait_until(node.queue_empty, 30, lambda: f"arrival:\n{node.log_tail()}")
+            expect_equal(inbox.recipients, ["user@one.test"], "what arrived")
+    finally:
+        write_servers("127.0.0.1", OTHER_SERVER)
+
+
 def node_on_all_addresses(unit: pathlib.Path) -> harness.Node:
     """Under the unit's address filter."""
     return waiting_node(enter=("/usr/bin/python3", str(HERE / "address_filter.py"), str(unit)),
@@ -205,6 +217,7 @@ CASES = (
     ("being the best MX oneself is said as such", best_mx_ourselves_is_said_as_such),
     ("a corrected resolv.conf is followed", corrected_resolv_conf_is_followed),
     ("the host of a route is found in the hosts file", host_of_a_route_is_in_the_hosts_file),
+    ("the host of a route is found in a search domain", host_of_a_route_is_in_a_search_domain),
     ("the shipped unit lets a node know its addresses", shipped_unit_lets_a_node_know_its_addresses),
     ("a node that can't know its addresses says so", node_that_cannot_know_them_says_so),
     ("systemd understands the shipped units", shipped_units_are_understood_by_systemd),
