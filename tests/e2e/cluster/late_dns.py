@@ -1,4 +1,4 @@
-"""A node whose name did not resolve for a minute gets status heartbeats as soon as it starts.
+"""A node whose name did not resolve for two minutes gets status heartbeats as soon as it starts.
 
   ops/dev run tests/e2e/cluster/late_dns.py
 """
@@ -6,12 +6,14 @@
 import contextlib
 import re
 import sys
+import time
 
 import cases
 import netns
 from fleet import Fleet, host
 
-BACKOFF_SECONDS = 30
+# gRPC repeats a failed lookup about 113 and 182 seconds after the first.
+OUTAGE_SECONDS = 135
 
 
 def heartbeats_do_not_wait_for_the_resolver(fleet):
@@ -21,16 +23,12 @@ def heartbeats_do_not_wait_for_the_resolver(fleet):
     first, hosts = fleet.nodes[1], fleet.home / "hosts"
     complete = hosts.read_text()
     hosts.write_text(complete.replace(host(2), "other.test"))
-    first.options.environment.update(GRPC_TRACE="cares_resolver", GRPC_VERBOSITY="debug")
     first.spawn()
-
-    def backs_off():
-        return any(int(ms) > 1000 * BACKOFF_SECONDS for ms in re.findall(r"retrying in (\d+) m", first.said()))
-    cases.wait_until(backs_off, 150, lambda: f"a long backoff:\n{first.log_tail()}", poll=0.5)
+    time.sleep(OUTAGE_SECONDS)  # The fault itself: gRPC does not show its backoff.
     hosts.write_text(complete)
     seen = len(first.said())
     fleet.nodes[2].spawn()
-    cases.wait_until(lambda: re.search(r"event=peer_up .*stream=call", first.said()[seen:]), BACKOFF_SECONDS - 5,
+    cases.wait_until(lambda: re.search(r"event=peer_up .*stream=call", first.said()[seen:]), 20,
                      "a connection for heartbeats", poll=0.2)
 
 
