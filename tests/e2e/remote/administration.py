@@ -81,7 +81,7 @@ def each_role_against_each_method_while_a_node_is_down(fleet):
     fleet.nodes[1].kill()
     cases.wait_until(lambda: all(group["leader_node_id"] not in "01" for group in fleet.status()["groups"]), 30,
                      "new leaders")
-    fleet.run("--context", "guest", "cluster", "status", says="2 *")
+    expect(re.search(r"\n[23] \*", fleet.run("--context", "guest", "cluster", "status")), "another node answers")
     audit = fleet.operate("audit", "list")
     for name, allowed in (("guest", FOR_VIEWERS), ("ops1", {one.name for _, one in fleet.methods} - {"NodeFiles"})):
         with channel(fleet, name, 2) as connection:
