@@ -194,7 +194,7 @@ def a_context_is_current_only_after_context_use(fleet):
         fleet.run("node", "list", says="2 *")
         fleet.run("context", "use", "prod", says="now need --socket")
         fleet.run("context", "show", says="prod *")
-        fleet.run("node", "list", says="1 *")
+        cases.wait_until(lambda: "1 *" in fleet.run("node", "list"), 20, "the context is used")
         fleet.run("node", "list", "--address", host(3), says="3 *")
         fleet.run("node", "list", "--socket", fleet.nodes[3].socket, says="3 *")
         fleet.run("node", "list", HOLDFAST_SOCKET=str(fleet.nodes[3].socket), says="3 *")

@@ -140,15 +140,19 @@ def a_lost_answer_is_an_unknown_outcome(fleet):
 
 def a_dead_node_is_replaced(fleet):
     fleet.operate("user", "add", "shop", "--senders", "@shop.test")  # A node is then ready only with the secrets key.
-    dead = fleet.nodes.pop(2)
-    dead.kill()
-    cases.wait_until(lambda: all(group["leader_node_id"] not in "02" for group in fleet.status()["groups"]), 30,
-                     "new leaders")
     for node in fleet.nodes.values():
         certificate, key = certs.self_signed(node.directory)
         node.config.write_text(
             f'{node.config.read_text()}tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'
             f'listeners {{ address: "0.0.0.0:465" tls: IMPLICIT }} api {{ address: "{node.options.address}:443" }}\n')
+        node.kill()  # A node hands out only the certificate that it serves.
+    for node in fleet.nodes.values():
+        node.spawn()
+    fleet.wait_healthy()
+    dead = fleet.nodes.pop(2)
+    dead.kill()
+    cases.wait_until(lambda: all(group["leader_node_id"] not in "02" for group in fleet.status()["groups"]), 30,
+                     "new leaders")
     with Load(fleet, "replace") as load:
         for _ in range(2):
             fleet.operate("cluster", "replace", "--node", 2, "--with", host(4), "--ca", "ca", says="node4.bundle")
