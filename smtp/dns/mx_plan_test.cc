@@ -179,13 +179,13 @@ TEST(MxPlanTest, NeitherMxNorAddressIsPermanent) {
   ExpectFailure(PlanFor(zone, "d.example"), true, 550, {5, 4, 4});
 }
 
-TEST(MxPlanTest, AConfiguredHostWithoutAddressIsAskedForInFull) {
+TEST(MxPlanTest, AConfiguredHostWithoutAddressIsNamed) {
   Zone zone;
   zone.HostStatus("mail", DnsStatus::kNoData);
   Route route;
   route.kind = Route::Kind::kHost;
   route.host = "mail";
-  EXPECT_THAT(Plan(zone, route).failure.value().text, ::testing::HasSubstr("the full name"));
+  EXPECT_EQ(Plan(zone, route).failure.value().text, "mail has no address");
 }
 
 // Not knowing is neither "no such domain" nor "no MX": the address is not even asked for.
