@@ -42,7 +42,7 @@ const WordSet kReleasedHomonyms = {"cert admin --node",
                                    "user key add --comment"};
 const WordSet kIrregularVerbs = {"del", "delete", "get",  "load",    "ls",
                                  "rm",  "start",  "stop", "suspend", "update"};
-const WordSet kNumericPlaceholders = {"NODE_ID", "NUMBER", "SIZE"};
+const WordSet kNumericPlaceholders = {"NODE_ID", "NUMBER", "PORT", "SIZE"};
 const std::map<std::string, std::string> kOptionSynonyms = {{"--recipient", "--to"},
                                                             {"--sender", "--from"}};
 
@@ -77,8 +77,9 @@ class VocabularyCheck {
     const auto placeholder = PlaceholderOf(option.get_name());
     if (!placeholder) return Require(false, where + " is not in ops/cli/vocabulary.cc");
     const std::string type = option.get_type_name();
-    const bool is_number =
-        type.starts_with("UINT") || type.starts_with("INT") || type.starts_with("FLOAT");
+    // The number of --port is parsed later, as part of an address.
+    const bool is_number = option.get_name() == "--port" || type.starts_with("UINT") ||
+                           type.starts_with("INT") || type.starts_with("FLOAT");
     Require(placeholder->empty() == (option.get_items_expected_max() == 0) &&
                 (placeholder == "DURATION" ||
                  is_number == kNumericPlaceholders.contains(std::string(*placeholder))),
