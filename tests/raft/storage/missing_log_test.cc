@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/version.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -59,6 +60,9 @@ class MissingLogTest : public testing::Test {
 };
 
 TEST_F(MissingLogTest, OneThatNothingNeedsIsTold) {
+#if ROCKSDB_MAJOR >= 9
+  GTEST_SKIP() << "RocksDB 9 does not report this log file as missing";
+#endif
   rocksdb::DBOptions hasty = options_;
   // A new manifest for each change, as happens at a certain size.
   hasty.max_manifest_file_size = 1;
