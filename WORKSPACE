@@ -25,3 +25,7 @@ local_repository(
 load("//ops/bazel/precompiled:package_versions.bzl", "package_versions")
 
 package_versions(name = "package_versions")
+
+load("//node/http/console:tools/user_cache.bzl", "user_cache")
+
+user_cache(name = "user_cache")
