@@ -26,11 +26,12 @@ struct ChannelBindings {
   bool empty() const { return tls_exporter.empty() && tls_unique.empty(); }
 };
 
-// The server's next reply. Exactly one of the three fields is set.
+// The server's next reply. Exactly one of the first three fields is set.
 struct LoginStep {
   std::optional<std::string> challenge;  // 334; not yet base64-encoded.
   std::string user;                      // 235: the client is authenticated as this user.
   std::optional<Reply> refusal;          // The exchange has failed.
+  std::string failed_user = {};          // With `refusal`: the user that was named, if it exists.
 };
 
 class LoginExchange {

@@ -248,6 +248,7 @@ class SessionCore {
   ChannelBindings bindings_;
   std::unique_ptr<LoginExchange> login_;  // The next line belongs to it.
   bool login_failed_ = false;             // And no other was tried with success since.
+  std::string failed_user_;               // While a failed login is reported.
 
   // The message in progress; BeginContent() resets all of it.
   std::shared_ptr<const Envelope> envelope_;

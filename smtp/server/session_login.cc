@@ -95,7 +95,11 @@ void SessionCore::OnStep(const LoginStep& step) {
   if (step.challenge) return Say(Reply::Plain(334, Base64(*step.challenge)));
   login_.reset();
   login_failed_ = step.refusal.has_value();
-  if (step.refusal) return Fail(*step.refusal);
+  if (step.refusal) {
+    failed_user_ = step.failed_user;
+    Fail(*step.refusal);
+    return failed_user_.clear();
+  }
   client_.auth_user = step.user;
   Say(Reply(235, {2, 7, 0}, "Authentication successful"));
 }

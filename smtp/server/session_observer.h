@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "smtp/protocol/reply.h"
 #include "smtp/server/envelope.h"
@@ -20,6 +21,13 @@ struct Rejection {
   std::string from;          // Of the transaction; "" is the null sender too.
   std::string to;            // For RCPT.
   std::string queue_id;      // When content had begun.
+  // Except for RCPT: the recipients that the transaction had accepted.
+  std::vector<std::string> recipients = {};
+  // As in FinalFacts, if the header was read.
+  std::string from_address = {};
+  std::string subject = {};
+  std::string message_id = {};
+  std::string failed_user = {};  // For AUTH; see LoginStep.
 };
 
 // Threads:  thread-safe. Lifetime: outlives every session. Every method may be left as it is.

@@ -289,6 +289,7 @@ smtp::LoginStep Logins::Exchange::Refuse(std::string_view why, const smtp::Reply
        {"reason", why}});
   smtp::LoginStep step;
   step.refusal = reply;
+  step.failed_user = name_;
   return step;
 }
 
