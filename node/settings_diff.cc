@@ -123,7 +123,13 @@ std::string EndpointText(const HttpEndpointSettings& endpoint) {
 }
 
 std::string Text(const std::optional<ConsoleSettings>& console) {
-  return console ? EndpointText(*console) + console->url : "off";
+  if (!console) return "off";
+  std::string text = EndpointText(*console) + console->url;
+  for (const Network& network : console->forwarded_from) text += format(" {}", network.ToString());
+  const SsoSettings sso = console->sso.value_or(SsoSettings());
+  text += format(" {} {} {}", sso.user_header, sso.secret_file, sso.default_role);
+  for (const Network& network : sso.proxies) text += format(" {}", network.ToString());
+  return text;
 }
 
 std::string Text(const std::optional<ApiSettings>& api) {

@@ -77,18 +77,18 @@ void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener) {
   }
 }
 
-std::vector<Network> ReadProxyFrom(const ConfigScope& scope) {
+std::vector<Network> ReadProxyFrom(const ConfigScope& scope, std::string_view field) {
   std::vector<Network> proxies;
-  for (int i = 0; i < scope.CountOf("proxy_from"); ++i) {
-    const std::string text = scope.Text("proxy_from", i);
+  for (int i = 0; i < scope.CountOf(field); ++i) {
+    const std::string text = scope.Text(field, i);
     const std::optional<Network> network = Network::Parse(text);
     if (!network || !smtp::IpNetwork::Parse(text)) {
-      scope.ProblemAt("proxy_from", i,
+      scope.ProblemAt(field, i,
                       format("`{}` is not a valid address or network; expected the load balancer's "
                              "address, such as \"10.0.0.5\" or \"10.0.0.0/28\"",
                              text));
     } else if (network->CoversAllIpv4() || network->PrefixLength() == 0) {
-      scope.ProblemAt("proxy_from", i,
+      scope.ProblemAt(field, i,
                       format("`{}` would let any host claim any client address; specify the load "
                              "balancer's address",
                              text));

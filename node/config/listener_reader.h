@@ -13,7 +13,7 @@ namespace holdfast::node {
 // `roles`, `ignore_trusted_networks` and `disabled_auth_mechanisms`.
 void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener);
 // The load balancers in `proxy_from`, of a listener or of the HTTP API.
-std::vector<Network> ReadProxyFrom(const ConfigScope& scope);
+std::vector<Network> ReadProxyFrom(const ConfigScope& scope, std::string_view field = "proxy_from");
 // `proxy_from`. Call it after ReadListenerAccess().
 void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener);
 // Notes an open relay, and a submission port that clients cannot use. `listener` is complete.

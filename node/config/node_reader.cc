@@ -97,9 +97,9 @@ class NodeReader {
                                   path.starts_with("~/") ? kTildeHint : ""));
     } else if (!S_ISREG(entry.st_mode)) {
       scope.Problem(field, format("{} `{}` is not a file", field, path));
-    } else if (field == "key_file" && (entry.st_mode & 07) != 0) {
-      scope.Problem(field,
-                    format("key_file `{0}` is accessible to all users; run: chmod 600 {0}", path));
+    } else if ((field == "key_file" || field == "secret_file") && (entry.st_mode & 07) != 0) {
+      scope.Problem(
+          field, format("{0} `{1}` is accessible to all users; run: chmod 600 {1}", field, path));
     } else {
       CheckReadableLater(scope, field, path);
     }
@@ -351,11 +351,34 @@ class NodeReader {
     const ConfigScope scope = root_.Nested("console");
     ConsoleSettings& console = settings_.console.emplace();
     ReadHttpEndpoint(scope, "the console", "passwords", &console);
+    console.forwarded_from = ReadProxyFrom(scope, "forwarded_from");
+    if (scope.Has("sso")) console.sso = ReadSso(scope.Nested("sso"));
     scope.ReadText("url", &console.url);
     if (!scope.Has("url") || IsBaseUrl(console.url)) return;
     scope.Problem("url", format("`{}` is not a valid URL; expected an https URL without query or "
                                 "fragment, such as \"https://relay.example.com:7443/\"",
                                 console.url));
+  }
+
+  SsoSettings ReadSso(const ConfigScope& scope) {
+    SsoSettings sso;
+    sso.proxies = ReadProxyFrom(scope, "proxies");
+    if (scope.CountOf("proxies") == 0) {
+      scope.Problem("proxies", "proxies is required: the proxy's address, such as \"10.0.0.5\"");
+    }
+    if (scope.Has("user_header")) sso.user_header = smtp::ToLowerAscii(scope.Text("user_header"));
+    if (sso.user_header.empty() || sso.user_header.find_first_of(": \t") != std::string::npos) {
+      scope.Problem("user_header", "expected a header's name, such as \"X-Forwarded-User\"");
+    }
+    sso.secret_file = scope.RequiredText("secret_file");
+    if (!sso.secret_file.empty()) CheckReadable(scope, "secret_file", sso.secret_file);
+    std::string& role = sso.default_role;
+    scope.ReadText("default_role", &role);
+    if (!role.empty() && role != "viewer" && role != "helpdesk" && role != "operator") {
+      scope.Problem("default_role",
+                    format("unknown role `{}`; expected viewer, helpdesk or operator", role));
+    }
+    return sso;
   }
 
   void ReadHttpEndpoint(const ConfigScope& scope, std::string_view name,

@@ -65,8 +65,19 @@ struct HttpEndpointSettings {
   std::vector<Network> proxy_from;
 };
 
+inline constexpr size_t kSsoSecretBytesMin = 16;
+
+struct SsoSettings {
+  std::vector<Network> proxies;
+  std::string user_header = "x-forwarded-user";  // In lower case.
+  std::string secret_file;
+  std::string default_role;  // Empty: a name needs an account.
+};
+
 struct ConsoleSettings : HttpEndpointSettings {
   std::string url;  // Empty: it follows from the hostname and the bound port.
+  std::vector<Network> forwarded_from;
+  std::optional<SsoSettings> sso;
 };
 
 struct ApiSettings : HttpEndpointSettings {

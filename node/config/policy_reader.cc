@@ -66,6 +66,7 @@ class PolicyReader {
     root_.ReadFlag("root_to_postmaster", &settings_.root_to_postmaster);
     ReadDelimiterField(root_, &settings_.recipient_delimiter);
     ReadPageLogin(root_, options_, &settings_.page_login);
+    root_.ReadFlag("console_requires_totp", &settings_.console_requires_totp);
     ReadTlsExceptions(root_, options_, &settings_);
     settings_.milters = ReadMilters(root_);
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);

@@ -143,6 +143,7 @@ struct PolicySettings {
   std::shared_ptr<const PoolSettings> pools;              // ReadPolicy() never leaves it null.
   std::shared_ptr<const Streams> streams;                 // ReadPolicy() never leaves it null.
   std::optional<PageLoginSettings> page_login;
+  bool console_requires_totp = false;
   // By destination: until then what it demands of a connection is not obeyed.
   std::map<std::string, absl::Time> tls_exceptions;
   std::shared_ptr<const MilterSettings> milters;  // Null: there is none.

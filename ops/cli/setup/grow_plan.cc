@@ -88,6 +88,10 @@ std::vector<std::string> ForgetPublicAddresses(config::NodeConfig& node) {
   if (!node.has_console()) return left_out;
   const std::string console = OnAnyMachine(node.console().address());
   node.mutable_console()->set_address(console);
+  if (node.console().has_sso()) {
+    left_out.emplace_back("console.sso (its secret_file is not copied)");
+    node.mutable_console()->clear_sso();
+  }
   if (Covers(node.api().address(), console) || Covers(console, node.api().address())) {
     left_out.emplace_back("console (it has the port of api)");
     node.clear_console();
