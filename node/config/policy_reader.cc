@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/config/access_reader.h"
 #include "node/config/blocklist_reader.h"
 #include "node/config/config_reader.h"
 #include "node/config/config_text.h"
@@ -72,6 +73,7 @@ class PolicyReader {
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
     settings_.streams = ReadStreams(root_);
     settings_.pools = ReadPools(root_);
+    settings_.inbound_checks = ReadAccessChecks(root_);
     settings_.blocklists = ReadBlocklists(root_, options_);
     return std::move(settings_);
   }
@@ -528,6 +530,7 @@ class PolicyReader {
   }
 
   void ReadInbound() {
+    root_.Nested("inbound").ReadFlag("smtputf8", &settings_.smtputf8);
     const std::optional<int> bare = root_.Nested("inbound").Enumerator("bare_newlines");
     if (bare == config::BARE_NEWLINES_REFUSE) settings_.bare_newlines = BareNewlines::kRefuse;
     root_.Nested("inbound").ReadNumber("unknown_recipients_percent_max",

@@ -102,6 +102,7 @@ struct ReplaySettings {
 };
 
 // Each has its own header, so that a change there does not recompile every user of this one.
+struct AccessSettings;
 struct BlocklistSettings;
 struct DomainProfiles;
 struct MilterSettings;
@@ -137,7 +138,9 @@ struct PolicySettings {
   std::vector<smtp::ReplyRule> reply_rules;  // The first that fits counts.
   bool keep_subjects = false;
   bool root_to_postmaster = false;
-  std::shared_ptr<const BlocklistSettings> blocklists;  // Null: there are none.
+  std::shared_ptr<const BlocklistSettings> blocklists;   // Null: there are none.
+  std::shared_ptr<const AccessSettings> inbound_checks;  // Null: there are none.
+  bool smtputf8 = true;
   std::string recipient_delimiter;  // A set of characters; empty: addresses have no extensions.
   std::shared_ptr<const DomainProfiles> domain_profiles;  // ReadPolicy() never leaves it null.
   std::shared_ptr<const PoolSettings> pools;              // ReadPolicy() never leaves it null.

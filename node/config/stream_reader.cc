@@ -15,6 +15,7 @@ namespace {
 
 constexpr int kStreamsMax = 256;
 constexpr size_t kUnsubscribeUrlBytesMax = 200;
+constexpr size_t kUnsubscribeTextBytesMax = 1000;
 
 void ReadStreamUsers(const ConfigScope& scope, std::string_view field,
                      std::set<std::string, std::less<>>* users) {
@@ -68,6 +69,24 @@ void ReadStreamFeedback(const ConfigScope& scope, StreamSettings* stream) {
   while (url.ends_with('/')) url.pop_back();
 }
 
+void ReadUnsubscribePage(const ConfigScope& scope, UnsubscribeTexts* page) {
+  const auto read = [&scope](std::string_view field, std::string* text) {
+    if (scope.Has(field)) *text = scope.RequiredText(field);
+    if (text->size() <= kUnsubscribeTextBytesMax) return;
+    scope.Problem(field, format("the text is longer than {} bytes", kUnsubscribeTextBytesMax));
+  };
+  read("sender", &page->sender);
+  read("title", &page->title);
+  read("text", &page->text);
+  read("done_title", &page->done_title);
+  read("done_text", &page->done_text);
+  scope.ReadText("language", &page->language);
+  if (!IsPlainName(page->language) || page->language.find_first_of("._") != std::string::npos) {
+    scope.Problem("language", format(R"(`{}` is not a language tag; expected "de" or "pt-BR")",
+                                     page->language));
+  }
+}
+
 StreamSettings ReadStream(const ConfigScope& scope) {
   StreamSettings stream;
   stream.name = scope.RequiredText("name");
@@ -88,6 +107,7 @@ StreamSettings ReadStream(const ConfigScope& scope) {
   ReadStreamLimits(scope, &stream);
   scope.ReadText("pool", &stream.pool);
   ReadStreamFeedback(scope, &stream);
+  ReadUnsubscribePage(scope.Nested("unsubscribe_page"), &stream.unsubscribe_page);
   return stream;
 }
 

@@ -23,6 +23,16 @@ inline constexpr std::string_view kBulkStream = "bulk";
 // no settings, and a policy cannot use its name.
 inline constexpr std::string_view kApiStream = "*api";
 
+// Plain text.
+struct UnsubscribeTexts {
+  std::string sender;  // Empty: the one in the link.
+  std::string language = "en";
+  std::string title = "Unsubscribe";
+  std::string text = "Press the button to stop receiving these messages.";
+  std::string done_title = "You are unsubscribed";
+  std::string done_text = "You will no longer receive these messages.";
+};
+
 struct StreamSettings {
   std::string name;
   bool bulk = false;      // The kind is BULK, not TRANSACTIONAL.
@@ -36,6 +46,7 @@ struct StreamSettings {
   std::string pool;                       // Empty: none.
   std::string return_domain;              // Lower case A-labels; empty: none.
   std::string unsubscribe_url;            // Without a final slash; empty: none.
+  UnsubscribeTexts unsubscribe_page = {};
 };
 
 struct Streams {

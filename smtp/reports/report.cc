@@ -249,12 +249,19 @@ Report ParseReport(std::string_view content) {
   }
   report.recipients = ReadRecipients(parts.status);
   if (report.recipients.empty()) report.recipients = ReadTextBounce(header, report.explanation);
-  if (!report.recipients.empty()) report.kind = ReportKind::kDeliveryStatus;
+  if (!report.recipients.empty()) {
+    report.kind = ReportKind::kDeliveryStatus;
+  } else if (!FirstValue(report.original_header, "X-HmXmrOriginalRecipient").empty()) {
+    // Microsoft's Junk Mail Reporting Program adds this field to the message that it attaches.
+    report.kind = ReportKind::kFeedback;
+    report.feedback_type = "abuse";
+  }
   return report;
 }
 
 bool IsComplaint(const Report& report) {
-  return report.feedback_type == "abuse" || report.feedback_type == "opt-out";
+  return report.feedback_type == "abuse" || report.feedback_type == "opt-out" ||
+         report.feedback_type == "fraud";
 }
 
 }  // namespace holdfast::smtp

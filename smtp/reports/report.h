@@ -3,7 +3,7 @@
 // RFC 5965). It finds the machine-readable part by its media type, in any multipart. A report
 // inside an attached message is ignored, because it is about another message, unless both are from
 // MAILER-DAEMON and the outer message has no report of its own. A bounce in plain text is read as
-// a DSN (text_bounce.h).
+// a DSN (text_bounce.h), and a complaint in Microsoft's older format as a report of type "abuse".
 //
 // Threads: pure functions.
 // Errors:  none. Real reports often violate the grammar, so what cannot be read is left empty, and
@@ -55,8 +55,8 @@ struct Report {
 
 Report ParseReport(std::string_view content);
 
-// Whether a recipient has asked not to get such mail. Other types, such as "auth-failure" and
-// "not-spam", are not complaints.
+// Whether a recipient has asked not to get such mail, or has reported it as phishing. Other types,
+// such as "auth-failure" and "not-spam", are not complaints.
 bool IsComplaint(const Report& report);
 
 // The values of all fields `name` of a header section, in order.

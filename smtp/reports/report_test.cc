@@ -54,13 +54,25 @@ TEST(ReportTest, DecodesEncodedParts) {
   }
 }
 
-TEST(ReportTest, OnlyAbuseAndOptOutAreComplaints) {
-  for (const std::string_view type : {"abuse", "opt-out", "auth-failure", "not-spam", "virus"}) {
+TEST(ReportTest, OnlyAbuseFraudAndOptOutAreComplaints) {
+  for (const std::string_view type :
+       {"abuse", "fraud", "opt-out", "auth-failure", "not-spam", "virus"}) {
     const Report report = ParseReport(
         ReportWith("", format("Content-Type: message/feedback-report\n\nFeedback-Type: {}", type)));
     EXPECT_EQ(report.kind, ReportKind::kFeedback);
-    EXPECT_EQ(IsComplaint(report), type == "abuse" || type == "opt-out") << type;
+    EXPECT_EQ(IsComplaint(report), type == "abuse" || type == "fraud" || type == "opt-out") << type;
   }
+}
+
+TEST(ReportTest, MicrosoftsOlderFormatIsAComplaint) {
+  const auto attached = [](std::string_view field) {
+    return ParseReport(
+        format("Content-Type: multipart/mixed; boundary=o\n\n--o\n"
+               "Content-Type: message/rfc822\n\n{}: a@b.example\n\nHi\n--o--\n",
+               field));
+  };
+  EXPECT_TRUE(IsComplaint(attached("X-HmXmrOriginalRecipient")));
+  EXPECT_FALSE(IsComplaint(attached("To")));
 }
 
 TEST(ReportTest, AnAttachedOrQuotedReportIsNotOne) {

@@ -29,6 +29,9 @@ enum class CheckStage {
 // The result of confirming a client's reverse DNS name by a forward lookup.
 enum class ClientNameStatus { kNotLookedUp, kVerified, kNoName, kForged, kTemporaryFailure };
 
+// Whether an allow list exempts a recipient. kUnknown: that depends on a lookup that failed.
+enum class Exemption { kNo, kUnknown, kYes };
+
 // One question and its answer. It passes through a chain of checks, each of which sees what the
 // earlier ones wrote.
 struct CheckQuestion {
@@ -50,6 +53,8 @@ struct CheckQuestion {
   // At kRcpt: the domain is no relay domain of the policy, and the client is not trusted. The
   // recipient is refused unless a check that is responsible for the domain clears this.
   bool relay_denied = false;
+  // At kRcpt.
+  Exemption from_blocklists = Exemption::kNo;
   // At kRcpt: the mailboxes that receive the message instead, each with `domain_key` set. They get
   // the client's ORCPT, or else the original address as ORCPT. Empty: the recipient itself.
   std::vector<Path> targets;

@@ -43,6 +43,8 @@ struct ClientStanding {
   bool trusted = false;
   // Where its bare names live: <root> is root@ this domain. Empty: they are errors.
   std::string mail_domain;
+  // SMTPUTF8 is offered to it.
+  bool smtputf8 = true;
 };
 
 struct MailDecision {

@@ -224,7 +224,7 @@ Reply SessionCore::EhloReply() const {
   reply.AddLine("ENHANCEDSTATUSCODES");
   reply.AddLine("8BITMIME");
   reply.AddLine("DSN");
-  reply.AddLine("SMTPUTF8");
+  if (policy_.StandingOf(client_).smtputf8) reply.AddLine("SMTPUTF8");
   reply.AddLine("CHUNKING");
   if (const std::optional<ReleaseOffer> offer = policy_.OfferFutureRelease(client_)) {
     reply.AddLine(FutureReleaseKeyword(*offer));

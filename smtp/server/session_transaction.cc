@@ -98,6 +98,11 @@ bool SessionCore::ReadMail(std::string_view arguments, MailCommand& mail) {
     FailParameters(read);
     return false;
   }
+  const bool is_smtp = options_.protocol.empty();
+  if (mail.parameters.smtputf8 && is_smtp && !policy_.StandingOf(client_).smtputf8) {
+    Fail(Reply(555, {5, 5, 4}, "SMTPUTF8 is not offered here"));
+    return false;
+  }
   if (result.path->needs_smtputf8() && !mail.parameters.smtputf8) {
     Fail(PathReply(PathError::kNeedsSmtpUtf8, /*recipient=*/false));
     return false;

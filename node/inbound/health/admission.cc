@@ -82,7 +82,10 @@ std::shared_ptr<const Admission::Rules> Admission::Current() const {
 
 smtp::ClientStanding Admission::StandingOf(const smtp::ClientFacts& client) {
   const std::shared_ptr<const Rules> rules = Current();
-  return rules == nullptr ? smtp::ClientStanding() : rules->relay.StandingOf(client);
+  if (rules == nullptr) return {};
+  smtp::ClientStanding standing = rules->relay.StandingOf(client);
+  standing.smtputf8 = rules->policy->settings().smtputf8;
+  return standing;
 }
 
 std::optional<smtp::ReleaseOffer> Admission::OfferFutureRelease(const smtp::ClientFacts& client) {

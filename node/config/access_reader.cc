@@ -1,0 +1,164 @@
+#include "node/config/access_reader.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/text.h"
+#include "node/config/access_settings.h"
+#include "node/config/config_values.h"
+#include "proto/config.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr int kAccessChecksMax = 256;
+constexpr size_t kAccessTextBytesMax = 200;
+
+static_assert(static_cast<int>(AccessAction::kAllow) == config::ALLOW);
+static_assert(static_cast<int>(AccessRequirement::kConfirmedReverseDns) ==
+              config::CONFIRMED_REVERSE_DNS);
+
+using AccessKey = std::optional<std::string>;
+
+AccessKey HostAccessKey(std::string_view text) {
+  if (!text.starts_with('.')) return smtp::DomainKey(text);
+  const AccessKey parent = smtp::DomainKey(text.substr(1));
+  return parent && !parent->starts_with('[') ? AccessKey(format(".{}", *parent)) : std::nullopt;
+}
+
+AccessKey HeloAccessKey(std::string_view text) {
+  return smtp::IpAddress::Parse(text) ? smtp::ToLowerAscii(text) : HostAccessKey(text);
+}
+
+AccessKey ClientAccessKey(std::string_view text) {
+  if (const auto network = smtp::IpNetwork::Parse(text)) return network->ToString();
+  // "192.0.2" is a mistyped network, and no client's name.
+  const bool is_numeric = text.find_first_not_of("0123456789.-") == std::string_view::npos;
+  return is_numeric || text.starts_with('[') ? std::nullopt : HostAccessKey(text);
+}
+
+AccessKey RecipientAccessKey(std::string_view text) {
+  if (text.starts_with('@')) return smtp::DomainKey(text.substr(1));
+  if (text.find('@') == std::string_view::npos) return HostAccessKey(text);
+  if (text.starts_with("*@")) return std::nullopt;  // Valid, but meant as a wildcard.
+  const bool any_domain = text.ends_with('@');
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const auto path = smtp::ParseMailbox(format("{}{}", text, any_domain ? "a" : ""), rules).path;
+  if (!path) return std::nullopt;
+  return format("{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(path->local_part)),
+                any_domain ? "" : path->domain_key);
+}
+
+AccessKey SenderAccessKey(std::string_view text) {
+  return text == "<>" ? AccessKey(text) : RecipientAccessKey(text);
+}
+
+AccessList ReadAccessList(const ConfigScope& scope, std::string_view field,
+                          AccessKey (*key_of)(std::string_view), std::string_view examples) {
+  AccessList list;
+  bool has_entry = false;
+  for (int i = 0; i < scope.CountOf(field); ++i) {
+    const std::string text = scope.Text(field, i);
+    const bool is_entry = !text.starts_with('!');
+    has_entry |= is_entry;
+    const AccessKey key = key_of(std::string_view(text).substr(is_entry ? 0 : 1));
+    if (!key) {
+      scope.ProblemAt(field, i, format("`{}` is not a valid entry; expected {}", text, examples));
+    } else if (list.names.emplace(*key, is_entry).first->second != is_entry) {
+      scope.ProblemAt(field, i, format("`{}` is both an entry and an exception; keep one", *key));
+    }
+  }
+  if (!has_entry && !list.empty()) {
+    scope.ProblemAt(field, 0,
+                    "a list of only exceptions matches nothing; to exempt them, put a check with "
+                    "`action: ALLOW` before this one");
+  }
+  return list;
+}
+
+void ReadAccessLists(const ConfigScope& scope, AccessCheck* check) {
+  constexpr std::string_view kAddresses =
+      R"("anna@example.com", "example.com", ".example.com" or "anna@")";
+  check->senders = ReadAccessList(scope, "senders", SenderAccessKey, kAddresses);
+  check->recipients = ReadAccessList(scope, "recipients", RecipientAccessKey, kAddresses);
+  check->helo_names =
+      ReadAccessList(scope, "helo_names", HeloAccessKey, R"("mx.example.com" or ".example.com")");
+  const AccessList clients =
+      ReadAccessList(scope, "clients", ClientAccessKey,
+                     R"("192.0.2.7", "192.0.2.0/24", "mx.example.com" or ".example.com")");
+  for (const auto& [key, is_entry] : clients.names) {
+    if (const std::optional<smtp::IpNetwork> network = smtp::IpNetwork::Parse(key)) {
+      check->clients.networks.emplace_back(*network, is_entry);
+    } else {
+      check->clients.names.emplace(key, is_entry);
+    }
+  }
+  std::sort(check->clients.networks.begin(), check->clients.networks.end(),
+            [](const auto& left, const auto& right) {
+              return left.first.prefix_bits() > right.first.prefix_bits();
+            });
+}
+
+void ReadAccessAction(const ConfigScope& scope, AccessCheck* check) {
+  check->action = static_cast<AccessAction>(scope.Enumerator("action").value_or(config::REJECT));
+  scope.ReadFlag("record_only", &check->record_only);
+  scope.ReadFlag("skip_blocklists", &check->skip_blocklists);
+  scope.ReadText("text", &check->text);
+  if (!smtp::IsAscii(check->text) || check->text.size() > kAccessTextBytesMax) {
+    scope.Problem("text", format("a reply has at most {} ASCII characters", kAccessTextBytesMax));
+  }
+  if (check->action != AccessAction::kAllow) {
+    if (check->skip_blocklists) scope.Problem("skip_blocklists", "this needs `action: ALLOW`");
+  } else if (!check->requirements.empty() || !check->text.empty()) {
+    scope.Problem("action", "ALLOW refuses nothing; move `require` and `text` to another check");
+  }
+}
+
+AccessCheck ReadAccessCheck(const ConfigScope& scope) {
+  AccessCheck check;
+  check.name = scope.RequiredText("name");
+  if (!check.name.empty() && !IsPlainName(check.name)) {
+    scope.Problem(
+        "name", format("`{}` is not a valid name; expected 1 to 64 characters of a-z A-Z 0-9 - _ .",
+                       check.name));
+  }
+  scope.ReadText("group", &check.group);
+  ReadAccessLists(scope, &check);
+  for (int i = 0; i < scope.CountOf("require"); ++i) {
+    const std::optional<int> number = scope.Enumerator("require", i);
+    if (number) check.requirements.push_back(static_cast<AccessRequirement>(*number));
+  }
+  ReadAccessAction(scope, &check);
+  const auto conditions = {"clients", "helo_names", "senders", "recipients", "require"};
+  if (std::none_of(conditions.begin(), conditions.end(),
+                   [&scope](const char* field) { return scope.CountOf(field) > 0; })) {
+    scope.Problem("name",
+                  "this check would match all mail; add clients, helo_names, senders, recipients "
+                  "or require");
+  }
+  return check;
+}
+
+}  // namespace
+
+std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root) {
+  auto settings = std::make_shared<AccessSettings>();
+  std::set<std::string> names;
+  for (int i = 0; i < root.CountOf("inbound_checks"); ++i) {
+    if (i >= kAccessChecksMax) {
+      root.ProblemAt("inbound_checks", i,
+                     format("at most {} inbound checks are allowed", kAccessChecksMax));
+      continue;
+    }
+    const ConfigScope scope = root.Nested("inbound_checks", i);
+    const AccessCheck& check = settings->checks.emplace_back(ReadAccessCheck(scope));
+    if (!check.name.empty() && !names.insert(check.name).second) {
+      scope.Problem("name", format("two inbound checks are called `{}`; rename one", check.name));
+    }
+  }
+  if (settings->checks.empty()) return nullptr;
+  return settings;
+}
+
+}  // namespace holdfast::node
