@@ -1,5 +1,6 @@
 // Messages one by one: lists, one in full, and what leaders and snapshots ask for.
 #include <algorithm>
+#include <set>
 
 #include "base/text.h"
 #include "queue/dsn/explain.h"
@@ -271,7 +272,83 @@ class Lister {
   absl::Status bad_;
 };
 
+// The ids of a group's messages that may match a filter, in ascending order. The unit lists are
+// ordered by due time, so they help only if they are short enough to be sorted.
+class AscendingIds {
+ public:
+  AscendingIds(const TablesReader& reader, const QueueFilter& filter, const QueueId& after,
+               size_t sorted_max)
+      : reader_(reader), after_(after) {
+    for (const KeyRange& range : RangesFor(filter)) {
+      complete_ = range.from != FamilyPrefix(KeyFamily::kMessage) && Read(range, sorted_max);
+      if (!complete_) break;
+    }
+    if (!complete_) ids_.clear();
+  }
+
+  std::optional<QueueId> Peek() {
+    constexpr size_t kBatch = 128;
+    if (ids_.empty() && !complete_) {
+      KeyRange range = PrefixRange(FamilyPrefix(KeyFamily::kMessage));
+      range.from = MessageKey(after_);
+      complete_ = Read(range, kBatch);
+    }
+    return ids_.empty() ? std::nullopt : std::optional(*ids_.begin());
+  }
+  QueueId Pop() { return after_ = ids_.extract(ids_.begin()).value(); }
+  absl::Status status() const { return bad_.ok() ? reader_.status() : bad_; }
+
+ private:
+  bool Read(const KeyRange& range, size_t rows_max) {
+    const auto take = [this](std::string_view key, std::string_view) {
+      const std::optional<ListKey> place = DecodeListKey(key);
+      const std::optional<QueueId> id = place ? place->unit.queue_id : DecodeQueueIdKey(key);
+      if (!id) bad_ = absl::DataLossError("unreadable key");
+      if (id && *id > after_) ids_.insert(*id);
+      return bad_.ok();
+    };
+    return reader_.Scan(range.from, range.to, rows_max, take).complete;
+  }
+
+  const TablesReader& reader_;
+  QueueId after_;
+  std::set<QueueId> ids_;
+  bool complete_ = false;
+  absl::Status bad_;
+};
+
 }  // namespace
+
+absl::StatusOr<MergedPage> ListOldestMessages(const std::vector<ListedGroup>& groups,
+                                              const QueueFilter& filter, absl::Time now,
+                                              size_t page_size, std::string_view page_token,
+                                              size_t rows_scan_max) {
+  std::optional<QueueId> last = page_token.empty() ? QueueId() : QueueId::Parse(page_token);
+  if (!last) return absl::InvalidArgumentError("invalid page token");
+  std::vector<AscendingIds> ids;
+  for (const ListedGroup& one : groups) ids.emplace_back(*one.reader, filter, *last, rows_scan_max);
+  MergedPage page;
+  page.messages.resize(groups.size());
+  for (size_t read = 0, found = 0;; ++read) {
+    size_t lowest = ids.size();
+    for (size_t i = 0; i < ids.size(); ++i) {
+      if (ids[i].Peek() && (lowest == ids.size() || ids[i].Peek() < ids[lowest].Peek())) lowest = i;
+      HOLDFAST_RETURN_IF_ERROR(ids[i].status());
+    }
+    if (lowest == ids.size()) return page;
+    if (read > 0 && (read >= rows_scan_max || found >= page_size)) break;
+    last = ids[lowest].Pop();
+    absl::StatusOr<MessageView> view =
+        Load(*groups[lowest].reader, *last, now, groups[lowest].runs);
+    if (view.status().code() == absl::StatusCode::kNotFound) continue;  // It has just ended.
+    HOLDFAST_RETURN_IF_ERROR(view.status());
+    if (!Matches(*view, filter, now)) continue;
+    page.messages[lowest].push_back(*std::move(view));
+    ++found;
+  }
+  page.next_page_token = last->ToString();
+  return page;
+}
 
 absl::StatusOr<QueuePage> ListMessages(const TablesReader& reader, const QueueFilter& filter,
                                        absl::Time now, size_t page_size,

@@ -143,6 +143,20 @@ absl::StatusOr<QueuePage> ListMessages(const TablesReader& reader, const QueueFi
                                        std::string_view page_token = {},
                                        size_t rows_scan_max = 20'000, const AttemptRuns& runs = {});
 
+struct ListedGroup {
+  const TablesReader* reader = nullptr;
+  AttemptRuns runs;
+};
+struct MergedPage {
+  std::vector<std::vector<MessageView>> messages;  // For each group.
+  std::string next_page_token;
+};
+// As ListMessages(), for several groups: each page has the lowest queue ids that remain.
+absl::StatusOr<MergedPage> ListOldestMessages(const std::vector<ListedGroup>& groups,
+                                              const QueueFilter& filter, absl::Time now,
+                                              size_t page_size, std::string_view page_token,
+                                              size_t rows_scan_max);
+
 absl::StatusOr<MessageView> ShowMessage(const TablesReader& reader, const QueueId& id,
                                         absl::Time now, const AttemptRuns& runs = {});
 

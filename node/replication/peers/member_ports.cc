@@ -11,6 +11,21 @@ namespace {
 // After this long without a heartbeat, the node may be starting with another node file.
 constexpr absl::Duration kPortsKnownFor = absl::Seconds(4);
 
+std::string AnnouncedConsoleUrl(const NodeSettings& settings) {
+  if (settings.console && !settings.console->url.empty()) return settings.console->url;
+  const std::optional<SocketAddress> address =
+      settings.console ? settings.console->address : settings.http_address;
+  if (!address || address->port == 0) return "";
+  const bool tls = settings.console && settings.console->tls;
+  std::string host = address->ip;
+  if (tls || host == "*" || host == "0.0.0.0" || host == "::") {
+    if (settings.hostname.starts_with('[')) return "";
+    host = settings.hostname;
+  }
+  if (host.find(':') != std::string::npos) host = format("[{}]", host);
+  return format("{}://{}:{}/", tls ? "https" : "http", host, address->port);
+}
+
 }  // namespace
 
 peer_call::Ports PortsOf(const NodeSettings& settings) {
@@ -40,6 +55,7 @@ peer_call::Ports PortsOf(const NodeSettings& settings) {
   if (settings.console) add_http(Port::CONSOLE, *settings.console);
   if (settings.admin.tcp) add(Port::ADMIN, settings.admin.tcp->address, true, false);
   for (const SocketAddress& one : settings.acme_addresses) add(Port::ACME, one, false, false);
+  ports.set_console_url(AnnouncedConsoleUrl(settings));
   return ports;
 }
 

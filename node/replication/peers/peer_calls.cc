@@ -180,6 +180,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kScrub:
     case peer_call::Request::kRejections:
     case peer_call::Request::kInspect:
+    case peer_call::Request::kFigures:
     case peer_call::Request::kExplain:
     case peer_call::Request::kHistoryPart:
       return request;
@@ -250,6 +251,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kScrub:
     case peer_call::Answer::kRejections:
     case peer_call::Answer::kInspect:
+    case peer_call::Answer::kFigures:
     case peer_call::Answer::kExplain:
     case peer_call::Answer::kHistoryPart:
       return answer;
