@@ -155,7 +155,7 @@ void ReadRouteTrust(const ConfigScope& scope, const PolicyReadOptions& options,
                     RouteSettings* route) {
   if (scope.Has("sender")) {
     const std::string text = scope.Text("sender");
-    const std::optional<std::string> key = text == "<>" ? text : WrittenSender(text);
+    const std::optional<std::string> key = text == "<>" ? text : PolicySender(text);
     if (key) {
       route->sender = *key;
     } else {
@@ -290,7 +290,7 @@ void ReadClients(const ConfigScope& root, std::vector<ClientSettings>* clients) 
     }
     for (int j = 0; j < scope.CountOf("senders"); ++j) {
       const std::string text = scope.Text("senders", j);
-      const std::optional<std::string> key = WrittenSender(text);
+      const std::optional<std::string> key = PolicySender(text);
       if (key) {
         client.senders.insert(*key);
       } else {

@@ -2,7 +2,7 @@
 
 #include "base/ascii.h"
 #include "node/config/sender_key.h"
-#include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -19,6 +19,13 @@ std::optional<std::string> WrittenDomain(std::string_view text) {
 }
 
 std::optional<std::string> WrittenSender(std::string_view text) {
+  absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(text, {.whole_domain = true});
+  if (!address.ok()) return std::nullopt;
+  if (address->path.local_part == "*") address->path.local_part.clear();
+  return address->Key();
+}
+
+std::optional<std::string> PolicySender(std::string_view text) {
   text = Trimmed(text);
   if (text.starts_with('<') && text.ends_with('>')) text = text.substr(1, text.size() - 2);
   if (text.starts_with("*@")) text.remove_prefix(1);

@@ -13,8 +13,10 @@ namespace holdfast::node {
 // " Shop.Example." gives "shop.example". nullopt: not a valid domain.
 std::optional<std::string> WrittenDomain(std::string_view text);
 
-// Like SenderKey(), but also accepts "<anna@shop.example>", and "*@shop.example" for a whole
-// domain. nullopt: neither an address nor "@domain".
+// The key of what smtp::ReadAddress() reads. "*@shop.example" also means a whole domain.
+// nullopt: neither an address nor "@domain".
 std::optional<std::string> WrittenSender(std::string_view text);
+// The same for the policy, limited to the forms that every release reads.
+std::optional<std::string> PolicySender(std::string_view text);
 
 }  // namespace holdfast::node

@@ -15,8 +15,10 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"",
      "--accept-loss --accept-terms --acme --again --aliases --all --allow-dead-link "
      "--allow-raw-html --any-network --any-sender --api --body --by-sender --checksums "
-     "--configured --console --csv --down --dry-run --ed25519 --everybody --failed --follow "
-     "--force --forget --help --hold-queued --new-key --no-lock --no-summary --no-wait --offline "
+     "--complete --configured --console --csv --down --dry-run --ed25519 --everybody --failed "
+     "--follow "
+     "--force --forget --help --hold-queued --include-unsubscribed --new-key --no-lock "
+     "--no-summary --no-wait --offline "
      "--partial "
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --secret-stdin "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
