@@ -17,6 +17,7 @@
 
 #include "node/admin/core/admin_service.h"
 #include "node/admin/core/node_backend.h"
+#include "node/admin/core/web_call.h"
 #include "node/admin/doctor/doctor.h"
 #include "node/admin/maintenance/nightly_backup.h"
 #include "node/admin/maintenance/scrubber.h"
@@ -83,6 +84,7 @@ class AdminServices {
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<NightlyBackup> nightly_backup_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;
+  WebAuthenticator authenticate_web_;  // Set by AddServices().
   std::vector<HttpListener> listeners_;
   std::string http_address_ = "off";
   std::string console_url_;           // Empty without a console.

@@ -14,7 +14,7 @@ namespace holdfast::node {
 
 struct AdminIdentity {
   std::string cluster_id;
-  std::string role;  // "viewer" or "operator"; later versions may have more.
+  std::string role;  // "viewer", "helpdesk" or "operator"; later versions may have more.
 
   std::string ToUri() const { return format("holdfast://{}/admin/{}", cluster_id, role); }
 

@@ -90,9 +90,11 @@ void AddAdministrator(CLI::App& cert, Session& session) {
       cert.add_subcommand("admin", "Issue an administrator's certificate, as a bundle");
   const auto request = std::make_shared<AdministratorRequest>();
   verb->add_option("--name", request->name, "the name in the audit log")->required();
-  verb->add_option("--role", request->role, "a viewer changes nothing and reads no content")
+  verb->add_option("--role", request->role,
+                   "a viewer changes nothing and reads no content; helpdesk also retries mail and "
+                   "edits suppressions")
       ->required()
-      ->transform(CLI::IsMember({"viewer", "operator"}, CLI::ignore_case));
+      ->transform(CLI::IsMember({"viewer", "helpdesk", "operator"}, CLI::ignore_case));
   verb->add_option(
           "--ca", request->authority,
           "directory of ca.pem; admin-ca.pem and admin-ca.key are created there if missing")

@@ -4,6 +4,7 @@
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
+#include <array>
 
 #include "node/admin/core/admin_requests.h"
 #include "node/common/admin_identity.h"
@@ -13,22 +14,60 @@
 namespace holdfast::node {
 namespace {
 
-absl::StatusOr<admin::AccessRole> RequiredRole(std::string_view path) {
+constexpr std::array kRolesByRank = {admin::VIEWER, admin::HELPDESK, admin::OPERATOR,
+                                     admin::MEMBER};
+
+const google::protobuf::MethodDescriptor* MethodAt(std::string_view path) {
   std::string name(path.substr(std::min<size_t>(1, path.size())));
   std::ranges::replace(name, '/', '.');
-  const google::protobuf::MethodDescriptor* const method =
-      google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+  return google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+}
+
+absl::StatusOr<admin::AccessRole> RequiredRole(std::string_view path) {
+  const google::protobuf::MethodDescriptor* const method = MethodAt(path);
   // Without a message, as gRPC itself reports it.
   if (method == nullptr) return absl::UnimplementedError("");
   // This reference also links the descriptor, which reflection then serves.
   if (method->file() == grpc::health::v1::HealthCheckRequest::descriptor()->file() ||
-      name.starts_with("grpc.reflection.")) {
+      method->full_name().starts_with("grpc.reflection.")) {
     return admin::VIEWER;
   }
   return method->options().GetExtension(admin::role);
 }
 
 }  // namespace
+
+bool RoleIncludes(admin::AccessRole held, admin::AccessRole required) {
+  const auto* const rank = std::ranges::find(kRolesByRank, held);
+  return rank != kRolesByRank.end() && rank >= std::ranges::find(kRolesByRank, required);
+}
+
+std::string RoleName(admin::AccessRole role) {
+  return absl::AsciiStrToLower(admin::AccessRole_Name(role));
+}
+
+admin::AccessRole ParseRole(std::string_view name) {
+  for (const admin::AccessRole role : kRolesByRank) {
+    if (role != admin::MEMBER && name == RoleName(role)) return role;
+  }
+  return admin::ACCESS_ROLE_UNSET;
+}
+
+const google::protobuf::MethodDescriptor* FindAdminMethod(std::string_view path) {
+  const google::protobuf::MethodDescriptor* const method = MethodAt(path);
+  if (method == nullptr) return nullptr;
+  const std::string exact =
+      format("/holdfast.admin.{}/{}", method->service()->name(), method->name());
+  return path == exact ? method : nullptr;
+}
+
+absl::Status CheckRole(admin::AccessRole held, admin::AccessRole required, std::string_view action,
+                       std::string_view holder) {
+  if (RoleIncludes(held, required)) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kPermissionDenied,
+                    "permission denied: {} requires the role {}, which {} lacks", action,
+                    RoleName(required), holder);
+}
 
 std::string RevocationName(std::string_view common_name) {
   return absl::AsciiStrToLower(CleanActor(common_name));
@@ -37,9 +76,7 @@ std::string RevocationName(std::string_view common_name) {
 admin::AccessRole RoleOf(const AdminCaller& caller) {
   for (const std::string& uri : caller.uris) {
     const std::optional<AdminIdentity> identity = AdminIdentity::FromUri(uri);
-    if (!identity) continue;
-    if (identity->role == "operator") return admin::OPERATOR;
-    return identity->role == "viewer" ? admin::VIEWER : admin::ACCESS_ROLE_UNSET;
+    if (identity) return ParseRole(identity->role);
   }
   return raft::IdentityOfCertificate(caller.uris).ok() ? admin::MEMBER : admin::OPERATOR;
 }
@@ -59,11 +96,8 @@ absl::Status Authorize(const AdminCaller& caller, std::string_view path,
                       peer->node.value());
   }
   HOLDFAST_ASSIGN_OR_RETURN(const admin::AccessRole required, RequiredRole(path));
-  if (required != admin::ACCESS_ROLE_UNSET && RoleOf(caller) >= required) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kPermissionDenied,
-                    "permission denied: {} requires the role {}, which the certificate of {} lacks",
-                    path.substr(path.rfind('/') + 1),
-                    absl::AsciiStrToLower(admin::AccessRole_Name(required)), name);
+  return CheckRole(RoleOf(caller), required, path.substr(path.rfind('/') + 1),
+                   "the certificate of " + name);
 }
 
 }  // namespace holdfast::node

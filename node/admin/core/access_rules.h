@@ -1,5 +1,5 @@
 // node/admin/core/access_rules.h
-// Decides whether the holder of a verified client certificate may call a method of the admin API.
+// Decides whether somebody may call a method of the admin API.
 // Methods declare their role in the .proto files (proto/access.proto).
 // Threads: pure.
 #pragma once
@@ -24,13 +24,26 @@ struct AdminCaller {
   std::vector<std::string> uris;
 };
 
+bool RoleIncludes(admin::AccessRole held, admin::AccessRole required);
+// "helpdesk".
+std::string RoleName(admin::AccessRole role);
+// ACCESS_ROLE_UNSET unless a person can have this role.
+admin::AccessRole ParseRole(std::string_view name);
+
+// `path`: "/holdfast.admin.Admin/Status". Null unless it is a method of holdfast.admin.
+const google::protobuf::MethodDescriptor* FindAdminMethod(std::string_view path);
+
+// kPermissionDenied, with a text that names `action`, the required role and `holder`.
+absl::Status CheckRole(admin::AccessRole held, admin::AccessRole required, std::string_view action,
+                       std::string_view holder);
+
 // The name as the audit log shows it, in lower case.
 std::string RevocationName(std::string_view common_name);
 
 // A certificate without a Holdfast URI is an operator's, as in releases without roles.
 admin::AccessRole RoleOf(const AdminCaller& caller);
 
-// `path`: "/holdfast.admin.Admin/Status". kUnimplemented: there is no such method.
+// For the holder of a verified client certificate. kUnimplemented: there is no such method.
 // kPermissionDenied: the name is revoked, the certificate is that of a node in `removed`, the role
 // is too low, or the method declares none.
 absl::Status Authorize(const AdminCaller& caller, std::string_view path,

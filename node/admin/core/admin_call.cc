@@ -7,7 +7,9 @@
 #include "base/status.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_socket_listener.h"
+#include "node/admin/core/admin_tcp.h"
 #include "node/admin/core/utf8_sanitizer.h"
+#include "node/admin/core/web_call.h"
 #include "node/common/guarded_clock.h"
 
 namespace holdfast::node {
@@ -26,6 +28,8 @@ grpc::StatusCode GrpcCode(absl::StatusCode code) {
       return grpc::StatusCode::ALREADY_EXISTS;
     case absl::StatusCode::kPermissionDenied:
       return grpc::StatusCode::PERMISSION_DENIED;
+    case absl::StatusCode::kUnauthenticated:
+      return grpc::StatusCode::UNAUTHENTICATED;
     case absl::StatusCode::kResourceExhausted:
       return grpc::StatusCode::RESOURCE_EXHAUSTED;
     case absl::StatusCode::kFailedPrecondition:
@@ -66,6 +70,9 @@ std::string_view View(const grpc::string_ref& text) { return {text.data(), text.
 // Over TCP, the certificate identifies the caller. On the Unix socket the caller states a name,
 // because root may act for anybody; AdminCall::uid records the calling process's user.
 std::string ActorOf(const grpc::ServerContext& context) {
+  if (const std::shared_ptr<WebCall> web = WebCallOf(context)) {
+    return web->caller().value_or(WebCaller{"web:unnamed"}).actor;
+  }
   const auto auth = context.auth_context();
   if (auth != nullptr && auth->IsPeerAuthenticated()) {
     const auto names = auth->FindPropertyValues("x509_common_name");
@@ -78,18 +85,28 @@ std::string ActorOf(const grpc::ServerContext& context) {
 
 }  // namespace
 
+absl::Duration TimeLeft(const grpc::ServerContextBase& context) {
+  const auto deadline = context.deadline();
+  if (deadline == std::chrono::system_clock::time_point::max()) return kAdminCallTimeoutDefault;
+  // gRPC's deadline is on the system clock, which may have jumped.
+  return std::min(absl::FromChrono(deadline) - ProcessClock().system().Now(), kAdminCallTimeoutMax);
+}
+
 AdminCall CallOf(const grpc::ServerContext& context) {
-  const absl::Time now = ProcessClock().Now();
   AdminCall call;
   call.actor = ActorOf(context);
   call.uid = UserOfPeer(context.peer());
-  const auto deadline = context.deadline();
-  // gRPC's deadline is on the system clock, which may have jumped.
-  const absl::Duration left = absl::FromChrono(deadline) - ProcessClock().system().Now();
-  call.deadline = now + (deadline == std::chrono::system_clock::time_point::max()
-                             ? kAdminCallTimeoutDefault
-                             : std::min(left, kAdminCallTimeoutMax));
+  call.deadline = ProcessClock().Now();
+  if (!context.IsCancelled()) call.deadline += TimeLeft(context);
   return call;
+}
+
+admin::AccessRole RoleOf(const grpc::ServerContext& context) {
+  if (const std::shared_ptr<WebCall> web = WebCallOf(context)) {
+    return web->caller().value_or(WebCaller()).role;
+  }
+  const auto auth = context.auth_context();
+  return auth != nullptr && auth->IsPeerAuthenticated() ? RoleOf(CallerOf(*auth)) : admin::MEMBER;
 }
 
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "node/admin/core/admin_backend.h"
+#include "proto/access.pb.h"
 
 namespace holdfast::node {
 
@@ -17,7 +18,11 @@ inline constexpr absl::Duration kAdminCallTimeoutMax = absl::Minutes(5);
 
 // A call without a deadline gets kAdminCallTimeoutDefault; none gets more than
 // kAdminCallTimeoutMax.
+absl::Duration TimeLeft(const grpc::ServerContextBase& context);
+// A call that is already cancelled has no time left.
 AdminCall CallOf(const grpc::ServerContext& context);
+// For methods in which the required role depends on the request. MEMBER on the Unix socket.
+admin::AccessRole RoleOf(const grpc::ServerContext& context);
 
 grpc::Status ToGrpc(const absl::Status& status);
 // Also replaces invalid UTF-8 in the response, which would make all of it unreadable.

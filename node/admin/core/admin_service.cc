@@ -17,6 +17,7 @@
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_socket_listener.h"
 #include "node/admin/core/admin_tcp.h"
+#include "node/admin/core/call_limits.h"
 #include "proto/admin.grpc.pb.h"
 
 namespace holdfast::node {
@@ -210,19 +211,24 @@ class AdminService::Impl {
     builder.SetSyncServerOption(grpc::ServerBuilder::MIN_POLLERS, 1);
     builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 2);
     grpc::ResourceQuota quota("admin");
-    quota.SetMaxThreads(static_cast<int>(settings.threads_max));
+    quota.SetMaxThreads(static_cast<int>(settings.threads_max * kServerThreadsPerThread));
     // gRPC compares a request with the limit only when it has read all of it. Beyond this quota it
     // cancels the call instead, and frees its buffers.
     quota.Resize(kQuotaBytesMin + kQuotaMessages * static_cast<size_t>(bytes_max));
     builder.SetResourceQuota(quota);
     HOLDFAST_ASSIGN_OR_RETURN(listener_, AdminSocketListener::Open(settings.socket));
+    std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>>
+        interceptors;
+    interceptors.push_back(MakeCallLimits(settings.threads_max));
     if (settings.tcp) {
       const CallAuthorizer by_role = [](const AdminCaller& caller, std::string_view path) {
         return Authorize(caller, path, RecordSnapshot(), {});
       };
-      HOLDFAST_RETURN_IF_ERROR(
-          AddAdminTcpPort(*settings.tcp, authorize ? authorize : by_role, builder, &tcp_port_));
+      const CallAuthorizer& check = authorize ? authorize : by_role;
+      HOLDFAST_RETURN_IF_ERROR(AddAdminTcpPort(*settings.tcp, check, builder, &tcp_port_));
+      interceptors.push_back(MakeStreamChecks(check));
     }
+    builder.experimental().SetInterceptorCreators(std::move(interceptors));
     builder.RegisterService(&rpc_);
     for (grpc::Service* const other : others) builder.RegisterService(other);
     server_ = builder.BuildAndStart();
@@ -259,6 +265,12 @@ class AdminService::Impl {
     server_.reset();
   }
 
+  std::shared_ptr<grpc::Channel> InProcessChannel() {
+    grpc::ChannelArguments arguments;
+    arguments.SetMaxReceiveMessageSize(-1);  // The server limits what it sends.
+    return server_->InProcessChannel(arguments);
+  }
+
   uint16_t tcp_port() const { return static_cast<uint16_t>(tcp_port_); }
 
  private:
@@ -289,6 +301,9 @@ absl::StatusOr<std::unique_ptr<AdminService>> AdminService::Start(
 void AdminService::SetServing(bool serving) { impl_->SetServing(serving); }
 void AdminService::SetAcceptsMail(bool accepts) { impl_->SetAcceptsMail(accepts); }
 uint16_t AdminService::tcp_port() const { return impl_->tcp_port(); }
+std::shared_ptr<grpc::Channel> AdminService::InProcessChannel() {
+  return impl_->InProcessChannel();
+}
 void AdminService::Stop() { impl_->Stop(); }
 
 }  // namespace holdfast::node

@@ -5,7 +5,7 @@
 // It checks what can be checked without knowing the queue, names the caller, bounds the time, and
 // hands the rest to AdminBackend.
 //
-// Threads:  Start() and Stop() from one thread. Calls run on at most settings.threads_max threads.
+// Threads:  Start() and Stop() from one thread. Calls run on gRPC's threads (call_limits.h).
 // Lifetime: `backend`, `others` and `records` outlive it.
 // Limits:   settings.message_bytes_max a message, and a call's time as in admin_call.h.
 // Errors:   Start() says what is wrong with which address.
@@ -23,8 +23,9 @@
 #include "node/config/settings.h"
 
 namespace grpc {
+class Channel;
 class Service;
-}
+}  // namespace grpc
 
 namespace holdfast::node {
 
@@ -45,6 +46,8 @@ class AdminService {
   void SetAcceptsMail(bool accepts);
   // The TCP port in use (settings may have said 0); 0 without TCP.
   uint16_t tcp_port() const;
+  // Calls over this channel are not authorized. Release it before Stop().
+  std::shared_ptr<grpc::Channel> InProcessChannel();
   // Takes no new calls, lets running ones finish for a second, and cuts the rest. Idempotent.
   void Stop();
 

@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "node/admin/core/admin_call.h"
 #include "node/config/config_reader.h"
@@ -23,14 +22,7 @@ void AddCallerProperty(std::string_view name, std::string_view value, AdminCalle
     caller->uris.emplace_back(value);
 }
 
-AdminCaller CallerOf(const grpc::AuthContext& context) {
-  AdminCaller caller;
-  for (const auto [name, value] : context)
-    AddCallerProperty({name.data(), name.size()}, {value.data(), value.size()}, &caller);
-  return caller;
-}
-
-AdminCaller CallerOf(const grpc_auth_context* context) {
+AdminCaller CallerOfCore(const grpc_auth_context* context) {
   AdminCaller caller;
   grpc_auth_property_iterator all = grpc_auth_context_property_iterator(context);
   while (const grpc_auth_property* const one = grpc_auth_property_iterator_next(&all)) {
@@ -147,7 +139,7 @@ class ReloadingCredentials final : public grpc::ServerCredentials {
     for (size_t i = 0; i < count; ++i) {
       if (grpc::StringRefFromSlice(&metadata[i].key) != ":path") continue;
       verdict = ToGrpc(static_cast<Port*>(state)->authorize(
-          CallerOf(context), grpc::StringFromCopiedSlice(metadata[i].value)));
+          CallerOfCore(context), grpc::StringFromCopiedSlice(metadata[i].value)));
       break;
     }
     done(call, nullptr, 0, nullptr, 0, static_cast<grpc_status_code>(verdict.error_code()),
@@ -159,13 +151,22 @@ class ReloadingCredentials final : public grpc::ServerCredentials {
 
 }  // namespace
 
+AdminCaller CallerOf(const grpc::AuthContext& context) {
+  AdminCaller caller;
+  for (const auto [name, value] : context)
+    AddCallerProperty({name.data(), name.size()}, {value.data(), value.size()}, &caller);
+  return caller;
+}
+
+std::unique_ptr<hooks::ServerInterceptorFactoryInterface> MakeStreamChecks(
+    CallAuthorizer authorize) {
+  return std::make_unique<StreamChecks>(std::move(authorize));
+}
+
 absl::Status AddAdminTcpPort(const AdminTcpSettings& settings, const CallAuthorizer& authorize,
                              grpc::ServerBuilder& builder, int* port) {
   HOLDFAST_RETURN_IF_ERROR(ReadAdminPems(settings).status());
   const auto credentials = std::make_shared<ReloadingCredentials>(settings, authorize);
-  std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> interceptors;
-  interceptors.push_back(std::make_unique<StreamChecks>(authorize));
-  builder.experimental().SetInterceptorCreators(std::move(interceptors));
   // Without this two nodes could share the port, each getting half of the calls.
   builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
   builder.AddListeningPort(settings.address.ToString(), credentials, port);

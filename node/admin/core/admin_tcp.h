@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string_view>
 
 #include "base/status.h"
@@ -13,15 +14,24 @@
 #include "node/config/settings.h"
 
 namespace grpc {
+class AuthContext;
 class ServerBuilder;
+namespace experimental {
+class ServerInterceptorFactoryInterface;
 }
+}  // namespace grpc
 
 namespace holdfast::node {
 
 using CallAuthorizer = std::function<absl::Status(const AdminCaller&, std::string_view path)>;
 
-// `authorize` is asked before a call is dispatched, and again for each message of a response
-// stream, so that a revocation ends open streams. `port` is set when the server starts.
+AdminCaller CallerOf(const grpc::AuthContext& context);
+
+// Asks `authorize` for each message of a response stream, so that a revocation ends open streams.
+std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface> MakeStreamChecks(
+    CallAuthorizer authorize);
+
+// `authorize` is asked before a call is dispatched. `port` is set when the server starts.
 absl::Status AddAdminTcpPort(const AdminTcpSettings& settings, const CallAuthorizer& authorize,
                              grpc::ServerBuilder& builder, int* port);
 
