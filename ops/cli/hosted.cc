@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/lists/domain_list.h"
 #include "ops/cli/commands.h"
-#include "ops/cli/formats/domain_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -89,7 +89,7 @@ struct HostedLoadOptions {
 };
 
 // Adds the rows to the request. What neither a row nor an option gives keeps its stored value.
-bool AddDomainRows(Session& session, DomainFile* file, HostedLoadOptions* options) {
+bool AddDomainRows(Session& session, lists::DomainFile* file, HostedLoadOptions* options) {
   std::map<std::string, admin::HostedDomain> stored;
   const std::function<void(const admin::HostedExportResponse&)> take =
       [&stored](const admin::HostedExportResponse& part) {
@@ -97,7 +97,7 @@ bool AddDomainRows(Session& session, DomainFile* file, HostedLoadOptions* option
       };
   if (!session.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take)) return false;
   const admin::HostedDomain& defaults = options->defaults;
-  for (const DomainRow& row : file->rows) {
+  for (const lists::DomainRow& row : file->rows) {
     admin::HostedDomain& domain = *options->request.add_domains() = stored[row.domain];
     domain.set_domain(row.domain);
     if (!row.primary.empty() || !defaults.primary().empty()) {
@@ -119,7 +119,7 @@ bool AddDomainRows(Session& session, DomainFile* file, HostedLoadOptions* option
 void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions options) {
   const std::optional<std::string> bytes = ReadListFile(session, options.path);
   if (!bytes) return;
-  DomainFile file = ReadDomainFile(*bytes);
+  lists::DomainFile file = lists::ReadDomainFile(*bytes);
   for (const std::string& note : file.notes) session.err() << "note: " << Shown(note) << '\n';
   if (file.rows.empty() && file.problems.empty()) file.problems.Add(0, "the file has no domains");
   AllowTimeForLists(app, session);
@@ -297,9 +297,9 @@ void AddHostedExport(CLI::App* hosted, Session& session) {
         [&all](const admin::HostedExportResponse& part) { all.MergeFrom(part); };
     if (!session.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take)) return;
     if (session.json()) return session.PrintJson(all);
-    session.out() << kDomainFileHeader;
+    session.out() << lists::kDomainFileHeader;
     for (const admin::HostedDomain& one : all.domains()) {
-      session.out() << DomainFileLine(
+      session.out() << lists::DomainFileLine(
           {0, one.domain(), one.primary(), one.profile(), one.contact()});
     }
     if (!session.out().flush()) session.Fail("cannot write the output, so it is incomplete");

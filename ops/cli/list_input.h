@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 #include "ops/cli/session.h"
 #include "proto/hosted.grpc.pb.h"
 
@@ -30,8 +30,9 @@ void AllowTimeForLists(const CLI::App& app, Session& session);
 
 // Adds the problems of a file to a HostedChangeResponse or RecipientsChangeResponse.
 template <typename Response>
-void AddListProblems(const std::string& path, const ListProblems& problems, Response* response) {
-  for (const ListProblem& problem : problems.first()) {
+void AddListProblems(const std::string& path, const lists::ListProblems& problems,
+                     Response* response) {
+  for (const lists::ListProblem& problem : problems.first()) {
     response->add_problems()->set_text(
         format("{}: {}", ListLocation(path, problem.line), problem.text));
   }

@@ -12,8 +12,8 @@
 #include <unordered_set>
 #include "base/text.h"
 #include "node/config/sender_key.h"
+#include "node/lists/mailing_list.h"
 #include "ops/cli/confirmation.h"
-#include "ops/cli/formats/mailing_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
@@ -158,8 +158,8 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
       ++rows;
       removed += one.outcome() == "removed";
       if (csv) {
-        session.out() << format("{},{},{},{},{},{}\n", SpreadsheetCell(one.address()),
-                                one.outcome(), one.reason(), SpreadsheetCell(one.reply()),
+        session.out() << format("{},{},{},{},{},{}\n", lists::SpreadsheetCell(one.address()),
+                                one.outcome(), one.reason(), lists::SpreadsheetCell(one.reply()),
                                 TimeText(one.at()), one.queue_id());
       } else if (session.json()) {
         *all.add_failures() = std::move(one);
@@ -175,7 +175,7 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
   NoteLateMailingGroups(session, all.late_groups());
 }
 
-// Unlike SpreadsheetCell(), it keeps every value as it is.
+// Unlike lists::SpreadsheetCell(), it keeps every value as it is.
 std::string QuotedCsvRow(const std::vector<std::string>& cells) {
   std::string row;
   for (const std::string& cell : cells) {
@@ -186,7 +186,7 @@ std::string QuotedCsvRow(const std::vector<std::string>& cells) {
 
 // Writes the rows of the list at `path` whose recipients have failed.
 void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request,
-                     const std::string& path, const MailingListOptions& options) {
+                     const std::string& path, const lists::MailingListOptions& options) {
   const std::optional<std::string> bytes = ReadListFile(session, path);
   if (!bytes) return;
   std::unordered_set<std::string> failed;
@@ -207,9 +207,9 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   const auto take = [&](size_t, std::string_view address, const std::vector<std::string>& cells) {
     if (failed.erase(node::SenderKey(address).value_or("")) > 0) rows += QuotedCsvRow(cells);
   };
-  ListProblems problems;
-  const MailingList list = ReadMailingList(*bytes, options, take, &problems);
-  for (const ListProblem& problem : problems.first()) {
+  lists::ListProblems problems;
+  const lists::MailingList list = lists::ReadMailingList(*bytes, options, take, &problems);
+  for (const lists::ListProblem& problem : problems.first()) {
     session.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
   }
   if (!problems.empty()) return;
@@ -229,7 +229,7 @@ void AddMailingFailures(CLI::App& mailing, Session& session) {
   verb->add_flag("--csv", *csv,
                  "write CSV; an apostrophe precedes text that a spreadsheet would evaluate");
   const auto list = std::make_shared<std::string>();
-  const auto options = std::make_shared<MailingListOptions>();
+  const auto options = std::make_shared<lists::MailingListOptions>();
   verb->add_option("--list", *list, "the mailing's list; write its failed rows, for `mailing send`")
       ->excludes("--csv");
   verb->add_option("--column", options->address_column,

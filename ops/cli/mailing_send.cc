@@ -18,8 +18,8 @@
 #include "base/utf8.h"
 #include "node/common/json_string.h"
 #include "node/config/sender_key.h"
-#include "ops/cli/formats/csv_rows.h"
-#include "ops/cli/formats/mailing_list.h"
+#include "node/lists/csv_rows.h"
+#include "node/lists/mailing_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/mailing_print.h"
@@ -31,7 +31,7 @@ namespace {
 
 struct MailingSendArguments {
   admin::CreateMailingRequest request;
-  MailingListOptions list_options;
+  lists::MailingListOptions list_options;
   std::string list;
   std::string html;
   std::string text;
@@ -69,7 +69,7 @@ std::string MailingVariableName(std::string_view column) {
 // MailingVariableName(). Columns that the template does not mention are not sent to the cluster.
 class MailingColumns {
  public:
-  MailingColumns(const MailingList& list, const admin::MailingContent& content) {
+  MailingColumns(const lists::MailingList& list, const admin::MailingContent& content) {
     std::string texts = format("{}\n{}\n{}\n{}\n{}", content.from(), content.reply_to(),
                                content.subject(), content.text(), content.html());
     for (const admin::MailingHeader& header : content.headers()) texts += header.value();
@@ -221,8 +221,8 @@ class MailingSender {
     const std::optional<std::string> bytes = ReadListFile(session_, path);
     if (!bytes) return false;
     bool guessed = false;
-    ListProblems problems;
-    *text = DecodeSavedText(*bytes, &guessed, &problems);
+    lists::ListProblems problems;
+    *text = lists::DecodeSavedText(*bytes, &guessed, &problems);
     if (problems.empty() && text->empty()) problems.Add(0, "the file is empty");
     if (guessed) Warn(format("{}: the file is not in UTF-8 and was read as Windows-1252", path));
     return Report(path, problems);
@@ -246,8 +246,8 @@ class MailingSender {
   }
 
   // Whether there are no problems.
-  bool Report(const std::string& path, const ListProblems& problems) {
-    for (const ListProblem& problem : problems.first()) {
+  bool Report(const std::string& path, const lists::ListProblems& problems) {
+    for (const lists::ListProblem& problem : problems.first()) {
       session_.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
     }
     if (problems.count() > problems.first().size()) {
@@ -258,15 +258,15 @@ class MailingSender {
   }
 
   // `count` rows are invalid, and `listed` has the first of them. Whether to go on.
-  bool AcceptInvalid(const ListProblems& listed, size_t count) {
+  bool AcceptInvalid(const lists::ListProblems& listed, size_t count) {
     if (count == 0) return true;
     if (!arguments_.skip_invalid) {
       Report(arguments_.list, listed);
       session_.Fail("nothing was sent; correct these rows, or omit them with --skip-invalid");
       return false;
     }
-    for (const ListProblem& problem : listed.first()) {
-      if (++skips_shown_ > ListProblems::kKeptMax) break;
+    for (const lists::ListProblem& problem : listed.first()) {
+      if (++skips_shown_ > lists::ListProblems::kKeptMax) break;
       Warn(format("{}: skipped: {}", ListLocation(arguments_.list, problem.line), problem.text));
     }
     result_.set_invalid(result_.invalid() + static_cast<uint32_t>(count));
@@ -280,20 +280,20 @@ class MailingSender {
     bool is_failure_list = false;
     std::unordered_set<std::string> seen;
     std::unordered_map<std::string, uint32_t> by_domain;
-    ListProblems unreadable;
-    ListProblems invalid;
+    lists::ListProblems unreadable;
+    lists::ListProblems invalid;
     const auto take = [&](size_t line, std::string_view address,
                           const std::vector<std::string>& cells) {
       if (!columns) {
         columns.emplace(list_, request_.content());
         is_failure_list = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns;
       }
-      if (is_failure_list) address = WithoutFormulaGuard(address);
+      if (is_failure_list) address = lists::WithoutFormulaGuard(address);
       std::optional<std::string> key = node::SenderKey(address);
       if (!key || key->starts_with('@')) {
-        invalid.Add(line, address.empty()
-                              ? "the address is missing"
-                              : format("{} is not a valid mail address", ListExcerpt(address)));
+        invalid.Add(line, address.empty() ? "the address is missing"
+                                          : format("{} is not a valid mail address",
+                                                   lists::ListExcerpt(address)));
       } else if (!seen.insert(*key).second) {
         result_.set_duplicates(result_.duplicates() + 1);
       } else {
@@ -302,7 +302,7 @@ class MailingSender {
         largest_domain_ = std::max(largest_domain_, ++by_domain[key->substr(key->rfind('@'))]);
       }
     };
-    list_ = ReadMailingList(*bytes, arguments_.list_options, take, &unreadable, &list_);
+    list_ = lists::ReadMailingList(*bytes, arguments_.list_options, take, &unreadable, &list_);
     for (const std::string& note : list_.notes) {
       Warn(format("{}: {}", ListLocation(arguments_.list, 0), note));
     }
@@ -343,7 +343,7 @@ class MailingSender {
 
   // Adds the node's verdict on a batch to the result. Whether to go on.
   bool TakeVerdict(size_t batch, const admin::MailingResponse& response) {
-    ListProblems problems;
+    lists::ListProblems problems;
     for (const admin::MailingProblem& problem : response.problems()) {
       problems.Add(lines_.at(bounds_[batch] + problem.index()), problem.text());
     }
@@ -523,7 +523,7 @@ class MailingSender {
   Session& session_;
   const MailingSendArguments arguments_;
   admin::CreateMailingRequest request_;  // Without recipients.
-  MailingList list_;
+  lists::MailingList list_;
   std::vector<admin::MailingRecipient> recipients_;
   std::vector<size_t> lines_;    // Of each recipient.
   std::vector<size_t> bounds_;   // The first recipient of each batch, and then the end.

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/lists/alias_map.h"
+#include "node/lists/recipient_list.h"
 #include "ops/cli/commands.h"
-#include "ops/cli/formats/alias_map.h"
-#include "ops/cli/formats/recipient_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -57,14 +57,15 @@ class RecipientsLoad {
       : app_(app), session_(session), options_(std::move(options)), requests_{options_.request} {
     requests_.front().set_source(ListLocation(options_.path, 0));
     for (const std::string& text : options_.domains) {
-      const std::optional<std::string> domain = ReadListDomain(text);
-      if (!domain) throw CLI::ValidationError("--domain", ListExcerpt(text) + " is not a domain");
+      const std::optional<std::string> domain = lists::ReadListDomain(text);
+      if (!domain)
+        throw CLI::ValidationError("--domain", lists::ListExcerpt(text) + " is not a domain");
       selected_.insert(*domain);
     }
   }
 
   void Run() {
-    ListProblems problems;
+    lists::ListProblems problems;
     if (!Read(&problems)) return;
     AllowTimeForLists(app_, session_);
     if (problems.empty()) {
@@ -96,16 +97,16 @@ class RecipientsLoad {
  private:
   void Note(std::string_view text) { session_.err() << "note: " << Shown(text) << '\n'; }
 
-  bool Read(ListProblems* problems) {
+  bool Read(lists::ListProblems* problems) {
     const std::optional<std::string> bytes = ReadListFile(session_, options_.path);
     if (!bytes) return false;
     const std::string default_domain = selected_.size() == 1 ? *selected_.begin() : "";
     if (options_.request.aliases()) {
-      aliases_ = ReadAliasFile(*bytes, default_domain);
+      aliases_ = lists::ReadAliasFile(*bytes, default_domain);
       *problems = aliases_.problems;
       return true;
     }
-    recipients_ = ReadRecipientFile(*bytes, {default_domain, options_.columns});
+    recipients_ = lists::ReadRecipientFile(*bytes, {default_domain, options_.columns});
     *problems = recipients_.problems;
     if (options_.request.dry_run() && !recipients_.format.empty()) {
       Note(format("{} was read as {}", ListLocation(options_.path, 0), recipients_.format));
@@ -123,7 +124,7 @@ class RecipientsLoad {
   }
 
   // A virtual map that is loaded without --aliases would replace the mailboxes by their aliases.
-  bool FindRemovedTargets(ListProblems* problems) {
+  bool FindRemovedTargets(lists::ListProblems* problems) {
     admin::RecipientsExportRequest request;
     for (const auto& [domain, list] : recipients_.domains) {
       if (list.only_targets.empty() || list.accepts_all) continue;
@@ -172,28 +173,28 @@ class RecipientsLoad {
     return *lists.rbegin();
   }
 
-  void PackRecipients(const std::string& domain, DomainRecipients& list) {
+  void PackRecipients(const std::string& domain, lists::DomainRecipients& list) {
     if (list.accepts_all) {
       Note(format("@{} matches every address, so this domain gets no recipient list", domain));
       return ListWithSpace(domain, 0).set_delete_list(true);
     }
     for (std::string& name : std::exchange(list.local_parts, {})) {
       admin::RecipientList& part = ListWithSpace(domain, name.size());
-      part.add_local_parts(QuotedLocalPart(std::move(name)));
+      part.add_local_parts(lists::QuotedLocalPart(std::move(name)));
     }
   }
 
-  void PackAliases(const std::string& domain, const DomainAliases& list) {
+  void PackAliases(const std::string& domain, const lists::DomainAliases& list) {
     for (const auto& [name, entry] : list) {
       admin::RecipientAlias alias;
-      alias.set_local_part(QuotedLocalPart(name));
+      alias.set_local_part(lists::QuotedLocalPart(name));
       alias.mutable_targets()->Add(entry.targets.begin(), entry.targets.end());
       admin::RecipientList& part = ListWithSpace(domain, alias.ByteSizeLong());
       *part.add_aliases() = std::move(alias);
     }
   }
 
-  void Pack(ListProblems* problems) {
+  void Pack(lists::ListProblems* problems) {
     for (auto& [domain, list] : recipients_.domains) {
       if (IsWanted(domain)) PackRecipients(domain, list);
     }
@@ -232,8 +233,8 @@ class RecipientsLoad {
   const RecipientsLoadOptions options_;
   std::set<std::string> selected_;
   std::set<std::string> hosted_;
-  RecipientFile recipients_;  // One of these two stays empty.
-  AliasFile aliases_;
+  lists::RecipientFile recipients_;  // One of these two stays empty.
+  lists::AliasFile aliases_;
   std::vector<admin::RecipientsLoadRequest> requests_;
   size_t bytes_ = 0;  // In the last request.
   size_t skipped_ = 0;
@@ -322,7 +323,8 @@ void AddRecipientsEdit(CLI::App* recipients, Session& session, bool is_add) {
 void PrintRecipientList(std::ostream& out, const admin::RecipientList& list) {
   // The node quotes what SMTP requires. In a list, "#" and "|" also have a meaning.
   const auto address = [&list](const std::string& name) {
-    return format("{}@{}", name.starts_with('"') ? name : QuotedLocalPart(name), list.domain());
+    return format("{}@{}", name.starts_with('"') ? name : lists::QuotedLocalPart(name),
+                  list.domain());
   };
   if (list.local_parts().empty() && list.aliases().empty()) {
     out << format("# The list of {} is empty.\n", list.domain());

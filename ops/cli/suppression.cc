@@ -11,8 +11,8 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/lists/mailing_list.h"
 #include "ops/cli/commands.h"
-#include "ops/cli/formats/mailing_list.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -363,11 +363,12 @@ void AddSuppressionExport(CLI::App* group, Session& session) {
           session.PrintJson(row);
           continue;
         }
-        text += format("{},{},{},{},{},{},{},{},{},{}\n", SpreadsheetCell(row.address()),
-                       row.hash(), SpreadsheetCell(row.owner()), SpreadsheetCell(row.stream()),
-                       row.reason(), ExportedTime(row.since()), ExportedTime(row.until()),
-                       SpreadsheetCell(row.note()), row.forgotten() ? "yes" : "",
-                       row.only_stream() ? "yes" : "");
+        text +=
+            format("{},{},{},{},{},{},{},{},{},{}\n", lists::SpreadsheetCell(row.address()),
+                   row.hash(), lists::SpreadsheetCell(row.owner()),
+                   lists::SpreadsheetCell(row.stream()), row.reason(), ExportedTime(row.since()),
+                   ExportedTime(row.until()), lists::SpreadsheetCell(row.note()),
+                   row.forgotten() ? "yes" : "", row.only_stream() ? "yes" : "");
       }
       if (!session.json()) session.out() << std::exchange(text, "");
     });
@@ -384,11 +385,12 @@ class SuppressionImport {
     request_.set_source(MendUtf8(ListLocation(path_, 0)));
   }
 
-  void Run(std::string_view bytes, const MailingListOptions& options) {
+  void Run(std::string_view bytes, const lists::MailingListOptions& options) {
     const auto take = [this](size_t line, std::string_view address, const auto& cells) {
       if (!failed_) Take(line, address, cells);
     };
-    const MailingList list = ReadMailingList(bytes, options, take, &problems_, &header_);
+    const lists::MailingList list =
+        lists::ReadMailingList(bytes, options, take, &problems_, &header_);
     for (const std::string& note : list.notes) session_.err() << "note: " << note << "\n";
     if (!failed_ && !lines_.empty()) Flush();
     if (failed_) {
@@ -402,7 +404,7 @@ class SuppressionImport {
   static constexpr size_t kBytesPerCall = 2 << 20;
 
   static std::string Unguarded(const std::string& cell) {
-    return std::string(WithoutFormulaGuard(cell));
+    return std::string(lists::WithoutFormulaGuard(cell));
   }
 
   static bool ReadTime(const std::string& cell, google::protobuf::Timestamp* out) {
@@ -481,7 +483,7 @@ class SuppressionImport {
       session_.out() << "\n";
     }
     if (problems_.empty()) return;
-    for (const ListProblem& problem : problems_.first()) {
+    for (const lists::ListProblem& problem : problems_.first()) {
       session_.Fail(format("{}: {}", ListLocation(path_, problem.line), Shown(problem.text)));
     }
     session_.Fail(format("{} in the file; the other rows were imported. Correct it and repeat",
@@ -491,8 +493,8 @@ class SuppressionImport {
   Session& session_;
   const std::string path_;
   const admin::SuppressionSelection scope_;
-  MailingList header_;
-  ListProblems problems_;
+  lists::MailingList header_;
+  lists::ListProblems problems_;
   uint64_t unlisted_ = 0;  // Invalid rows that the node only counted.
   admin::SuppressionAddRequest request_;
   std::vector<size_t> lines_;  // Of the request's entries.
@@ -504,7 +506,7 @@ class SuppressionImport {
 void AddSuppressionImport(CLI::App* group, Session& session) {
   CLI::App* const verb = group->add_subcommand("import", "Add the addresses of a CSV file");
   const auto path = std::make_shared<std::string>();
-  const auto options = std::make_shared<MailingListOptions>();
+  const auto options = std::make_shared<lists::MailingListOptions>();
   verb->add_option("FILE", *path, "CSV, or one address in each line; - is standard input")
       ->required();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);

@@ -7,11 +7,11 @@
 
 #include "base/check.h"
 #include "base/utf8.h"
-#include "ops/cli/formats/alias_map.h"
-#include "ops/cli/formats/domain_list.h"
-#include "ops/cli/formats/recipient_list.h"
+#include "node/lists/alias_map.h"
+#include "node/lists/domain_list.h"
+#include "node/lists/recipient_list.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 void CheckProblems(const ListProblems& problems) {
@@ -54,13 +54,13 @@ void CheckDomains(std::string_view bytes) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
-  holdfast::cli::CheckRecipients(bytes, {});
-  holdfast::cli::CheckRecipients(bytes, {"default.example", {"2", "mail"}});
-  holdfast::cli::CheckAliases(bytes);
-  holdfast::cli::CheckDomains(bytes);
+  holdfast::lists::CheckRecipients(bytes, {});
+  holdfast::lists::CheckRecipients(bytes, {"default.example", {"2", "mail"}});
+  holdfast::lists::CheckAliases(bytes);
+  holdfast::lists::CheckDomains(bytes);
   return 0;
 }

@@ -8,10 +8,10 @@
 
 #include "base/check.h"
 #include "base/utf8.h"
-#include "ops/cli/formats/csv_rows.h"
-#include "ops/cli/formats/mailing_list.h"
+#include "node/lists/csv_rows.h"
+#include "node/lists/mailing_list.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 void CheckMailingList(std::string_view bytes, const MailingListOptions& options) {
@@ -38,12 +38,12 @@ void CheckSpreadsheetCell(std::string_view bytes) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
-  holdfast::cli::CheckMailingList(bytes, {});
-  holdfast::cli::CheckMailingList(bytes, {"name"});
-  holdfast::cli::CheckSpreadsheetCell(bytes);
+  holdfast::lists::CheckMailingList(bytes, {});
+  holdfast::lists::CheckMailingList(bytes, {"name"});
+  holdfast::lists::CheckSpreadsheetCell(bytes);
   return 0;
 }

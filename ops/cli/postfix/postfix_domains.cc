@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "node/config/config_reader.h"
-#include "ops/cli/formats/domain_list.h"
+#include "node/lists/domain_list.h"
 
 namespace holdfast::cli {
 namespace {
@@ -148,7 +148,7 @@ class DomainWriter {
   // False: the domain has to stay in the policy.
   bool WriteHostedDomain(const std::string& pattern) {
     const Domain& domain = domains_.at(pattern);
-    if (domain.recipients == nullptr || ReadListDomain(pattern) != pattern ||
+    if (domain.recipients == nullptr || lists::ReadListDomain(pattern) != pattern ||
         pattern.find('.') == std::string::npos) {
       return false;
     }
@@ -164,14 +164,14 @@ class DomainWriter {
     const std::string primary = routing_.PrimaryFor(pattern);
     if (primary.empty()) return false;
     routing_.OmitRoute(pattern);
-    if (hosted_.domains.empty()) hosted_.domains = kDomainFileHeader;
-    hosted_.domains += DomainFileLine({0, pattern, primary, "", ""});
+    if (hosted_.domains.empty()) hosted_.domains = lists::kDomainFileHeader;
+    hosted_.domains += lists::DomainFileLine({0, pattern, primary, "", ""});
     if (has_all) return true;
     const size_t before = hosted_.recipients.size();
     for (size_t i = 0; has_list && i < list->second.size(); ++i) {
       const PostfixEntry& one = list->second[i];
-      const std::optional<ListAddress> address =
-          ReadListAddress(format("{}@{}", one.name, pattern));
+      const std::optional<lists::ListAddress> address =
+          lists::ReadListAddress(format("{}@{}", one.name, pattern));
       if (address) {
         hosted_.recipients += address->Text() + '\n';
       } else {

@@ -1,4 +1,4 @@
-#include "ops/cli/formats/csv_rows.h"
+#include "node/lists/csv_rows.h"
 
 #include <csv.h>
 
@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/check.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // Feeds libcsv line by line, so that the caller knows where a row begins.
@@ -138,4 +138,4 @@ std::string CsvCell(std::string_view text) {
   return cell;
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

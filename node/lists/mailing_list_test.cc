@@ -1,11 +1,11 @@
-#include "ops/cli/formats/mailing_list.h"
+#include "node/lists/mailing_list.h"
 
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include "base/text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // "address=cell|cell " for each row, or else the first problem as "LINE: text".
@@ -75,4 +75,4 @@ TEST(MailingListTest, ACellForASpreadsheetBeginsNoFormula) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

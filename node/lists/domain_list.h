@@ -1,4 +1,4 @@
-// ops/cli/formats/domain_list.h
+// node/lists/domain_list.h
 // Reads hosted domains from a file. The columns are domain, primary, profile and contact: in any
 // order below a CSV header, or else in this order, separated as in CSV or by blanks. A Postfix
 // transport map therefore works too, and so does a relay_domains map: without a header, a plain
@@ -15,9 +15,9 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 struct DomainRow {
   size_t line = 0;
@@ -43,4 +43,4 @@ DomainFile ReadDomainFile(std::string_view bytes);
 inline constexpr std::string_view kDomainFileHeader = "domain,primary,profile,contact\n";
 std::string DomainFileLine(const DomainRow& row);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

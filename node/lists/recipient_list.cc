@@ -1,4 +1,4 @@
-#include "ops/cli/formats/recipient_list.h"
+#include "node/lists/recipient_list.h"
 
 #include <absl/strings/numbers.h>
 #include <fmt/ranges.h>
@@ -11,9 +11,9 @@
 #include "base/ascii.h"
 #include "base/characters.h"
 #include "base/text.h"
-#include "ops/cli/formats/csv_rows.h"
+#include "node/lists/csv_rows.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // Column and attribute names, as CsvColumnKey() returns them.
@@ -474,4 +474,4 @@ RecipientFile ReadRecipientFile(std::string_view bytes, const RecipientFileOptio
   return std::move(out).Finish();
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

@@ -1,4 +1,4 @@
-#include "ops/cli/formats/alias_map.h"
+#include "node/lists/alias_map.h"
 
 #include <absl/strings/match.h>
 
@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // What kind of local delivery `target` asks for; empty if it is an ordinary address.
@@ -123,4 +123,4 @@ AliasFile ReadAliasFile(std::string_view bytes, std::string_view default_domain)
   return AliasFileReader(default_domain).Read(bytes);
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

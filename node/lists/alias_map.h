@@ -1,4 +1,4 @@
-// ops/cli/formats/alias_map.h
+// node/lists/alias_map.h
 // Reads aliases from the source of a Postfix virtual map (virtual(5)):
 //
 //   info@shop.example   anna@shop.example, ben@shop.example
@@ -17,9 +17,9 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 struct AliasEntry {
   size_t line = 0;
@@ -40,4 +40,4 @@ struct AliasFile {
 // `default_domain` qualifies names without "@". If it is empty, they are problems.
 AliasFile ReadAliasFile(std::string_view bytes, std::string_view default_domain = "");
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

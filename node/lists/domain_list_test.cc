@@ -1,10 +1,10 @@
-#include "ops/cli/formats/domain_list.h"
+#include "node/lists/domain_list.h"
 
 #include <gtest/gtest.h>
 
 #include "base/text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // The rows as CSV, or else the first problem as "LINE: text".
@@ -64,4 +64,4 @@ TEST(DomainFileTest, ProblemsNameTheirLine) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

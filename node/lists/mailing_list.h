@@ -1,4 +1,4 @@
-// ops/cli/formats/mailing_list.h
+// node/lists/mailing_list.h
 // Reads a list of addresses with further columns, as spreadsheets and scripts save it, and writes
 // cells that are safe to open in a spreadsheet.
 //
@@ -14,9 +14,9 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 struct MailingListOptions {
   std::string address_column;  // Empty: it is recognized by its name.
@@ -49,4 +49,4 @@ std::string SpreadsheetCell(std::string_view text);
 // Removes that apostrophe from a cell that was read.
 std::string_view WithoutFormulaGuard(std::string_view cell);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

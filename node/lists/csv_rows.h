@@ -1,4 +1,4 @@
-// ops/cli/formats/csv_rows.h
+// node/lists/csv_rows.h
 // Reads CSV (RFC 4180) with libcsv, and finds the separator and the header of a file.
 // Threads: pure functions. The text is the result of DecodeListText().
 #pragma once
@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 inline constexpr std::string_view kCsvSeparators = ",;\t|";
 
@@ -45,4 +45,4 @@ void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRo
 // A cell for a comma-separated file, quoted if necessary.
 std::string CsvCell(std::string_view text);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

@@ -1,4 +1,4 @@
-// ops/cli/formats/recipient_list.h
+// node/lists/recipient_list.h
 // Reads the valid recipients of domains from a file, whose format is detected:
 //
 //   list   one address a line; whatever follows a blank or a colon is ignored, which covers
@@ -20,9 +20,9 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 struct RecipientFileOptions {
   // The domain of names without "@". Empty: such names are problems.
@@ -48,4 +48,4 @@ struct RecipientFile {
 
 RecipientFile ReadRecipientFile(std::string_view bytes, const RecipientFileOptions& options = {});
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

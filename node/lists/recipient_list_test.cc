@@ -1,4 +1,4 @@
-#include "ops/cli/formats/recipient_list.h"
+#include "node/lists/recipient_list.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // The addresses separated by blanks, or else the first problem as "LINE: text".
@@ -160,4 +160,4 @@ TEST(RecipientFileTest, AllProblemsAreCountedAndTheFirstAreKept) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

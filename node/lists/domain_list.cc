@@ -1,4 +1,4 @@
-#include "ops/cli/formats/domain_list.h"
+#include "node/lists/domain_list.h"
 
 #include <fmt/ranges.h>
 
@@ -12,9 +12,9 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "ops/cli/formats/csv_rows.h"
+#include "node/lists/csv_rows.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 constexpr size_t kDomainFields = 4;
@@ -182,4 +182,4 @@ std::string DomainFileLine(const DomainRow& row) {
                 CsvCell(row.contact));
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

@@ -1,11 +1,11 @@
-#include "ops/cli/formats/alias_map.h"
+#include "node/lists/alias_map.h"
 
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include "base/text.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 // "alias=target,target;" for each entry, or else the first problem as "LINE: text".
@@ -65,4 +65,4 @@ TEST(AliasFileTest, AMessageOfTheNodeIsMappedToItsLine) {
 }
 
 }  // namespace
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

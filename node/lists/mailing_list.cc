@@ -1,4 +1,4 @@
-#include "ops/cli/formats/mailing_list.h"
+#include "node/lists/mailing_list.h"
 
 #include <fmt/ranges.h>
 
@@ -12,9 +12,9 @@
 #include "base/text.h"
 #include "base/utf16.h"
 #include "base/utf8.h"
-#include "ops/cli/formats/csv_rows.h"
+#include "node/lists/csv_rows.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 constexpr int kTitleLinesMax = 30;
@@ -302,4 +302,4 @@ std::string_view WithoutFormulaGuard(std::string_view cell) {
   return cell.substr(is_guarded ? 1 : 0);
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

@@ -1,4 +1,4 @@
-// ops/cli/formats/list_text.h
+// node/lists/list_text.h
 // What the readers of domain, recipient and alias lists share: decoding, lines, addresses, and
 // problems with their line numbers.
 // Threads: pure functions and values.
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 
 struct ListProblem {
   size_t line = 0;  // From 1; 0 for a problem of the whole file.
@@ -91,4 +91,4 @@ std::string ListExcerpt(std::string_view text);
 
 bool StartsWithIgnoringCase(std::string_view text, std::string_view prefix);
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists

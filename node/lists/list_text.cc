@@ -1,4 +1,4 @@
-#include "ops/cli/formats/list_text.h"
+#include "node/lists/list_text.h"
 
 #include <absl/strings/match.h>
 
@@ -11,7 +11,7 @@
 #include "base/utf8.h"
 #include "node/config/sender_key.h"
 
-namespace holdfast::cli {
+namespace holdfast::lists {
 namespace {
 
 std::string_view WithoutEnclosing(std::string_view text, char open, char close) {
@@ -192,4 +192,4 @@ bool StartsWithIgnoringCase(std::string_view text, std::string_view prefix) {
   return absl::StartsWithIgnoreCase(ToAbsl(text), ToAbsl(prefix));
 }
 
-}  // namespace holdfast::cli
+}  // namespace holdfast::lists
