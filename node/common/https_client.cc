@@ -1,9 +1,11 @@
 #include "node/common/https_client.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <thread>
@@ -18,6 +20,8 @@ namespace {
 
 // A new request wakes the thread; this only bounds how long a lost wake-up could matter.
 constexpr int kPollMilliseconds = 1000;
+// The longest rate limits of public CAs last a week.
+constexpr absl::Duration kRetryAfterMax = absl::Hours(8 * 24);
 
 struct FreeUrl {
   void operator()(CURLU* url) const { curl_url_cleanup(url); }
@@ -37,7 +41,7 @@ std::string PartOf(CURLU* url, CURLUPart part) {
 struct Target {
   std::string host;
   std::string port;
-  bool loopback = false;
+  bool bypasses_proxy = false;
 };
 
 absl::StatusOr<Target> TargetOf(const HttpsRequest& request) {
@@ -56,19 +60,35 @@ absl::StatusOr<Target> TargetOf(const HttpsRequest& request) {
   std::string_view address = target.host;
   if (address.starts_with('[')) address = address.substr(1, address.size() - 2);
   const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(address);
-  target.loopback = ip && ip->IsLoopback();
+  const bool loopback = ip && ip->IsLoopback();
   const std::string scheme = PartOf(url.get(), CURLUPART_SCHEME);
+  target.bypasses_proxy = loopback || scheme == "http";
   if (scheme == "https") return target;
-  if (scheme == "http" && request.plain_on_loopback && target.loopback) return target;
+  // curl maps this name to loopback without asking a resolver.
+  const bool local = loopback || absl::AsciiStrToLower(target.host) == "localhost";
+  if (scheme == "http" && (request.plain_anywhere || (request.plain_on_loopback && local))) {
+    return target;
+  }
   return MakeStatus(absl::StatusCode::kInvalidArgument, "{}: only https is allowed, not {}",
                     target.host, scheme);
 }
 
+struct FreeTrustStore {
+  void operator()(X509_STORE* store) const { X509_STORE_free(store); }
+};
+using TrustStore = std::unique_ptr<X509_STORE, FreeTrustStore>;
+
 // The same CAs as for SMTP: OpenSSL's defaults, including SSL_CERT_FILE.
-CURLcode TrustTheSystem(CURL*, void* context, void*) {
-  return SSL_CTX_set_default_verify_paths(static_cast<SSL_CTX*>(context)) == 1
-             ? CURLE_OK
-             : CURLE_SSL_CACERT_BADFILE;
+CURLcode TrustTheSystem(CURL*, void* context, void* shared) {
+  SSL_CTX* const tls = static_cast<SSL_CTX*>(context);
+  TrustStore& store = *static_cast<TrustStore*>(shared);
+  if (store != nullptr) {
+    SSL_CTX_set1_cert_store(tls, store.get());
+    return CURLE_OK;
+  }
+  if (SSL_CTX_set_default_verify_paths(tls) != 1) return CURLE_SSL_CACERT_BADFILE;
+  if (X509_STORE_up_ref(SSL_CTX_get_cert_store(tls)) == 1) store.reset(SSL_CTX_get_cert_store(tls));
+  return CURLE_OK;
 }
 
 void Append(const std::string& text, std::unique_ptr<curl_slist, FreeList>* list) {
@@ -92,7 +112,32 @@ struct FreeEasy {
   void operator()(CURL* easy) const { curl_easy_cleanup(easy); }
 };
 
+std::optional<absl::Time> HttpDate(const std::string& text) {
+  for (const char* form :
+       {"%a, %d %b %Y %H:%M:%S GMT", "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"}) {
+    absl::Time time;
+    if (absl::ParseTime(form, text, &time, nullptr)) return time;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::string HeaderOf(const HttpsAnswer& answer, const std::string& name) {
+  const auto found = answer.headers.find(name);
+  return found == answer.headers.end() ? "" : found->second;
+}
+
+absl::Time RetryAfterOf(const HttpsAnswer& answer, absl::Time now) {
+  const std::string text = HeaderOf(answer, "retry-after");
+  absl::Duration delay;
+  if (int64_t seconds = 0; absl::SimpleAtoi(text, &seconds)) {
+    delay = absl::Seconds(seconds);
+  } else if (const std::optional<absl::Time> date = HttpDate(text)) {
+    delay = *date - HttpDate(HeaderOf(answer, "date")).value_or(now);  // By the server's clock.
+  }
+  return delay > absl::ZeroDuration() ? now + std::min(delay, kRetryAfterMax) : absl::UnixEpoch();
+}
 
 absl::Status CheckHttpsUrl(const HttpsRequest& request) { return TargetOf(request).status(); }
 
@@ -110,7 +155,7 @@ struct HttpsClient::Impl {
   };
 
   static size_t Take(const char* bytes, size_t one, size_t count, void* to);
-  static void Prepare(Fetching* fetching);
+  void Prepare(Fetching* fetching);
   static absl::StatusOr<HttpsAnswer> AnswerOf(const Fetching& fetching, CURLcode code);
   void Run();
   // False when the client is stopping.
@@ -119,6 +164,8 @@ struct HttpsClient::Impl {
 
   CURLM* multi = nullptr;
   std::map<CURL*, std::unique_ptr<Fetching>> under_way;  // Used only by the thread.
+  // Reading the CAs costs far more than a handshake, so overlapping requests share them.
+  TrustStore system_trust;
 
   Mutex mutex;
   bool stopped ABSL_GUARDED_BY(mutex) = false;
@@ -161,10 +208,11 @@ void HttpsClient::Impl::Prepare(Fetching* fetching) {
     set(CURLOPT_CAINFO_BLOB, &authority);
   } else {
     set(CURLOPT_SSL_CTX_FUNCTION, &TrustTheSystem);
+    set(CURLOPT_SSL_CTX_DATA, static_cast<void*>(&system_trust));
   }
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_USERAGENT, "holdfast");
-  if (fetching->target.loopback) set(CURLOPT_NOPROXY, "*");
+  if (fetching->target.bypasses_proxy) set(CURLOPT_NOPROXY, "*");
   if (!request.addresses.empty()) {
     Append(PlaceOf(fetching->target, request.addresses), &fetching->place);
     set(CURLOPT_RESOLVE, fetching->place.get());
@@ -257,6 +305,7 @@ void HttpsClient::Impl::Run() {
     int running = 0;
     HOLDFAST_CHECK(curl_multi_perform(multi, &running) == CURLM_OK);
     TakeEnded();
+    if (under_way.empty()) system_trust.reset();
     HOLDFAST_CHECK(curl_multi_poll(multi, nullptr, 0, kPollMilliseconds, nullptr) == CURLM_OK);
   }
   for (const auto& [easy, fetching] : under_way) {

@@ -4,12 +4,12 @@
 //   client.Fetch({.url = "https://login.example/token", .body = "grant_type=..."},
 //                [](absl::StatusOr<HttpsAnswer> answer) { ... });
 //
-// The server's certificate is verified against the system's CAs. Plain HTTP is allowed only to a
-// loopback address, and only on request. The system resolves host names, unless the request
-// supplies the addresses.
+// The server's certificate is verified against the system's CAs. Plain HTTP is allowed only on
+// request. The system resolves host names, unless the request supplies the addresses.
 //
 // The usual proxy variables (https_proxy, no_proxy) apply, since some networks have no other
-// outbound access. A proxy sees only the server's name. Loopback addresses bypass it.
+// outbound access. A proxy sees only the server's name. Loopback addresses and plain HTTP
+// bypass it.
 //
 // Threads:  thread-safe. `done` runs once and must be quick. It runs on the client's thread, which
 //           starts with the first request, or on the caller's if the request is refused at once.
@@ -43,11 +43,12 @@ struct HttpsRequest {
   absl::Duration timeout = absl::Seconds(20);  // For the whole request.
   size_t answer_bytes_max = size_t{64} << 10;
   int redirects_max = 0;           // Only to https; other redirects are returned.
-  bool plain_on_loopback = false;  // Allows http://127.0.0.1:8080/...
+  bool plain_on_loopback = false;  // Allows http://127.0.0.1/ and http://localhost/.
   // The server's addresses, if already resolved. Otherwise the system resolves the name.
   std::vector<std::string> addresses = {};
   // PEM certificates that verify the server, instead of the system's CAs.
   std::string authority = {};
+  bool plain_anywhere = false;  // Allows http with any host.
 };
 
 struct HttpsAnswer {
@@ -57,6 +58,12 @@ struct HttpsAnswer {
   // By lower-case name. Of a repeated field, the first.
   std::map<std::string, std::string> headers = {};
 };
+
+// `name` is in lower case. Empty if the field is absent.
+std::string HeaderOf(const HttpsAnswer& answer, const std::string& name);
+// The time that a response's Retry-After names, in seconds or as a date (RFC 9110 10.2.3), and at
+// most eight days ahead. The Unix epoch if it has none.
+absl::Time RetryAfterOf(const HttpsAnswer& answer, absl::Time now);
 
 // kInvalidArgument: Fetch() would refuse the request's URL.
 absl::Status CheckHttpsUrl(const HttpsRequest& request);

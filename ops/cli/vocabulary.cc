@@ -14,13 +14,16 @@ namespace {
 constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"",
      "--accept-loss --accept-terms --acme --again --aliases --all --allow-dead-link "
-     "--allow-raw-html --any-network --any-sender --api --body --by-sender --checksums "
+     "--allow-http --allow-raw-html --any-network --any-sender --api --body --by-sender "
+     "--checksums "
      "--complete --configured --console --csv --down --dry-run --ed25519 --everybody --failed "
      "--follow "
-     "--force --forget --help --hold-queued --include-unsubscribed --new-key --no-lock "
+     "--force --forget --help --hold-queued --include-unsubscribed --new-key --no-basic-auth "
+     "--no-lock "
      "--no-summary --no-wait --offline "
      "--partial "
-     "--password-stdin --problems --purge --quarantined --remote-admin --removed --secret-stdin "
+     "--password-stdin --problems --purge --quarantined --remote-admin --removed --require-https "
+     "--secret-stdin "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
      "--test-route "
      "--trusted-clients --undo --unreleased --unreported --version --waiting --watch --yes"},
@@ -45,7 +48,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"ID=HOST", "--new-node"},
     {"IP", "--source"},
     {"NAME",
-     "--actor --cause --column --context --format --include --name --output --profile --role "
+     "--actor --basic-auth --cause --column --context --format --include --name --output --profile "
+     "--role "
      "--scopes "
      "--selector --service --sort --ssh-user --stage --state --stream --tag --types --user"},
     {"NETWORK", "--client --networks --trust"},
@@ -59,7 +63,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"SIZE", "--message-bytes-max"},
     {"TEXT", "--beside --header --note --reason --reply --subject"},
     {"TIME", "--at --not-after --since --until"},
-    {"URL", "--acme-directory --unsubscribe-url"},
+    {"URL", "--acme-directory --unsubscribe-url --url"},
     {"VERSION", "--release"},
 };
 

@@ -18,17 +18,95 @@ namespace {
 
 using WebhookStub = admin::Webhooks::Stub;
 
-void RunWebhookAdd(admin::WebhookAddRequest request, bool read_secret, Session& session) {
-  const bool is_listmonk = request.settings().format() == "listmonk";
-  if (read_secret || is_listmonk) {
-    const char* const prompt = is_listmonk ? "USER:TOKEN of listmonk's API user" : "signing secret";
-    if (!session.ReadSecret(prompt, request.mutable_secret())) return;
-    if (request.secret().empty()) return session.Fail("the secret is empty");
+// The options of `add`, `change` and `rotate`. The request's `fields` names those that were given.
+struct WebhookOptions {
+  admin::WebhookUpdateRequest request;
+  std::string authority_file;
+  std::string basic_user;
+  bool read_secret = false;
+
+  void AddCommon(CLI::App* verb) {
+    verb->add_option("NAME", *request.mutable_name(), "name of the webhook")->required();
+    verb->add_flag("--secret-stdin", read_secret,
+                   "read the signing secret, or listmonk's USER:TOKEN, from standard input");
+    verb->add_option("--reason", *request.mutable_reason(), "recorded in the audit log");
   }
-  admin::WebhookAddResponse response;
-  if (!session.Call(&WebhookStub::WebhookAdd, request, &response)) return;
+
+  admin::WebhookSettings& Changing(const char* field) {
+    request.add_fields(field);
+    return *request.mutable_settings();
+  }
+
+  void AddText(CLI::App* verb, const char* field, std::string* value, const char* help) {
+    verb->add_option_function<std::string>(
+        format("--{}", field),
+        [this, field, value](const std::string& text) {
+          request.add_fields(field);
+          *value = text;
+        },
+        help);
+  }
+
+  void AddSettings(CLI::App* verb) {
+    admin::WebhookSettings& settings = *request.mutable_settings();
+    verb->add_option_function<std::vector<std::string>>(
+            "--types",
+            [this](const std::vector<std::string>& types) {
+              admin::WebhookSettings& changed = Changing("types");
+              if (types == std::vector<std::string>{"all"}) return;
+              for (const std::string& type : types) changed.add_types(type);
+            },
+            "only these event types, as in `holdfast events`; or all")
+        ->delimiter(',');
+    AddText(verb, "user", settings.mutable_user(), "only events of this user's mail");
+    AddText(verb, "stream", settings.mutable_stream(), "only events of this stream");
+    AddText(verb, "format", settings.mutable_format(),
+            "standard (default), mailgun, or listmonk, which reads USER:TOKEN of its API user from "
+            "standard input");
+    AddText(verb, "authority", &authority_file,
+            "PEM certificate of the private CA that verifies the receiver");
+    verb->add_option("--basic-auth", basic_user,
+                     "user for Basic authentication; the password is read from standard input")
+        ->excludes("--secret-stdin");
+    verb->add_flag_callback(
+        "--allow-http", [this] { Changing("allow_http").set_allow_http(true); },
+        "allow an unencrypted http URL beyond loopback");
+    verb->add_option_function<uint32_t>(
+        "--connections-max",
+        [this](uint32_t count) { Changing("connections_max").set_connections_max(count); },
+        "concurrent requests in the formats mailgun and listmonk (default 50)");
+  }
+
+  // False if the command has failed.
+  bool ReadInput(Session& session) {
+    std::string* const authority = request.mutable_settings()->mutable_authority();
+    if (!authority_file.empty() && !session.ReadFile(authority_file, authority)) return false;
+    const char* problem = nullptr;
+    const bool is_listmonk = request.settings().format() == "listmonk";
+    if (!authority_file.empty() && authority->empty()) {
+      problem = "the file of --authority is empty";
+    } else if (basic_user.find(':') != std::string::npos) {
+      problem = "--basic-auth takes only the user; the password is read from standard input";
+    } else if (!basic_user.empty()) {
+      std::string password;
+      if (!session.ReadSecret("password", &password)) return false;
+      request.set_basic_auth(format("{}:{}", basic_user, password));
+      request.add_fields("basic_auth");
+    } else if (read_secret || is_listmonk) {
+      const char* const prompt = is_listmonk ? "USER:TOKEN of listmonk's API user" : "secret";
+      if (!session.ReadSecret(prompt, request.mutable_secret())) return false;
+      if (request.secret().empty()) problem = "the secret is empty";
+      request.add_fields("secret");
+    }
+    if (problem != nullptr) session.Fail(problem);
+    return problem == nullptr;
+  }
+};
+
+void PrintStoredWebhook(const admin::WebhookAddResponse& response, const char* result,
+                        Session& session) {
   if (session.json()) return session.PrintJson(response);
-  session.out() << format("webhook {} was added\n", response.name());
+  session.out() << format("webhook {} {}\n", response.name(), result);
   if (response.secret().empty()) return;
   session.out() << format("signing secret (it is not shown again): {}\n", response.secret());
 }
@@ -36,33 +114,76 @@ void RunWebhookAdd(admin::WebhookAddRequest request, bool read_secret, Session& 
 void AddWebhookAdd(CLI::App* webhook, Session& session) {
   CLI::App* const verb =
       webhook->add_subcommand("add", "Post mail events to a URL, and print the signing secret");
-  const auto request = std::make_shared<admin::WebhookAddRequest>();
-  const auto read_secret = std::make_shared<bool>(false);
-  admin::WebhookSettings* const settings = request->mutable_settings();
-  verb->add_option("NAME", *request->mutable_name(), "name of the webhook")->required();
-  verb->add_option("URL", *settings->mutable_url(), "https URL, or http with a loopback address")
+  const auto options = std::make_shared<WebhookOptions>();
+  options->AddCommon(verb);
+  verb->add_option("URL", *options->request.mutable_settings()->mutable_url(),
+                   "https URL, or http on loopback; it may contain USER:PASSWORD@")
       ->required();
-  verb->add_option_function<std::vector<std::string>>(
-          "--types",
-          [settings](const std::vector<std::string>& types) {
-            for (const std::string& type : types) settings->add_types(type);
-          },
-          "only these event types, as in `holdfast events`")
-      ->delimiter(',');
-  verb->add_option("--user", *settings->mutable_user(), "only events of this user's mail");
-  verb->add_option("--stream", *settings->mutable_stream(), "only events of this stream");
-  verb->add_option("--format", *settings->mutable_format(),
-                   "standard (default), mailgun, or listmonk, which reads USER:TOKEN of its API "
-                   "user from standard input");
-  verb->add_flag("--secret-stdin", *read_secret,
-                 "read the signing secret from standard input instead of generating one");
-  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  options->AddSettings(verb);
   verb->footer(
       "Examples:\n"
       "  holdfast webhook add crm https://crm.example/hook --types bounced,complained\n"
       "  holdfast webhook add lists https://lists.example/webhooks/bounce --format listmonk");
-  session.OnChange(
-      verb, [&session, request, read_secret] { RunWebhookAdd(*request, *read_secret, session); });
+  session.OnChange(verb, [&session, options] {
+    if (!options->ReadInput(session)) return;
+    const admin::WebhookUpdateRequest& given = options->request;
+    admin::WebhookAddRequest request;
+    request.set_name(given.name());
+    *request.mutable_settings() = given.settings();
+    request.set_secret(given.secret());
+    request.set_basic_auth(given.basic_auth());
+    request.set_reason(given.reason());
+    admin::WebhookAddResponse response;
+    if (!session.Call(&WebhookStub::WebhookAdd, request, &response)) return;
+    PrintStoredWebhook(response, "was added", session);
+  });
+}
+
+void RunWebhookUpdate(WebhookOptions& options, const char* result, Session& session) {
+  if (!options.ReadInput(session)) return;
+  admin::WebhookAddResponse response;
+  if (!session.Call(&WebhookStub::WebhookUpdate, options.request, &response)) return;
+  PrintStoredWebhook(response, result, session);
+}
+
+void AddWebhookUpdate(CLI::App* webhook, Session& session) {
+  CLI::App* const verb = webhook->add_subcommand(
+      "change", "Change the given settings; unsent events go to the new URL");
+  const auto options = std::make_shared<WebhookOptions>();
+  options->AddCommon(verb);
+  options->AddText(verb, "url", options->request.mutable_settings()->mutable_url(), "the new URL");
+  options->AddSettings(verb);
+  verb->add_flag_callback(
+          "--no-basic-auth", [options] { options->request.add_fields("basic_auth"); },
+          "end Basic authentication")
+      ->excludes("--basic-auth");
+  verb->add_flag_callback(
+          "--require-https", [options] { options->request.add_fields("allow_http"); },
+          "undo --allow-http")
+      ->excludes("--allow-http");
+  verb->footer(
+      "An empty value removes --user, --stream or --authority.\n\n"
+      "Examples:\n"
+      "  holdfast webhook change crm --url https://crm.example/events --types all");
+  session.OnChange(verb,
+                   [&session, options] { RunWebhookUpdate(*options, "was changed", session); });
+}
+
+void AddWebhookRotate(CLI::App* webhook, Session& session) {
+  CLI::App* const verb = webhook->add_subcommand("rotate", "Replace the signing secret");
+  const auto options = std::make_shared<WebhookOptions>();
+  options->AddCommon(verb);
+  verb->add_option_function<std::string>(
+      "--keep-old",
+      [options](const std::string& text) {
+        options->request.set_keep_old_seconds(SecondsOf("--keep-old", text));
+      },
+      "how long the old secret signs as well, such as 1d; only in the standard format");
+  verb->footer("Examples:\n  holdfast webhook rotate crm --keep-old 1d");
+  session.OnChange(verb, [&session, options] {
+    if (!options->read_secret) options->request.add_fields("secret");
+    RunWebhookUpdate(*options, "has a new secret", session);
+  });
 }
 
 void AddWebhookList(CLI::App* webhook, Session& session) {
@@ -127,6 +248,8 @@ void AddWebhook(CLI::App& app, Session& session) {
       "  holdfast webhook list");
   AddWebhookAdd(webhook, session);
   AddWebhookList(webhook, session);
+  AddWebhookUpdate(webhook, session);
+  AddWebhookRotate(webhook, session);
   for (const WebhookAction& action : {
            WebhookAction{"remove", "Remove a webhook", "was removed"},
            WebhookAction{"pause", "Stop sending; events wait in the history", "is paused"},

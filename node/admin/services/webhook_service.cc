@@ -14,6 +14,7 @@
 #include "node/http/webhooks/webhook_request.h"
 #include "node/runtime/history/event_reader.h"
 #include "node/security/auth/users.h"
+#include "node/security/tls/certificate_pem.h"
 #include "proto/webhook.grpc.pb.h"
 #include "queue/state/feedback.h"
 #include "smtp/protocol/reply.h"
@@ -22,6 +23,58 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kWebhookUrlBytesMax = 2048;
+constexpr uint32_t kWebhookOptionsLevel = 4;
+constexpr uint64_t kOldWebhookSecretSecondsMax = 366 * 86'400;
+
+absl::Status CheckWebhookTransport(const admin::WebhookSettings& settings) {
+  if (settings.url().size() > kWebhookUrlBytesMax) {
+    return absl::InvalidArgumentError("invalid URL: it is longer than 2048 bytes");
+  }
+  HOLDFAST_RETURN_IF_ERROR(
+      Annotate(CheckHttpsUrl({.url = settings.url(), .plain_anywhere = true}), "invalid URL"));
+  if (!settings.allow_http() &&
+      !CheckHttpsUrl({.url = settings.url(), .plain_on_loopback = true}).ok()) {
+    return absl::InvalidArgumentError(
+        "invalid URL: only https is allowed beyond loopback; --allow-http sends events and "
+        "credentials unencrypted");
+  }
+  const std::string& pem = settings.authority();
+  if (!pem.empty() && (pem.size() > kChainBytesMax || !ReadCertificateFacts(pem) ||
+                       pem.find("PRIVATE KEY") != std::string::npos)) {
+    return absl::InvalidArgumentError(
+        "invalid certificate authority: expected at most 32 KiB of PEM certificates, without a "
+        "key");
+  }
+  if (settings.connections_max() <= HttpsClient::kRequestsMax) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid number of connections: at most {}",
+                    HttpsClient::kRequestsMax);
+}
+
+absl::Status RotateWebhookSecret(const admin::WebhookUpdateRequest& request, absl::Time now,
+                                 admin::WebhookRecord& webhook, WebhookSecrets& secrets) {
+  const std::string old = std::exchange(
+      secrets.signing, request.secret().empty() ? NewWebhookSecret() : request.secret());
+  secrets.previous.clear();
+  webhook.clear_previous_secret_until();
+  if (request.keep_old_seconds() == 0) return absl::OkStatus();
+  if (ParseWebhookFormat(webhook.settings().format()) != WebhookFormat::kStandard ||
+      !CheckWebhookSecret(WebhookFormat::kStandard, old).ok()) {
+    return absl::InvalidArgumentError(
+        "only the standard format can carry two signatures; rotate without --keep-old");
+  }
+  if (request.keep_old_seconds() > kOldWebhookSecretSecondsMax) {
+    return absl::InvalidArgumentError("the old secret can be kept for a year at most");
+  }
+  secrets.previous = old;
+  SetTimestamp(now + absl::Seconds(request.keep_old_seconds()),
+               webhook.mutable_previous_secret_until());
+  return absl::OkStatus();
+}
+
+absl::Status NoSuchWebhook(const std::string& name) {
+  return MakeStatus(absl::StatusCode::kNotFound, "no webhook `{}`; see `holdfast webhook list`",
+                    smtp::Printable(name, 100));
+}
 
 class WebhookService final : public admin::Webhooks::Service {
  public:
@@ -40,15 +93,16 @@ class WebhookService final : public admin::Webhooks::Service {
                              admin::WebhookChangeResponse* response) override {
     return Answer(Change(CallOf(*context), *request), response);
   }
+  grpc::Status WebhookUpdate(grpc::ServerContext* context,
+                             const admin::WebhookUpdateRequest* request,
+                             admin::WebhookAddResponse* response) override {
+    return Answer(Update(CallOf(*context), *request, response), response);
+  }
 
  private:
   // Also brings the settings into their canonical form.
   absl::Status CheckSettings(admin::WebhookSettings& settings) const {
-    if (settings.url().size() > kWebhookUrlBytesMax) {
-      return absl::InvalidArgumentError("invalid URL: it is longer than 2048 bytes");
-    }
-    HOLDFAST_RETURN_IF_ERROR(
-        Annotate(CheckHttpsUrl({.url = settings.url(), .plain_on_loopback = true}), "invalid URL"));
+    HOLDFAST_RETURN_IF_ERROR(CheckWebhookTransport(settings));
     if (settings.format().empty()) settings.set_format("standard");
     if (!ParseWebhookFormat(settings.format())) {
       return absl::InvalidArgumentError("invalid format: expected standard, mailgun or listmonk");
@@ -69,6 +123,32 @@ class WebhookService final : public admin::Webhooks::Service {
     return absl::OkStatus();
   }
 
+  // Checks the webhook, and stores it in place of that version of its record.
+  absl::Status Store(const std::string& name, uint64_t version, admin::WebhookRecord webhook,
+                     WebhookSecrets secrets, const ChangeNote& note, absl::Time deadline) {
+    admin::WebhookSettings& settings = *webhook.mutable_settings();
+    if (std::string in_url = TakeUrlCredentials(*settings.mutable_url()); !in_url.empty()) {
+      secrets.basic_auth = std::move(in_url);
+    }
+    HOLDFAST_RETURN_IF_ERROR(CheckSettings(settings));
+    const WebhookFormat kind = *ParseWebhookFormat(settings.format());
+    webhook.set_basic_auth(!secrets.basic_auth.empty());
+    if (webhook.basic_auth() && kind == WebhookFormat::kListmonk) {
+      return absl::InvalidArgumentError(
+          "the listmonk format authenticates with USER:TOKEN from standard input; remove the other "
+          "credentials");
+    }
+    if (webhook.basic_auth()) HOLDFAST_RETURN_IF_ERROR(CheckBasicAuth(secrets.basic_auth));
+    HOLDFAST_RETURN_IF_ERROR(CheckWebhookSecret(kind, secrets.signing));
+    if (secrets.Encode() != secrets.signing || settings.allow_http() ||
+        !settings.authority().empty() || settings.connections_max() != 0) {
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kWebhookOptionsLevel));
+    }
+    return parts_.records.Change({{std::string(kWebhookKind), name, version, false,
+                                   webhook.SerializeAsString(), secrets.Encode()}},
+                                 note, deadline);
+  }
+
   static void BeginEpoch(absl::Time since, admin::WebhookRecord& webhook) {
     SetTimestamp(since, webhook.mutable_since());
     webhook.set_epoch(Random::FromKernel().Next());
@@ -84,11 +164,9 @@ class WebhookService final : public admin::Webhooks::Service {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     admin::WebhookRecord webhook;
     *webhook.mutable_settings() = request.settings();
-    HOLDFAST_RETURN_IF_ERROR(CheckSettings(*webhook.mutable_settings()));
-    RecordEdit edit = parts_.records.EditOf(kWebhookKind, request.name());
-    if (edit.expected_version != 0) {
+    if (parts_.records.EditOf(kWebhookKind, request.name()).expected_version != 0) {
       return MakeStatus(absl::StatusCode::kAlreadyExists,
-                        "webhook `{}` already exists; remove it first, or choose another name",
+                        "webhook `{}` already exists; see `holdfast webhook change`",
                         request.name());
     }
     if (parts_.records.Current()->All(kWebhookKind).size() >= kWebhooksMax) {
@@ -96,15 +174,50 @@ class WebhookService final : public admin::Webhooks::Service {
                         "the cluster has the maximum of {} webhooks; remove one first",
                         kWebhooksMax);
     }
-    edit.secret = request.secret().empty() ? NewWebhookSecret() : request.secret();
-    HOLDFAST_RETURN_IF_ERROR(
-        CheckWebhookSecret(*ParseWebhookFormat(webhook.settings().format()), edit.secret));
+    const std::string secret = request.secret().empty() ? NewWebhookSecret() : request.secret();
     BeginEpoch(parts_.clock.Now(), webhook);
-    edit.open = webhook.SerializeAsString();
-    HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
-        {edit}, {call.Audited(), "webhook add", request.reason(), request.name()}, call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(
+        Store(request.name(), 0, webhook, {secret, "", request.basic_auth()},
+              {call.Audited(), "webhook add", request.reason(), request.name()}, call.deadline));
     response->set_name(request.name());
-    if (request.secret().empty()) response->set_secret(edit.secret);
+    if (request.secret().empty()) response->set_secret(secret);
+    return absl::OkStatus();
+  }
+
+  absl::Status Update(const AdminCall& call, const admin::WebhookUpdateRequest& request,
+                      admin::WebhookAddResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const RecordRow* const row = records->Find(kWebhookKind, request.name());
+    if (row == nullptr) return NoSuchWebhook(request.name());
+    if (request.fields().empty()) return absl::InvalidArgumentError("no change was given");
+    admin::WebhookRecord webhook = WebhookOf(*row);
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.records.Secret(*row));
+    WebhookSecrets secrets = WebhookSecrets::Decode(sealed);
+    bool rotates = false;
+    for (const std::string& name : request.fields()) {
+      if (const auto* const field = admin::WebhookSettings::descriptor()->FindFieldByName(name)) {
+        admin::WebhookSettings given = request.settings();
+        given.GetReflection()->SwapFields(&given, webhook.mutable_settings(), {field});
+      } else if (name == "basic_auth") {
+        secrets.basic_auth = request.basic_auth();
+      } else if (name == "secret") {
+        rotates = true;
+      } else {
+        return MakeStatus(absl::StatusCode::kInvalidArgument, "a webhook has no field `{}`",
+                          smtp::Printable(name, 100));
+      }
+    }
+    if (rotates) {
+      HOLDFAST_RETURN_IF_ERROR(RotateWebhookSecret(request, parts_.clock.Now(), webhook, secrets));
+    }
+    const char* const verb =
+        rotates && request.fields_size() == 1 ? "webhook rotate" : "webhook change";
+    HOLDFAST_RETURN_IF_ERROR(Store(row->name, row->version, webhook, secrets,
+                                   {call.Audited(), verb, request.reason(), row->name},
+                                   call.deadline));
+    response->set_name(row->name);
+    if (rotates && request.secret().empty()) response->set_secret(secrets.signing);
     return absl::OkStatus();
   }
 
@@ -120,6 +233,10 @@ class WebhookService final : public admin::Webhooks::Service {
       admin::Webhook& webhook = *response->add_webhooks();
       webhook.set_name(row.name);
       *webhook.mutable_settings() = stored.settings();
+      webhook.set_basic_auth(stored.basic_auth());
+      if (stored.previous_secret_until().seconds() > absl::ToUnixSeconds(parts_.clock.Now())) {
+        *webhook.mutable_previous_secret_until() = stored.previous_secret_until();
+      }
       webhook.set_state(paused ? "paused" : failing ? "failing" : "active");
       webhook.set_problem(paused ? stored.paused() : cursor.last_error());
       webhook.set_node_id(parts_.groups.LeaderOf(group).node.value());
@@ -140,10 +257,7 @@ class WebhookService final : public admin::Webhooks::Service {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
-    if (row == nullptr) {
-      return MakeStatus(absl::StatusCode::kNotFound, "no webhook `{}`; see `holdfast webhook list`",
-                        smtp::Printable(request.name(), 100));
-    }
+    if (row == nullptr) return NoSuchWebhook(request.name());
     const std::string& action = request.action();
     const ChangeNote note{call.Audited(), format("webhook {}", action), request.reason(),
                           row->name};

@@ -234,6 +234,7 @@ ApiResponse GetMailgunEvents(const ProviderParts& parts, const ApiRequest& reque
   const absl::StatusOr<ApiFields> parameters = ParseUrlEncoded(encoded);
   if (!parameters.ok()) return ProblemOf(parameters.status());
   if (auto problem = ReadEventQuery(*parameters, &query)) return *std::move(problem);
+  query.by_time = true;
   query.filter.user = request.user();
   query.filter.user_added = request.user_added;
   const absl::StatusOr<EventPage> events = ReadEvents(parts.history, parts.clock, query);

@@ -118,7 +118,7 @@ std::vector<WebhookMessage> WebhookMessages(WebhookFormat kind, uint64_t epoch,
 }
 
 HttpsRequest SignWebhookMessage(WebhookFormat kind, const WebhookMessage& message,
-                                std::string_view secret, absl::Time now) {
+                                const WebhookSecrets& secrets, absl::Time now) {
   const std::string timestamp = format("{}", absl::ToUnixSeconds(now));
   HttpsRequest request;
   request.body = message.content;
@@ -126,21 +126,27 @@ HttpsRequest SignWebhookMessage(WebhookFormat kind, const WebhookMessage& messag
   request.headers = {"Content-Type: application/json", "Expect:"};
   if (kind == WebhookFormat::kStandard) {
     const std::string id = format("msg_{}", message.id);
-    const std::string signature =
-        HmacSha256(SigningKeyOf(secret), format("{}.{}.{}", id, timestamp, message.content));
+    const std::string signed_text = format("{}.{}.{}", id, timestamp, message.content);
+    std::string signatures;
+    for (const std::string& secret : {secrets.signing, secrets.previous}) {
+      if (secret.empty()) continue;
+      signatures += format(" v1,{}", Base64(HmacSha256(SigningKeyOf(secret), signed_text)));
+    }
     request.headers.push_back(format("webhook-id: {}", id));
     request.headers.push_back(format("webhook-timestamp: {}", timestamp));
-    request.headers.push_back(format("webhook-signature: v1,{}", Base64(signature)));
+    request.headers.push_back(format("webhook-signature:{}", signatures));
   } else if (kind == WebhookFormat::kMailgun) {
-    const std::string signature = HmacSha256(secret, format("{}{}", timestamp, message.id));
+    const std::string signature =
+        HmacSha256(secrets.signing, format("{}{}", timestamp, message.id));
     JsonWriter json;
     json.BeginObject().Key("signature").BeginObject();
     json.Key("timestamp").Text(timestamp).Key("token").Text(message.id);
     json.Key("signature").Text(absl::BytesToHexString(signature)).End();
     request.body = json.Key("event-data").Raw(message.content).End().Take();
-  } else {
-    request.headers.push_back(format("Authorization: Basic {}", Base64(secret)));
   }
+  const std::string& login =
+      kind == WebhookFormat::kListmonk ? secrets.signing : secrets.basic_auth;
+  if (!login.empty()) request.headers.push_back(format("Authorization: Basic {}", Base64(login)));
   return request;
 }
 

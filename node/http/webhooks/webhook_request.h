@@ -1,7 +1,7 @@
 // node/http/webhooks/webhook_request.h
 // What a webhook posts, in each format:
 //
-//   standard   up to kWebhookBatchMax events in one request, signed per Standard Webhooks
+//   standard   a batch of events in one request, signed per Standard Webhooks
 //   mailgun    one request for each event and recipient, with Mailgun's signature in the body
 //   listmonk   one request for each bounce or complaint, with Basic authentication
 //
@@ -20,13 +20,10 @@
 
 #include "base/status.h"
 #include "node/common/https_client.h"
+#include "node/http/webhooks/webhook_secrets.h"
 #include "proto/history.pb.h"
 
 namespace holdfast::node {
-
-inline constexpr size_t kWebhookBatchMax = 100;
-// A batch ends with the event that brings it to this size. Many servers refuse bodies over 1 MB.
-inline constexpr size_t kWebhookBatchBytes = 256 << 10;
 
 enum class WebhookFormat { kStandard, kMailgun, kListmonk };
 
@@ -48,7 +45,7 @@ std::vector<WebhookMessage> WebhookMessages(WebhookFormat kind, uint64_t epoch,
 
 // The request without its URL. Each retry needs a new one, because verifiers refuse old timestamps.
 HttpsRequest SignWebhookMessage(WebhookFormat kind, const WebhookMessage& message,
-                                std::string_view secret, absl::Time now);
+                                const WebhookSecrets& secrets, absl::Time now);
 
 // Whether this status means that the receiver will never take the message, but may take the next.
 bool RefusesWebhookMessage(WebhookFormat kind, int status);

@@ -26,7 +26,7 @@ TEST(WebhookRequestTest, ARetryKeepsItsIdAndIsSignedAgain) {
   const WebhookMessage message = WebhookMessages(WebhookFormat::kStandard, 1, {&event, 1})[0];
   const std::string secret = NewWebhookSecret();
   const auto sign = [&](int64_t second) {
-    return SignWebhookMessage(WebhookFormat::kStandard, message, secret,
+    return SignWebhookMessage(WebhookFormat::kStandard, message, {secret},
                               absl::FromUnixSeconds(second));
   };
   EXPECT_EQ(sign(1).body, sign(2).body);

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <future>
-#include <span>
 #include <thread>
 #include <utility>
 
@@ -13,7 +11,7 @@
 #include "base/text.h"
 #include "node/http/webhooks/event_json.h"
 #include "node/http/webhooks/webhook_records.h"
-#include "node/http/webhooks/webhook_request.h"
+#include "node/http/webhooks/webhook_window.h"
 #include "node/runtime/history/event_feed.h"
 #include "node/runtime/history/event_reader.h"
 #include "queue/state/queue_types.h"
@@ -23,9 +21,9 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kWebhookTimeout = absl::Seconds(20);
-constexpr absl::Duration kWebhookBackoffMin = absl::Seconds(1);
-constexpr absl::Duration kWebhookBackoffMax = absl::Minutes(5);
 constexpr absl::Duration kWebhookIdleWait = absl::Milliseconds(250);
+// While requests overlap, the cursor is committed this often.
+constexpr absl::Duration kBusyCommitInterval = absl::Milliseconds(100);
 // While the filter skips all events, the cursor is committed this often.
 constexpr absl::Duration kSkippedCommitInterval = absl::Seconds(10);
 constexpr size_t kWebhookAnswerBytesMax = 1 << 20;
@@ -70,9 +68,11 @@ class WebhookSender::Worker {
   }
   ~Worker() {
     Cancel();
+    https_.Stop();
     thread_.join();
   }
 
+  // Requests in progress still finish, so that their events are not repeated.
   void Cancel() {
     MutexLock lock(mutex_);
     cancelled_ = true;
@@ -83,10 +83,17 @@ class WebhookSender::Worker {
   int64_t failing_since_us() const { return failing_since_us_; }
 
  private:
+  struct Response {
+    uint64_t number = 0;
+    absl::StatusOr<HttpsAnswer> answer;
+  };
+
   void Run() {
     while (!cancelled_) {
       const absl::Status status = Follow();
-      if (!status.ok() && !cancelled_) BackOff(status);
+      if (!status.ok() && !cancelled_) RecordFailure(status, backoff_);
+      Sleep(backoff_);
+      if (!status.ok()) backoff_ = std::min(2 * backoff_, kWebhookBackoffMax);
     }
     ended_ = true;
   }
@@ -100,28 +107,52 @@ class WebhookSender::Worker {
       return absl::FailedPreconditionError(
           "history is disabled on the node that sends this webhook; enable it on all nodes");
     }
-    HOLDFAST_ASSIGN_OR_RETURN(secret_, parts_.records.Secret(row_));
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.records.Secret(row_));
+    secrets_ = WebhookSecrets::Decode(sealed);
     HOLDFAST_ASSIGN_OR_RETURN(EventFeed feed, OpenFeed());
-    bool skipped = false;
+    WebhookWindow window(format_, webhook_.epoch(), webhook_.settings().connections_max(),
+                         Random::FromKernel());
+    counted_ = 0;
+    const absl::Status status = Send(feed, window);
+    while (window.in_flight() > 0) AwaitResponses(window);
+    if (window.progress().events > counted_) (void)Advance(window.progress());
+    return status;
+  }
+
+  absl::Status Send(EventFeed& feed, WebhookWindow& window) {
     absl::Duration committed = parts_.clock.SinceBoot();
+    bool at_end = false;
+    bool has_read = false;  // Since the window was last committed empty.
     for (uint64_t seen = 0; !cancelled_;) {
-      seen = parts_.history->WaitForMore(seen, absl::ZeroDuration());
-      HOLDFAST_ASSIGN_OR_RETURN(std::vector<admin::MailEvent> events, feed.Next());
-      const bool idle = events.empty();
-      std::erase_if(events, [this](const admin::MailEvent& one) { return !filter_.Matches(one); });
-      if (!SendAll(events)) break;
-      skipped = skipped || !idle;
+      const uint64_t writes = parts_.history->WaitForMore(seen, absl::ZeroDuration());
+      if (window.WantsEvents() && (!at_end || writes != seen || window.empty())) {
+        seen = writes;
+        HOLDFAST_ASSIGN_OR_RETURN(std::vector<admin::MailEvent> events, feed.Next());
+        at_end = events.empty();
+        has_read = has_read || !at_end;
+        std::erase_if(events, [this](const auto& one) { return !filter_.Matches(one); });
+        window.Add(std::move(events), EventFeed::CursorOf(feed.positions()));
+      }
+      for (const WebhookWindow::Post& post : window.Start(parts_.clock.SinceBoot())) Post(post);
+      // Behind a narrow filter, reading goes on while a request is in progress.
+      const bool can_read = !at_end && window.WantsEvents();
+      if (!window.empty())
+        AwaitResponses(window, can_read ? absl::ZeroDuration() : kWebhookIdleWait);
+
+      const WebhookWindow::Progress progress = window.progress();
+      const absl::Duration age = parts_.clock.SinceBoot() - committed;
+      const bool sent =
+          progress.events > counted_ && (window.in_flight() == 0 || age >= kBusyCommitInterval);
+      const bool skipped = window.empty() && has_read && age >= kSkippedCommitInterval;
       // A failure of this node, such as a suspended history, is over without any request.
-      const bool recovered = idle && cursor_.failing_since_us() != 0;
-      const absl::Duration now = parts_.clock.SinceBoot();
-      if (recovered || (skipped && now - committed >= kSkippedCommitInterval)) {
-        if (!Advance(EventFeed::CursorOf(feed.positions()))) break;
-        skipped = false;
-        committed = now;
+      const bool idle = window.empty() && at_end;
+      if (sent || skipped || (idle && cursor_.failing_since_us() != 0)) {
+        if (!Advance(progress)) break;
+        has_read = !window.empty();
+        committed = parts_.clock.SinceBoot();
       }
       if (idle) (void)parts_.history->WaitForMore(seen, kWebhookIdleWait);
     }
-    Sleep(kWebhookBackoffMin);
     return absl::OkStatus();
   }
 
@@ -132,81 +163,78 @@ class WebhookSender::Worker {
     return EventFeed(*parts_.history, std::move(places), since);
   }
 
-  // False if it was cancelled, or the cursor could not be committed.
-  bool SendAll(std::span<const admin::MailEvent> events) {
-    // The other formats have a request for each event, and their receivers cannot tell repeats.
-    const size_t count_max = format_ == WebhookFormat::kStandard ? kWebhookBatchMax : 1;
-    while (!events.empty()) {
-      size_t count = 0;
-      for (size_t bytes = 0;
-           count < std::min(events.size(), count_max) && bytes < kWebhookBatchBytes; ++count) {
-        bytes += events[count].ByteSizeLong();
-      }
-      const std::span<const admin::MailEvent> batch = events.first(count);
-      events = events.subspan(count);
-      const std::vector<WebhookMessage> messages =
-          WebhookMessages(format_, webhook_.epoch(), batch);
-      if (messages.empty()) continue;
-      for (const WebhookMessage& message : messages) {
-        if (!Send(message)) return false;
-      }
-      owner_.events_sent_.Increment(count);
-      cursor_.set_events_sent(cursor_.events_sent() + count);
-      cursor_.set_last_success_us(absl::ToUnixMicros(parts_.clock.Now()));
-      if (!Advance(batch.back().cursor())) return false;
-    }
-    return true;
-  }
-
-  // False if it was cancelled first.
-  bool Send(const WebhookMessage& message) {
-    while (!cancelled_) {
-      const absl::StatusOr<int> status = Post(message);
-      if (status.ok() && *status / 100 == 2) return true;
-      if (status.ok() && RefusesWebhookMessage(format_, *status)) {
-        Log(LogLevel::kWarn, "webhook_event_refused",
-            {{"webhook", row_.name}, {"status", *status}});
-        return true;
-      }
-      if (cancelled_) break;
-      if (status.ok() && *status == kGone) Pause();
-      BackOff(status.ok() ? MakeStatus(absl::StatusCode::kUnavailable, "the receiver answered {}{}",
-                                       *status, *status / 100 == 3 ? ", a redirect" : "")
-                          : status.status());
-    }
-    return false;
-  }
-
-  absl::StatusOr<int> Post(const WebhookMessage& message) {
-    HttpsRequest request = SignWebhookMessage(format_, message, secret_, parts_.clock.Now());
+  void Post(const WebhookWindow::Post& post) {
+    const absl::Time now = parts_.clock.Now();
+    if (now >= TimeOfStamp(webhook_.previous_secret_until())) secrets_.previous.clear();
+    HttpsRequest request = SignWebhookMessage(format_, post.message, secrets_, now);
     request.url = webhook_.settings().url();
+    request.authority = webhook_.settings().authority();
     request.timeout = kWebhookTimeout;
     request.answer_bytes_max = kWebhookAnswerBytesMax;
     request.plain_on_loopback = true;
-    const auto answered = std::make_shared<std::promise<absl::StatusOr<HttpsAnswer>>>();
-    std::future<absl::StatusOr<HttpsAnswer>> future = answered->get_future();
-    owner_.https_.Fetch(std::move(request), [answered](absl::StatusOr<HttpsAnswer> answer) {
-      answered->set_value(std::move(answer));
-    });
-    HOLDFAST_ASSIGN_OR_RETURN(const HttpsAnswer answer, future.get());
-    return answer.code;
+    request.plain_anywhere = webhook_.settings().allow_http();
+    https_.Fetch(std::move(request),
+                 [this, number = post.number](absl::StatusOr<HttpsAnswer> answer) {
+                   MutexLock lock(mutex_);
+                   responses_.push_back({number, std::move(answer)});
+                   wake_.NotifyAll();
+                 });
   }
 
-  bool Advance(const std::string& position) {
+  void AwaitResponses(WebhookWindow& window, absl::Duration timeout = kWebhookIdleWait) {
+    std::vector<Response> responses;
+    {
+      MutexLock lock(mutex_);
+      if (responses_.empty()) wake_.WaitFor(mutex_, absl::ToChronoNanoseconds(timeout));
+      responses.swap(responses_);
+    }
+    for (const Response& response : responses) Finish(response, window);
+  }
+
+  void Finish(const Response& response, WebhookWindow& window) {
+    WebhookWindow::Answer answer{.timed_out = absl::IsDeadlineExceeded(response.answer.status())};
+    if (response.answer.ok()) {
+      answer.status = response.answer->code;
+      const absl::Time now = parts_.clock.Now();
+      answer.retry_after = std::max(RetryAfterOf(*response.answer, now), now) - now;
+    }
+    const WebhookWindow::Verdict verdict =
+        window.Finish(response.number, answer, parts_.clock.SinceBoot());
+    if (verdict.kind == WebhookWindow::Verdict::kSkipped) {
+      Log(LogLevel::kWarn, "webhook_event_refused",
+          {{"webhook", row_.name}, {"status", answer.status}});
+    }
+    if (verdict.kind != WebhookWindow::Verdict::kFailed || cancelled_) return;
+    if (answer.status == kGone) Pause();
+    RecordFailure(response.answer.ok()
+                      ? MakeStatus(absl::StatusCode::kUnavailable, "the receiver answered {}{}",
+                                   answer.status, answer.status / 100 == 3 ? ", a redirect" : "")
+                      : response.answer.status(),
+                  verdict.retry_in);
+  }
+
+  bool Advance(const WebhookWindow::Progress& progress) {
+    if (const uint64_t count = progress.events - std::exchange(counted_, progress.events)) {
+      owner_.events_sent_.Increment(count);
+      cursor_.set_events_sent(cursor_.events_sent() + count);
+      cursor_.set_last_success_us(absl::ToUnixMicros(parts_.clock.Now()));
+    }
     if (cursor_.failing_since_us() != 0) {
       Log(LogLevel::kInfo, "webhook_recovered", {{"webhook", row_.name}});
     }
     backoff_ = kWebhookBackoffMin;
-    cursor_.set_cursor(position);
+    cursor_.set_cursor(progress.cursor);
     cursor_.clear_failing_since_us();
     cursor_.clear_last_error();
     failing_since_us_ = 0;
     return CommitWebhookCursor(parts_.groups, parts_.clock, group_, cursor_).ok();
   }
 
-  // Records the failure, so that every node can show it, and waits.
-  void BackOff(const absl::Status& why) {
+  // Commits the failure, so that every node can show it.
+  void RecordFailure(const absl::Status& why, absl::Duration retry_in) {
     owner_.failures_.Increment();
+    // Concurrent requests fail together; one of them is recorded.
+    if (parts_.clock.SinceBoot() < quiet_until_ && cursor_.failing_since_us() != 0) return;
     if (cursor_.failing_since_us() == 0) {
       cursor_.set_failing_since_us(absl::ToUnixMicros(parts_.clock.Now()));
     }
@@ -215,14 +243,13 @@ class WebhookSender::Worker {
     Log(LogLevel::kWarn, "webhook_failed",
         {{"webhook", row_.name},
          {"reason", cursor_.last_error()},
-         {"retry_seconds", absl::ToInt64Seconds(backoff_)}});
+         {"retry_seconds", absl::ToInt64Seconds(absl::Ceil(retry_in, absl::Seconds(1)))}});
     // If this fails, so does the next Advance(), and the cursor is read again.
     (void)CommitWebhookCursor(parts_.groups, parts_.clock, group_, cursor_);
-    Sleep(backoff_);
-    backoff_ = std::min(2 * backoff_, kWebhookBackoffMax);
+    quiet_until_ = parts_.clock.SinceBoot() + kWebhookBackoffMin / 2;
   }
 
-  // The changed record ends this worker. If the change fails, the next 410 repeats it.
+  // If the change fails, the next 410 repeats it.
   void Pause() {
     admin::WebhookRecord paused = webhook_;
     paused.set_paused(std::string(kPausedByReceiver));
@@ -231,6 +258,7 @@ class WebhookSender::Worker {
     const absl::Time deadline = parts_.clock.Now() + kWebhookTimeout;
     if (!SaveWebhook(parts_.records, row_, paused, note, deadline).ok()) return;
     Log(LogLevel::kWarn, "webhook_paused", {{"webhook", row_.name}, {"reason", paused.paused()}});
+    Cancel();
   }
 
   void Sleep(absl::Duration duration) {
@@ -250,15 +278,19 @@ class WebhookSender::Worker {
   const EventFilter filter_;
 
   // Used only by the thread.
-  std::string secret_;
+  WebhookSecrets secrets_;
   command::WebhookCursor cursor_;
-  absl::Duration backoff_ = kWebhookBackoffMin;
+  absl::Duration backoff_ = kWebhookBackoffMin;  // After a failure of this node.
+  uint64_t counted_ = 0;  // The events of the window that `cursor_` includes.
+  absl::Duration quiet_until_;
 
   Mutex mutex_;
   CondVar wake_;
+  std::vector<Response> responses_ ABSL_GUARDED_BY(mutex_);
   std::atomic<bool> cancelled_ = false;
   std::atomic<bool> ended_ = false;
   std::atomic<int64_t> failing_since_us_ = 0;
+  HttpsClient https_;
   std::thread thread_;
 };
 
@@ -305,7 +337,6 @@ void WebhookSender::Stop() {
     workers.swap(workers_);
   }
   for (const auto& [name, worker] : workers) worker->Cancel();
-  https_.Stop();
 }
 
 std::vector<MetricSample> WebhookSender::FailingSeconds() {

@@ -1,14 +1,12 @@
 // node/http/webhooks/webhook_sender.h
 // WebhookSender posts mail events for the webhooks whose queue group this node leads. Each webhook
-// has a thread that reads the history, sends one request at a time, and commits the cursor after a
-// 2xx. So events arrive at least once, and a slow receiver delays neither mail nor other webhooks.
-//
-// A failed request is retried without end, after one second at first and five minutes at most.
-// Redirects are failures. 410 pauses the webhook.
+// has a thread that reads the history, sends what its WebhookWindow allows, and commits the
+// cursor of the acknowledged events. So events arrive at least once, and a slow receiver delays
+// neither mail nor other webhooks. Redirects are failures. 410 pauses the webhook.
 //
 // Threads:  Tick() from the node's ticker; the rest is thread-safe.
 // Lifetime: everything in Parts outlives Stop().
-// Limits:   kWebhooksMax threads, each with one EventFeed.
+// Limits:   kWebhooksMax webhooks, each with one EventFeed and one HttpsClient.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +17,6 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "node/common/https_client.h"
 #include "node/common/metrics.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
@@ -55,7 +52,6 @@ class WebhookSender {
   const Parts parts_;
   Counter& events_sent_;
   Counter& failures_;
-  HttpsClient https_;
   Mutex mutex_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   std::map<std::string, std::unique_ptr<Worker>> workers_ ABSL_GUARDED_BY(mutex_);

@@ -164,12 +164,13 @@ absl::Status EventFeed::Fill(GroupId group, const history::GroupCover& cover) {
 
 absl::StatusOr<std::vector<admin::MailEvent>> EventFeed::Next() {
   HOLDFAST_RETURN_IF_ERROR(history_.status());
-  for (const auto& [group, cover] : history_.covers()) {
+  const HistoryStore::Covers covers = history_.covers();
+  for (const auto& [group, cover] : covers) {
     const auto [reading, is_new] = groups_.try_emplace(group);
     if (is_new) reading->second.read = next_[group];
     HOLDFAST_RETURN_IF_ERROR(Fill(group, cover));
   }
-  // Groups have no common order, so they are merged by time for readability.
+  // Groups have no common order, so they are merged by time.
   std::vector<admin::MailEvent> events;
   if (std::exchange(too_early_, false)) {
     events.push_back(Missing("since", since_, history_.kept_since()));
@@ -190,6 +191,12 @@ absl::StatusOr<std::vector<admin::MailEvent>> EventFeed::Next() {
     next_[first->first] = {logged.index(), logged.ordinal() + 1};
     events.push_back(std::move(*logged.mutable_event()));
     events.back().set_cursor(CursorOf(next_));
+    // The group's unread events may be older than those that the others have in memory.
+    const auto cover = covers.find(first->first);
+    if (first->second.events.empty() && cover != covers.end()) {
+      if (events.size() >= kReadAtOnce) break;
+      HOLDFAST_RETURN_IF_ERROR(Fill(first->first, cover->second));
+    }
   }
   return events;
 }

@@ -54,6 +54,10 @@ struct EventQuery {
   absl::Time since = absl::InfinitePast();  // By default, the oldest event that is kept.
   size_t events_max = 100;                  // At most kEventPageMax.
   absl::Duration timeout = absl::Seconds(10);
+  // For clients that resume at the last timestamp: sorts by time across pages, without "missing"
+  // events. An event that was recorded seconds after its time may still come late, but it comes,
+  // even if its page then exceeds `events_max`.
+  bool by_time = false;
 };
 
 struct EventPage {

@@ -1,6 +1,5 @@
 #include "node/security/acme/acme_client.h"
 
-#include <absl/strings/numbers.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -19,8 +18,6 @@ using StepKind = AcmeStep::Kind;
 constexpr int kNonceTriesMax = 12;
 constexpr size_t kProblemBytesMax = 500;
 constexpr size_t kUrlBytesMax = 2048;
-// The longest rate limits of public CAs last a week.
-constexpr absl::Duration kRetryAfterMax = absl::Hours(8 * 24);
 
 // Whatever is missing or has another type reads as empty.
 const JsonValue& MemberOf(const JsonValue& object, const char* name) {
@@ -39,11 +36,6 @@ std::string JsonString(std::string_view text) {
   std::string json;
   AppendJsonString(text, &json);
   return json;
-}
-
-std::string HeaderOf(const HttpsAnswer& answer, const std::string& name) {
-  const auto found = answer.headers.find(name);
-  return found == answer.headers.end() ? "" : found->second;
 }
 
 // Empty unless it can be stored and requested.
@@ -83,27 +75,7 @@ StepKind KindOfError(int code, const std::string& error) {
   return error.empty() && code != 404 && code != 410 ? StepKind::kUnreachable : StepKind::kRefused;
 }
 
-std::optional<absl::Time> HttpDate(const std::string& text) {
-  for (const char* form :
-       {"%a, %d %b %Y %H:%M:%S GMT", "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"}) {
-    absl::Time time;
-    if (absl::ParseTime(form, text, &time, nullptr)) return time;
-  }
-  return std::nullopt;
-}
-
 }  // namespace
-
-absl::Time RetryAfterOf(const HttpsAnswer& answer, absl::Time now) {
-  const std::string text = HeaderOf(answer, "retry-after");
-  absl::Duration delay;
-  if (int64_t seconds = 0; absl::SimpleAtoi(text, &seconds)) {
-    delay = absl::Seconds(seconds);
-  } else if (const std::optional<absl::Time> date = HttpDate(text)) {
-    delay = *date - HttpDate(HeaderOf(answer, "date")).value_or(now);  // By the server's clock.
-  }
-  return delay > absl::ZeroDuration() ? now + std::min(delay, kRetryAfterMax) : absl::UnixEpoch();
-}
 
 AcmeClient::AcmeClient(record::AcmeAccount account, AcmeAccountKey key, AcmeFetch fetch,
                        const Clock& clock)

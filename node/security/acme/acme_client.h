@@ -62,8 +62,4 @@ class AcmeClient {
   std::map<std::string, std::string> requested_;
 };
 
-// The time that a response's Retry-After names, in seconds or as a date (RFC 9110 10.2.3), and at
-// most eight days ahead. The Unix epoch if it has none.
-absl::Time RetryAfterOf(const HttpsAnswer& answer, absl::Time now);
-
 }  // namespace holdfast::node

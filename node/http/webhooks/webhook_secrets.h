@@ -1,0 +1,27 @@
+// node/http/webhooks/webhook_secrets.h
+// The sealed part of a webhook's record.
+// Threads: pure functions. Errors: kInvalidArgument, which never contains a secret.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace holdfast::node {
+
+struct WebhookSecrets {
+  std::string signing;          // For listmonk: USER:TOKEN.
+  std::string previous = {};    // Signs as well, for some time after a rotation.
+  std::string basic_auth = {};  // USER:PASSWORD.
+
+  // One line each. With `signing` alone, this is the format of feature level 3.
+  std::string Encode() const;
+  static WebhookSecrets Decode(std::string_view text);
+};
+
+// Removes "USER:PASSWORD@" from the URL, and returns it decoded; empty if there is none.
+std::string TakeUrlCredentials(std::string& url);
+absl::Status CheckBasicAuth(std::string_view credentials);
+
+}  // namespace holdfast::node
