@@ -80,7 +80,7 @@ void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) 
   services->push_back(MakeMailingService(*mailings_, node_->relay.groups(), clock_));
   AddSuppressionRoutes(api_->router(), suppression_->suppressions(), state_.policy);
   services->push_back(MakeSuppressionService(*suppression_, state_.level));
-  AddUnsubscribeRoutes(api_->router(), suppression_->suppressions(),
+  AddUnsubscribeRoutes(api_->router(), suppression_->suppressions(), state_.policy,
                        [this](const command::Feedback& feedback, absl::Time deadline) {
                          return feedback_->recorder().RecordAndWait(feedback, deadline);
                        });

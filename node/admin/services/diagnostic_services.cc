@@ -14,7 +14,7 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
                            std::vector<std::unique_ptr<grpc::Service>>* services) {
   Groups& groups = parts.relay.groups();
   const StoredMail mail({parts.host, parts.store, groups, parts.clock,
-                         UnsubscribeUrlsOf(parts.relay.queues(), parts.policy)});
+                         UnsubscribeUrlsOf(parts.relay.queues(), parts.policy, parts.level)});
   const RouteExplainer explainer({parts.relay.queues(), parts.apply, parts.policy, parts.dkim,
                                   parts.records, parts.clock, parts.node});
   const FreshRows fresh({groups, parts.room, parts.clock, parts.node});

@@ -61,7 +61,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
       : parts_(parts),
         groups_(parts.relay.groups()),
         mail_({parts.host, parts.store, groups_, parts.clock,
-               UnsubscribeUrlsOf(parts.relay.queues(), parts.state.policy)}) {
+               UnsubscribeUrlsOf(parts.relay.queues(), parts.state.policy, parts.state.level)}) {
     for (uint32_t group = 1; group <= parts.relay.queues().size(); ++group)
       ids_.emplace_back(group);
     AddMetrics(parts.state.registry);

@@ -21,13 +21,15 @@
 
 namespace holdfast::node {
 
+class FeatureLevel;
 class PolicyHolder;
 class QueueGroups;
 
 // The value of {{unsubscribe_url}} in a message of a mailing; empty if it has none.
 using UnsubscribeUrls = std::function<absl::StatusOr<std::string>(const queue::MessageView&)>;
-// Gives the URLs that attempts use. Both arguments outlive the result.
-UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy);
+// Gives the URLs that attempts use. The arguments outlive the result.
+UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy,
+                                  const FeatureLevel& level);
 
 class StoredMail {
  public:

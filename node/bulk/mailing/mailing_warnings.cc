@@ -12,6 +12,7 @@
 #include "node/outbound/pools/source_usage.h"
 #include "node/outbound/suppression/suppression_table.h"
 #include "node/replication/peers/member_ports.h"
+#include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_watch.h"
 
 namespace holdfast::node {
@@ -68,13 +69,26 @@ std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
                  finding.text)));
     }
   }
+  const bool is_third_party = names.size() > 1 && !returns.ends_with(format(".{}", domain));
+  if (stream.bulk && is_third_party &&
+      FindSigningKey(*parts_.records.Current(), returns) == nullptr) {
+    warnings.push_back(
+        format("the return domain {0} has no active DKIM key, so receivers send no complaints to "
+               "its CFBL address; run `holdfast dkim add {0}`",
+               returns));
+  }
   return warnings;
 }
 
 std::string MailingWarnings::OfUnsubscribing(const smtp::MessageTemplate& compiled,
                                              const StreamSettings& stream) {
-  if (!stream.bulk || !stream.unsubscribe_url.empty() || compiled.HasField("List-Unsubscribe")) {
-    return "";
+  if (!stream.bulk || !stream.unsubscribe_url.empty()) return "";
+  if (compiled.HasField("List-Unsubscribe")) {
+    if (compiled.HasField("List-Unsubscribe-Post")) return "";
+    return format(
+        "the mail has no List-Unsubscribe-Post field, so it lacks the one-click unsubscribe that "
+        "Gmail and Yahoo require; set unsubscribe_url for the stream {} in the policy",
+        stream.name);
   }
   return format(
       "the mail has no List-Unsubscribe field, which Gmail and Yahoo require of bulk "
@@ -84,8 +98,9 @@ std::string MailingWarnings::OfUnsubscribing(const smtp::MessageTemplate& compil
 
 std::string MailingWarnings::OfDeadLink(const smtp::MessageTemplate& compiled,
                                         const StreamSettings& stream) const {
-  const bool has_link =
-      compiled.uses_unsubscribe_url() || (stream.bulk && !compiled.HasField("List-Unsubscribe"));
+  const bool has_own =
+      compiled.HasField("List-Unsubscribe") && compiled.HasField("List-Unsubscribe-Post");
+  const bool has_link = compiled.uses_unsubscribe_url() || (stream.bulk && !has_own);
   if (stream.unsubscribe_url.empty() || !has_link || !parts_.no_member_has_api()) return "";
   return DeadLinkText(stream.name);
 }

@@ -67,6 +67,9 @@ class BlocklistCheck final : public smtp::SessionCheck {
       question.reply = smtp::Reply(554, {5, 7, 1},
                                    format("Client address {} is listed in the DNS blocklist {}",
                                           question.client.address.ToLiteral(), lookup.name));
+      if (question.from_blocklists == smtp::Exemption::kUnknown) {
+        question.reply = smtp::Reply(451, {4, 4, 3}, "The DNS lookup of the client's name failed");
+      }
       question.decided_by = format("blocklist {}", lookup.name);
       break;
     }
@@ -74,6 +77,7 @@ class BlocklistCheck final : public smtp::SessionCheck {
 
  private:
   bool IsExempt(const smtp::CheckQuestion& question) const {
+    if (question.from_blocklists == smtp::Exemption::kYes) return true;
     const smtp::Path& to = question.rcpt.recipient;
     return question.redirected || smtp::IsPostmaster(to.local_part) || settings_->Exempts(to);
   }

@@ -25,6 +25,7 @@ class InboundDns;
 class InboundChecks final : public smtp::SessionCheckSource {
  public:
   enum Position : size_t {
+    kAccess,
     kBlocklists,
     kReturnDomains,
     kRecipients,

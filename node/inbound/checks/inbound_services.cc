@@ -3,9 +3,11 @@
 namespace holdfast::node {
 
 InboundServices::InboundServices(InboundChecks& checks, const Blocklists::Parts& parts)
-    : blocklists_(parts),
+    : access_(parts.policy, parts.registry, parts.executor, parts.make_resolver),
+      blocklists_(parts),
       sender_spf_(parts.policy, parts.executor, parts.make_resolver),
       client_names_(parts.executor, parts.make_resolver) {
+  checks.Set(InboundChecks::kAccess, &access_);
   checks.Set(InboundChecks::kBlocklists, &blocklists_);
   checks.Set(InboundChecks::kSenderSpf, &sender_spf_);
   checks.Start(&client_names_, [&policy = parts.policy] { return policy.known(); });

@@ -5,6 +5,7 @@
 //           stopped, and before they are destroyed.
 #pragma once
 
+#include "node/inbound/checks/access_checks.h"
 #include "node/inbound/checks/blocklists.h"
 #include "node/inbound/checks/inbound_checks.h"
 #include "node/inbound/checks/inbound_dns.h"
@@ -19,6 +20,7 @@ class InboundServices {
   void Tick() { blocklists_.Tick(); }
 
  private:
+  AccessChecks access_;
   Blocklists blocklists_;
   SenderSpf sender_spf_;
   InboundDns client_names_;

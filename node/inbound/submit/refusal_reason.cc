@@ -29,6 +29,13 @@ constexpr std::array kRules = {
     Rule{530, {5, 7, 0}, RefusalReason::kNotAllowed},
     Rule{554, {5, 7, 0}, RefusalReason::kNotAllowed},
     Rule{0, {5, 7, 1}, RefusalReason::kNotAllowed},
+    Rule{0, {4, 1, 8}, RefusalReason::kNotAllowed},
+    Rule{0, {5, 1, 8}, RefusalReason::kNotAllowed},
+    Rule{0, {4, 4, 3}, RefusalReason::kNotAllowed},
+    Rule{0, {4, 7, 25}, RefusalReason::kNotAllowed},
+    Rule{0, {5, 7, 25}, RefusalReason::kNotAllowed},
+    Rule{0, {4, 7, 27}, RefusalReason::kNotAllowed},
+    Rule{0, {5, 7, 27}, RefusalReason::kNotAllowed},
     Rule{538, {5, 7, 11}, RefusalReason::kNotAllowed},
 };
 

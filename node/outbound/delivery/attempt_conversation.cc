@@ -493,7 +493,10 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   PrefixedContent prefixed(content);
   SignedContent leaving(prefixed, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
   absl::Status signing;
-  if (tokens != nullptr && !tokens->fields.empty()) signing = co_await prefixed.AddFields(tokens);
+  if (tokens != nullptr && !tokens->feedback_id.empty()) {
+    signing = co_await prefixed.AddFields(tokens, task_.get(), runner_.dkim_);
+    leaving.SetCfblDomain(prefixed.cfbl_domain());
+  }
   if (signing.ok()) {
     signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
   }
@@ -507,6 +510,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     co_return;
   }
   fitted->content_bytes += prefixed.field_bytes() + leaving.field_bytes();
+  fitted->content_bytes -= prefixed.replaced_bytes();
   smtp::TransactionResult result = co_await connection_->Send(*std::move(fitted), leaving, *this);
   if (!result.own_failure.ok() && !result.dot_sent) {
     TakeOwnFailure(result.own_failure, stored);

@@ -62,7 +62,12 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
   }
   const std::string domain = may_sign ? smtp::FromDomain(fields) : "";
   const std::string& also = mail.policy->settings().also_sign_as;
-  if (domain.empty() || (!keys_->Has(domain) && !keys_->Has(also))) co_return absl::OkStatus();
+  if (domain.empty()) co_return absl::OkStatus();
+  if (keys_->Has(domain)) {
+    if (cfbl_domain_.ends_with(format(".{}", domain))) cfbl_domain_.clear();
+  } else if (!keys_->Has(also) && !keys_->Has(cfbl_domain_)) {
+    co_return absl::OkStatus();
+  }
   if (mail.vouched == MailTrust::kUnknown) {
     LogUnsigned(
         mail, domain,
@@ -70,7 +75,7 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
     co_return absl::OkStatus();
   }
   absl::StatusOr<std::vector<std::shared_ptr<const DkimSigningKey>>> keys =
-      keys_->For(domain, also);
+      keys_->For(domain, also, cfbl_domain_);
   if (!keys.ok()) key_problem_ = std::string(Message(keys.status()));
   if (!keys.ok() || keys->empty()) co_return absl::OkStatus();
   smtp::DkimContent whole(smtp::DkimContent::kAll, stamps_,

@@ -35,6 +35,8 @@ class SignedContent final : public smtp::BodySource {
   SignedContent(smtp::StoredBody& content, DkimKeys* keys, smtp::Stamps stamps)
       : content_(content), keys_(keys), stamps_(stamps) {}
 
+  // Before Sign(). The domain of a CFBL-Address outside the From domain signs too (RFC 9477 3.1.3).
+  void SetCfblDomain(const std::string& domain) { cfbl_domain_ = domain; }
   // `converted` names the conversion done for this next hop, if any.
   boost::asio::awaitable<absl::Status> Sign(const AttemptTask& mail, std::string converted,
                                             absl::Time now);
@@ -57,6 +59,7 @@ class SignedContent final : public smtp::BodySource {
   const smtp::Stamps stamps_;
   std::shared_ptr<const std::string> field_;  // One for each key. Null: none.
   bool field_given_ = false;
+  std::string cfbl_domain_;
   std::string key_problem_;
   std::string signed_by_;
 };

@@ -7,16 +7,13 @@
 
 #include <absl/time/time.h>
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/status.h"
 #include "node/outbound/suppression/token.h"
-
-namespace holdfast::smtp {
-struct DkimHeaderField;
-}
 
 namespace holdfast::node {
 
@@ -24,29 +21,28 @@ class TokenKeys;
 struct StreamSettings;
 
 struct RecipientTokens {
-  // Fields that are added together or not at all.
-  struct Fields {
-    std::vector<std::string_view> names;  // In lower case.
-    std::string text;                     // Each field ends with CRLF.
-  };
-
-  std::string return_path;      // Replaces the envelope sender. Empty: that stays.
-  std::string unsubscribe_url;  // Empty: the stream has none.
-  std::vector<Fields> fields;
+  std::string return_path;       // Replaces the envelope sender. Empty: that stays.
+  std::string unsubscribe_url;   // Empty: the stream has none.
   bool own_transaction = false;  // They differ between the recipients of a message.
 
-  // The fields to prepend to a message with this header. It keeps its own fields of the same names,
-  // and a signature that it already has stays valid.
-  std::string FieldsFor(const std::vector<smtp::DkimHeaderField>& header) const;
+  // The rest is only for bulk mail (bulk_header.h). Each field ends with CRLF.
+  std::string feedback_id;
+  std::string cfbl;
+  std::string cfbl_domain;
+  // The link for a message with this From domain, which may be empty. Null: the stream has none.
+  std::function<std::string(const std::string& domain)> link_from;
 };
 
 // Whether the stream's mail needs the cluster's token key.
 bool NeedsTokens(const StreamSettings& stream);
 
-// `keys` may be null unless NeedsTokens(). Errors: those of TokenKeys::Encode().
+// `keys` may be null unless NeedsTokens(), and outlives the result. `sender` is the domain of the
+// envelope sender; absent below kSenderInLinkLevel. Errors: those of TokenKeys::Encode().
 absl::StatusOr<RecipientTokens> MakeRecipientTokens(TokenKeys* keys, const StreamSettings& stream,
                                                     const MailOrigin& origin,
                                                     const queue::QueueId& queue_id,
-                                                    std::string_view address, absl::Time now);
+                                                    std::string_view address,
+                                                    const std::optional<std::string>& sender,
+                                                    absl::Time now);
 
 }  // namespace holdfast::node

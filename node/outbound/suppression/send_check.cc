@@ -98,11 +98,10 @@ void SendCheck::Tick() {
   }
 }
 
-absl::StatusOr<SendCheck::Verdict> SendCheck::Check(const MailOrigin& origin,
-                                                    const StreamSettings* stream,
-                                                    const queue::QueueId& queue_id,
-                                                    std::string_view address,
-                                                    const SuppressionRules& rules) const {
+absl::StatusOr<SendCheck::Verdict> SendCheck::Check(
+    const MailOrigin& origin, const StreamSettings* stream, const queue::QueueId& queue_id,
+    std::string_view address, const SuppressionRules& rules,
+    const std::optional<std::string>& sender) const {
   const absl::Time now = clock_.Now();
   const std::string hash = AddressHash(address);
   Verdict verdict;
@@ -118,8 +117,9 @@ absl::StatusOr<SendCheck::Verdict> SendCheck::Check(const MailOrigin& origin,
     HOLDFAST_ASSIGN_OR_RETURN(verdict.counted, CountsFullMailbox(tables_.reader(), hash, origin));
   }
   if (stream == nullptr || (!origin.bulk && !NeedsTokens(*stream))) return verdict;
-  HOLDFAST_ASSIGN_OR_RETURN(RecipientTokens tokens,
-                            MakeRecipientTokens(keys_, *stream, origin, queue_id, address, now));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      RecipientTokens tokens,
+      MakeRecipientTokens(keys_, *stream, origin, queue_id, address, sender, now));
   verdict.tokens = std::make_shared<const RecipientTokens>(std::move(tokens));
   return verdict;
 }

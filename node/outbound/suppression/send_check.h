@@ -65,9 +65,11 @@ class SendCheck {
   void Await(const MailOrigin& origin, const StreamSettings* stream,
              const RecentOutcomes::Flow& flow, std::function<void(bool)> done);
   // An error means that the mail must be deferred, and says why.
+  // `sender`: see MakeRecipientTokens().
   absl::StatusOr<Verdict> Check(const MailOrigin& origin, const StreamSettings* stream,
                                 const queue::QueueId& queue_id, std::string_view address,
-                                const SuppressionRules& rules = {}) const;
+                                const SuppressionRules& rules = {},
+                                const std::optional<std::string>& sender = std::nullopt) const;
   // Bulk mail is due, and the replica may be stale. Schedulers should not grant it meanwhile.
   bool bulk_must_wait() const;
 

@@ -127,7 +127,11 @@ std::string EncodeToken(const Token& token, TokenPurpose purpose, const TokenKey
   HOLDFAST_CHECK(bytes.size() == kMacAt) << "a token's field has the wrong size";
   const bool with_address =
       purpose != TokenPurpose::kReturnPath && token.address.size() <= kTokenAddressBytesMax;
-  const std::string_view address = with_address ? token.address : std::string_view();
+  std::string address = with_address ? token.address : "";
+  if (purpose == TokenPurpose::kUnsubscribe && !token.sender.empty() &&
+      address.size() + token.sender.size() < kTokenAddressBytesMax) {
+    address.append("\n").append(token.sender);
+  }
   bytes += MacOf(purpose, bytes, address, key);
   bytes += XorKeyStream(address, bytes, key);
   return ToBase32(bytes);
@@ -141,15 +145,19 @@ std::optional<Token> DecodeToken(std::string_view text, TokenPurpose purpose,
   const std::string_view bytes = *decoded;
   for (const TokenKey& key : keys) {
     if (key.version != static_cast<uint8_t>(bytes[kVersionAt])) continue;
-    std::string address =
+    const std::string address =
         XorKeyStream(bytes.substr(kFixedBytes), bytes.substr(0, kFixedBytes), key);
     const std::string mac = MacOf(purpose, bytes.substr(0, kMacAt), address, key);
     if (CRYPTO_memcmp(mac.data(), bytes.data() + kMacAt, kMacBytes) != 0) continue;
     const auto queue_id = queue::QueueId::ParseTyped(text.substr(0, queue::QueueId::kSize));
     if (!queue_id) return std::nullopt;
-    return Token{*queue_id, std::string(bytes.substr(kQueueIdBytes, kAddressHashBytes)),
+    const size_t end = address.find('\n');
+    return Token{*queue_id,
+                 std::string(bytes.substr(kQueueIdBytes, kAddressHashBytes)),
                  std::string(bytes.substr(kOriginAt, kOriginIdBytes)),
-                 static_cast<uint8_t>(bytes[kDaysAt]), std::move(address)};
+                 static_cast<uint8_t>(bytes[kDaysAt]),
+                 address.substr(0, end),
+                 end == std::string::npos ? "" : address.substr(end + 1)};
   }
   return std::nullopt;
 }

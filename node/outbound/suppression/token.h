@@ -8,7 +8,8 @@
 //           1  days between the message's acceptance and the attempt; 0 except in return paths
 //           1  key version
 //           8  HMAC-SHA256 of the purpose and all other fields, truncated
-//           n  the recipient's address, encrypted; not in return paths
+//           n  the recipient's address, encrypted; not in return paths. In a link, a line feed
+//              and the sender's domain may follow it
 //
 // The text is lower-case base32 without padding, and is read in any case. A return path's token has
 // exactly 64 characters, the limit of a local part (RFC 5321 4.5.3.1.1).
@@ -34,6 +35,9 @@ inline constexpr size_t kOriginIdBytes = 8;
 inline constexpr size_t kReturnPathTokenSize = 64;
 // Bounces are accepted for at least this long after the attempt. Other tokens never expire.
 inline constexpr absl::Duration kReturnPathLifetime = absl::Hours(30 * 24);
+
+// From this feature level on, a link has Token::sender.
+inline constexpr uint32_t kSenderInLinkLevel = 4;
 
 // The address with ASCII letters in lower case, without quotes, and with its domain in A-labels.
 std::string CanonicalAddress(std::string_view address);
@@ -64,6 +68,8 @@ struct Token {
   uint8_t days_queued = 0;
   // Empty when read from a return path. An address from a report can be checked with IsFor().
   std::string address = {};
+  // The domain that the unsubscribe page names. Only in links, and only if there is room.
+  std::string sender = {};
 
   bool IsFor(std::string_view candidate) const { return AddressHash(candidate) == address_hash; }
   // For return paths: whether kReturnPathLifetime has passed.

@@ -5,9 +5,7 @@
 
 #include <vector>
 
-#include "node/outbound/suppression/recipient_tokens.h"
 #include "node/outbound/suppression/suppressions.h"
-#include "smtp/dkim/dkim_header.h"
 
 namespace holdfast::node {
 namespace {
@@ -59,14 +57,6 @@ TEST_F(TokenTest, AnyChangeMakesALinkInvalid) {
 TEST(AddressHashTest, SpellingsOfOneMailboxAreEqual) {
   EXPECT_EQ(AddressHash("\"Ed\"@bücher.example"), AddressHash("ed@xn--bcher-kva.example"));
   EXPECT_NE(AddressHash("ed+news@example.com"), AddressHash("ed@example.com"));
-}
-
-TEST(RecipientTokensTest, OwnFieldsAndSignaturesAreRespected) {
-  RecipientTokens tokens;
-  tokens.fields = {{{"list-unsubscribe", "list-unsubscribe-post"}, "A"}, {{"feedback-id"}, "B"}};
-  EXPECT_EQ(tokens.FieldsFor({{"subject", "Subject: list-unsubscribe\r\n"}}), "AB");
-  EXPECT_EQ(tokens.FieldsFor({{"list-unsubscribe", "List-Unsubscribe: <x>\r\n"}}), "B");
-  EXPECT_EQ(tokens.FieldsFor({{"dkim-signature", "DKIM-Signature: h=From:Feedback-ID\r\n"}}), "A");
 }
 
 }  // namespace

@@ -1,14 +1,18 @@
 #include "node/outbound/suppression/unsubscribe_routes.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "base/text.h"
+#include "node/config/stream_settings.h"
 #include "node/inbound/api/form.h"
 #include "node/inbound/api/router.h"
 #include "node/outbound/suppression/suppressions.h"
 #include "node/outbound/suppression/token_keys.h"
+#include "node/replication/control/policy.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
@@ -20,15 +24,22 @@ constexpr std::string_view kUnsubscribeStyle =
     "button{font:inherit;padding:.6rem 1.4rem;border:0;border-radius:.3rem;color:#fff;"
     "background:#1a56b0;cursor:pointer}";
 
-// `title` and `content` are our own HTML. Nothing from the request or the token is shown.
-ApiResponse UnsubscribePage(int status, std::string_view title, std::string_view content) {
+std::string PageText(std::string_view text) {
+  return absl::StrReplaceAll(ToAbsl(text), {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}});
+}
+
+// Only `content` is HTML. The recipient is not shown, because links get forwarded.
+ApiResponse UnsubscribePage(int status, std::string_view title, std::string_view content,
+                            const UnsubscribeTexts& texts = {}) {
+  const std::string sender =
+      texts.sender.empty() ? "" : format("<p><strong>{}</strong></p>\n", PageText(texts.sender));
   ApiResponse page(
       status, "text/html; charset=utf-8",
-      format("<!DOCTYPE html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
+      format("<!DOCTYPE html>\n<html lang=\"{3}\">\n<meta charset=\"utf-8\">\n"
              "<meta name=\"viewport\" content=\"width=device-width,initial-scale=1\">\n"
              "<title>{0}</title>\n<style>{1}</style>\n"
-             "<main>\n<h1>{0}</h1>\n{2}\n</main>\n</html>\n",
-             title, kUnsubscribeStyle, content));
+             "<main dir=\"auto\">\n{4}<h1>{0}</h1>\n{2}\n</main>\n</html>\n",
+             PageText(title), kUnsubscribeStyle, content, texts.language, sender));
   page.headers = {{"Content-Security-Policy",
                    "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; "
                    "frame-ancestors 'none'"},
@@ -59,14 +70,26 @@ absl::StatusOr<ResolvedToken> ResolveLink(Suppressions& suppressions, const ApiR
   return suppressions.Resolve(std::string(request.Parameter("token")), TokenPurpose::kUnsubscribe);
 }
 
-ApiResponse ShowUnsubscribeButton(Suppressions& suppressions, const ApiRequest& request) {
+UnsubscribeTexts TextsOfLink(const PolicyHolder& policy, const ResolvedToken& link) {
+  const std::shared_ptr<const PolicySnapshot> current = policy.Current();
+  const StreamSettings* const stream = FindStream(current->settings(), link.origin.stream);
+  UnsubscribeTexts texts = stream == nullptr ? UnsubscribeTexts() : stream->unsubscribe_page;
+  if (texts.sender.empty()) texts.sender = link.token.sender;
+  return texts;
+}
+
+ApiResponse ShowUnsubscribeButton(Suppressions& suppressions, const PolicyHolder& policy,
+                                  const ApiRequest& request) {
   const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
   if (!resolved.ok()) return TokenProblem(resolved.status());
+  const UnsubscribeTexts texts = TextsOfLink(policy, *resolved);
   return UnsubscribePage(
-      200, "Unsubscribe",
-      "<p>Press the button to stop receiving these messages.</p>\n<form method=\"post\">\n"
-      "<input type=\"hidden\" name=\"List-Unsubscribe\" value=\"One-Click\">\n"
-      "<button>Unsubscribe</button>\n</form>");
+      200, texts.title,
+      format("<p>{}</p>\n<form method=\"post\">\n"
+             "<input type=\"hidden\" name=\"List-Unsubscribe\" value=\"One-Click\">\n"
+             "<button>{}</button>\n</form>",
+             PageText(texts.text), PageText(texts.title)),
+      texts);
 }
 
 std::optional<ApiProblem> CheckOneClickBody(const ApiRequest& request) {
@@ -80,8 +103,8 @@ std::optional<ApiProblem> CheckOneClickBody(const ApiRequest& request) {
   return InvalidField("List-Unsubscribe", "must be One-Click");
 }
 
-ApiResponse RecordUnsubscribe(Suppressions& suppressions, const CommitFeedback& record,
-                              const ApiRequest& request) {
+ApiResponse RecordUnsubscribe(Suppressions& suppressions, const PolicyHolder& policy,
+                              const CommitFeedback& record, const ApiRequest& request) {
   const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
   if (!resolved.ok()) return TokenProblem(resolved.status());
   if (auto problem = CheckOneClickBody(request)) return *std::move(problem);
@@ -97,25 +120,27 @@ ApiResponse RecordUnsubscribe(Suppressions& suppressions, const CommitFeedback& 
   if (const absl::Status recorded = record(feedback, request.deadline); !recorded.ok()) {
     return ProblemOf(absl::UnavailableError(recorded.message()));
   }
-  return UnsubscribePage(200, "You are unsubscribed",
-                         "<p>You will no longer receive these messages.</p>");
+  const UnsubscribeTexts texts = TextsOfLink(policy, *resolved);
+  return UnsubscribePage(200, texts.done_title, format("<p>{}</p>", PageText(texts.done_text)),
+                         texts);
 }
 
 }  // namespace
 
-void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, CommitFeedback record) {
+void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, const PolicyHolder& policy,
+                          CommitFeedback record) {
   ApiRoute route{.method = "GET",
                  .path = format("{}{{token}}", kUnsubscribePath),
                  .scope = ApiScope::kPublic,
                  .body_bytes_max = 8 << 10,
                  .format_problem = UnsubscribeProblem};
-  route.handler = [&suppressions](const ApiRequest& request) {
-    return ShowUnsubscribeButton(suppressions, request);
+  route.handler = [&suppressions, &policy](const ApiRequest& request) {
+    return ShowUnsubscribeButton(suppressions, policy, request);
   };
   router.Add(route);
   route.method = "POST";
-  route.handler = [&suppressions, record = std::move(record)](const ApiRequest& request) {
-    return RecordUnsubscribe(suppressions, record, request);
+  route.handler = [&suppressions, &policy, record = std::move(record)](const ApiRequest& request) {
+    return RecordUnsubscribe(suppressions, policy, record, request);
   };
   router.Add(std::move(route));
 }

@@ -2,7 +2,7 @@
 // The endpoint for one-click unsubscribe (RFC 8058): /unsubscribe/TOKEN, without a key. GET only
 // shows a button, because scanners follow links. POST answers after the commit.
 //
-// Threads:  see ApiRouter. Lifetime: `suppressions` and what `record` refers to outlive the server.
+// Threads:  see ApiRouter. Lifetime: the arguments and what `record` refers to outlive the server.
 // Errors:   404 for a wrong token, 503 without a quorum; both as HTML.
 #pragma once
 
@@ -22,11 +22,13 @@ namespace holdfast::node {
 inline constexpr const char* kInvalidLinkTitle = "This link is not valid";
 
 class ApiRouter;
+class PolicyHolder;
 class Suppressions;
 
 // Blocks until the feedback is committed. A repeat is OK.
 using CommitFeedback = std::function<absl::Status(const command::Feedback&, absl::Time deadline)>;
 
-void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, CommitFeedback record);
+void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, const PolicyHolder& policy,
+                          CommitFeedback record);
 
 }  // namespace holdfast::node

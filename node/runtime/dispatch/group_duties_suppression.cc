@@ -119,10 +119,14 @@ absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, Attemp
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
   const SuppressionRules rules{parts_.level.Speaks(kOptOutLevel), found.ignores_opt_outs,
                                &task.policy->settings()};
+  std::optional<std::string> sender;
+  if (parts_.level.Speaks(kSenderInLinkLevel)) {
+    sender = CanonicalDomainOf(task.transaction.reverse_path);
+  }
   absl::Status status;
   for (AttemptRecipient& one : task.recipients) {
     absl::StatusOr<SendCheck::Verdict> verdict =
-        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, rules);
+        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, rules, sender);
     status.Update(verdict.status());
     if (!verdict.ok()) continue;
     if (!verdict->suppressed.empty()) found.suppressed[one.index] = std::move(verdict->suppressed);

@@ -14,14 +14,13 @@ bool DkimKeys::Has(std::string_view domain) const {
 }
 
 absl::StatusOr<std::vector<std::shared_ptr<const DkimSigningKey>>> DkimKeys::For(
-    std::string_view domain, std::string_view also) {
+    std::string_view domain, std::string_view also, std::string_view cfbl) {
   const std::shared_ptr<const RecordSnapshot> records = records_.Current();
   std::vector<std::shared_ptr<const DkimSigningKey>> keys;
-  const RecordRow* before = nullptr;
-  for (const std::string_view one : {domain, also}) {
+  std::set<const RecordRow*> seen;
+  for (const std::string_view one : {domain, also, cfbl}) {
     const RecordRow* const row = FindSigningKey(*records, one);
-    if (row == nullptr || row == before) continue;
-    before = row;
+    if (row == nullptr || !seen.insert(row).second) continue;
     for (const RecordRow* const signing : {row, FindCompanion(*records, *row)}) {
       if (signing == nullptr) continue;
       HOLDFAST_ASSIGN_OR_RETURN(auto key, ReadKey(*signing));

@@ -40,10 +40,10 @@ class DkimKeys {
   // Whether mail from this domain is signed.
   bool Has(std::string_view domain) const;
   // All keys that sign the domain's mail: the RSA key of the domain or its nearest parent, its
-  // Ed25519 companion, and the keys of `also`, the relay's own domain (may be empty). An error says
-  // why this node cannot read a key, and what to do.
-  absl::StatusOr<std::vector<std::shared_ptr<const DkimSigningKey>>> For(std::string_view domain,
-                                                                         std::string_view also);
+  // Ed25519 companion, and the keys of `also`, the relay's own domain, and of `cfbl` (both may be
+  // empty). An error says why this node cannot read a key, and what to do.
+  absl::StatusOr<std::vector<std::shared_ptr<const DkimSigningKey>>> For(
+      std::string_view domain, std::string_view also, std::string_view cfbl = "");
   // True on the first call for a message, so that sending it unsigned is logged once. May be true
   // again after kToldMax other messages.
   bool IsFirstReport(const std::string& queue_id);
