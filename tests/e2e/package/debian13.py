@@ -93,6 +93,8 @@ class Trial:
 
     def storage(self):
         self.dev("setup quick")
+        # For the network namespaces of the scrub test. `setup test` would install far more.
+        self.builder.run("apt-get install -qq --no-install-recommends nftables mount >/dev/null")
         self.dev(f"unit {STORAGE_TESTS}")
 
     def package(self):
