@@ -30,6 +30,7 @@ import bench_relay
 import bench_store
 import bench_suppression
 import bench_wear
+import bench_webhook
 import cases
 import harness
 import netns
@@ -95,6 +96,8 @@ MEASUREMENTS = {
                            "runs": 3}),
     "suppression": Measurement(bench_suppression, "import and export time, memory and disk of the suppression table",
                                {"nodes": 3, "addresses": 10_000_000}),
+    "webhook": Measurement(bench_webhook, "events a second for a handler that takes 50 ms",
+                           {"nodes": 3, "messages": 3000, "runs": 3}),
     "mailing": Measurement(bench_mailing, "time to accept a mailing and to deliver its first message; disk and memory",
                            {"nodes": 3, "recipients": 1_000_000, "bytes": 51_200}),
     "survive": Measurement(survive, "kill -9 of a node: the gap in accepting, the failover time, the duplicates",

@@ -73,14 +73,14 @@ class Log {
 
   uint64_t last() const { return entries_.size(); }
   // Entries first..last, one batch each.
-  void GiveTo(History& history, uint64_t first, uint64_t last) const {
+  void GiveTo(History& history, uint64_t first, uint64_t last, GroupId group = kMailGroup) const {
     for (uint64_t index = first; index <= last; ++index) {
       const auto& [command, events] = entries_[index - 1];
       AppliedBatch batch;
       batch.events = events;
       batch.entries.push_back({index, std::make_unique<command::Command>(command), events.size()});
       batch.last = index;
-      history.OnApplied(kMailGroup, std::move(batch));
+      history.OnApplied(group, std::move(batch));
     }
     history.CatchUp(kSoon);
   }
@@ -180,6 +180,36 @@ TEST_F(HistoryTest, KnowsAMessageThatHasLeft) {
               ElementsAre(TestId(2).ToString(), TestId(1).ToString()));
   EXPECT_THAT(FindTo(*history, "c@TWO.test"), ElementsAre(TestId(2).ToString()));
   EXPECT_THAT(FindTo(*history, "d@two.test"), IsEmpty());
+}
+
+TEST_F(HistoryTest, SortedPagesAreOldestFirstAndLoseNoLateEvent) {
+  constexpr GroupId kQuietGroup{4};
+  History::Options options;
+  options.store.directory = testing::TempDir() + "/sorted";
+  std::filesystem::remove_all(options.store.directory);
+  options.applied = {{kMailGroup, 0}, {kQuietGroup, 0}};
+  const auto history = History::Start({alone_, level_, clock_}, options);
+  // The id is the time in seconds. Each four are logged in reverse.
+  Log quiet;
+  for (uint32_t id = 4; id < 304; ++id) (id % 10 == 0 ? quiet : log_).Enqueue(id ^ 3);
+  log_.GiveTo(*history, 1, log_.last());
+  quiet.GiveTo(*history, 1, quiet.last(), kQuietGroup);
+  EventQuery query{.since = absl::FromUnixSeconds(1), .by_time = true};
+  std::vector<std::string> ids, expected;
+  for (const size_t count : {1, 7, 250, 3, 100}) {
+    if (count == 100) {
+      log_.Enqueue(2);
+      log_.GiveTo(*history, log_.last(), log_.last());
+    }
+    query.events_max = count;
+    const absl::StatusOr<EventPage> page = ReadEvents(history.get(), clock_, query);
+    ASSERT_TRUE(page.ok()) << page.status();
+    for (const admin::MailEvent& event : page->events) ids.push_back(event.queue_id());
+    query.after = page->cursor;
+  }
+  for (uint32_t id = 4; id < 304; ++id) expected.push_back(TestId(id).ToString());
+  expected.insert(expected.begin() + 261, TestId(2).ToString());
+  EXPECT_EQ(ids, expected);
 }
 
 TEST_F(HistoryTest, PagesHaveEachEventOfOneUserOnce) {

@@ -1,11 +1,13 @@
 """Webhooks and GET /v1/events, by the commands of docs/guides/webhooks.md, through outages of both sides."""
 
+import base64
 import json
 import re
 import shlex
 import shutil
 import sys
 import tempfile
+import threading
 
 import django
 import django.conf
@@ -90,6 +92,10 @@ def bad_input(world):
     for arguments, words in ((["add", "a", "http://crm.invalid/"], "only https"), (["add", "a", "file:///x"], "URL"),
                              (["add", "a b", url], "name"), (["add", "a", url, "--types", "opened"], "event type"),
                              (["add", "a", url, "--user", "nobody"], "no user"),
+                             (["add", "a", url, "--connections-max", "101"], "at most 100"),
+                             (["add", "a", url, "--authority", str(GUIDE)], "PEM"),
+                             (["add", "a", url, "--basic-auth", "a:b"], "only the user"),
+                             (["change", "a", "--url", url], "no webhook"),
                              (["add", "a", url, "--format", "xml"], "format"), (["resume", "a"], "no webhook")):
         run = world.node.cli("webhook", *arguments, check=False)
         expect(run.returncode != 0 and words in run.stderr, f"{arguments}: {run.stderr}")
@@ -127,22 +133,102 @@ def mailgun_format(world):
     from anymail.webhooks.mailgun import MailgunTrackingWebhookView
     from django.test import RequestFactory
     with reports.Receiver() as application:
-        secret = world.node.cli_json("webhook", "add", "anymail", application.url, "--format", "mailgun", "--user",
+        url = application.url.replace("127.0.0.1", "hook:p%40ss@localhost")
+        secret = world.node.cli_json("webhook", "add", "anymail", url, "--format", "mailgun", "--user",
                                      "shop")["secret"]
         send(world, "gun", 1)
         send(world, "reject-gun", 1)
         cases.wait_until(lambda: len({post.body for post in application.taken()}) >= 4, SECONDS, "four events")
+        expect("ss@" not in world.node.cli("webhook", "list").stdout, "the list shows the password")
         world.node.cli("webhook", "remove", "anymail")
-    view, seen = MailgunTrackingWebhookView(webhook_signing_key=secret), set()
+    view, seen = MailgunTrackingWebhookView(webhook_signing_key=secret, webhook_secret="hook:p@ss"), set()
     for post in application.taken():
-        request = RequestFactory().post("/", post.body, content_type=post.headers["content-type"])
-        view.validate_request(request)
+        request = RequestFactory().post("/", post.body, content_type=post.headers["content-type"],
+                                        HTTP_AUTHORIZATION=post.headers["authorization"])
+        view.run_validators(request)
         event = view.parse_events(request)[0]
         expect_equal(event.metadata, {"order": "7"}, "metadata")
         seen.add((event.event_type, event.recipient, event.reject_reason))
     expect_equal(seen, {("queued", "gun0@people.test", None), ("delivered", "gun0@people.test", None),
                         ("queued", "reject-gun0@people.test", None),
                         ("bounced", "reject-gun0@people.test", "bounced")}, "what Anymail understands")
+
+
+def changes(world):
+    def posts_after(prefix, is_current):
+        """Of a new message, once the sending node has applied the change."""
+        def attempt():
+            first = len(new.posts)
+            send(world, f"{prefix}{first}-", 1)
+            posts = cases.wait_until(lambda: new.posts[first:], SECONDS, "a request")
+            return is_current(posts) and posts
+        return cases.wait_until(attempt, SECONDS, f"requests after the change `{prefix}`")
+
+    with reports.Receiver() as old, reports.Receiver() as new:
+        old.status, old.fields = 429, {"Retry-After": "1200"}
+        first = re.search(r"whsec_\S+", from_guide(world, "webhook add", old.url))[0]
+        send(world, "reject-unsent", 1)
+        cases.wait_until(lambda: any("retry_seconds=1200" in node.log_tail(500) for node in world.nodes), SECONDS,
+                         "the delay of Retry-After")
+        from_guide(world, "webhook change", new.url)
+        cases.wait_until(lambda: "bounced" in {event["type"] for event in new.events()}, SECONDS, "the unsent event")
+        second = re.search(r"whsec_\S+", from_guide(world, "webhook rotate"))[0]
+        posts = posts_after("both", lambda posts: reports.verify(second, posts) == {"ok"})
+        expect_equal(reports.verify(first, posts), {"ok"}, "the old secret while it is kept")
+        world.node.cli("webhook", "rotate", "crm", "--secret-stdin", input_text=second)
+        world.node.cli("webhook", "change", "crm", "--basic-auth", "crm", input_text="two words\n")
+        posts = posts_after("basic", lambda posts: "authorization" in posts[0].headers)
+        expect_equal(base64.b64decode(posts[0].headers["authorization"].split()[1]), b"crm:two words", "credentials")
+        expect("ok" not in reports.verify(first, posts), "the old secret still signs")
+        # curl resolves this name to loopback, but the node does not know that.
+        named = new.url.replace("127.0.0.1", "crm.localhost")
+        world.node.cli("webhook", "change", "crm", "--url", named, "--allow-http", "--no-basic-auth")
+        posts = posts_after("plain", lambda posts: posts[0].headers["host"].startswith("crm.localhost"))
+        expect("authorization" not in posts[0].headers, "Basic authentication after its removal")
+        run = world.node.cli("webhook", "change", "crm", "--require-https", check=False)
+        expect(run.returncode != 0 and "--allow-http" in run.stderr, run.stderr)
+        new.answer = lambda body: 413 if len(body) > 5000 else 200
+        send(world, "large", 60)
+        cases.wait_until(lambda: len({one["id"] for one in new.events() if one["tags"] == ["large"]}) == 61, SECONDS,
+                         "all events, in smaller batches")
+        expect(413 in {post.status for post in new.posts}, "no batch was refused")
+        world.node.cli("webhook", "remove", "crm")
+
+
+def concurrent_failover(world):
+    """The handler stalls after 60 requests. Once 20 more are open at once, the sending node is killed."""
+    stalled, killed = [], threading.Event()
+
+    def answer(body):
+        if len(application.posts) < 60 or killed.is_set():
+            return 200
+        stalled.append(body)
+        killed.wait(SECONDS)
+        return 500
+
+    def by_recipient():
+        types = {}
+        for event in (json.loads(post.body)["event-data"] for post in application.taken()):
+            types.setdefault(event["recipient"], []).append(event["event"])
+        return types
+
+    with reports.Receiver() as application:
+        application.answer = answer
+        world.node.cli("webhook", "add", "many", application.url, "--format", "mailgun", "--user", "shop")
+        for number in range(3):
+            send(world, f"many{number}-", 40)
+        cases.wait_until(lambda: len(stalled) >= 20, SECONDS, "20 concurrent requests")
+        victim = world.nodes[cases.wait_until(lambda: int(listed(world, "many")["node_id"]), SECONDS, "a leader") - 1]
+        victim.kill()
+        killed.set()
+        cases.wait_until(lambda: sum("delivered" in types for types in by_recipient().values()) == 120, SECONDS,
+                         "all deliveries", poll=0.3)
+        expect_equal({types[0] for types in by_recipient().values()}, {"accepted"}, "each recipient's first event")
+        victim.start()
+        victim.wait_admin_service()
+        world.cluster.wait_spread()
+        world.node.cli("webhook", "remove", "many")
+    return f"{len(application.taken()) - 240} repeats"
 
 
 def outages(world):
@@ -210,8 +296,14 @@ def https():
             send(world, "secure", 1)
             cases.wait_until(lambda: "delivered" in {event["type"] for event in crm.events()}, SECONDS, "the event")
             wait_state(world, "other", "failing", "certificate")
-    expect_equal(reports.verify(secret, crm.posts), {"ok"}, "signatures")
-    expect_equal(other.posts, [], "posts to the untrusted receiver")
+            expect_equal(other.posts, [], "posts to the untrusted receiver")
+            world.node.cli("webhook", "change", "other", "--authority", str(untrusted[0]))
+            cases.wait_until(other.events, SECONDS, "events, with the private CA")
+            world.node.cli("webhook", "add", "many", f"{crm.url}/many", "--format", "mailgun")
+            send(world, "shared", 20)
+            cases.wait_until(lambda: len(crm.taken("/many")) >= 40, SECONDS, "events on several connections")
+            expect("webhook=many" not in world.node.log_tail(500), "a further connection failed")
+    expect_equal(reports.verify(secret, crm.taken("/")), {"ok"}, "signatures")
 
 
 def main():
@@ -221,6 +313,8 @@ def main():
         counter.run("bad input", bad_input, world)
         counter.run("pages of /v1/events have each of a user's events once", pages, world)
         counter.run("Anymail accepts the mailgun format", mailgun_format, world)
+        counter.run("a webhook is changed and its secret rotated without a gap", changes, world)
+        counter.run("concurrent requests stay in order and complete across a failover", concurrent_failover, world)
         counter.run("no event is lost in outages of both sides", outages, world)
     counter.run("what the history has lost arrives as missing", lost_history)
     counter.run("an HTTPS receiver needs a trusted certificate", https)

@@ -88,6 +88,8 @@ class Receiver:
     def __init__(self, tls=None):
         """`tls`: the files of a certificate and its key, for HTTPS."""
         self.status = 204
+        self.answer = lambda body: self.status  # Called before the post is recorded.
+        self.fields = {"Location": "/elsewhere"}
         self.posts = []
         receiver = self
 
@@ -96,13 +98,15 @@ class Receiver:
 
             def do_POST(self):
                 length = int(self.headers["Content-Length"])
-                body, status = self.rfile.read(length), receiver.status
+                body = self.rfile.read(length)
                 if len(body) < length:
                     return  # The node was killed.
+                status = receiver.answer(body)
                 headers = {name.lower(): value for name, value in self.headers.items()}
                 receiver.posts.append(Post(self.path, headers, body.decode(), status))
                 self.send_response(status)
-                self.send_header("Location", "/elsewhere")
+                for name, value in receiver.fields.items():
+                    self.send_header(name, value)
                 self.send_header("Content-Length", "0")
                 self.end_headers()
 
@@ -110,6 +114,7 @@ class Receiver:
                 pass
 
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server.socket.listen(128)
         self._server.handle_error = lambda *_: None
         if tls:
             context = certs.server_context(*tls)
