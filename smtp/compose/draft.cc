@@ -5,25 +5,12 @@
 #include "base/ascii.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/mime/subject_text.h"
+#include "smtp/protocol/written_address.h"
 
 // Compose() is in message_template.cc: a single message is a template without tags.
 
 namespace holdfast::smtp {
 namespace {
-
-// The position of the first `wanted` outside quoted strings and angle brackets, or the size.
-size_t FindUnquoted(std::string_view text, char wanted) {
-  bool quoted = false;
-  bool bracketed = false;
-  for (size_t at = 0; at < text.size(); ++at) {
-    const char c = text[at];
-    if (c == wanted && !quoted && !bracketed) return at;
-    if (c == '\\' && quoted) ++at;
-    if (c == '"') quoted = !quoted;
-    if (!quoted && (c == '<' || c == '>')) bracketed = c == '<';
-  }
-  return text.size();
-}
 
 std::string DisplayNameOf(std::string_view phrase) {
   if (phrase.size() < 2 || phrase.front() != '"' || phrase.back() != '"') {
@@ -38,6 +25,36 @@ std::string DisplayNameOf(std::string_view phrase) {
   return name;
 }
 
+absl::StatusOr<NamedAddress> ParseAddressEntry(std::string_view text, bool clean) {
+  HOLDFAST_RETURN_IF_ERROR(CheckFieldText(Trimmed(text)));
+  const AddressParts parts = SplitDisplayName(text);
+  NamedAddress parsed{DisplayNameOf(parts.name), std::string(parts.address)};
+  // An address with a tag is checked when the template is rendered.
+  if (parsed.address.find("{{") != std::string::npos) return parsed;
+  if (clean) {
+    const absl::StatusOr<WrittenAddress> written = ReadAddress(parts.address);
+    if (written.ok()) parsed.address = written->path.mailbox();
+  }
+  HOLDFAST_RETURN_IF_ERROR(HeaderMailbox(parsed.address).status());
+  return parsed;
+}
+
+absl::StatusOr<std::vector<NamedAddress>> ParseAddressEntries(std::string_view text, bool clean) {
+  std::vector<NamedAddress> addresses;
+  while (!text.empty()) {
+    const size_t comma = FindOutsideQuotes(text, ',');
+    const std::string_view entry = Trimmed(text.substr(0, comma));
+    text.remove_prefix(std::min(comma + 1, text.size()));
+    if (entry.empty()) continue;
+    if (addresses.size() == kDraftAddressesMax) {
+      return absl::InvalidArgumentError(
+          format("the list has more than {} addresses", kDraftAddressesMax));
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(addresses.emplace_back(), ParseAddressEntry(entry, clean));
+  }
+  return addresses;
+}
+
 }  // namespace
 
 std::string DraftErrorPointer(const absl::Status& error) {
@@ -47,45 +64,24 @@ std::string DraftErrorPointer(const absl::Status& error) {
 }
 
 absl::StatusOr<NamedAddress> ParseNamedAddress(std::string_view text) {
-  text = Trimmed(text);
-  HOLDFAST_RETURN_IF_ERROR(CheckFieldText(text));
-  NamedAddress parsed{"", std::string(text)};
-  size_t open = FindUnquoted(text, '<');
-  // A name may have an unpaired quote.
-  if (open == text.size()) open = text.rfind('<');
-  if (open != std::string_view::npos && text.ends_with('>')) {
-    parsed.name = DisplayNameOf(Trimmed(text.substr(0, open)));
-    parsed.address = Trimmed(text.substr(open + 1, text.size() - open - 2));
-  }
-  // An address with a tag is checked when the template is rendered.
-  if (parsed.address.find("{{") == std::string::npos) {
-    HOLDFAST_RETURN_IF_ERROR(HeaderMailbox(parsed.address).status());
-  }
-  return parsed;
+  return ParseAddressEntry(text, /*clean=*/true);
 }
 
 absl::StatusOr<std::vector<NamedAddress>> ParseNamedAddresses(std::string_view text) {
-  std::vector<NamedAddress> addresses;
-  while (!text.empty()) {
-    const size_t comma = FindUnquoted(text, ',');
-    const std::string_view entry = Trimmed(text.substr(0, comma));
-    text.remove_prefix(std::min(comma + 1, text.size()));
-    if (entry.empty()) continue;
-    if (addresses.size() == kDraftAddressesMax) {
-      return absl::InvalidArgumentError(
-          format("the list has more than {} addresses", kDraftAddressesMax));
-    }
-    HOLDFAST_ASSIGN_OR_RETURN(addresses.emplace_back(), ParseNamedAddress(entry));
-  }
-  return addresses;
+  return ParseAddressEntries(text, /*clean=*/true);
+}
+
+absl::StatusOr<std::vector<NamedAddress>> ParseStoredAddresses(std::string_view text) {
+  return ParseAddressEntries(text, /*clean=*/false);
 }
 
 std::vector<std::string_view> SplitAfterAddresses(std::string_view text) {
   std::vector<std::string_view> entries;
   while (!text.empty()) {
-    const size_t address = std::min(FindUnquoted(text, '@'), FindUnquoted(text, '<'));
+    const size_t address = std::min(FindOutsideQuotes(text, '@'), FindOutsideQuotes(text, '<'));
     const std::string_view rest = text.substr(address);
-    const size_t end = address + std::min(FindUnquoted(rest, ','), FindUnquoted(rest, ';'));
+    const size_t end =
+        address + std::min(FindOutsideQuotes(rest, ','), FindOutsideQuotes(rest, ';'));
     entries.push_back(Trimmed(text.substr(0, end)));
     text.remove_prefix(std::min(end + 1, text.size()));
   }

@@ -86,7 +86,9 @@ std::string DraftErrorPointer(const absl::Status& error);
 // be raw UTF-8, or encoded words in UTF-8, which are decoded. An empty text is an empty list.
 // Errors: kInvalidArgument, quoting the entry.
 absl::StatusOr<std::vector<NamedAddress>> ParseNamedAddresses(std::string_view text);
-// The same for exactly one address, whose name may contain commas without quotes.
+// The same without the cleaning of ReadAddress(). Queued mailings depend on its results.
+absl::StatusOr<std::vector<NamedAddress>> ParseStoredAddresses(std::string_view text);
+// As ParseNamedAddresses(), for exactly one address, whose name may have unquoted commas.
 absl::StatusOr<NamedAddress> ParseNamedAddress(std::string_view text);
 // Splits at each comma or semicolon that follows an address, and not at those within a name.
 std::vector<std::string_view> SplitAfterAddresses(std::string_view text);

@@ -4,7 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "base/utf8.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/mime_writer.h"
 #include "smtp/compose/mustache.h"
@@ -35,6 +37,7 @@ struct MessageTemplate::Compiled {
 
   // Derived from the members above.
   bool uses_unsubscribe_url = false;
+  bool uses_handlebars = false;
   uint64_t estimated_bytes = 0;
   uint64_t attachment_bytes = 0;
   uint64_t instructions = 0;
@@ -49,7 +52,8 @@ using CompiledTemplate = MessageTemplate::Compiled;
 
 // The version of the serialized form and of the renderer. A change that alters the bytes of any
 // message needs a new one, and the old renderer stays for mail that is queued.
-constexpr uint32_t kRendererVersion = 1;
+// Version 2 adds Handlebars. Other templates are still stored as version 1.
+constexpr uint32_t kRendererVersion = 2;
 constexpr std::string_view kTemplateMagic = "HFT";
 
 absl::Status DraftError(std::string_view member, std::string_view reason) {
@@ -65,10 +69,12 @@ bool HasFieldNamed(const CompiledTemplate& compiled, std::string_view name) {
 void Summarize(CompiledTemplate& compiled) {
   const auto add = [&compiled](const Program& program) {
     compiled.instructions += program.size();
+    compiled.uses_handlebars |= IsHandlebars(program);
     for (const Instruction& one : program) {
       compiled.estimated_bytes += EncodedTextBytes(one.text.size());
-      compiled.uses_unsubscribe_url |=
-          one.op != Instruction::kLiteral && one.text == kUnsubscribeVariable;
+      if (one.op == Instruction::kLiteral) continue;
+      const size_t last_name = IsHandlebars(program) ? one.text.find_last_of("./") + 1 : 0;
+      compiled.uses_unsubscribe_url |= one.text.substr(last_name) == kUnsubscribeVariable;
     }
   };
   compiled.estimated_bytes = 512;
@@ -97,7 +103,7 @@ class DraftCompiler {
     HOLDFAST_RETURN_IF_ERROR(AddAddresses("To", "to", draft.to));
     HOLDFAST_RETURN_IF_ERROR(AddAddresses("Cc", "cc", draft.cc));
     HOLDFAST_RETURN_IF_ERROR(AddAddresses("Reply-To", "reply_to", draft.reply_to));
-    HOLDFAST_RETURN_IF_ERROR(AddText("Subject", "subject", draft.subject));
+    HOLDFAST_RETURN_IF_ERROR(AddText("Subject", "subject", PlainText(draft.subject)));
     if (draft.headers.size() > kDraftFieldsMax) {
       return DraftError("headers", format("there are more than {} fields", kDraftFieldsMax));
     }
@@ -172,7 +178,7 @@ class DraftCompiler {
     for (const NamedAddress& one : addresses) {
       const std::string entry =
           addresses.size() == 1 ? field.member : format("{}/{}", member, constants.size());
-      HOLDFAST_ASSIGN_OR_RETURN(Program display, CompileValue(entry, one.name));
+      HOLDFAST_ASSIGN_OR_RETURN(Program display, CompileValue(entry, PlainText(one.name)));
       HOLDFAST_ASSIGN_OR_RETURN(Program address, CompileValue(entry, one.address));
       constants.push_back({ConstantText(display), ConstantText(address)});
       if (IsConstant(address)) {
@@ -194,10 +200,12 @@ class DraftCompiler {
     CompiledTemplate::Field field{std::string(name), std::string(member), "", {}};
     HOLDFAST_ASSIGN_OR_RETURN(Program program, CompileValue(member, value));
     if (IsConstant(program)) {
+      const absl::StatusOr<std::string> repaired =
+          RepairedValue(name, ConstantText(program), compiled_.from_address);
+      if (!repaired.ok()) return Annotate(repaired.status(), member);
       const bool keep_encoded_words = member != "subject";
       HOLDFAST_RETURN_IF_ERROR(
-          Annotate(AppendTextField(name, ConstantText(program), keep_encoded_words, field.constant),
-                   member));
+          Annotate(AppendTextField(name, *repaired, keep_encoded_words, field.constant), member));
       if (field.constant.empty()) return absl::OkStatus();
     } else {
       field.programs.push_back(std::move(program));
@@ -373,7 +381,7 @@ class MessageRenderer {
     }
     if (!IsAddressField(own.name)) return AppendTextField(own.name, own.value.bytes, false, out);
     HOLDFAST_ASSIGN_OR_RETURN(const std::vector<NamedAddress> addresses,
-                              ParseNamedAddresses(own.value.bytes));
+                              ParseStoredAddresses(own.value.bytes));
     return AppendAddressField(own.name, addresses, out);
   }
 
@@ -386,6 +394,20 @@ class MessageRenderer {
   size_t limit_factor_ = 1;
   size_t field_bytes_ = 0;
 };
+
+// An attached message may have been composed here too, with the same boundaries. The seed of a
+// mailing's message is its queue id, which is newer than the attachment.
+absl::StatusOr<std::string> UnusedSeed(const CompiledTemplate& compiled, const std::string& seed) {
+  std::string attached;
+  for (const EncodedPart& part : compiled.attachments) {
+    if (!part.header.starts_with("Content-Type: message/")) continue;
+    for (const auto& piece : part.pieces) attached += *piece;
+  }
+  if (attached.empty()) return seed;
+  std::string unused = format("{:08x}", Crc32c(attached));
+  if (attached.find(format("_{}", unused)) == std::string::npos) return unused;
+  return DraftError("attachments", "a message contains the boundary; give it another type");
+}
 
 // --- the serialized form ---
 
@@ -426,9 +448,11 @@ std::string RenderedMessage::Joined() const {
 
 absl::StatusOr<std::string> Compose(const Draft& draft, const MessageStamp& stamp) {
   HOLDFAST_ASSIGN_OR_RETURN(const CompiledTemplate compiled, DraftCompiler(nullptr).Compile(draft));
+  MessageStamp unique = stamp;
+  HOLDFAST_ASSIGN_OR_RETURN(unique.boundary_seed, UnusedSeed(compiled, stamp.boundary_seed));
   HOLDFAST_ASSIGN_OR_RETURN(
       const RenderedMessage message,
-      MessageRenderer(compiled, {}).Render(stamp, std::max(draft.text.size(), draft.html.size())));
+      MessageRenderer(compiled, {}).Render(unique, std::max(draft.text.size(), draft.html.size())));
   return message.Joined();
 }
 
@@ -454,7 +478,7 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Compile(const Draft& draft,
 
 std::string MessageTemplate::Serialize() const {
   std::string out(kTemplateMagic);
-  wire::PutNumber(out, kRendererVersion);
+  wire::PutNumber(out, compiled_->uses_handlebars ? kRendererVersion : 1);
   wire::PutString(out, compiled_->from_address);
   wire::PutString(out, compiled_->defaults);
   wire::PutNumber(out, compiled_->fields.size());
@@ -522,6 +546,7 @@ absl::StatusOr<RenderedMessage> MessageTemplate::Render(const TemplateRecipient&
 
 const std::string& MessageTemplate::from_address() const { return compiled_->from_address; }
 bool MessageTemplate::uses_unsubscribe_url() const { return compiled_->uses_unsubscribe_url; }
+bool MessageTemplate::uses_handlebars() const { return compiled_->uses_handlebars; }
 uint64_t MessageTemplate::estimated_bytes() const { return compiled_->estimated_bytes; }
 
 uint64_t MessageTemplate::memory_bytes() const {

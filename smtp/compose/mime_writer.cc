@@ -1,6 +1,7 @@
 #include "smtp/compose/mime_writer.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "base/utf8.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/quoted_text.h"
+#include "smtp/mime/content_conversion.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
@@ -74,6 +76,40 @@ absl::StatusOr<std::string> ContentTypeOf(const Attachment& attachment) {
                              lower.find("charset=") == std::string::npos &&
                              !IsAscii(attachment.content) && IsUtf8(attachment.content);
   return format("{}{}", type, lacks_charset ? "; charset=utf-8" : "");
+}
+
+// RFC 2045 2.7.
+bool IsSevenBitData(std::string_view text) {
+  constexpr size_t kLineOctetsMax = 998;
+  while (!text.empty()) {
+    const std::string_view line = text.substr(0, text.find("\r\n"));
+    if (line.size() > kLineOctetsMax || !IsAscii(line) || line.find('\0') != line.npos ||
+        line.find('\r') != line.npos) {
+      return false;
+    }
+    text.remove_prefix(std::min(line.size() + 2, text.size()));
+  }
+  return true;
+}
+
+// The content of a message/rfc822 part, which cannot be encoded as a whole (RFC 2046 5.2.1).
+// Empty: the attachment is of another type, or cannot be converted.
+std::string AttachedMessage(const Attachment& attachment) {
+  const std::string_view type = attachment.content_type;
+  if (!EqualsIgnoreCase(Trimmed(type.substr(0, type.find(';'))), "message/rfc822")) return "";
+  std::string message = absl::StrReplaceAll(attachment.content, {{"\r\n", "\r\n"}, {"\n", "\r\n"}});
+  if (IsSevenBitData(message)) return message;
+  if (!message.ends_with("\r\n")) message += "\r\n";
+  ContentPlanner planner(/*ascii_only=*/true);
+  planner.Feed(message);
+  const ContentPlan plan = planner.Finish();
+  if (!plan.obstacle.empty()) return "";
+  std::string converted;
+  ContentConverter converter(plan);
+  converter.Feed(message, converted);
+  converter.Finish(converted);
+  if (!IsSevenBitData(converted)) converted.clear();
+  return converted;
 }
 
 // RFC 2183, and RFC 2231 for names that a quoted string would not preserve in every reader.
@@ -173,12 +209,18 @@ absl::StatusOr<EncodedPart> EncodeAttachment(const Attachment& attachment) {
         "content_id: use at most {} ASCII characters, without angle brackets", kPartLabelBytesMax));
   }
   HOLDFAST_ASSIGN_OR_RETURN(const std::string type, ContentTypeOf(attachment));
+  const std::string message = AttachedMessage(attachment);
   EncodedPart part;
   part.is_inline = !id.empty();
-  part.header = format(
-      "Content-Type: {}\r\nContent-Transfer-Encoding: base64\r\nContent-Disposition: {}{}\r\n",
-      type, part.is_inline ? "inline" : "attachment", FilenameParameter(attachment.filename));
+  part.header =
+      format("Content-Type: {}\r\nContent-Transfer-Encoding: {}\r\nContent-Disposition: {}{}\r\n",
+             message.empty() ? type : "message/rfc822", message.empty() ? "base64" : "7bit",
+             part.is_inline ? "inline" : "attachment", FilenameParameter(attachment.filename));
   if (part.is_inline) part.header += format("Content-ID: <{}>\r\n", id);
+  for (size_t at = 0; at < message.size(); at += kBase64PieceOctets) {
+    part.pieces.push_back(std::make_shared<const std::string>(message, at, kBase64PieceOctets));
+  }
+  if (!message.empty()) return part;
   const std::string_view content = attachment.content;
   for (size_t at = 0; at < content.size(); at += kBase64PieceOctets) {
     const std::string encoded = Base64(content.substr(at, kBase64PieceOctets));

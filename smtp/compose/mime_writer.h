@@ -1,6 +1,7 @@
 // smtp/compose/mime_writer.h
 // Writes the MIME structure that draft.h describes. Texts are quoted-printable and attachments
-// base64. Neither encoding can contain "=_", with which every boundary begins.
+// base64. Neither encoding can contain "=_", with which every boundary begins. An attached message
+// is converted to 7 bits instead, and must not contain the boundary seed.
 // Threads: pure functions and values.
 #pragma once
 
@@ -19,7 +20,7 @@ namespace holdfast::smtp {
 struct EncodedPart {
   bool is_inline = false;
   std::string header;                                      // Its fields, without the empty line.
-  std::vector<std::shared_ptr<const std::string>> pieces;  // Whole lines of base64.
+  std::vector<std::shared_ptr<const std::string>> pieces;  // The encoded content.
 };
 
 // Errors: kInvalidArgument, beginning with the member: "filename: ...".

@@ -8,6 +8,13 @@
 //   {{#url}} ... {{/url}}         values inside are percent-encoded
 //   {{! comment }}
 //
+// A text with one of these blocks, or with {{else}} in a section, is read as Handlebars:
+//
+//   {{#if name}} {{#unless name}} {{#each name}} {{#with name}} {{else}} {{else if name}}
+//
+// It may also use `this`, `../`, `@root`, `@index`, `@key`, `@first`, `@last`, `length` and `~`.
+// Within `each` and `with`, a name is not looked up in the enclosing scopes.
+//
 // Partials, inheritance and other delimiters are refused. Values are never read as templates.
 // Queued mail depends on the numbers of the operations and on what they do.
 //
@@ -17,6 +24,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,7 +36,8 @@
 namespace holdfast::smtp {
 
 inline constexpr size_t kSectionDepthMax = 8;
-inline constexpr size_t kTagsMax = 20'000;  // In one text.
+inline constexpr size_t kBranchDepthMax = 64;  // Sections, and each {{else if}} of them.
+inline constexpr size_t kTagsMax = 20'000;     // In one text.
 inline constexpr size_t kVariableNameBytesMax = 200;
 inline constexpr size_t kExpandedTextBytesMax = 2 * 1024 * 1024;
 // Instructions run, list items visited and names compared, for one message.
@@ -45,7 +54,13 @@ struct Instruction {
     kInverted = 4,
     kUrlSection = 5,
     kPlaceholder = 6,
-    kLast = kPlaceholder,
+    // From renderer version 2 on.
+    kHandlebars = 7,  // Begins a program whose names are Handlebars paths.
+    kIf = 8,
+    kEach = 9,
+    kWith = 10,
+    kElse = 11,  // A section that runs if the one before it did not.
+    kLast = kElse,
   };
   Op op = kLiteral;
   uint32_t line = 0;  // In the source, from 1.
@@ -66,6 +81,7 @@ absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
                                             const std::vector<std::string>& unsubscribe);
 
 bool IsConstant(const Program& program);
+bool IsHandlebars(const Program& program);
 void SerializeProgram(const Program& program, std::string& out);
 // Removes a program from the front of `bytes`; nullopt if it is malformed.
 std::optional<Program> TakeProgram(std::string_view& bytes);
@@ -84,11 +100,23 @@ class Evaluator {
 
  private:
   enum class Escape { kNone, kHtml, kUrl };
+  struct Position {
+    size_t index = 0;
+    std::optional<std::string_view> key;  // In an object.
+    bool last = false;
+  };
+  // The value that an open section has made current.
+  struct Frame {
+    Value value;
+    bool hides_outer = false;
+    std::optional<Position> position;  // In the innermost loop.
+  };
 
   // Each returns false if evaluation has to stop, with the reason in `error_`.
   bool RunRange(size_t begin, size_t end, bool in_url);
-  bool RunSection(size_t at, bool in_url);
-  bool RunWithScope(size_t at, const Value& scope, bool in_url);
+  bool RunSection(size_t at, bool in_url, bool& ran);
+  bool RunLoop(size_t at, const Value& items, bool in_url);
+  bool RunWithScope(size_t at, const Value& scope, const Position* position, bool in_url);
   bool PutVariable(const Instruction& tag, Escape escape);
   bool PutEscaped(const Instruction& tag, std::string_view text, Escape escape);
   bool Put(const Instruction& tag, std::string_view text);
@@ -96,10 +124,18 @@ class Evaluator {
   bool Fail(const Instruction& tag, std::string_view reason);
 
   std::optional<Value> Find(std::string_view dotted_name);
-  std::optional<Value> FindInScopes(std::string_view name);
+  std::optional<Value> FindPath(std::string_view path);
+  std::optional<Value> FindPosition(std::string_view name);
+  // Looks in the first `depth` frames, and then in the scopes.
+  std::optional<Value> FindInScopes(std::string_view name, size_t depth);
+  std::optional<Value> FindProperty(const Value& value, std::string_view name);
   std::optional<Value> FindIn(const Value& object, std::string_view name);
+  Value Current(size_t depth) const;
+  Value NumberValue(size_t number);
 
   std::vector<Value> scopes_;
+  std::vector<Frame> frames_;
+  std::map<size_t, std::string> numbers_;  // The texts that NumberValue() refers to.
   size_t steps_ = 0;
   // Of the current Run().
   const Program* program_ = nullptr;

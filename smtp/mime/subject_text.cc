@@ -1,7 +1,9 @@
 #include "smtp/mime/subject_text.h"
 
 #include <absl/strings/escaping.h>
+#include <iconv.h>
 
+#include <cstdint>
 #include <optional>
 
 #include "base/characters.h"
@@ -46,7 +48,7 @@ std::string FromLatin1(std::string_view text) {
 }
 
 // "=?utf-8?q?Gr=C3=BC=C3=9Fe?=", whole.
-std::optional<std::string> DecodeWord(std::string_view word) {
+std::optional<std::string> DecodeWord(std::string_view word, bool any_charset) {
   if (word.size() < 8 || !word.starts_with("=?") || !word.ends_with("?=")) return std::nullopt;
   word = word.substr(2, word.size() - 4);
   const size_t first = word.find('?');
@@ -66,12 +68,10 @@ std::optional<std::string> DecodeWord(std::string_view word) {
   }
   if (EqualsIgnoreCase(charset, "iso-8859-1")) return FromLatin1(decoded);
   if (EqualsIgnoreCase(charset, "utf-8") || EqualsIgnoreCase(charset, "us-ascii")) return decoded;
-  return std::nullopt;
+  return any_charset ? ToUtf8(charset, decoded) : std::nullopt;
 }
 
-}  // namespace
-
-std::string DecodeEncodedWords(std::string_view text) {
+std::string DecodeWords(std::string_view text, bool any_charset) {
   std::string out;
   bool after_word = false;  // Blanks between two encoded words don't count.
   while (!text.empty()) {
@@ -80,7 +80,7 @@ std::string DecodeEncodedWords(std::string_view text) {
     size_t end = blanks;
     while (end < text.size() && !IsBlankOrLineEnd(text[end])) ++end;
     const std::string_view word = text.substr(blanks, end - blanks);
-    const std::optional<std::string> decoded = DecodeWord(word);
+    const std::optional<std::string> decoded = DecodeWord(word, any_charset);
     if (blanks > 0 && !out.empty() && !word.empty() && !(after_word && decoded)) out += ' ';
     out += decoded ? *decoded : std::string(word);
     after_word = decoded.has_value();
@@ -88,6 +88,34 @@ std::string DecodeEncodedWords(std::string_view text) {
   }
   // Multi-byte characters may be split between two words.
   return MendUtf8(out);
+}
+
+}  // namespace
+
+std::string DecodeEncodedWords(std::string_view text) { return DecodeWords(text, false); }
+std::string DecodeAnyEncodedWords(std::string_view text) { return DecodeWords(text, true); }
+
+std::optional<std::string> ToUtf8(std::string_view charset, std::string_view bytes) {
+  // To iconv, an empty name is the locale's, and a slash begins options.
+  if (charset.empty() || charset.find('/') != std::string_view::npos) return std::nullopt;
+  std::string name = ToLowerAscii(charset);
+  // Mail programs use these labels for Microsoft's larger character sets.
+  if (name == "ks_c_5601-1987") name = "cp949";
+  if (name == "gb2312") name = "gb18030";
+  const iconv_t converter = iconv_open("UTF-8", name.c_str());
+  if (reinterpret_cast<intptr_t>(converter) == -1) return std::nullopt;
+  std::string input(bytes);
+  std::string output(4 * bytes.size(), '\0');
+  char* from = input.data();
+  char* to = output.data();
+  size_t unread = input.size();
+  size_t room = output.size();
+  const bool converted = iconv(converter, &from, &unread, &to, &room) != SIZE_MAX &&
+                         iconv(converter, nullptr, nullptr, &to, &room) != SIZE_MAX;
+  iconv_close(converter);
+  if (!converted) return std::nullopt;
+  output.resize(output.size() - room);
+  return output;
 }
 
 std::string SubjectText(std::string_view header) {

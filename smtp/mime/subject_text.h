@@ -4,6 +4,7 @@
 // Threads: pure function. Limits: looks at the first 2 KiB of the field.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,5 +15,11 @@ std::string SubjectText(std::string_view header);
 
 // The same for the text of any unstructured field, of any length.
 std::string DecodeEncodedWords(std::string_view text);
+// The same for every character set that the C library knows. Queued mailings depend on the results
+// of the two functions above.
+std::string DecodeAnyEncodedWords(std::string_view text);
+
+// nullopt: the character set is unknown, or `bytes` are not valid in it.
+std::optional<std::string> ToUtf8(std::string_view charset, std::string_view bytes);
 
 }  // namespace holdfast::smtp
