@@ -53,7 +53,9 @@ absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSour
   };
   HttpListenerOptions options = MonitorListenerOptions(console.address, settings_.admin);
   options.proxy_from = console.proxy_from;
-  HOLDFAST_RETURN_IF_ERROR(BindHttp("console", options, MakeMonitorPages(std::move(sources)), tls));
+  auto pages = bridge_.AddTo(MakeMonitorPages(std::move(sources)),
+                             WebSite::Of(settings_, /*is_console=*/true));
+  HOLDFAST_RETURN_IF_ERROR(BindHttp("console", options, std::move(pages), tls));
   const smtp::Endpoint bound = listeners_.back().server->bound();
   const bool has_name = tls != nullptr && !settings_.hostname.starts_with('[');
   const std::string host =
@@ -64,7 +66,8 @@ absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSour
   return absl::OkStatus();
 }
 
-absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates) {
+absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates,
+                                 std::span<const ConsoleFile> files) {
   dashboard_auth_ = std::make_unique<DashboardAuth>(
       DashboardAuth::Parts{state_.policy,
                            [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
@@ -88,6 +91,7 @@ absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates) {
     HOLDFAST_RETURN_IF_ERROR(
         bind("ready_address", *settings_.ready_address, MakeMonitorPages(sources)));
   }
+  sources.files = files;
   sources.overview_json = [this] { return backend_answers_.load() ? overview_->Json() : ""; };
   if (settings_.console) HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, certificates.console_tls()));
   if (!settings_.http_address) return absl::OkStatus();
@@ -98,8 +102,9 @@ absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates) {
     if (!console_url_.empty()) answer.text += format("The console is at:\n  {}\n", console_url_);
     return answer;
   };
-  HOLDFAST_RETURN_IF_ERROR(
-      bind("http_address", *settings_.http_address, MakeMonitorPages(sources)));
+  auto pages =
+      bridge_.AddTo(MakeMonitorPages(sources), WebSite::Of(settings_, /*is_console=*/false));
+  HOLDFAST_RETURN_IF_ERROR(bind("http_address", *settings_.http_address, std::move(pages)));
   http_address_ =
       format("{}:{}", settings_.http_address->ip, listeners_.back().server->bound().port);
   return absl::OkStatus();
@@ -317,6 +322,7 @@ absl::Status AdminServices::ServeGrpc() {
   };
   HOLDFAST_ASSIGN_OR_RETURN(admin_,
                             AdminService::Start(settings_.admin, *backend_, services, authorize));
+  bridge_.Start(admin_->InProcessChannel(), authenticate_web_);
   admin_->SetServing(true);
   admin_started_.store(true);
   return absl::OkStatus();
@@ -341,6 +347,7 @@ void AdminServices::Stop() {
   if (doctor_ != nullptr) doctor_->Stop();
   if (scrubber_ != nullptr) scrubber_->Stop();
   if (nightly_backup_ != nullptr) nightly_backup_->Stop();
+  bridge_.Stop();
   if (admin_ != nullptr) admin_->Stop();
   if (questions_context_ != nullptr) questions_context_->Stop();
   for (const HttpListener& listener : listeners_) listener.server->Stop(absl::ZeroDuration());

@@ -1,5 +1,5 @@
 // node/admin_services.h
-// AdminServices owns the administrative interfaces of a node: the dashboard, /metrics, the health
+// AdminServices owns the administrative interfaces of a node: the console, /metrics, the health
 // checks, and the gRPC services of the admin socket. A new gRPC service is added in AddServices().
 //
 // Threads:  Tick() from the ticker; the rest from the thread that starts the node, in the order of
@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "node/admin/bridge/rpc_bridge.h"
 #include "node/admin/core/admin_service.h"
 #include "node/admin/core/node_backend.h"
 #include "node/admin/core/web_call.h"
@@ -36,7 +37,7 @@ class AdminServices {
       : settings_(settings), state_(state), io_(io), clock_(clock) {}
 
   // Binds the HTTP listeners, except that of the API.
-  absl::Status Bind(Logins& logins, Certificates& certificates);
+  absl::Status Bind(Logins& logins, Certificates& certificates, std::span<const ConsoleFile> files);
   // Starts them. They answer while the node is still starting, and until Stop().
   void ServeHttp();
   // Call once. Until then, acme_addresses answer 503. `find` runs on an io thread.
@@ -85,6 +86,7 @@ class AdminServices {
   std::unique_ptr<NightlyBackup> nightly_backup_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;
   WebAuthenticator authenticate_web_;  // Set by AddServices().
+  RpcBridge bridge_{settings_.admin, clock_};
   std::vector<HttpListener> listeners_;
   std::string http_address_ = "off";
   std::string console_url_;           // Empty without a console.

@@ -105,7 +105,7 @@ void Reload(Node& node, const NodeSettings& running, const std::string& config_f
 }  // namespace
 
 int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_file,
-              LevelRange levels) {
+              LevelRange levels, std::span<const ConsoleFile> console_files) {
   const NodeSettings& settings = config.settings;
   const sigset_t signals = BlockSignals();
   LetThreadsFinishFirst();
@@ -125,7 +125,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
     exit_code.store(kRestart);
     kill(getpid(), SIGTERM);
   };
-  Node node(settings, ProcessClock(), levels, {config_file, restart});
+  Node node(settings, ProcessClock(), levels, {config_file, restart, console_files});
   // Low ports need root, the data directory must belong to whom we become.
   if (absl::Status status = node.Bind(); !status.ok()) {
     return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);

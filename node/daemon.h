@@ -7,6 +7,7 @@
 
 #include "node/config/config_reader.h"
 #include "node/config/settings.h"
+#include "node/http/console/console_files.h"
 #include "node/replication/control/feature_level.h"
 
 namespace holdfast::node {
@@ -16,6 +17,6 @@ namespace holdfast::node {
 // format); 75: an operator requested a restart. `config_file` is read again on SIGHUP; empty when
 // there is none. `levels`: what the build speaks.
 int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_file,
-              LevelRange levels);
+              LevelRange levels, std::span<const ConsoleFile> console_files);
 
 }  // namespace holdfast::node

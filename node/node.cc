@@ -98,7 +98,7 @@ absl::Status Node::Impl::Bind() {
                                                std::move(options));
   absl::Status bound = Annotate(listener_->Bind(), "listeners");
   if (bound.ok()) bound = bulk_.Bind(io_, certificates_);
-  if (bound.ok()) bound = admin_.Bind(logins_, certificates_);
+  if (bound.ok()) bound = admin_.Bind(logins_, certificates_, process_.console_files);
   return AsBindFailure(bound);
 }
 

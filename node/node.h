@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/config/settings.h"
+#include "node/http/console/console_files.h"
 #include "node/replication/control/feature_level.h"
 
 namespace holdfast::node {
@@ -32,6 +33,7 @@ struct NodeProcess {
   std::string config_file;  // Empty: none.
   // Has the process stop the node and exit for a restart. From any thread; does not block.
   std::function<void()> restart;
+  std::span<const ConsoleFile> console_files;
 };
 
 class Node {

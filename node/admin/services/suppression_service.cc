@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
@@ -139,11 +140,25 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   grpc::Status SuppressionAdd(grpc::ServerContext* context,
                               const admin::SuppressionAddRequest* request,
                               admin::SuppressionAddResponse* response) override {
+    // Such a call gets no audit entry of its own.
+    if (request->continued()) {
+      const absl::Status allowed = CheckRole(RoleOf(*context), admin::OPERATOR,
+                                             "an import in several parts", CallOf(*context).actor);
+      if (!allowed.ok()) return ToGrpc(allowed);
+    }
     return Answer(Add(CallOf(*context), *request, response), response);
   }
   grpc::Status SuppressionRemove(grpc::ServerContext* context,
                                  const admin::SuppressionRemoveRequest* request,
                                  admin::SuppressionRemoveResponse* response) override {
+    if (request->selection().address().empty() || request->forget()) {
+      const absl::Status allowed =
+          CheckRole(RoleOf(*context), admin::OPERATOR,
+                    request->forget() ? "erasing an address"
+                                      : "removing the suppressions of several addresses",
+                    CallOf(*context).actor);
+      if (!allowed.ok()) return ToGrpc(allowed);
+    }
     return Answer(Remove(CallOf(*context), *request, response), response);
   }
   grpc::Status SuppressionList(grpc::ServerContext*, const admin::SuppressionListRequest* request,

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/common/await_callback.h"
+#include "smtp/stream/no_throw.h"
 
 namespace holdfast::node {
 namespace {
@@ -17,9 +18,12 @@ constexpr absl::Duration kRefusalLinger = absl::Seconds(10);
 // A refused body up to this size is read and dropped, so that the connection can be used again.
 constexpr uint64_t kDroppedBodyBytesMax = 64 << 10;
 constexpr uint64_t kChunkedReservationBytes = 64 << 10;
+// How soon a client is noticed that leaves while it waits for a response.
+constexpr std::chrono::milliseconds kClientCheckInterval{250};
+constexpr absl::Duration kClientCheckTimeout = absl::Milliseconds(50);
 
 std::string HeadOfResponse(const ApiResponse& response, absl::Time now, bool keep_alive,
-                           bool as_http_1_0) {
+                           bool as_http_1_0, bool is_streamed = false) {
   std::string head =
       format("HTTP/1.{} {} {}\r\nDate: {}\r\nX-Content-Type-Options: nosniff\r\n",
              as_http_1_0 ? 0 : 1, response.status, HttpStatusText(response.status),
@@ -30,7 +34,9 @@ std::string HeadOfResponse(const ApiResponse& response, absl::Time now, bool kee
     head += format("{}: {}\r\n", name, value);
   };
   add("Content-Type", response.content_type);
-  if (response.status != 204) add("Content-Length", format("{}", response.body.size()));
+  if (is_streamed && !as_http_1_0) add("Transfer-Encoding", "chunked");
+  if (!is_streamed && response.status != 204)
+    add("Content-Length", format("{}", response.body.size()));
   if (!keep_alive) add("Connection", "close");
   if (keep_alive && as_http_1_0) add("Connection", "keep-alive");
   for (const auto& [name, value] : response.headers) add(name, value);
@@ -97,6 +103,10 @@ boost::asio::awaitable<bool> ApiConnection::Serve() {
   if (!exchange->response) Admit(*exchange);
   const bool is_connected = co_await ReadBody(exchange.get());
   if (!is_connected) co_return false;
+  if (!exchange->response && !exchange->route->handler) {
+    const bool goes_on = co_await RespondFromPipe(exchange.get());
+    co_return goes_on;
+  }
   if (!exchange->response) {
     exchange->request.deadline = parts_.clock.Now() + kHandlerTimeout;
     auto start = [&parts = parts_, running = exchange.get()](auto done) {
@@ -218,6 +228,69 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
     co_await DropInput();
   }
   co_return false;
+}
+
+boost::asio::awaitable<bool> ApiConnection::RespondFromPipe(Exchange* exchange) {
+  exchange->timer = std::make_shared<smtp::Timer>(stream_->executor());
+  auto notify = [timer = exchange->timer, executor = stream_->executor()] {
+    boost::asio::post(executor, [timer] { timer->cancel(); });
+  };
+  exchange->pipe = std::make_shared<ResponsePipe>(std::move(notify));
+  parts_.service.Begin(exchange->parser.head(), exchange->request, exchange->pipe);
+  exchange->memory.clear();
+  bool goes_on = co_await AwaitOutput(exchange);
+  if (!goes_on) co_return false;
+  exchange->response = std::move(exchange->output.head);
+  if (exchange->output.ended) {
+    exchange->response->body += exchange->output.bytes;
+    goes_on = co_await Respond(exchange);
+  } else {
+    goes_on = co_await StreamOutput(exchange);
+  }
+  co_return goes_on;
+}
+
+boost::asio::awaitable<bool> ApiConnection::AwaitOutput(Exchange* exchange) {
+  while (!stream_->closed()) {
+    last_used_ns_ = absl::ToInt64Nanoseconds(parts_.clock.SinceBoot());
+    exchange->output = exchange->pipe->Take();
+    if (!exchange->output.empty()) co_return true;
+    exchange->timer->expires_after(kClientCheckInterval);
+    auto [notified] = co_await exchange->timer->async_wait(smtp::NoThrow());
+    if (notified || stream_->Quiet()) continue;
+    // The client has closed the connection, or sent its next request.
+    stream_->ExpireAfter(kClientCheckTimeout);
+    const absl::Status filled = co_await stream_->Fill();
+    if (absl::IsAborted(filled)) break;
+  }
+  co_return false;
+}
+
+boost::asio::awaitable<bool> ApiConnection::StreamOutput(Exchange* exchange) {
+  const ResponsePipe::Output& output = exchange->output;
+  // In HTTP/1.0, which is nginx's default, the body ends with the connection.
+  const bool is_chunked = !exchange->parser.head().is_http_1_0;
+  const bool keep_alive = is_chunked && exchange->parser.head().keep_alive && !stopping_;
+  parts_.service.CountResponse(exchange->response->status);
+  std::string bytes = HeadOfResponse(*exchange->response, parts_.clock.Now(), keep_alive,
+                                     !is_chunked, /*is_streamed=*/true);
+  while (true) {
+    if (!output.bytes.empty()) {
+      bytes +=
+          is_chunked ? format("{:x}\r\n{}\r\n", output.bytes.size(), output.bytes) : output.bytes;
+    }
+    if (is_chunked && output.ended) bytes += "0\r\n\r\n";
+    stream_->ExpireAfterSilence(parts_.settings.idle_timeout, parts_.settings.body_timeout);
+    absl::Status written;
+    if (!bytes.empty()) written = co_await stream_->Write(std::move(bytes));
+    bytes.clear();
+    if (!written.ok()) co_return false;
+    if (output.ended) break;
+    const bool is_connected = co_await AwaitOutput(exchange);
+    if (!is_connected) co_return false;
+  }
+  if (!keep_alive) co_await stream_->CloseGracefully(kRefusalLinger);
+  co_return keep_alive;
 }
 
 // Not CloseGracefully(): OpenSSL fails on data that follows our close_notify, and the reset would

@@ -16,6 +16,7 @@
 #include "node/http/api_server/http_parser.h"
 #include "node/http/api_server/http_service.h"
 #include "smtp/stream/stream.h"
+#include "smtp/stream/timer.h"
 
 namespace holdfast::node {
 
@@ -43,13 +44,16 @@ class ApiConnection {
   void Stop();
   // Cuts the connection. Run() still waits for a handler that is running.
   void Abort() { stream_->Close(); }
-  // When the last request, or else the connection, arrived. From any thread.
+  // When it was opened, or last had a request. From any thread.
   absl::Duration last_used() const { return absl::Nanoseconds(last_used_ns_.load()); }
 
  private:
   // One request and its response.
   struct Exchange {
     explicit Exchange(HttpSyntax syntax) : parser(&request, syntax) {}
+    ~Exchange() {
+      if (pipe != nullptr) pipe->Abandon();
+    }
 
     ApiRequest request;
     HttpRequestParser parser;
@@ -57,6 +61,10 @@ class ApiConnection {
     std::optional<ApiResponse> response;
     std::vector<ByteBudget::Reservation> memory;
     uint64_t reserved_bytes = 0;
+    // For HttpService::Begin(). The pipe cancels the timer when it has output.
+    std::shared_ptr<ResponsePipe> pipe;
+    std::shared_ptr<smtp::Timer> timer;
+    ResponsePipe::Output output;
   };
 
   // The coroutines below return false if the connection is lost or has to end. `exchange` outlives
@@ -65,6 +73,9 @@ class ApiConnection {
   boost::asio::awaitable<bool> ReadHead(Exchange* exchange);
   boost::asio::awaitable<bool> ReadBody(Exchange* exchange);
   boost::asio::awaitable<bool> Respond(Exchange* exchange);
+  boost::asio::awaitable<bool> RespondFromPipe(Exchange* exchange);
+  boost::asio::awaitable<bool> AwaitOutput(Exchange* exchange);
+  boost::asio::awaitable<bool> StreamOutput(Exchange* exchange);
   // Reads the rest of a refused request, until the client closes the connection.
   boost::asio::awaitable<void> DropInput();
   // These set the response if they refuse the request.

@@ -4,15 +4,17 @@
 // Threads: the server calls a service on its io threads, where it must not block.
 #pragma once
 
+#include <memory>
 #include <optional>
 
 #include "node/config/node_settings.h"
 #include "node/http/api_server/http_parser.h"
+#include "node/http/api_server/response_pipe.h"
 #include "node/inbound/api/router.h"
 
 namespace holdfast::node {
 
-// `threads` may be 0 if the service answers every request in Admit().
+// `threads` may be 0 if no route has a handler.
 struct HttpListenerOptions : ApiSettings {
   // At connections_max, close the connection whose last request is oldest instead of answering 503,
   // so that idle or slow clients cannot keep a health check out. There is no limit for each client.
@@ -28,6 +30,11 @@ class HttpService {
   // for the handler of `route`, which runs on a worker. A route also formats problems.
   virtual std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
                                            const ApiRoute** route) const = 0;
+  // For a route without a handler: has a thread of the service answer the complete request. Only
+  // the pipe outlives the call.
+  virtual void Begin(const HttpHead&, ApiRequest&, std::shared_ptr<ResponsePipe> pipe) {
+    pipe->Send(ProblemOf(absl::InternalError("This route has no handler.")));
+  }
   virtual void CountResponse(int /*status*/) {}
   virtual void CountConnections(int /*change*/) {}
   // Called by ApiServer::Stop() at its deadline: handlers should return soon.

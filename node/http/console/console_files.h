@@ -12,8 +12,9 @@ struct ConsoleFile {
   // hash of its content, so a browser may cache it without limit.
   std::string_view path;
   std::string_view content_type;
-  // The content in the gzip format (RFC 1952).
-  std::string_view gzipped;
+  std::string_view content;
+  // In the gzip format (RFC 1952). The page itself is not, so that any HTTP client can check it.
+  bool is_gzipped = false;
 };
 
 // Defined by //node/http/console:bundle. Only main() calls it, so that a change to the console

@@ -44,20 +44,13 @@ bool Fits(const BasicLogin& given, const std::string& user, const std::string& p
   return user_fits && password_fits && !password.empty();
 }
 
-// Identifies the client for throttling. X-Forwarded-For is trusted only from a local proxy.
 AuthThrottle::Try TryOf(const PageVisit& visit, uint64_t version) {
   AuthThrottle::Try one;
   one.client = visit.client.address;
   // Not the given name: it is no cluster user, and may be a mistyped password.
   one.user = std::string(1, kNobodysMark) + "page";
   one.version = version;
-  one.unnamed = visit.unnamed;
-  if (visit.unnamed || !FromThisMachine(visit) || !visit.proxied) return one;
-  std::optional<smtp::IpAddress> client = smtp::IpAddress::Parse(visit.forwarded_for);
-  if (!client) {
-    const std::optional<smtp::Endpoint> with_port = smtp::Endpoint::Parse(visit.forwarded_for);
-    if (with_port) client = with_port->address;
-  }
+  const std::optional<smtp::IpAddress> client = ClientOf(visit);
   one.unnamed = !client.has_value();
   one.client = client.value_or(one.client);
   return one;

@@ -6,9 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/ascii.h"
 #include "base/status.h"
-#include "node/http/monitor/dashboard.h"
 
 namespace holdfast::node {
 namespace {
@@ -34,32 +32,15 @@ class ReadOnlyPages final : public HttpService {
             ? get_(head, *request)
             : WithField(TextPage(405, "only GET and HEAD are allowed\n"), "Allow", "GET, HEAD");
     response.headers.emplace_back("Server", "Holdfast");
-    response.headers.emplace_back("Cache-Control", "no-store");
+    const bool is_asset = response.status == 200 && request->path.starts_with("/assets/");
+    response.headers.emplace_back("Cache-Control",
+                                  is_asset ? "max-age=31536000, immutable" : "no-store");
     return response;
   }
 
  private:
   const Get get_;
 };
-
-PageVisit VisitOf(const HttpHead& head, const ApiRequest& request) {
-  PageVisit visit;
-  visit.client = {request.client.address, request.client.port};
-  visit.unnamed = request.client.unnamed;
-  visit.server = request.client.listener;
-  visit.host = request.Header("host").value_or("");
-  visit.referer = request.Header("referer").value_or("");
-  visit.authorization = head.authorization;
-  // Many proxies speak HTTP/1.0 to the server behind them, and browsers don't.
-  visit.proxied = head.is_http_1_0;
-  for (const ApiField& field : request.headers) {
-    visit.proxied |= field.name == "forwarded" || field.name == "via" ||
-                     field.name == "x-real-ip" || field.name.starts_with("x-forwarded-");
-    if (field.name != "x-forwarded-for") continue;
-    visit.forwarded_for = Trimmed(std::string_view(field.value).substr(field.value.rfind(',') + 1));
-  }
-  return visit;
-}
 
 ApiResponse OverviewPage(const HttpSources& sources, const PageVisit& visit) {
   PageAnswer answer;
@@ -96,15 +77,16 @@ ApiResponse ReadyPage(const absl::Status& ready, bool caught_up) {
   return TextPage(503, "not ready: this node has not caught up with all groups yet\n");
 }
 
-ApiResponse FilePage(const DashboardFile& file) {
-  ApiResponse response(200, std::string(file.type), std::string(file.text));
-  response.headers = {
-      {"Content-Security-Policy",
-       "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; "
-       "img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
-      // IsLocal() reads the Referer.
-      {"Referrer-Policy", "same-origin"},
-      {"Cross-Origin-Resource-Policy", "same-origin"}};
+ApiResponse FilePage(const ConsoleFile& file) {
+  ApiResponse response(200, std::string(file.content_type), std::string(file.content));
+  response.headers = {{"Content-Security-Policy",
+                       "default-src 'none'; style-src 'self' 'unsafe-inline'; script-src 'self'; "
+                       "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action "
+                       "'none'; frame-ancestors 'none'"},
+                      // IsLocal() reads the Referer.
+                      {"Referrer-Policy", "same-origin"},
+                      {"Cross-Origin-Resource-Policy", "same-origin"}};
+  if (file.is_gzipped) response.headers.emplace_back("Content-Encoding", "gzip");
   return response;
 }
 
@@ -125,7 +107,9 @@ ApiResponse MonitorPage(const HttpSources& sources, const HttpHead& head,
     return WithField(OverviewPage(sources, VisitOf(head, request)), "Cross-Origin-Resource-Policy",
                      "same-origin");
   }
-  if (const std::optional<DashboardFile> file = FindDashboardFile(path)) return FilePage(*file);
+  for (const ConsoleFile& file : sources.files) {
+    if (path == format("/{}", file.path == "index.html" ? "" : file.path)) return FilePage(file);
+  }
   return TextPage(404, format("not found; try /{}, /healthz, /readyz{} or /overview.json\n",
                               sources.metrics_text ? ", /metrics" : "",
                               sources.status_json ? ", /status.json" : ""));
@@ -166,7 +150,7 @@ HttpListenerOptions MonitorListenerOptions(const SocketAddress& address,
   HttpListenerOptions options;
   options.address = address;
   options.connections_max = admin.http_connections_max;
-  options.idle_timeout = options.body_timeout = admin.http_timeout;
+  options.idle_timeout = admin.http_timeout;
   options.threads = 0;
   options.evicts_idlest = true;
   options.syntax = HttpSyntax::kLenient;

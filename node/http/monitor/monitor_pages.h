@@ -1,8 +1,8 @@
 // node/http/monitor/monitor_pages.h
 // The read-only pages of a node, as services for ApiServer:
 //
-//   /               the dashboard
-//   /overview.json  what it shows, admin.OverviewResponse; not for everybody (page_visit.h)
+//   /               the console, with /assets/*
+//   /overview.json  admin.OverviewResponse; not for everybody (page_visit.h)
 //   /status.json    admin.StatusResponse         /healthz  200 while the process works
 //   /metrics        Prometheus text              /readyz   200 while mail is accepted, or 503 + why
 //
@@ -16,9 +16,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "node/http/api_server/http_service.h"
+#include "node/http/console/console_files.h"
 #include "node/http/monitor/page_visit.h"
 
 namespace holdfast::node {
@@ -35,6 +37,7 @@ struct HttpSources {
   std::function<std::string()> overview_json;
   // Who may see that. Default: clients on this machine.
   std::function<PageAnswer(const PageVisit&)> may_view;
+  std::span<const ConsoleFile> files;
 };
 
 std::unique_ptr<HttpService> MakeMonitorPages(HttpSources sources);

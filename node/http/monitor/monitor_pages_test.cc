@@ -58,6 +58,9 @@ class Client {
   bool connected_ = false;
 };
 
+constexpr ConsoleFile kFiles[] = {{"index.html", "text/html", "<html>", false},
+                                  {"assets/a.js", "text/javascript", "packed", true}};
+
 class MonitorPagesTest : public ::testing::Test {
  protected:
   ~MonitorPagesTest() override {
@@ -75,6 +78,7 @@ class MonitorPagesTest : public ::testing::Test {
       sources.status_json = [] { return std::string("{\"ready\":true}"); };
       sources.overview_json = [this] { return overview_; };
       sources.may_view = may_look_;
+      sources.files = kFiles;
     }
     sources.ready = [this] { return ready_; };
     Serve(MakeMonitorPages(sources), options);
@@ -142,13 +146,17 @@ TEST_F(MonitorPagesTest, ServesItsPages) {
 TEST_F(MonitorPagesTest, ServesThePageWithAllThatItNeeds) {
   Start();
   const std::string page = Get("/");
-  EXPECT_NE(page.find("<title>Holdfast</title>"), std::string::npos);
-  EXPECT_NE(page.find("</html>"), std::string::npos) << "cut short";
+  EXPECT_EQ(BodyOf(page), "<html>");
+  EXPECT_EQ(page.find("Content-Encoding"), std::string::npos);
+  EXPECT_NE(page.find("Cache-Control: no-store"), std::string::npos);
   EXPECT_NE(page.find("Content-Security-Policy: default-src 'none'"), std::string::npos);
-  for (const char* const file : {"page.css", "page.js", "icon.svg"}) {
-    EXPECT_NE(page.find(format("\"{}\"", file)), std::string::npos) << file;
-    EXPECT_EQ(Get(format("/{}", file)).substr(0, 13), "HTTP/1.1 200 ") << file;
-  }
+  const std::string script = Get("/assets/a.js");
+  EXPECT_NE(script.find("Content-Encoding: gzip"), std::string::npos);
+  EXPECT_NE(script.find("immutable"), std::string::npos);
+  // During an upgrade, another node may have it.
+  const std::string missing = Get("/assets/b.js");
+  EXPECT_TRUE(missing.starts_with("HTTP/1.1 404 "));
+  EXPECT_NE(missing.find("Cache-Control: no-store"), std::string::npos);
 }
 
 TEST_F(MonitorPagesTest, FiguresOfTheFirstScreenAreForThisMachine) {
@@ -210,7 +218,7 @@ TEST_F(MonitorPagesTest, LoadBalancersSeeNothingButReadiness) {
   Start({}, /*all=*/false);
   EXPECT_EQ(Get("/readyz").substr(0, 13), "HTTP/1.1 200 ");
   EXPECT_EQ(Get("/healthz").substr(0, 13), "HTTP/1.1 200 ");
-  for (const char* page : {"/", "/page.js", "/metrics", "/status.json", "/overview.json"}) {
+  for (const char* page : {"/", "/assets/a.js", "/metrics", "/status.json", "/overview.json"}) {
     EXPECT_EQ(Get(page).substr(0, 13), "HTTP/1.1 404 ") << page;
   }
 }

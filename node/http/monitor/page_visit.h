@@ -12,9 +12,11 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "node/http/api_server/http_parser.h"
 #include "smtp/protocol/ip_address.h"
 
 namespace holdfast::node {
@@ -42,6 +44,17 @@ struct PageAnswer {
   std::string text;
   absl::Duration wait;  // With kLater: how long the client is blocked.
 };
+
+PageVisit VisitOf(const HttpHead& head, const ApiRequest& request);
+
+// "localhost:7080" of "http://localhost:7080/x".
+std::string_view AuthorityOfUrl(std::string_view url);
+// "localhost" of "localhost:7080", "::1" of "[::1]:7080".
+std::string_view HostOfAuthority(std::string_view authority);
+
+// For throttling. X-Forwarded-For counts only from a local or listed proxy. nullopt: a proxy hides
+// the client.
+std::optional<smtp::IpAddress> ClientOf(const PageVisit& visit, bool from_listed_proxy = false);
 
 // The TCP connection comes from this machine, possibly from a proxy.
 bool FromThisMachine(const PageVisit& visit);

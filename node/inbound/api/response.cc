@@ -54,6 +54,7 @@ std::string_view HttpStatusText(int status) {
       {500, "Internal Server Error"},
       {501, "Not Implemented"},
       {503, "Service Unavailable"},
+      {504, "Gateway Timeout"},
   };
   for (const auto& [code, text] : kTexts) {
     if (code == status) return text;

@@ -131,7 +131,7 @@ def pages_work_behind_nginx():
         with nginx(node.directory, "location /mail/ { proxy_pass http://127.0.0.1:7443/; } "
                                    f"location {CHALLENGE} {{ proxy_pass http://127.0.0.1:7081; }}"):
             wait_until(lambda: curl("http://127.0.0.1/mail/overview.json", *LOGIN)[0] == 200, SECONDS, "the overview")
-            expect_equal([curl(f"http://127.0.0.1/mail/{path}")[0] for path in ("", "page.js", "overview.json")],
+            expect_equal([curl(f"http://127.0.0.1/mail/{path}")[0] for path in ("", "healthz", "overview.json")],
                          [200, 200, 401], "without a login")
             expect_equal(curl(f"http://127.0.0.1{CHALLENGE}abc"), (404, "there is no such challenge\n"), "a challenge")
         expect_equal(curl("http://127.0.0.2:7081/metrics")[0], 404, "another path at the second address")

@@ -9,8 +9,9 @@ echo 'using namespace std::string_view_literals;'
 echo 'static constexpr holdfast::node::ConsoleFile kFiles[] = {'
 for path in $(find . -type f -printf '%P\n' | LC_ALL=C sort); do
   echo "{\"$path\", \"${types[${path##*.}]}; charset=utf-8\","
-  gzip -9n <"$path" | od -An -v -tx1 -w64 | sed 's/ /\\x/g; s/.*/"&"/'
-  echo '""sv},'
+  if [ "$path" = index.html ]; then encode=(cat) is_gzipped=false; else encode=(gzip -9n) is_gzipped=true; fi
+  "${encode[@]}" <"$path" | od -An -v -tx1 -w64 | sed 's/ /\\x/g; s/.*/"&"/'
+  echo "\"\"sv, $is_gzipped},"
 done
 echo '};'
 echo 'std::span<const holdfast::node::ConsoleFile> holdfast::node::EmbeddedConsoleFiles() { return kFiles; }'

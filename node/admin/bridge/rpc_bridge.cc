@@ -1,0 +1,265 @@
+#include "node/admin/bridge/rpc_bridge.h"
+
+#include <algorithm>
+#include <atomic>
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <utility>
+
+#include "base/byte_budget.h"
+#include "node/admin/bridge/forwarded_call.h"
+#include "node/admin/core/access_rules.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/call_limits.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr std::string_view kRpcPrefix = "/rpc/";
+constexpr uint32_t kAnonymousThreads = 2;
+constexpr uint32_t kAnonymousWaitingMax = 16;
+constexpr uint64_t kAnonymousBodyBytesMax = 16 << 10;
+// The memory for the requests of all calls, in multiples of admin.message_bytes_max.
+constexpr uint64_t kHeldMessagesMax = 8;
+
+// Threads with a bounded queue.
+class CallPool {
+ public:
+  CallPool(uint32_t threads, uint32_t waiting_max)
+      : threads_(threads), calls_max_(threads + waiting_max) {}
+
+  // False if it is full or stopped.
+  template <typename Task>
+  bool Post(Task task) {
+    MutexLock lock(mutex_);
+    if (calls_ >= calls_max_) return false;
+    if (pool_ == nullptr) pool_ = std::make_unique<boost::asio::thread_pool>(threads_);
+    ++calls_;
+    boost::asio::post(*pool_, [this, task = std::move(task)]() mutable {
+      task();
+      --calls_;
+    });
+    return true;
+  }
+
+  void Stop() {
+    std::unique_ptr<boost::asio::thread_pool> pool;
+    {
+      MutexLock lock(mutex_);
+      calls_max_ = 0;
+      pool.swap(pool_);
+    }
+    if (pool != nullptr) pool->join();
+  }
+
+ private:
+  const uint32_t threads_;
+  std::atomic<uint32_t> calls_{0};
+  Mutex mutex_;
+  uint32_t calls_max_ ABSL_GUARDED_BY(mutex_);
+  std::unique_ptr<boost::asio::thread_pool> pool_ ABSL_GUARDED_BY(mutex_);
+};
+
+ApiRoute RpcRoute(uint64_t body_bytes_max) {
+  return {.method = "POST",
+          .path = std::string(kRpcPrefix),
+          .body_bytes_max = body_bytes_max,
+          .format_problem = ConnectProblem};
+}
+
+// Sets the method and the codec, or returns the refusal.
+std::optional<ApiResponse> ReadProcedure(const ApiRequest& request, ForwardedCall* call) {
+  if (request.method != "POST") {
+    ApiResponse response = ConnectProblem({405, "", "only POST is allowed"});
+    response.headers.emplace_back("Allow", "POST");
+    return response;
+  }
+  call->method = FindAdminMethod(request.path.substr(kRpcPrefix.size() - 1));
+  if (call->method == nullptr) {
+    return ConnectProblem(
+        {404, "",
+         "this node has no such method; a path looks like /rpc/holdfast.admin.Admin/Status"});
+  }
+  const bool streams = KindOfCall(*call->method) == CallKind::kStream;
+  const std::optional<ConnectCodec> codec = ConnectCodec::OfMediaType(request.MediaType());
+  if (!codec || codec->streams != streams) {
+    return ConnectProblem({415, "",
+                           format("the Content-Type of {} must be {} or {}", call->method->name(),
+                                  ConnectCodec{streams, true}.MediaType(),
+                                  ConnectCodec{streams, false}.MediaType())});
+  }
+  call->codec = *codec;
+  return std::nullopt;
+}
+
+}  // namespace
+
+class RpcBridge::Impl {
+ public:
+  Impl(const AdminSettings& settings, const Clock& clock)
+      : settings_(settings),
+        clock_(clock),
+        memory_(kHeldMessagesMax * settings.message_bytes_max),
+        calls_(settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
+        searches_(settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
+        streams_(settings.threads_max, 0) {}
+
+  uint64_t message_bytes_max() const { return settings_.message_bytes_max; }
+
+  void Start(std::shared_ptr<grpc::Channel> channel, WebAuthenticator authenticate) {
+    channel_ = std::move(channel);
+    authenticate_ = std::move(authenticate);
+    running_ = true;
+  }
+
+  void Stop() {
+    running_ = false;
+    for (CallPool* const pool : {&calls_, &searches_, &streams_, &anonymous_}) pool->Stop();
+    channel_.reset();
+  }
+
+  // Returns the caller, or nullopt if there is none and the method needs none.
+  absl::StatusOr<std::optional<WebCaller>> Authorize(
+      const google::protobuf::MethodDescriptor& method, const WebRequest& request) const {
+    HOLDFAST_RETURN_IF_ERROR(CheckRunning());
+    const absl::StatusOr<WebCaller> caller = authenticate_(request);
+    const admin::WebAccess access = method.options().GetExtension(admin::web);
+    if (access == admin::WITHOUT_LOGIN) return caller.ok() ? std::optional(*caller) : std::nullopt;
+    HOLDFAST_RETURN_IF_ERROR(caller.status());
+    const admin::AccessRole required = method.options().GetExtension(admin::role);
+    if (access == admin::NOT_SERVED || !RoleIncludes(admin::OPERATOR, required)) {
+      return MakeStatus(absl::StatusCode::kPermissionDenied,
+                        "permission denied: {} is not served over HTTP", method.name());
+    }
+    HOLDFAST_RETURN_IF_ERROR(CheckRole(caller->role, required, method.name(), caller->actor));
+    return std::optional(*caller);
+  }
+
+  absl::Status Enqueue(ForwardedCall call, std::shared_ptr<ResponsePipe> pipe) {
+    const absl::Status busy = Busy(call);
+    // A call stays in the queue when its connection, which has accounted for the body, is closed.
+    std::optional<ByteBudget::Reservation> memory = memory_.TryReserve(call.body.size());
+    if (!memory) return absl::ResourceExhaustedError("too many large calls are waiting; try again");
+    CallPool& pool = PoolOf(call);
+    auto task = [this, call = std::move(call), pipe = std::move(pipe), memory = std::move(memory),
+                 since = clock_.SinceBoot()]() mutable {
+      Run(call, clock_.SinceBoot() - since, *pipe);
+    };
+    return pool.Post(std::move(task)) ? absl::OkStatus() : busy;
+  }
+
+ private:
+  absl::Status CheckRunning() const {
+    return running_ ? absl::OkStatus()
+                    : absl::UnavailableError("this node is starting or stopping");
+  }
+
+  absl::Status Busy(const ForwardedCall& call) const {
+    if (call.web->caller()) return TooManyCalls(KindOfCall(*call.method), settings_.threads_max);
+    return absl::ResourceExhaustedError("too many logins are in progress; try again");
+  }
+
+  CallPool& PoolOf(const ForwardedCall& call) {
+    if (!call.web->caller()) return anonymous_;
+    if (call.codec.streams) return streams_;
+    return KindOfCall(*call.method) == CallKind::kSearch ? searches_ : calls_;
+  }
+
+  void Run(ForwardedCall& call, absl::Duration waited, ResponsePipe& pipe) const {
+    if (pipe.abandoned()) return;
+    const auto authorize = [&] { return Authorize(*call.method, call.web->request()).status(); };
+    const bool is_late = waited >= std::min(call.timeout, kAdminCallTimeoutDefault);
+    const absl::Status admitted = is_late ? Busy(call) : authorize();
+    if (!admitted.ok()) return pipe.Send(call.codec.Error(admitted));
+    call.timeout -= waited;
+    const auto check = [&] {
+      if (pipe.abandoned()) return absl::CancelledError("the connection was closed");
+      // A unary call may end its own session.
+      return call.codec.streams ? authorize() : CheckRunning();
+    };
+    Forward(call, channel_, check, pipe);
+  }
+
+  const AdminSettings& settings_;
+  const Clock& clock_;
+  // Both are set before `running_`.
+  std::shared_ptr<grpc::Channel> channel_;
+  WebAuthenticator authenticate_;
+  std::atomic<bool> running_{false};
+  ByteBudget memory_;
+  CallPool calls_;
+  CallPool searches_;
+  CallPool streams_;
+  CallPool anonymous_{kAnonymousThreads, kAnonymousWaitingMax};
+};
+
+class RpcBridge::Service final : public HttpService {
+ public:
+  Service(Impl& bridge, std::unique_ptr<HttpService> pages, WebSite site)
+      : bridge_(bridge),
+        pages_(std::move(pages)),
+        site_(std::move(site)),
+        route_(RpcRoute(bridge.message_bytes_max())) {}
+
+  std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
+                                   const ApiRoute** route) const override {
+    if (!request->path.starts_with(kRpcPrefix)) return pages_->Admit(head, request, route);
+    ForwardedCall call;
+    if (std::optional<ApiResponse> refusal = ReadProcedure(*request, &call)) return refusal;
+    if (const absl::Status status = Check(head, *request, &call); !status.ok()) {
+      return call.codec.Error(status);
+    }
+    *route = call.web->caller() ? &route_ : &anonymous_route_;
+    if (head.body_bytes.value_or(0) > (*route)->body_bytes_max) return BodyTooLarge(**route);
+    return std::nullopt;
+  }
+
+  // Repeats the checks, because the body may have taken minutes.
+  void Begin(const HttpHead& head, ApiRequest& request,
+             std::shared_ptr<ResponsePipe> pipe) override {
+    ForwardedCall call;
+    if (auto refusal = ReadProcedure(request, &call)) return pipe->Send(*std::move(refusal));
+    const ConnectCodec codec = call.codec;
+    call.body = std::move(request.body);
+    absl::Status status = Check(head, request, &call);
+    if (status.ok()) status = bridge_.Enqueue(std::move(call), pipe);
+    if (!status.ok()) pipe->Send(codec.Error(status));
+  }
+
+ private:
+  // Sets the caller and the timeout.
+  absl::Status Check(const HttpHead& head, const ApiRequest& request, ForwardedCall* call) const {
+    HOLDFAST_ASSIGN_OR_RETURN(WebRequest web, CheckWebRequest(site_, head, request));
+    HOLDFAST_ASSIGN_OR_RETURN(call->timeout, ReadConnectHeaders(request));
+    HOLDFAST_ASSIGN_OR_RETURN(std::optional<WebCaller> caller,
+                              bridge_.Authorize(*call->method, web));
+    if (call->method->client_streaming()) {
+      return absl::UnimplementedError(
+          "client streams are not served over HTTP; use gRPC or the CLI");
+    }
+    call->web = std::make_shared<WebCall>(std::move(web), std::move(caller));
+    return absl::OkStatus();
+  }
+
+  Impl& bridge_;
+  const std::unique_ptr<HttpService> pages_;
+  const WebSite site_;
+  const ApiRoute route_;
+  const ApiRoute anonymous_route_ = RpcRoute(kAnonymousBodyBytesMax);
+};
+
+RpcBridge::RpcBridge(const AdminSettings& settings, const Clock& clock)
+    : impl_(std::make_unique<Impl>(settings, clock)) {}
+RpcBridge::~RpcBridge() { Stop(); }
+
+std::unique_ptr<HttpService> RpcBridge::AddTo(std::unique_ptr<HttpService> pages, WebSite site) {
+  return std::make_unique<Service>(*impl_, std::move(pages), std::move(site));
+}
+
+void RpcBridge::Start(std::shared_ptr<grpc::Channel> channel, WebAuthenticator authenticate) {
+  impl_->Start(std::move(channel), std::move(authenticate));
+}
+
+void RpcBridge::Stop() { impl_->Stop(); }
+
+}  // namespace holdfast::node
