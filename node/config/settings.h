@@ -45,7 +45,8 @@ struct RouteSettings {
   std::optional<LoginSettings> login;  // Only with kVerify.
   std::string ehlo_name;               // Empty: the node's own.
   std::string client_certificate;      // The name of its secret; empty: none. With TLS only.
-  int line = 0;                        // Of the policy's text; 0: it is the default.
+  bool keep_provider_fields = false;
+  int line = 0;  // Of the policy's text; 0: it is the default.
 };
 
 struct RelayDomainSettings {

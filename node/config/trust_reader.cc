@@ -169,6 +169,7 @@ void ReadRouteTrust(const ConfigScope& scope, const PolicyReadOptions& options,
   if (route->implicit_tls && route->tls == TlsPolicy::kNone) {
     scope.Problem("tls", "implicit_tls and TLS_NONE cannot be combined; remove one");
   }
+  scope.ReadFlag("keep_provider_fields", &route->keep_provider_fields);
   if (scope.Has("ehlo_name")) {
     const std::string text = scope.Text("ehlo_name");
     const std::optional<std::string> key = smtp::DomainKey(text);
