@@ -38,7 +38,9 @@ const server = createServer(async (request, response) => {
   const call = forward(node, { method, headers, path: request.url, agent: false }, (answer) => {
     pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => {});
   });
-  call.on("error", () => (response.headersSent ? response.destroy() : response.writeHead(502).end()));
+  call.on("error", () =>
+    response.headersSent ? response.destroy() : response.writeHead(502).end(),
+  );
   response.on("close", () => call.destroy());
   request.pipe(call);
 });

@@ -1,0 +1,6 @@
+export * from "./errors";
+export * from "./overview";
+export * from "./queries";
+export * from "./roles";
+export * from "./session";
+export * from "./transport";

@@ -1,0 +1,65 @@
+import { lazy, type ReactNode } from "react";
+import { type LoginState, SessionContext, useLoginState, useOverview } from "@/api";
+import { useRoute } from "@/lib";
+import { LoginForm } from "@/pages/login/LoginForm";
+import LoginPage from "@/pages/login/LoginPage";
+import { Boundary, Card, Dialog, DialogHost, Loading, ToastHost } from "@/ui";
+import { Frame } from "./Frame";
+import { Brand } from "./Sidebar";
+
+const InvitationPage = lazy(() => import("@/pages/login/InvitationPage"));
+
+function Standalone({ children }: { children: ReactNode }) {
+  return (
+    <main className="standalone stack">
+      <Brand />
+      <Card>
+        <Boundary>{children}</Boundary>
+      </Card>
+    </main>
+  );
+}
+
+function Screen({ session, expired, problem }: LoginState) {
+  const [page = "", token = ""] = useRoute().page.split("/");
+  const overview = useOverview();
+  if (page === "invitation")
+    return (
+      <Standalone>
+        <InvitationPage key={token} token={token} />
+      </Standalone>
+    );
+  if (page === "login" || (!session && (page !== "" || overview.refused))) {
+    return (
+      <Standalone>
+        <LoginPage token={page === "login" ? token : ""} problem={problem} />
+      </Standalone>
+    );
+  }
+  if (!session && !overview.isFetched) return <Loading />;
+  return (
+    <>
+      <Frame path={page} />
+      {expired && (
+        <Dialog title="Your session has ended" onClose={() => {}}>
+          <p>Log in again to continue. What you have typed is kept.</p>
+          <LoginForm />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+export function App() {
+  const login = useLoginState();
+  if (!login) return <Loading />;
+  return (
+    <SessionContext value={login.session}>
+      <Boundary>
+        <Screen {...login} />
+        <DialogHost />
+        <ToastHost />
+      </Boundary>
+    </SessionContext>
+  );
+}

@@ -1,0 +1,71 @@
+import { useEffect, useRef, useState } from "react";
+import { errorText, useOverview } from "@/api";
+import { href, useRoute, useZone } from "@/lib";
+import { Age, Boundary, Button, Empty, Notice, Page } from "@/ui";
+import { findPage } from "./pages";
+import { Sidebar } from "./Sidebar";
+import { TopBar } from "./TopBar";
+
+function NotFound() {
+  return (
+    <Page title="Page not found">
+      <Empty title="The console has no such page">
+        <a href={href("")}>Go to the overview</a>
+      </Empty>
+    </Page>
+  );
+}
+
+function Disconnected() {
+  const { data, error, dataUpdatedAt } = useOverview();
+  const { page, params } = useRoute();
+  if (!error || !data) return null;
+  const links = data.nodes
+    .filter(({ answers, consoleUrl }) => !answers && /^https?:\/\//.test(consoleUrl))
+    .map(({ nodeId, consoleUrl }) => (
+      <a key={nodeId} className="button" href={consoleUrl + href(page, params)}>
+        Open node {nodeId}
+      </a>
+    ));
+  return (
+    <Notice tone="attention" title={errorText(error)} actions={links}>
+      <span aria-live="off">
+        Last updated <Age at={dataUpdatedAt} />.
+      </span>
+    </Notice>
+  );
+}
+
+export function Frame({ path }: { path: string }) {
+  // Pages that format times themselves follow a change of the zone.
+  useZone();
+  const [menuOpen, setMenuOpen] = useState(false);
+  const main = useRef<HTMLElement>(null);
+  const shown = useRef(path);
+  useEffect(() => {
+    if (shown.current === path) return;
+    shown.current = path;
+    scrollTo(0, 0);
+    if (!main.current?.contains(document.activeElement))
+      main.current?.focus({ preventScroll: true });
+  }, [path]);
+
+  const page = findPage(path);
+  const View = page?.view ?? NotFound;
+  return (
+    <div className="frame">
+      <TopBar menuOpen={menuOpen} onMenu={setMenuOpen}>
+        <Button className="skip" onClick={() => main.current?.focus()}>
+          Skip to content
+        </Button>
+      </TopBar>
+      <Sidebar current={page?.under ?? path} open={menuOpen} onLeave={() => setMenuOpen(false)} />
+      <main ref={main} tabIndex={-1}>
+        <Disconnected />
+        <Boundary key={path}>
+          <View />
+        </Boundary>
+      </main>
+    </div>
+  );
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function DeadLettersPage() {
+  return <Page title="Dead letters" />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function HostedPage() {
+  return <Page title="Hosted domains" />;
+}

@@ -1,0 +1,3 @@
+export default function LoginPage({ problem }: { token: string; problem: string }) {
+  return <h1>Log in {problem}</h1>;
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function MailingsPage() {
+  return <Page title="Mailings" />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function PolicyPage() {
+  return <Page title="Policy and secrets" />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function SendersPage() {
+  return <Page title="Senders" />;
+}

@@ -1,0 +1,5 @@
+import { Page } from "@/ui";
+
+export default function SuppressionsPage() {
+  return <Page title="Suppressions" />;
+}

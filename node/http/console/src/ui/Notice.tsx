@@ -1,0 +1,147 @@
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { type ReactNode, useState } from "react";
+import { errorText, isUnreachable, OutcomeUnknown, type Query, useOverview } from "@/api";
+import { shortTime, to, useZone } from "@/lib";
+import { Button } from "./Button";
+import { StatusIcon, type Tone } from "./Status";
+import { Age, Text } from "./Text";
+
+interface NoticeProps {
+  tone?: Tone;
+  title?: ReactNode;
+  actions?: ReactNode;
+  children?: ReactNode;
+}
+
+export function Notice({ tone = "info", title, actions, children }: NoticeProps) {
+  return (
+    <div className="notice" data-tone={tone} role={tone === "trouble" ? "alert" : "status"}>
+      <StatusIcon tone={tone} />
+      <div className="notice-body">
+        {title && <strong>{title} </strong>}
+        {children}
+      </div>
+      {actions && <div className="row">{actions}</div>}
+    </div>
+  );
+}
+
+export function ErrorNotice({ error, actions }: { error: unknown; actions?: ReactNode }) {
+  if (!error) return null;
+  if (error instanceof OutcomeUnknown) {
+    return (
+      <Notice tone="attention" title="The outcome is unknown.">
+        The change may have been made. Check the <a href={to.audit()}>audit log</a> before you
+        repeat it.
+        <p className="soft">
+          <Text>{error.message}</Text>
+        </p>
+      </Notice>
+    );
+  }
+  return (
+    <Notice tone="trouble" actions={actions}>
+      <span className="lines">
+        <Text>{errorText(error)}</Text>
+      </span>
+    </Notice>
+  );
+}
+
+interface Gaps {
+  lateGroups?: { group: number; reason: string }[];
+  partial?: boolean;
+  missing?: { from?: Timestamp; to?: Timestamp }[];
+}
+
+function describeGaps({ lateGroups = [], partial, missing = [] }: Gaps = {}): string[] {
+  return [
+    ...lateGroups.map(({ group, reason }) => `Queue group ${group}: ${reason}`),
+    ...(partial ? ["The time ran out before everything was counted."] : []),
+    ...missing.map(
+      ({ from, to }) =>
+        `History is missing from ${from ? shortTime(from) : "the beginning"} to ${to ? shortTime(to) : "now"}.`,
+    ),
+  ];
+}
+
+/** One notice for everything that some responses say they lack. */
+export function Incomplete({
+  of,
+  also = [],
+}: {
+  of?: Gaps | (Gaps | undefined)[];
+  also?: string[];
+}) {
+  useZone();
+  const lines = [...new Set([...[of].flat().flatMap((gaps) => describeGaps(gaps)), ...also])];
+  const [first, ...rest] = lines;
+  if (!first) return null;
+  return (
+    <Notice tone="attention" title="This may be incomplete.">
+      <Text>{first}</Text>
+      {rest.length > 0 && (
+        <details>
+          <summary>{rest.length} more</summary>
+          {rest.map((line) => (
+            <p key={line}>
+              <Text>{line}</Text>
+            </p>
+          ))}
+        </details>
+      )}
+    </Notice>
+  );
+}
+
+function Stale({ query }: { query: Query<unknown> }) {
+  // The frame has one banner for a node that does not answer.
+  if (useOverview().error && isUnreachable(query.error)) return null;
+  return (
+    <Notice
+      tone="attention"
+      title={
+        <>
+          Last updated <Age at={query.dataUpdatedAt} />.
+        </>
+      }
+    >
+      <Text>{errorText(query.error)}</Text>
+    </Notice>
+  );
+}
+
+export const Loading = () => (
+  <p className="loading" aria-busy="true">
+    Loading…
+  </p>
+);
+
+/** Shows a query's data, its error, or that it is loading. Stale data stays, with its age. */
+export function Loaded<T>({
+  query,
+  children,
+}: {
+  query: Query<T>;
+  children: (data: T) => ReactNode;
+}) {
+  // A query without data forgets its error during each poll.
+  const [lastError, setLastError] = useState(query.error);
+  const error = query.data === undefined ? (query.error ?? lastError) : null;
+  if (error !== lastError) setLastError(error);
+
+  if (error)
+    return (
+      <ErrorNotice
+        error={error}
+        actions={<Button onClick={() => query.refetch()}>Try again</Button>}
+      />
+    );
+  if (query.data === undefined) return <Loading />;
+  return (
+    <>
+      {query.error && <Stale query={query} />}
+      {children(query.data)}
+    </>
+  );
+}
