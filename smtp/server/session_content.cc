@@ -114,7 +114,7 @@ std::string SessionCore::TraceHeader() const {
   facts.tls_cipher = client_.tls.cipher;
   facts.queue_id = queue_id_;
   if (envelope_->recipients.size() == 1) facts.only_recipient = envelope_->recipients[0].mailbox;
-  facts.received = envelope_->received;
+  facts.received = std::max(envelope_->received, envelope_->release_at.value_or(absl::Time()));
   return ReceivedField(facts);
 }
 

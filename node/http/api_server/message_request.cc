@@ -14,6 +14,7 @@
 #include "node/inbound/api/router.h"
 #include "smtp/compose/draft.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -25,12 +26,10 @@ constexpr size_t kNamedAddressBytesMax = 1024;
 
 std::string ReadBareAddress(const JsonField& field) {
   std::string address = field.Line(kNamedAddressBytesMax);
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const bool was_read = field.Is(JsonValue::Kind::kString) && address == field.value()->text;
-  if (was_read && !smtp::ParseMailbox(address, rules).path) {
-    field.Fail("must be an email address, such as anna@shop.example");
-  }
+  if (!field.Is(JsonValue::Kind::kString) || address != field.value()->text) return address;
+  const absl::StatusOr<smtp::WrittenAddress> written = smtp::ReadAddress(address);
+  if (written.ok()) return written->path.mailbox();
+  field.Fail("must be an email address, such as anna@shop.example");
   return address;
 }
 

@@ -1,10 +1,8 @@
 #include "node/http/compat/mailgun_request.h"
 
-#include <absl/strings/numbers.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <set>
 #include <string>
@@ -13,37 +11,18 @@
 #include "base/ascii.h"
 #include "base/utf8.h"
 #include "node/inbound/api/json.h"
-#include "node/inbound/api/json_writer.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/message_template.h"
 #include "smtp/mime/header_fields.h"
-#include "smtp/mime/subject_text.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr std::string_view kRecipientVariablePrefix = "%recipient.";
-constexpr std::string_view kOptionFieldPrefix = "X-Mailgun-";
 constexpr size_t kMailgunVariablesMax = 100;
-constexpr size_t kMailgunAddressBytesMax = 2000;      // With its name.
-constexpr double kMailgunSecondsMax = 7'258'118'400;  // The year 2200.
-// RFC 5322 4.3, and UTC.
-constexpr auto kZoneOffsets =
-    std::to_array<std::pair<const char*, const char*>>({{" UT", " Z"},
-                                                        {" UTC", " Z"},
-                                                        {" GMT", " Z"},
-                                                        {" EDT", " -0400"},
-                                                        {" EST", " -0500"},
-                                                        {" CDT", " -0500"},
-                                                        {" CST", " -0600"},
-                                                        {" MDT", " -0600"},
-                                                        {" MST", " -0700"},
-                                                        {" PDT", " -0700"},
-                                                        {" PST", " -0800"}});
-
-absl::Status BadParameter(std::string_view name, std::string_view reason) {
-  return absl::InvalidArgumentError(format("{}: {}", MendUtf8(name.substr(0, 100)), reason));
-}
+constexpr size_t kMailgunAddressBytesMax = 2000;  // With its name.
 
 // PHP's clients write repeated fields as "to[0]" or "to[]".
 std::string_view WithoutIndex(std::string_view name) {
@@ -51,23 +30,13 @@ std::string_view WithoutIndex(std::string_view name) {
 }
 
 bool IsOptionField(std::string_view name) {
-  return smtp::EqualsIgnoreCase(name.substr(0, kOptionFieldPrefix.size()), kOptionFieldPrefix);
+  return ProviderOfField(name) == MailProvider::kMailgun;
 }
 
-std::string TextOfJson(const JsonValue& value) {
-  if (value.kind == JsonValue::Kind::kNull) return "";
-  if (value.kind != JsonValue::Kind::kArray && value.kind != JsonValue::Kind::kObject) {
-    return value.text;
-  }
-  return JsonWriter().Value(value).Take();
-}
-
-absl::StatusOr<JsonValue> ReadObjectField(std::string_view name, std::string_view text) {
-  JsonValue value;
-  const std::optional<ApiProblem> problem = ParseJson(text, &value);
-  // PHP writes an empty object as [].
-  if (!problem && (value.kind == JsonValue::Kind::kObject || text == "[]")) return value;
-  return BadParameter(name, "expected a JSON object");
+// Equal for two spellings of an address.
+std::string RecipientVariablesKey(std::string_view address) {
+  const absl::StatusOr<smtp::WrittenAddress> written = smtp::ReadAddress(address);
+  return written.ok() ? written->Key() : smtp::ToLowerAscii(address);
 }
 
 // Holdfast has no unsubscribe by mail, so Mailgun's addresses for it are left out.
@@ -127,7 +96,7 @@ class MailgunFormReader {
     if (name == "to") return AddAddresses(name, field.value, all_.to);
     if (name == "cc") return AddAddresses(name, field.value, all_.cc);
     if (name == "bcc") return AddAddresses(name, field.value, all_.bcc);
-    if (name.starts_with("o:")) return AddOption(name, field.value);
+    if (name.starts_with("o:")) return ReadMailgunOption(name, field.value, &mail_);
     if (name.starts_with("h:")) return AddHeader(name.substr(2), field.value);
     if (name == "X-Mailgun-Variables") return AddHeader(name, field.value);
     if (name.starts_with("v:")) return AddVariable(field.name.substr(2), field.value);
@@ -158,8 +127,9 @@ class MailgunFormReader {
   }
 
  private:
-  static absl::Status AddAddresses(std::string_view name, std::string_view text,
+  static absl::Status AddAddresses(std::string_view name, std::string_view folded,
                                    std::vector<smtp::NamedAddress>& list) {
+    const std::string text = smtp::UnfoldedValue(folded);
     absl::StatusOr<std::vector<smtp::NamedAddress>> parsed = smtp::ParseNamedAddresses(text);
     if (!parsed.ok()) {
       // Clients do not always quote a name with a comma.
@@ -173,6 +143,7 @@ class MailgunFormReader {
       if (one.name.size() + one.address.size() > kMailgunAddressBytesMax) {
         return BadParameter(name, format("an entry is over {} bytes", kMailgunAddressBytesMax));
       }
+      one.name = smtp::PlainText(one.name);
       list.push_back(std::move(one));
     }
     if (list.size() <= kProviderRecipientsMax) return absl::OkStatus();
@@ -183,11 +154,12 @@ class MailgunFormReader {
   absl::Status AddContent(std::string_view name, const ApiField& field) {
     smtp::Draft& draft = mail_.draft;
     if (name == "from") {
-      const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(field.value);
+      const absl::StatusOr<smtp::NamedAddress> from =
+          smtp::ParseNamedAddress(smtp::UnfoldedValue(field.value));
       if (!from.ok()) return Annotate(from.status(), name);
       draft.from = *from;
     } else if (name == "subject") {
-      draft.subject = field.value;
+      draft.subject = smtp::PlainText(smtp::UnfoldedValue(field.value));
     } else if (name == "text") {
       draft.text = field.value;
     } else if (name == "html") {
@@ -205,29 +177,6 @@ class MailgunFormReader {
     return absl::OkStatus();
   }
 
-  absl::Status AddOption(std::string_view name, std::string_view value) {
-    if (name == "o:tag" || name == "o:campaign") {
-      mail_.tags.emplace_back(value);
-    } else if (name == "o:deliverytime") {
-      mail_.send_at = ParseMailgunTime(value);
-      if (!mail_.send_at) {
-        return BadParameter(name, "expected a date such as Thu, 13 Oct 2011 18:02:00 +0000");
-      }
-    } else if (name == "o:testmode" || name == "o:require-tls") {
-      // The PHP client writes false as an empty value.
-      const std::optional<bool> flag = ParseMailgunFlag(value.empty() ? "no" : value);
-      if (!flag) return BadParameter(name, "expected yes or no");
-      if (name == "o:testmode") mail_.test_mode = *flag;
-      if (name == "o:require-tls" && *flag) {
-        return BadParameter(name, "this is not supported for one message; require TLS in a route");
-      }
-    } else if (!name.starts_with("o:tracking") && name != "o:dkim" &&
-               name != "o:skip-verification") {
-      return BadParameter(name, "this option is not supported; remove it");
-    }
-    return absl::OkStatus();
-  }
-
   // Removes Bcc and the options from the header section, and leaves all other bytes.
   absl::Status AddMime(std::string_view mime) {
     const size_t end = std::min(mime.find("\n\r\n"), mime.find("\n\n"));
@@ -239,10 +188,7 @@ class MailgunFormReader {
       const std::optional<smtp::HeaderField> field = smtp::TakeField(header);
       if (!field) header = {};
       if (field && IsOptionField(field->name)) {
-        std::string value = MendUtf8(Trimmed(field->text));
-        std::erase_if(value, [](char c) { return c == '\r' || c == '\n'; });
-        if (value.find("=?") != std::string::npos) value = smtp::DecodeEncodedWords(value);
-        HOLDFAST_RETURN_IF_ERROR(AddOptionField(field->name, value));
+        HOLDFAST_RETURN_IF_ERROR(AddOptionField(field->name, field->text));
       } else if (!field || !smtp::EqualsIgnoreCase(field->name, "Bcc")) {
         kept += before.substr(0, before.size() - header.size());
       }
@@ -252,18 +198,8 @@ class MailgunFormReader {
   }
 
   absl::Status AddOptionField(std::string_view name, std::string_view value) {
-    const std::string option = smtp::ToLowerAscii(name.substr(kOptionFieldPrefix.size()));
-    if (option == "drop-message") return AddOption("o:testmode", value);
-    if (option == "deliver-by") return AddOption("o:deliverytime", value);
-    if (option.starts_with("track")) return absl::OkStatus();
-    if (option != "variables") {
-      return Annotate(AddOption(format("o:{}", option), value), MendUtf8(name.substr(0, 100)));
-    }
-    HOLDFAST_ASSIGN_OR_RETURN(const JsonValue object, ReadObjectField(name, value));
-    for (const JsonValue& member : object.items) {
-      HOLDFAST_RETURN_IF_ERROR(AddVariable(member.name, TextOfJson(member)));
-    }
-    return absl::OkStatus();
+    HOLDFAST_RETURN_IF_ERROR(ReadProviderField(name, value, &mail_));
+    return CheckVariableCount();
   }
 
   absl::Status AddHeader(std::string_view name, std::string_view value) {
@@ -271,8 +207,6 @@ class MailgunFormReader {
     if (value.empty()) return absl::OkStatus();
     if (smtp::EqualsIgnoreCase(name, "List-Unsubscribe")) {
       mail_.AddHeader(name, WithoutUnsubscribeAddresses(value));
-    } else if (smtp::EqualsIgnoreCase(name, "Message-Id") && !value.starts_with('<')) {
-      mail_.AddHeader(name, format("<{}>", value));
     } else if (smtp::EqualsIgnoreCase(name, "Reply-To")) {
       AddReplyTo(value);
     } else {
@@ -295,6 +229,10 @@ class MailgunFormReader {
 
   absl::Status AddVariable(const std::string& name, const std::string& value) {
     mail_.metadata[name] = value;
+    return CheckVariableCount();
+  }
+
+  absl::Status CheckVariableCount() const {
     if (mail_.metadata.size() <= kMailgunVariablesMax) return absl::OkStatus();
     return BadParameter("v:", format("a request has at most {} variables", kMailgunVariablesMax));
   }
@@ -323,11 +261,11 @@ class MailgunFormReader {
     }
     std::map<std::string, const JsonValue*> by_address;
     for (size_t i = 0; variables_ && i < variables_->items.size(); ++i) {
-      by_address[smtp::ToLowerAscii(variables_->items[i].name)] = &variables_->items[i];
+      by_address[RecipientVariablesKey(variables_->items[i].name)] = &variables_->items[i];
     }
     std::set<std::string> seen;
     for (const smtp::NamedAddress& to : all_.to) {
-      const std::string key = smtp::ToLowerAscii(to.address);
+      const std::string key = RecipientVariablesKey(to.address);
       if (!seen.insert(key).second) continue;
       std::map<std::string_view, const JsonValue*> values;
       if (const auto own = by_address.find(key); own != by_address.end()) {
@@ -358,30 +296,6 @@ absl::StatusOr<ProviderMail> ReadMailgunForm(const ApiFields& form, bool mime) {
   MailgunFormReader reader(mime);
   for (const ApiField& field : form) HOLDFAST_RETURN_IF_ERROR(reader.Add(field));
   return reader.Finish();
-}
-
-std::optional<absl::Time> ParseMailgunTime(std::string_view text) {
-  text = Trimmed(text);
-  if (double seconds = 0; absl::SimpleAtod(ToAbsl(text), &seconds)) {
-    if (!(seconds >= 0 && seconds <= kMailgunSecondsMax)) return std::nullopt;
-    return absl::UnixEpoch() + absl::Seconds(seconds);
-  }
-  if (const size_t comma = text.find(','); comma == 3) text = Trimmed(text.substr(comma + 1));
-  const std::string date = absl::StrReplaceAll(ToAbsl(text), kZoneOffsets);
-  // The last form is that of the Python client's examples.
-  for (const char* pattern :
-       {"%d %b %E4Y %H:%M:%S %z", "%d %b %E4Y %H:%M %z", "%a %b %d %E4Y %H:%M:%S %z"}) {
-    if (absl::Time time; absl::ParseTime(pattern, date, &time, nullptr)) {
-      const auto seconds = static_cast<double>(absl::ToUnixSeconds(time));
-      if (seconds >= 0 && seconds <= kMailgunSecondsMax) return time;
-    }
-  }
-  return std::nullopt;
-}
-
-std::optional<bool> ParseMailgunFlag(std::string_view text) {
-  if (bool flag = false; absl::SimpleAtob(ToAbsl(text), &flag)) return flag;
-  return std::nullopt;
 }
 
 }  // namespace holdfast::node

@@ -1,15 +1,13 @@
 #include "node/http/compat/provider_mail.h"
 
-#include <absl/strings/str_replace.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
 #include "base/ascii.h"
 #include "node/bulk/mailing/mailing_input.h"
-#include "node/inbound/api/json_writer.h"
 #include "node/inbound/api/router.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/message_template.h"
 #include "smtp/compose/mustache.h"
@@ -22,6 +20,7 @@ namespace {
 
 // For all texts of a request together, since each recipient may get a copy of some.
 constexpr size_t kSubstitutedBytesMax = kApiBodyBytesMax;
+constexpr std::string_view kFooterLink = "<%unsubscribe_url%>";
 
 // Replaces placeholders as a mailing's template does.
 class Substituter {
@@ -66,12 +65,21 @@ class Substituter {
   size_t bytes_left_ = kSubstitutedBytesMax;
 };
 
-std::string JsonObjectOf(const TextByName& members) {
-  if (members.empty()) return "";
-  JsonWriter json;
-  json.BeginObject();
-  for (const auto& [name, value] : members) json.Key(name).Text(value);
-  return json.End().Take();
+// A footer without a place for the link gets it at the end.
+std::string LinkedFooter(std::string_view footer, bool html) {
+  std::string linked;
+  do {
+    const size_t open = std::min(footer.find("<%"), footer.size());
+    const size_t label_begin = std::min(open + 2, footer.size());
+    const size_t close = std::min(footer.find("%>", label_begin), footer.size());
+    const std::string_view label = Trimmed(footer.substr(label_begin, close - label_begin));
+    linked.append(footer.substr(0, open)).append(open == footer.size() ? " " : "");
+    linked +=
+        html ? format("<a href=\"{}\">{}</a>", kFooterLink, label.empty() ? kFooterLink : label)
+             : format("{}{}{}", label, label.empty() ? "" : " ", kFooterLink);
+    footer.remove_prefix(std::min(close + 2, footer.size()));
+  } while (footer.find("<%") != std::string_view::npos);
+  return linked.append(footer);
 }
 
 absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personalization& version,
@@ -160,8 +168,10 @@ absl::Status TakeMimeInto(ProviderMail& mail, ApiMessage* message) {
   message->sender = from.front();
   for (const smtp::DraftField& field : mail.draft.headers) {
     HOLDFAST_RETURN_IF_ERROR(Annotate(smtp::CheckFieldName(field.name), "headers"));
-    HOLDFAST_RETURN_IF_ERROR(Annotate(
-        smtp::AppendTextField(field.name, field.value, true, message->content), field.name));
+    const auto value = smtp::RepairedValue(field.name, field.value, message->sender);
+    if (!value.ok()) return Annotate(value.status(), field.name);
+    HOLDFAST_RETURN_IF_ERROR(
+        Annotate(smtp::AppendTextField(field.name, *value, true, message->content), field.name));
   }
   message->content += mime;
   return absl::OkStatus();
@@ -252,7 +262,7 @@ absl::Status AddRecipients(const ProviderMail& mail, const Personalization& vers
 
 void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
   // Some clients send values that they have folded.
-  std::string unfolded = absl::StrReplaceAll(ToAbsl(value), {{"\r\n ", " "}, {"\r\n\t", " "}});
+  std::string unfolded = smtp::UnfoldedValue(value);
   const std::string lower = smtp::ToLowerAscii(name);
   if (lower == "x-holdfast-stream") {
     stream = Trimmed(unfolded);
@@ -261,6 +271,15 @@ void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
   } else if (!IsGeneratedField(lower)) {
     draft.headers.push_back({std::string(name), std::move(unfolded)});
   }
+}
+
+void ProviderMail::AppendFooters() {
+  if (text_footer.empty()) return;
+  unsubscribe_placeholders.emplace_back(kFooterLink);
+  if (!draft.text.empty()) draft.text += format("\n\n{}\n", LinkedFooter(text_footer, false));
+  if (draft.html.empty()) return;
+  const size_t end = std::min(smtp::ToLowerAscii(draft.html).rfind("</body"), draft.html.size());
+  draft.html.insert(end, LinkedFooter(html_footer, true));
 }
 
 size_t ProviderMail::RecipientCount() const {

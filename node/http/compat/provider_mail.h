@@ -5,10 +5,7 @@
 // Errors:  kInvalidArgument, with a message that begins with the field.
 #pragma once
 
-#include <absl/time/time.h>
-
 #include <cstddef>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,14 +13,13 @@
 
 #include "base/status.h"
 #include "node/inbound/api/message_submitter.h"
+#include "node/inbound/streams/provider_options.h"
 #include "proto/mailing.pb.h"
 #include "smtp/compose/draft.h"
 
 namespace holdfast::node {
 
 inline constexpr size_t kProviderRecipientsMax = 1000;  // As at both providers.
-
-using TextByName = std::map<std::string, std::string>;
 
 // One version of the message, and everybody who gets it.
 struct Personalization {
@@ -35,13 +31,16 @@ struct Personalization {
   TextByName metadata;                    // Added to that of the request.
 };
 
-struct ProviderMail {
+// `ignores_opt_outs` is never set with `is_mailing` or a campaign.
+struct ProviderMail : ProviderOptions {
   // X-Holdfast-Stream and X-Holdfast-Campaign become options, not header fields.
   void AddHeader(std::string_view name, std::string_view value);
   size_t RecipientCount() const;
   // It is a mailing only because it has variables: it has one recipient, and no campaign, stream,
   // List-Unsubscribe field or unsubscribe link.
   bool IsPersonalMailing() const;
+  // Moves the footers into the draft. Only for a mailing whose stream has an unsubscribe URL.
+  void AppendFooters();
 
   smtp::Draft draft;                // Without To and Cc.
   std::optional<std::string> mime;  // The finished message. Of the draft, only `headers` is used.
@@ -50,12 +49,10 @@ struct ProviderMail {
   std::vector<std::string> unsubscribe_placeholders;
   std::string stream;
   std::string campaign;
-  std::vector<std::string> tags;
-  TextByName metadata;
   bool metadata_has_placeholders = false;
-  std::optional<absl::Time> send_at;
-  bool test_mode = false;
-  bool ignores_opt_outs = false;  // Never with `is_mailing` or a campaign.
+  // SendGrid's subscription tracking: `<% %>` is the unsubscribe link, and may enclose its label.
+  std::string text_footer;
+  std::string html_footer;
 };
 
 absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail);

@@ -17,6 +17,7 @@
 #include "node/inbound/api/router.h"
 #include "node/inbound/streams/streams.h"
 #include "node/replication/control/policy.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -78,13 +79,17 @@ absl::StatusOr<std::string> RepeatKey(const ProviderParts& parts, const MailingC
 
 ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& request,
                              ProviderMail mail, std::string_view digest) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
   if (mail.IsPersonalMailing()) {
-    const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
     const StreamSettings* const stream =
         ChooseStream(policy->settings(), {.user = request.user()}).value_or(nullptr);
     if (stream != nullptr && !stream->bulk) mail.stream = stream->name;
   }
-  const std::string from = mail.draft.from.address;
+  const auto chosen = ChooseStream(
+      policy->settings(), {.stream = mail.stream, .user = request.user(), .is_mailing = true});
+  if (chosen.ok() && !(*chosen)->unsubscribe_url.empty()) mail.AppendFooters();
+  const auto from = smtp::ReadAddress(mail.draft.from.address);
+  if (!from.ok()) return {ProblemOf(Annotate(from.status(), "from"))};
   absl::StatusOr<admin::CreateMailingRequest> create = MailingOf(std::move(mail));
   if (!create.ok()) return {ProblemOf(create.status())};
   const MailingCaller caller{request.user(), "", request.client.address.ToString(),
@@ -103,7 +108,7 @@ ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& reque
   }
   if (!status.ok()) return {ProblemOf(status)};
   const std::string id = create->dry_run() ? "test" : response.mailing().id();
-  return {std::nullopt, id, format("<{}{}>", id, from.substr(from.rfind('@')))};
+  return {std::nullopt, id, format("<{}@{}>", id, from->path.domain_key)};
 }
 
 // `fields` returns what makes two requests equal.

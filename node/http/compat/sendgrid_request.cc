@@ -10,9 +10,11 @@
 #include "base/text.h"
 #include "node/inbound/api/json_field.h"
 #include "node/inbound/api/router.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/message_template.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -23,12 +25,21 @@ constexpr size_t kSendGridMembersMax = 150;
 constexpr size_t kSendGridCategoriesMax = 10;
 constexpr int64_t kSendGridSecondsMax = 7'258'118'400;  // The year 2200.
 
+// A subject or name, which the client may have folded and encoded.
+std::string ReadSendGridLine(const JsonField& field, size_t bytes_max) {
+  std::string line = smtp::PlainText(smtp::UnfoldedValue(field.Text(bytes_max)));
+  const absl::Status valid = smtp::CheckFieldText(line);
+  if (!valid.ok()) field.Fail(std::string(Message(valid)));
+  return line;
+}
+
 smtp::NamedAddress ReadSendGridAddress(const JsonField& field) {
   field.AllowOnly({"email", "name"});
-  smtp::NamedAddress address{field["name"].Line(kSendGridLabelBytesMax),
-                             field["email"].Required().Line(kSendGridLabelBytesMax)};
-  const absl::Status valid = smtp::HeaderMailbox(address.address).status();
-  if (field["email"].present() && !valid.ok()) field["email"].Fail(std::string(Message(valid)));
+  const JsonField email = field["email"].Required();
+  const auto written = smtp::ReadAddress(email.Line(kSendGridLabelBytesMax));
+  if (email.present() && !written.ok()) email.Fail(std::string(Message(written.status())));
+  smtp::NamedAddress address{ReadSendGridLine(field["name"], kSendGridLabelBytesMax),
+                             written.ok() ? written->path.mailbox() : ""};
   // Anymail quotes names, because SendGrid does not.
   if (address.name.starts_with('"') && address.name.ends_with('"')) {
     const std::string text = format("{} <{}>", address.name, address.address);
@@ -77,12 +88,12 @@ Personalization ReadPersonalization(const JsonField& field, const JsonField& roo
     field["from"].Fail("must equal the request's; send one request for each sender");
   }
   if (!field["subject"].present()) root["subject"].Required();
-  std::string subject = field["subject"].Line(kSendGridValueBytesMax);
+  std::string subject = ReadSendGridLine(field["subject"], kSendGridValueBytesMax);
   if (!subject.empty() && subject != mail.draft.subject) {
     version.headers.push_back({"Subject", std::move(subject)});
   }
   for (const auto& [name, value] : ReadTexts(field["headers"])) {
-    version.headers.push_back({name, value});
+    version.headers.push_back({name, smtp::UnfoldedValue(value)});
   }
   version.substitutions = ReadTexts(field["substitutions"]);
   version.metadata = ReadTexts(field["custom_args"]);
@@ -96,7 +107,7 @@ void ReadPersonalizations(const JsonField& root, ProviderMail* mail) {
   mail->is_mailing = items.size() > 1;
   // A mailing's status shows the subject of its template.
   if (!root["subject"].present() && !items.empty()) {
-    mail->draft.subject = items.front()["subject"].Line(kSendGridValueBytesMax);
+    mail->draft.subject = ReadSendGridLine(items.front()["subject"], kSendGridValueBytesMax);
   }
   std::optional<int64_t> first_send_at;
   for (const JsonField& item : items) {
@@ -157,7 +168,12 @@ void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
   }
   const JsonField subscription = root["tracking_settings"]["subscription_tracking"];
   const std::string tag = subscription["substitution_tag"].Line(smtp::kPlaceholderBytesMax);
-  if (subscription["enable"].Flag() && !tag.empty()) mail->unsubscribe_placeholders = {tag};
+  if (!subscription["enable"].Flag()) return;
+  if (!tag.empty()) return mail->unsubscribe_placeholders.push_back(tag);
+  mail->text_footer = subscription["text"].Text(kSendGridValueBytesMax);
+  mail->html_footer = subscription["html"].Text(kSendGridValueBytesMax);
+  if (mail->text_footer.empty()) mail->text_footer = "Unsubscribe: <% %>";
+  if (mail->html_footer.empty()) mail->html_footer = "<p><% Unsubscribe %></p>";
 }
 
 }  // namespace
@@ -173,7 +189,7 @@ std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMa
   if (root["from"].Required().present()) draft.from = ReadSendGridAddress(root["from"]);
   draft.reply_to = ReadSendGridAddresses(root["reply_to_list"]);
   if (root["reply_to"].present()) draft.reply_to.push_back(ReadSendGridAddress(root["reply_to"]));
-  draft.subject = root["subject"].Line(kSendGridValueBytesMax);
+  draft.subject = ReadSendGridLine(root["subject"], kSendGridValueBytesMax);
   for (const auto& [name, value] : ReadTexts(root["headers"])) mail->AddHeader(name, value);
   for (const JsonField& category : root["categories"].Items(kSendGridCategoriesMax)) {
     mail->tags.push_back(category.Line(kSendGridLabelBytesMax));

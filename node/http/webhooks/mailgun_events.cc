@@ -2,6 +2,8 @@
 
 #include "base/text.h"
 #include "node/http/webhooks/event_json.h"
+#include "node/inbound/streams/provider_options.h"
+#include "queue/state/mailings.h"
 
 namespace holdfast::node {
 namespace {
@@ -10,6 +12,21 @@ namespace {
 // disables a member's address after the first.
 constexpr int kMailgunSuppressedCode = 605;
 constexpr int kMailgunExpiredCode = 602;
+// Mailgun reports a message in test mode as delivered, with this code.
+constexpr int kMailgunTestModeCode = 650;
+
+bool IsTestModeEvent(const admin::MailEvent& event) {
+  return event.type() == "suppressed" && event.text() == kTestModeReason;
+}
+
+// Clients match events by the id that the send call returned, which for a batch names the mailing.
+std::string AnsweredId(const admin::MailEvent& event, std::string_view message_id) {
+  const std::optional<queue::QueueId> mailing = queue::QueueId::Parse(event.mailing());
+  const size_t at = message_id.rfind('@');
+  if (!mailing || queue::IsCampaign(*mailing) || at == message_id.npos)
+    return std::string(message_id);
+  return format("{}{}", event.mailing(), message_id.substr(at));
+}
 
 std::string_view MailgunReason(const admin::MailEvent& event) {
   if (event.type() == "expired") return "old";
@@ -24,6 +41,7 @@ std::string_view MailgunReason(const admin::MailEvent& event) {
 
 int64_t MailgunCode(const admin::MailEvent& event) {
   if (event.type() == "expired") return kMailgunExpiredCode;
+  if (IsTestModeEvent(event)) return kMailgunTestModeCode;
   if (event.type() != "suppressed") return event.code();
   const std::string_view reason = MailgunReason(event);
   // 606 and 607 stand for its lists of unsubscribes and complaints.
@@ -70,7 +88,8 @@ std::string MailgunEvent(const admin::MailEvent& event, std::string_view name, i
   json.Key("envelope").BeginObject().Key("sender").Text(event.sender());
   json.Key("targets").Text(recipient).Key("transport").Text("smtp").End();
   json.Key("message").BeginObject().Key("headers").BeginObject();
-  json.Key("message-id").Text(message_id).Key("to").Text(recipient).End().End();
+  json.Key("message-id").Text(AnsweredId(event, message_id)).Key("to").Text(recipient);
+  json.Key("x-sent-message-id").Text(message_id).End().End();
   if (failed) {
     json.Key("severity").Text(temporary ? "temporary" : "permanent");
     json.Key("reason").Text(MailgunReason(event));
@@ -82,6 +101,7 @@ std::string MailgunEvent(const admin::MailEvent& event, std::string_view name, i
 }  // namespace
 
 std::string_view MailgunEventName(const admin::MailEvent& event) {
+  if (IsTestModeEvent(event)) return "delivered";
   const std::string& type = event.type();
   for (const std::string_view same : {"accepted", "delivered", "complained", "unsubscribed"}) {
     if (type == same) return same;

@@ -36,13 +36,12 @@ absl::Status ReadStreamField(const smtp::HeaderField& field, const char* name, s
   return absl::OkStatus();
 }
 
-// Whether the next line is a header field, and not the body or the empty line before it.
+}  // namespace
+
 bool StartsWithField(std::string_view text) {
   const size_t end = text.find_first_of(":\n");
   return end != std::string_view::npos && text[end] == ':';
 }
-
-}  // namespace
 
 absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content) {
   StreamFields fields;

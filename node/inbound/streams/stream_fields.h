@@ -1,6 +1,6 @@
 // node/inbound/streams/stream_fields.h
 // Reads and removes the header fields X-Holdfast-Stream and X-Holdfast-Campaign.
-// Threads: pure function.
+// Threads: pure functions.
 #pragma once
 
 #include <cstddef>
@@ -25,5 +25,8 @@ struct StreamFields {
 // `content` begins with the whole header section. kInvalidArgument, with a message for the sender:
 // a field is empty, too long or not printable, or occurs twice with different values.
 absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content);
+
+// Whether the next line is a header field, and not the body or the empty line before it.
+bool StartsWithField(std::string_view text);
 
 }  // namespace holdfast::node

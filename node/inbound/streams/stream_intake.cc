@@ -4,6 +4,9 @@
 #include <utility>
 
 #include "node/common/campaign_id.h"
+#include "node/inbound/api/json.h"
+#include "node/inbound/api/json_writer.h"
+#include "node/inbound/streams/provider_fields.h"
 #include "node/inbound/streams/stream_fields.h"
 #include "node/inbound/streams/streams.h"
 #include "node/security/auth/users.h"
@@ -29,6 +32,22 @@ std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
   }
 }
 
+// Those of an HTTP request take precedence over those of its header fields.
+void AddProviderLabels(const ProviderOptions& options, command::Envelope& envelope) {
+  for (const std::string& tag : options.tags) {
+    if (std::count(envelope.tags().begin(), envelope.tags().end(), tag) == 0)
+      envelope.add_tags(tag);
+  }
+  if (options.metadata.empty()) return;
+  JsonValue object = ReadObjectField("metadata", envelope.metadata()).value_or(JsonValue());
+  object.kind = JsonValue::Kind::kObject;
+  for (const auto& [name, value] : options.metadata) {
+    if (object.Find(name) == nullptr)
+      object.items.push_back({JsonValue::Kind::kString, name, value, {}});
+  }
+  envelope.set_metadata(JsonWriter().Value(object).Take());
+}
+
 }  // namespace
 
 absl::Status StreamIntake::Inspect(const smtp::Envelope& envelope, const Parts& parts,
@@ -39,26 +58,43 @@ absl::Status StreamIntake::Inspect(const smtp::Envelope& envelope, const Parts& 
   return status;
 }
 
+void StreamIntake::Replace(std::optional<std::string> content,
+                           std::shared_ptr<const std::string>* piece) {
+  if (!content) return;
+  removed_bytes_ += (*piece)->size() - content->size();
+  *piece = std::make_shared<const std::string>(*std::move(content));
+}
+
 absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& parts,
                                   std::shared_ptr<const std::string>* piece) {
-  release_at_ = envelope.release_at;
   HOLDFAST_ASSIGN_OR_RETURN(StreamFields fields, TakeStreamFields(**piece));
-  if (fields.content) {
-    removed_bytes_ = (*piece)->size() - fields.content->size();
-    *piece = std::make_shared<const std::string>(*std::move(fields.content));
+  Replace(std::move(fields.content), piece);
+  ProviderFields foreign;
+  if (parts.level >= kProviderFieldsLevel) {
+    HOLDFAST_ASSIGN_OR_RETURN(foreign, TakeProviderFields(**piece, envelope, parts.policy));
   }
+  Replace(std::move(foreign.content), piece);
+  options_ = std::move(foreign.options);
+  release_at_ = std::max(envelope.release_at, options_.send_at);
   campaign_ = std::move(fields.campaign);
   const StreamRequest request{.stream = envelope.stream.empty() ? fields.stream : envelope.stream,
                               .user = envelope.client.auth_user,
                               .is_mailing = !campaign_.empty()};
   HOLDFAST_ASSIGN_OR_RETURN(const StreamSettings* const stream,
-                            ChooseStream(parts.policy, request));
-  if (!campaign_.empty()) {
+                            ChooseStream(parts.policy.settings(), request));
+  // listmonk adds its field unasked, so that must not move mail to another stream.
+  const bool is_counted = !campaign_.empty() || (stream != nullptr && stream->bulk);
+  if (campaign_.empty()) campaign_ = std::move(foreign.listmonk_campaign);
+  if (options_.ignores_opt_outs && !campaign_.empty()) {
+    return absl::InvalidArgumentError("X-SMTPAPI: bypass_list_management is not for campaigns");
+  }
+  if (is_counted && !campaign_.empty()) {
     const std::string& user = envelope.client.auth_user;
     campaign_id_ = CampaignId(
         parts.records == nullptr ? user : UserIdScope(*parts.records->Current(), user), campaign_);
   }
-  ignores_opt_outs_ = envelope.ignores_opt_outs && stream != nullptr && campaign_.empty();
+  ignores_opt_outs_ = (envelope.ignores_opt_outs || options_.ignores_opt_outs) &&
+                      stream != nullptr && campaign_.empty();
   if (ignores_opt_outs_ && parts.level < kApiStreamLevel) {
     return absl::InvalidArgumentError("bypass_list_management needs feature level 4");
   }
@@ -78,13 +114,17 @@ void StreamIntake::Complete(command::Enqueue* enqueue) const {
     enqueue->set_due_us(release_us);
     envelope.set_release_us(release_us);
   }
+  AddProviderLabels(options_, envelope);
+  if (!campaign_.empty()) {
+    envelope.set_campaign(campaign_);
+    envelope.set_mailing(campaign_id_);
+    // Events repeat the campaign only of a message that has another label: see queue::LabelsOf().
+    if (stream_.empty() && envelope.metadata().empty()) envelope.set_metadata("{}");
+  }
   if (stream_.empty()) return;
   envelope.set_stream(stream_);
   envelope.set_bulk(bulk_);
   envelope.set_ignores_opt_outs(ignores_opt_outs_);
-  if (campaign_.empty()) return;
-  envelope.set_campaign(campaign_);
-  envelope.set_mailing(campaign_id_);
 }
 
 }  // namespace holdfast::node

@@ -1,6 +1,7 @@
 // node/inbound/streams/stream_intake.h
-// StreamIntake puts one submission into its stream and campaign. The mail of untrusted clients is
-// in no stream, and keeps its header fields. Use it only from feature level 3 on.
+// StreamIntake puts one submission into its stream and campaign, and applies the providers' control
+// fields. The mail of untrusted clients is in no stream, and keeps its header fields. Use it only
+// from feature level 3 on.
 // Threads: owned by the submission.
 #pragma once
 
@@ -10,7 +11,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "node/config/settings.h"
+#include "node/inbound/streams/provider_options.h"
 #include "smtp/protocol/reply.h"
 #include "smtp/server/envelope.h"
 
@@ -21,35 +22,41 @@ class Enqueue;
 namespace holdfast::node {
 
 class Groups;
+class PolicySnapshot;
 class RecordHolder;
 
 class StreamIntake {
  public:
   struct Parts {
-    const PolicySettings& policy;
+    const PolicySnapshot& policy;
     const Groups& groups;
     uint32_t level = 0;                     // The cluster's feature level.
     const RecordHolder* records = nullptr;  // Null: there are no users.
   };
 
   // `piece` is the first of the content. It is replaced if header fields are removed. Fails as
-  // TakeStreamFields(), ChooseStream() and CheckStreamRoom() do, and then sets refusal().
+  // TakeStreamFields(), TakeProviderFields(), ChooseStream() and CheckStreamRoom() do, and then
+  // sets refusal().
   absl::Status Inspect(const smtp::Envelope& envelope, const Parts& parts,
                        std::shared_ptr<const std::string>* piece);
-  // Adds the stream, campaign and release time to an otherwise complete command.
+  // Adds the stream, campaign, labels and release time to an otherwise complete command.
   void Complete(command::Enqueue* enqueue) const;
 
   const std::optional<smtp::Reply>& refusal() const { return refusal_; }
+  // The sender wants the message accepted, but not delivered.
+  bool test_mode() const { return options_.test_mode; }
 
  private:
   absl::Status Choose(const smtp::Envelope& envelope, const Parts& parts,
                       std::shared_ptr<const std::string>* piece);
+  void Replace(std::optional<std::string> content, std::shared_ptr<const std::string>* piece);
 
+  ProviderOptions options_;
   std::string stream_;
   bool bulk_ = false;
   bool ignores_opt_outs_ = false;
   std::string campaign_;
-  std::string campaign_id_;
+  std::string campaign_id_;  // Empty: the campaign is only a label.
   std::optional<absl::Time> release_at_;
   uint64_t removed_bytes_ = 0;
   std::optional<smtp::Reply> refusal_;

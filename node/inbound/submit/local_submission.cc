@@ -5,6 +5,9 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/inbound/streams/stream_fields.h"
+#include "smtp/mime/header_fields.h"
+#include "smtp/mime/trace_header.h"
 #include "smtp/protocol/address.h"
 #include "smtp/stream/no_throw.h"
 #include "smtp/stream/timer.h"
@@ -35,6 +38,16 @@ std::optional<ApiProblem> CheckEnvelopeAddress(std::string_view address) {
                            smtp::Printable(address, kQuotedAddressBytesMax))};
 }
 
+// False also for content that does not begin with a header field, which the session repairs.
+bool HeaderLacksDate(std::string_view content) {
+  if (content.find(' ') < content.find(':') || !StartsWithField(content)) return false;
+  while (StartsWithField(content)) {
+    const std::optional<smtp::HeaderField> field = smtp::TakeField(content);
+    if (!field || smtp::EqualsIgnoreCase(field->name, "Date")) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 LocalSubmission::LocalSubmission(const Parts& parts, const smtp::SessionOptions& options,
@@ -55,6 +68,9 @@ std::string LocalSubmission::Commands() {
   if (recipients.empty()) problem = InvalidField("", "has no recipient");
   if (message_.send_at && *message_.send_at > parts_.clock.Now() + kSendAtAheadMax) {
     problem = InvalidField("", "must not be scheduled more than 30 days ahead");
+  } else if (message_.send_at > parts_.clock.Now() && HeaderLacksDate(message_.content)) {
+    // Mail programs sort by this field.
+    message_.content.insert(0, format("Date: {}\r\n", smtp::Rfc5322Date(*message_.send_at)));
   }
   if (smtp::Printable(message_.campaign, message_.campaign.size()) != message_.campaign) {
     problem = InvalidField("", "has control characters in the name of its campaign");

@@ -111,8 +111,10 @@ class GroupSubmission final : public smtp::Submission {
   boost::asio::awaitable<absl::StatusOr<std::optional<SeenMessage>>> FindReplayed(
       const smtp::FinalFacts& facts);
 
+  // Empty: the message is not to be discarded.
+  std::string DiscardReason(const smtp::FinalFacts& facts) const;
   // Ends the message that was just enqueued as held. If that fails, it stays held.
-  boost::asio::awaitable<void> Discard(std::string reason);
+  boost::asio::awaitable<void> Discard(smtp::FinalFacts facts);
 
   // The client hears only that it should come again. Returns `why`.
   absl::Status LogWhy(absl::Status why, const smtp::FinalFacts& facts) const;
@@ -212,8 +214,7 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Write(
   if (held_ == nullptr && parts.level != nullptr && parts.level->Speaks(3)) {
     const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
     absl::Status chosen = stream_.Inspect(
-        *envelope_, {policy->settings(), parts.groups, parts.level->agreed(), parts.records},
-        &chunk);
+        *envelope_, {*policy, parts.groups, parts.level->agreed(), parts.records}, &chunk);
     if (!chosen.ok()) co_return chosen;
   }
   const uint64_t held_bytes = held_ == nullptr ? 0 : held_->size();
@@ -297,8 +298,7 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
       now + (envelope.reverse_path.empty() ? retry.null_sender_expiry : retry.expiry)));
   enqueue.set_due_us(enqueue.accepted_us());
   stream_.Complete(&enqueue);
-  if (facts.filtered) {
-    const std::string& discard = facts.filtered->discard_reason;
+  if (const std::string discard = DiscardReason(facts); facts.filtered || !discard.empty()) {
     enqueue.set_held_reason(discard.empty() ? facts.filtered->hold_reason : discard);
     enqueue.set_held(!enqueue.held_reason().empty());
   }
@@ -390,10 +390,16 @@ boost::asio::awaitable<absl::Status> GroupSubmission::TakeFromLimit(absl::Durati
   co_return taken;
 }
 
-boost::asio::awaitable<void> GroupSubmission::Discard(std::string reason) {
+std::string GroupSubmission::DiscardReason(const smtp::FinalFacts& facts) const {
+  if (stream_.test_mode()) return std::string(kTestModeReason);
+  return facts.filtered ? facts.filtered->discard_reason : "";
+}
+
+boost::asio::awaitable<void> GroupSubmission::Discard(smtp::FinalFacts facts) {
+  const smtp::Envelope& envelope = facts.filtered ? *facts.filtered->envelope : *envelope_;
   const Clock& clock = path_.parts_.clock;
   command::Command command =
-      DiscardCommand(queue_id_, *envelope_, reason, path_.node_, clock.Now());
+      DiscardCommand(queue_id_, envelope, DiscardReason(facts), path_.node_, clock.Now());
   std::vector<raft::Body> none;
   const absl::Status status = co_await Propose(std::move(command), std::move(none),
                                                clock.SinceBoot() + path_.parts_.commit_timeout);
@@ -438,9 +444,7 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   path_.parts_.metrics.commit_seconds.Observe(
       absl::ToDoubleSeconds(path_.parts_.clock.SinceBoot() - start));
   held_.reset();
-  if (status.ok() && facts.filtered && !facts.filtered->discard_reason.empty()) {
-    co_await Discard(facts.filtered->discard_reason);
-  }
+  if (status.ok() && !DiscardReason(facts).empty()) co_await Discard(facts);
   if (status.ok()) co_return queue_id_;
   // Nothing happened, for sure: what was sent in chunks is to be freed.
   decided_ = status.code() == absl::StatusCode::kDeadlineExceeded;

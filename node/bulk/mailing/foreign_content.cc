@@ -1,0 +1,108 @@
+#include "node/bulk/mailing/foreign_content.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+
+#include "base/text.h"
+#include "node/inbound/streams/provider_fields.h"
+#include "smtp/compose/header_writer.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kForeignTagBytesMax = 80;
+constexpr size_t kNamedForeignTagsMax = 5;
+
+struct ForeignSyntax {
+  std::string_view open;
+  std::string_view close;
+};
+
+// A bare %NAME% is left out, since percent-encoded URLs look the same.
+constexpr ForeignSyntax kForeignSyntaxes[] = {
+    {"*|", "|*"},               // Mailchimp
+    {"*%7C", "%7C*"},           // The same in a link, after an HTML editor has encoded it.
+    {"%recipient", "%"},        // Mailgun
+    {"%unsubscribe", "%"},      // Mailgun
+    {"%tag_unsubscribe", "%"},  // Mailgun
+    {"<%", "%>"},               // SendGrid
+    {"[%", "%]"},               // SendGrid
+    {"{%", "%}"},               // Klaviyo, Brevo, Keila
+    {"%%", "%%"},               // Salesforce
+    {"[[", "]]"},               // Mailjet, Constant Contact
+    {"{$", "}"},                // MailerLite
+    {"{contactfield=", "}"},    // Mautic
+    {"{unsubscribe_", "}"},     // Mautic
+    {"[unsubscribe", "]"},      // Sendy, Campaign Monitor
+    {"<unsubscribe", ">"},      // Sendy, Campaign Monitor
+    {"%UNSUBSCRIBE", "%"},      // ActiveCampaign
+    {"%FIRSTNAME", "%"},        // ActiveCampaign
+};
+
+// `found`: the place of each tag.
+void FindForeignTags(std::string_view part, std::string_view text,
+                     std::map<std::string_view, std::string>& found) {
+  for (const auto& [open, close] : kForeignSyntaxes) {
+    for (size_t at = text.find(open); at != text.npos && found.size() < kNamedForeignTagsMax;
+         at = text.find(open, at + 1)) {
+      const size_t end = text.substr(at, kForeignTagBytesMax).find(close, open.size());
+      if (end == text.npos || (at > 0 && text[at - 1] == '{')) continue;
+      const std::string_view tag = text.substr(at, end + close.size());
+      if (tag.find('\n') != tag.npos || std::ranges::none_of(tag, absl::ascii_isalpha)) continue;
+      if (!found.contains(tag)) {
+        found[tag] = format("{}, line {}", part, std::ranges::count(text.substr(0, at), '\n') + 1);
+      }
+      at += tag.size() - 1;
+    }
+  }
+}
+
+}  // namespace
+
+std::string ForeignTagsWarning(const admin::MailingContent& content) {
+  if (content.no_mustache()) return "";
+  std::map<std::string_view, std::string> found;
+  FindForeignTags("from", content.from(), found);
+  FindForeignTags("subject", content.subject(), found);
+  FindForeignTags("text", content.text(), found);
+  FindForeignTags("html", content.html(), found);
+  for (const admin::MailingHeader& header : content.headers()) {
+    FindForeignTags(header.name(), header.value(), found);
+  }
+  if (found.empty()) return "";
+  std::string tags;
+  for (const auto& [tag, place] : found) {
+    tags += format("{}{} ({})", tags.empty() ? "" : ", ", smtp::Excerpt(tag), place);
+  }
+  return format(
+      "merge tags of another product are sent as they are: {}; write variables as "
+      "{{{{first_name}}}}, and the unsubscribe link as {{{{unsubscribe_url}}}}",
+      tags);
+}
+
+absl::Status CheckProviderFields(const admin::CreateMailingRequest& request,
+                                 const RouteSettings& route) {
+  const auto check = [&route](const auto& headers) {
+    for (const admin::MailingHeader& header : headers) {
+      const std::optional<MailProvider> provider = ProviderOfField(header.name());
+      if (!provider || LeadsToProvider(route, *provider)) continue;
+      ProviderOptions options;
+      if (ReadProviderField(header.name(), header.value(), &options).ok() && !options.send_at &&
+          !options.test_mode && !options.ignores_opt_outs) {
+        continue;
+      }
+      return BadParameter(format("headers/{}", header.name()),
+                          "a mailing cannot honour this provider's field; remove it");
+    }
+    return absl::OkStatus();
+  };
+  for (const admin::MailingRecipient& recipient : request.recipients()) {
+    HOLDFAST_RETURN_IF_ERROR(check(recipient.headers()));
+  }
+  return check(request.content().headers());
+}
+
+}  // namespace holdfast::node

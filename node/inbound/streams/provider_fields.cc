@@ -1,0 +1,153 @@
+#include "node/inbound/streams/provider_fields.h"
+
+#include <absl/strings/str_split.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/ascii.h"
+#include "node/inbound/api/message_submitter.h"
+#include "node/inbound/streams/stream_fields.h"
+#include "smtp/mime/header_fields.h"
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kControlFieldsMax = 100;
+// As for requests by HTTP.
+constexpr size_t kFieldTagsMax = 16;
+constexpr size_t kFieldTagBytesMax = 255;
+constexpr size_t kFieldMetadataBytesMax = 8 << 10;
+
+struct ProviderTraits {
+  MailProvider provider;
+  std::string_view hosts;  // The end of its SMTP servers' names.
+  std::string_view mark;   // A field that it adds to the mail that it sends.
+};
+
+constexpr ProviderTraits kProviderTraits[] = {
+    {MailProvider::kMailgun, ".mailgun.org", "X-Mailgun-Sid"},
+    {MailProvider::kSendGrid, ".sendgrid.net", "X-SG-EID"},
+    {MailProvider::kPostmark, ".postmarkapp.com", "X-PM-Message-Id"},
+    {MailProvider::kMandrill, ".mandrillapp.com", "X-Mandrill-User"},
+    {MailProvider::kSes, ".amazonaws.com", "X-SES-Outgoing"},
+    {MailProvider::kSes, ".api.aws", "X-SES-Outgoing"},
+    {MailProvider::kSparkPost, ".sparkpostmail.com", "X-MSFBL"},
+    {MailProvider::kMailjet, ".mailjet.com", "X-MJ-Mid"},
+};
+
+struct ScannedHeader {
+  struct Control {
+    MailProvider provider;
+    smtp::HeaderField field;
+    size_t begin;
+    size_t end;
+  };
+  std::vector<Control> controls;
+  std::vector<std::string_view> signatures;
+  std::string_view listmonk_campaign;
+  bool is_forwarded = false;
+};
+
+ScannedHeader ScanForControls(std::string_view content) {
+  ScannedHeader header;
+  for (std::string_view rest = content; StartsWithField(rest);) {
+    const size_t begin = content.size() - rest.size();
+    const std::optional<smtp::HeaderField> field = smtp::TakeField(rest);
+    if (!field) break;
+    for (const ProviderTraits& traits : kProviderTraits) {
+      header.is_forwarded |= smtp::EqualsIgnoreCase(field->name, traits.mark);
+    }
+    if (const std::optional<MailProvider> provider = ProviderOfField(field->name)) {
+      header.controls.push_back({*provider, *field, begin, content.size() - rest.size()});
+    } else if (smtp::EqualsIgnoreCase(field->name, "DKIM-Signature")) {
+      header.signatures.push_back(field->text);
+    } else if (smtp::EqualsIgnoreCase(field->name, "X-Listmonk-Campaign")) {
+      header.listmonk_campaign = Trimmed(field->text);
+    }
+  }
+  return header;
+}
+
+// In lower case. Among them are the names in h=; no other word looks like a control field.
+std::set<std::string> WordsOfSignatures(const std::vector<std::string_view>& signatures) {
+  std::set<std::string> words;
+  for (const std::string_view signature : signatures) {
+    for (const auto word : absl::StrSplit(ToAbsl(signature), absl::ByAnyChar(":;="))) {
+      words.insert(smtp::ToLowerAscii(Trimmed(FromAbsl(word))));
+    }
+  }
+  return words;
+}
+
+size_t RecipientsRoutedTo(MailProvider provider, const smtp::Envelope& envelope,
+                          const PolicySnapshot& policy) {
+  return static_cast<size_t>(std::ranges::count_if(envelope.recipients, [&](const auto& one) {
+    return LeadsToProvider(policy.RouteFor(one.destination, envelope.reverse_path), provider);
+  }));
+}
+
+absl::Status CheckFieldOptions(std::string_view name, const ProviderOptions& options,
+                               absl::Time now) {
+  const auto is_valid = [](const std::string& tag) {
+    return tag.size() <= kFieldTagBytesMax && std::ranges::none_of(tag, absl::ascii_iscntrl);
+  };
+  if (options.tags.size() > kFieldTagsMax || !std::ranges::all_of(options.tags, is_valid)) {
+    return BadParameter(name, format("a message has at most {} tags of {} printable characters",
+                                     kFieldTagsMax, kFieldTagBytesMax));
+  }
+  if (JsonObjectOf(options.metadata).size() > kFieldMetadataBytesMax) {
+    return BadParameter(name,
+                        format("the values are larger than {} KiB", kFieldMetadataBytesMax >> 10));
+  }
+  if (options.send_at > now + kSendAtAheadMax) {
+    return BadParameter(name, "the time is more than 30 days ahead");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
+                                                  const smtp::Envelope& envelope,
+                                                  const PolicySnapshot& policy) {
+  const ScannedHeader header = ScanForControls(content);
+  ProviderFields fields;
+  if (header.is_forwarded) return fields;
+  fields.listmonk_campaign = smtp::Printable(header.listmonk_campaign, kCampaignBytesMax);
+  if (header.controls.empty()) return fields;
+  const std::set<std::string> signed_names = WordsOfSignatures(header.signatures);
+  std::map<MailProvider, size_t> routed;
+  size_t copied = 0;
+  size_t read = 0;
+  for (const auto& [provider, field, begin, end] : header.controls) {
+    if (!routed.contains(provider))
+      routed[provider] = RecipientsRoutedTo(provider, envelope, policy);
+    if (routed[provider] == envelope.recipients.size()) continue;
+    if (++read > kControlFieldsMax) {
+      return BadParameter(field.name, format("there are over {} such fields", kControlFieldsMax));
+    }
+    HOLDFAST_RETURN_IF_ERROR(ReadProviderField(field.name, field.text, &fields.options));
+    HOLDFAST_RETURN_IF_ERROR(CheckFieldOptions(field.name, fields.options, envelope.received));
+    if (routed[provider] > 0 || signed_names.contains(smtp::ToLowerAscii(field.name))) continue;
+    if (!fields.content) fields.content.emplace().reserve(content.size());
+    fields.content->append(content.substr(copied, begin - copied));
+    copied = end;
+  }
+  if (fields.content) fields.content->append(content.substr(copied));
+  return fields;
+}
+
+bool LeadsToProvider(const RouteSettings& route, MailProvider provider) {
+  const std::string host = smtp::ToLowerAscii(route.host);
+  return route.keep_provider_fields ||
+         std::ranges::any_of(kProviderTraits, [&](const ProviderTraits& traits) {
+           return traits.provider == provider && host.ends_with(traits.hosts);
+         });
+}
+
+}  // namespace holdfast::node
