@@ -286,6 +286,23 @@ void SessionCore::Report(const Reply& reply, std::string to) {
   if (transaction_) rejection.from = Printable(transaction_->mail.reverse_path.mailbox(), 1024);
   rejection.to = std::move(to);
   rejection.queue_id = queue_id_;
+  rejection.failed_user = failed_user_;
+  // Other commands fail without ending the transaction.
+  if (transaction_ && rejection.to.empty() &&
+      (verb_ == "DATA" || verb_ == "BDAT" || reply.code() == 421)) {
+    for (const EnvelopeRecipient& one : transaction_->recipients) {
+      rejection.recipients.push_back(Printable(one.mailbox, 1024));
+      const auto original = ParseOriginalRecipient(one.orcpt.value_or(""), /*smtputf8=*/true);
+      if (original && !EqualsIgnoreCase(original->address, one.mailbox)) {
+        rejection.recipients.push_back(Printable(original->address, 1024));
+      }
+    }
+  }
+  if (!queue_id_.empty()) {
+    rejection.from_address = final_.from_address;
+    rejection.subject = final_.subject;
+    rejection.message_id = Printable(headers_.message_id(), 998);
+  }
   observer_.OnRejected(client_, rejection, reply);
 }
 

@@ -47,7 +47,10 @@ void SessionCore::OnMail(std::string_view arguments) {
 
   const uint64_t bytes_max = options_.limits.message_bytes_max;
   if (mail.parameters.size_bytes.value_or(0) > bytes_max) {
-    return Refuse(Reply(552, {5, 3, 4}, format("Message size exceeds the limit of {}", bytes_max)));
+    transaction_ = Transaction();  // Only for the observer.
+    transaction_->mail = std::move(mail);
+    Refuse(Reply(552, {5, 3, 4}, format("Message size exceeds the limit of {}", bytes_max)));
+    return transaction_.reset();
   }
   if (const auto refusal = ReadFutureRelease(policy_, client_, mail)) return Fail(*refusal);
   MailDecision decision = policy_.OnMail(client_, mail);
