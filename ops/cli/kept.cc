@@ -418,8 +418,8 @@ void DefaultToAllDomains(admin::KeptSelection* selection) {
 }
 
 bool HasLetterConditions(const admin::KeptSelection& selection) {
-  return selection.removed() || selection.quarantined() || selection.unreported() ||
-         !selection.queue_ids().empty() || !selection.sender().empty() ||
+  return selection.delivered() || selection.removed() || selection.quarantined() ||
+         selection.unreported() || !selection.queue_ids().empty() || !selection.sender().empty() ||
          !selection.user().empty() || !selection.cause().empty() || !selection.job().empty();
 }
 
@@ -438,6 +438,9 @@ void AddCopyIds(CLI::App* verb, const SharedSelection& selection) {
           },
           "only the undelivered mail with these queue ids")
       ->check(RefuseEmptySelector);
+  verb->add_flag_callback(
+      "--delivered", [selection] { selection->set_delivered(true); },
+      "with ID: the copies of delivered mail instead");
 }
 
 void AddCopyOptions(CLI::App* verb, const SharedSelection& selection, const char* recipient_names) {

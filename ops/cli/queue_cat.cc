@@ -96,6 +96,33 @@ bool CatCopy(Session& session, const admin::QueueCatRequest& asked,
   return true;
 }
 
+// Selects all copies of a message that has left the queue. Empty if it is queued, or has none.
+admin::KeptSelection CopiesOfEnded(Session& session, const std::string& queue_id) {
+  admin::QueueShowRequest show;
+  show.set_queue_id(queue_id);
+  admin::QueueShowResponse queued;
+  if (session.Ask(&admin::Admin::Stub::QueueShow, show, &queued).error_code() !=
+      grpc::StatusCode::NOT_FOUND)
+    return {};
+  admin::KeptListRequest request;
+  request.set_page_size(1);
+  admin::KeptSelection& selection = *request.mutable_selection();
+  selection.add_queue_ids(queue_id);
+  selection.set_failed(true);
+  selection.set_removed(true);
+  selection.set_quarantined(true);
+  // Dead letters come first, because they have an index.
+  for (admin::KeptListResponse page;
+       session.Ask(&admin::Kept::Stub::KeptList, request, &page).ok();) {
+    if (!page.copies().empty()) return selection;
+    request.set_page_token(page.next_page_token());
+    if (!page.next_page_token().empty()) continue;
+    if (selection.delivered()) break;
+    selection.set_delivered(true);
+  }
+  return {};
+}
+
 void RunCat(Session& session, const admin::QueueCatRequest& request,
             const admin::KeptSelection& selection) {
   admin::StoredMessage message;
@@ -128,8 +155,8 @@ void RunCat(Session& session, const admin::QueueCatRequest& request,
 }  // namespace
 
 void AddCat(CLI::App& queue, Session& session) {
-  CLI::App* const verb =
-      queue.add_subcommand("cat", "Print the header of a queued message, or the whole message");
+  CLI::App* const verb = queue.add_subcommand(
+      "cat", "Print the header of a queued or kept message, or the whole message");
   const auto request = std::make_shared<admin::QueueCatRequest>();
   verb->add_option("ID", *request->mutable_queue_id(), "queue id")->check(RefuseEmptySelector);
   const auto selection = std::make_shared<admin::KeptSelection>();
@@ -148,6 +175,7 @@ void AddCat(CLI::App& queue, Session& session) {
   session.OnRun(verb, [&session, request, selection] {
     if (request->queue_id().empty() && selection->ByteSizeLong() == 0)
       throw CLI::RequiredError("ID");
+    if (selection->ByteSizeLong() == 0) *selection = CopiesOfEnded(session, request->queue_id());
     RunCat(session, *request, *selection);
   });
 }

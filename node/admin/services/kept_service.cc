@@ -304,6 +304,12 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
                               ForEachPage(selection, "", WorkUntil(call), find));
     if (missing.empty() || !rest.empty()) return absl::OkStatus();
+    if (!selection.is_indexed_by_id()) {
+      return MakeStatus(absl::StatusCode::kNotFound,
+                        "no copy of {} is kept; delivered mail is kept only for hosted domains "
+                        "with keep_delivered",
+                        missing.begin()->text());
+    }
     return MakeStatus(
         absl::StatusCode::kNotFound,
         "no dead letter {0} matches; see `holdfast kept list --failed --removed --quarantined {0}`",

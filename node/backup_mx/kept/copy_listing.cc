@@ -23,7 +23,7 @@ class CopyMerge {
       : selection_(selection), first_(first), first_position_(ListPositionOf(first)) {}
 
   absl::Status AddGroup(const queue::TablesReader& rows) {
-    if (!selection_.queue_ids.empty()) {
+    if (selection_.is_indexed_by_id()) {
       for (const queue::QueueId& id : selection_.queue_ids) AddMessage(rows, id);
     } else if (!selection_.domains.empty() && selection_.domains.size() <= kMergedDomainsMax) {
       for (const std::string& domain : selection_.domains) AddDomain(rows, domain);

@@ -132,6 +132,14 @@ absl::Status ResolveLetterFields(const admin::KeptSelection& asked, MailSelectio
   selection->unreported = asked.unreported();
   const bool has_failed = asked.failed() || (!asked.removed() && !asked.quarantined());
   selection->kind = has_failed ? SelectedKind::kFailed : SelectedKind::kNone;
+  if (asked.delivered()) {
+    if (asked.queue_ids().empty())
+      return absl::InvalidArgumentError("--delivered needs a queue id");
+    if (!has_failed)
+      return absl::InvalidArgumentError(
+          "--delivered with --removed or --quarantined also needs --failed");
+    selection->kind = asked.failed() ? SelectedKind::kKept : SelectedKind::kDelivered;
+  }
   if (asked.queue_ids_size() > kSelectedIdsMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument, "more than {} queue ids",
                       kSelectedIdsMax);
@@ -215,8 +223,9 @@ void ScanCopies(const queue::TablesReader& rows, std::string_view cursor, CopySc
     if (!scan.Read(rows, range, cursor)) break;
   }
   if (!selection.domains.empty()) return;
-  if (selection.queue_ids.empty()) {
+  if (!selection.is_indexed_by_id()) {
     scan.Read(rows, queue::PrefixRange(queue::FamilyPrefix(queue::KeyFamily::kCopy)), cursor);
+    return;
   }
   std::set<std::string> keys;  // More than a page can read.
   for (const queue::QueueId& id : selection.queue_ids) {
@@ -354,8 +363,8 @@ bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory categ
 }
 
 bool SelectsDeadLetters(const admin::KeptSelection& selection) {
-  return selection.removed() || selection.quarantined() || selection.unreported() ||
-         !selection.queue_ids().empty() || !selection.sender().empty() ||
+  return selection.delivered() || selection.removed() || selection.quarantined() ||
+         selection.unreported() || !selection.queue_ids().empty() || !selection.sender().empty() ||
          !selection.user().empty() || !selection.cause().empty() || !selection.job().empty();
 }
 
@@ -452,6 +461,7 @@ std::string SelectionText(const admin::KeptSelection& selection) {
   if (selection.has_until()) {
     words.push_back(format("--until {}", MicrosText(MicrosOf(selection.until()))));
   }
+  if (selection.delivered()) words.emplace_back("--delivered");
   if (selection.failed()) words.emplace_back("--failed");
   if (selection.waiting()) words.emplace_back("--waiting");
   if (selection.removed()) words.emplace_back("--removed");

@@ -49,6 +49,11 @@ struct MailSelection {
   std::string user;
   std::string cause;
   std::string failed_in_job;
+
+  // Only dead letters have an index by queue id.
+  bool is_indexed_by_id() const {
+    return !queue_ids.empty() && (kind == Kind::kFailed || kind == Kind::kNone);
+  }
 };
 
 // False: no copy of this category is selected.
