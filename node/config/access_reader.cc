@@ -7,6 +7,7 @@
 #include "node/config/access_settings.h"
 #include "node/config/config_values.h"
 #include "proto/config.pb.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -38,16 +39,15 @@ AccessKey ClientAccessKey(std::string_view text) {
 }
 
 AccessKey RecipientAccessKey(std::string_view text) {
-  if (text.starts_with('@')) return smtp::DomainKey(text.substr(1));
+  if (text.starts_with("*@")) text.remove_prefix(1);
   if (text.find('@') == std::string_view::npos) return HostAccessKey(text);
-  if (text.starts_with("*@")) return std::nullopt;  // Valid, but meant as a wildcard.
-  const bool any_domain = text.ends_with('@');
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const auto path = smtp::ParseMailbox(format("{}{}", text, any_domain ? "a" : ""), rules).path;
-  if (!path) return std::nullopt;
-  return format("{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(path->local_part)),
-                any_domain ? "" : path->domain_key);
+  const bool any_domain = text.size() > 1 && text.ends_with('@');
+  const absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(
+      format("{}{}", text, any_domain ? "any.example" : ""), {.whole_domain = true});
+  if (!address.ok()) return std::nullopt;
+  const std::string key = address->Key();
+  if (key.starts_with('@')) return key.substr(1);
+  return any_domain ? key.substr(0, key.rfind('@') + 1) : key;
 }
 
 AccessKey SenderAccessKey(std::string_view text) {

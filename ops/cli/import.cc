@@ -297,9 +297,10 @@ void AddImport(CLI::App& app, Session& session) {
   verb->add_option("--secrets", request->secrets,
                    "write the passwords for other servers and the keys of blocklists into this "
                    "directory, one file each");
-  verb->add_option("--hosted", request->hosted,
-                   "make the relay domains hosted domains, and write their lists into this "
-                   "directory; default: only if they are too large for the policy, next to it");
+  verb->add_option(
+      "--hosted", request->hosted,
+      "make the relay domains hosted domains, and write their lists into this "
+      "directory; default: only if they are verified or too large for the policy, next to it");
   verb->add_option("--postmaster", request->postmaster,
                    "address that receives postmaster mail; default: from the Postfix aliases");
   verb->add_option("--master", request->master,

@@ -180,9 +180,6 @@ class AccessWriter {
                "must now authenticate on port {}, because a listener cannot require STARTTLS from "
                "trusted networks: remove ignore_trusted_networks if plain text is acceptable",
                server.port));
-    } else if (refusal != nullptr && server.accepts_untrusted) {
-      Note(*refusal, network,
-           "may send to the relay domains, because clients cannot be denied by address");
     } else if (refusal == nullptr && !server.accepts_untrusted) {
       Note(server.at, network,
            "may no longer send to the relay domains, because a listener accepts either all "

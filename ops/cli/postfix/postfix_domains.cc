@@ -70,8 +70,18 @@ class DomainWriter {
       for (const std::string& domain : relayed->second.whole_domains) Decide(domain, false);
     }
     const bool as_hosted = options_.prefer_hosted || !FitsPolicy();
+    std::vector<std::string> unverified;
     for (const std::string& pattern : order_) {
-      if (!as_hosted || !WriteHostedDomain(pattern)) WriteDomain(pattern);
+      if ((as_hosted || IsVerified(pattern)) && WriteHostedDomain(pattern)) continue;
+      if (IsVerified(pattern)) unverified.push_back(pattern);
+      WriteDomain(pattern);
+    }
+    if (!unverified.empty()) {
+      context_.notes.NotPossible(
+          options_.verification.from,
+          format("every recipient at {} is accepted, because only hosted domains are verified: "
+                 "replace these relay domains with `holdfast hosted add --profile backup`",
+                 AbridgedList(unverified)));
     }
     for (const auto& [name, domains] : with_mailboxes_) {
       context_.notes.NotPossible(
@@ -116,6 +126,13 @@ class DomainWriter {
       if (!recipients_.contains(name)) recipients_.emplace(name, ReadRecipients(context_, name));
       domain.recipients = &recipients_.at(name);
     }
+  }
+
+  // A domain with a recipient list is not: verification would accept addresses beyond the list.
+  bool IsVerified(const std::string& pattern) const {
+    const Domain& domain = domains_.at(pattern);
+    return domain.recipients != nullptr && options_.verification.Covers(pattern) &&
+           (domain.HasAll() || domain.recipients->whole_domains.contains(pattern));
   }
 
   // A wider pattern accepts every recipient there.
@@ -165,7 +182,8 @@ class DomainWriter {
     if (primary.empty()) return false;
     routing_.OmitRoute(pattern);
     if (hosted_.domains.empty()) hosted_.domains = lists::kDomainFileHeader;
-    hosted_.domains += lists::DomainFileLine({0, pattern, primary, "", ""});
+    hosted_.domains +=
+        lists::DomainFileLine({0, pattern, primary, IsVerified(pattern) ? "backup" : "", ""});
     if (has_all) return true;
     const size_t before = hosted_.recipients.size();
     for (size_t i = 0; has_list && i < list->second.size(); ++i) {

@@ -1,11 +1,12 @@
 // ops/cli/postfix/postfix_domains.h
 // Converts the domains and recipients that Postfix accepts from untrusted clients to relay_domains,
-// or to hosted domains if they are too many for a policy.
+// or to hosted domains if they are too many for a policy, or if their recipients are verified.
 // Threads: pure functions.
 #pragma once
 
 #include <string>
 
+#include "ops/cli/postfix/postfix_checks.h"
 #include "ops/cli/postfix/postfix_classes.h"
 #include "ops/cli/postfix/postfix_context.h"
 #include "ops/cli/postfix/postfix_transports.h"
@@ -23,10 +24,11 @@ struct PostfixDomainOptions {
   bool accepts_untrusted = false;
   // Makes hosted domains even if the policy could hold them.
   bool prefer_hosted = false;
+  PostfixVerification verification;
 };
 
-// Domains whose mail is forwarded by SMTP become relay domains, whatever their Postfix class. The
-// others would need local delivery. Call it before routing->Write().
+// Domains whose mail is forwarded by SMTP or LMTP become relay domains, whatever their Postfix
+// class. The others would need local delivery. Call it before routing->Write().
 PostfixHostedLists WritePostfixDomains(const PostfixContext& context, const PostfixClasses& classes,
                                        PostfixRouting* routing,
                                        const PostfixDomainOptions& options);

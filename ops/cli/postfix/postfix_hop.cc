@@ -37,7 +37,8 @@ std::string PostfixPort(std::string_view text) {
                                    {"smtps", "465"},
                                    {"submissions", "465"},
                                    {"ssmtp", "465"},
-                                   {"urd", "465"}}) {
+                                   {"urd", "465"},
+                                   {"lmtp", "24"}}) {
     if (text == name) return port;
   }
   return std::string(text);
@@ -87,9 +88,13 @@ PostfixDelivery ReadPostfixDelivery(std::string_view text, const PostfixTranspor
     delivery.kind = PostfixDelivery::Kind::kRetry;
   } else if (delivery.transport == "error" || command == "error") {
     delivery.kind = PostfixDelivery::Kind::kRefuse;
-  } else if (command == "smtp") {
+  } else if (command == "smtp" ||
+             (command == "lmtp" && !next.empty() && !next.starts_with("unix:"))) {
     delivery.kind = PostfixDelivery::Kind::kSend;
     delivery.hop = ReadPostfixHop(next);
+  } else if (command == "lmtp") {
+    delivery.kind = PostfixDelivery::Kind::kNone;
+    delivery.why = "LMTP needs a TCP address, such as lmtp:inet:127.0.0.1:24";
   } else if (command == "discard") {
     delivery.kind = PostfixDelivery::Kind::kDiscard;
   } else {

@@ -29,7 +29,7 @@ std::string PostfixPort(std::string_view text);
 struct PostfixDelivery {
   enum class Kind {
     kKeep,     // ":", as if there were no table.
-    kSend,     // By SMTP.
+    kSend,     // By SMTP, or by LMTP over TCP.
     kRefuse,   // Bounced.
     kRetry,    // Deferred until the configuration changes.
     kDiscard,  // Silently discarded.

@@ -80,9 +80,20 @@ void WriteNotices(const PostfixContext& context) {
   const std::string bare = LowerAscii(settings.Value("smtpd_forbid_bare_newline"));
   context.Take("smtpd_forbid_bare_newline");
   if (bare == "reject") {
-    context.policy.AddField("Strangers' mail.", "inbound", "bare_newlines: BARE_NEWLINES_REFUSE",
+    context.policy.AddField("Incoming mail.", "inbound", "bare_newlines: BARE_NEWLINES_REFUSE",
                             settings.At("smtpd_forbid_bare_newline"));
   }
+}
+
+void WriteSmtpUtf8(const PostfixContext& context) {
+  const PostfixSettings& settings = context.settings;
+  constexpr std::string_view kDiscard = "smtpd_discard_ehlo_keywords";
+  const bool is_discarded = settings.Lists(kDiscard, "smtputf8");
+  context.Take("smtputf8_enable");
+  if (is_discarded) context.Take(kDiscard);
+  if (!is_discarded && settings.IsOn("smtputf8_enable")) return;
+  context.policy.AddField("Incoming mail.", "inbound", "smtputf8: false",
+                          settings.At(is_discarded ? kDiscard : "smtputf8_enable"));
 }
 
 // Settings that are evaluated along with others and have no line of their own in the policy.
@@ -259,14 +270,16 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   WriteNames(context);
   WritePostfixPostmaster(context, source.postmaster);
   WriteNotices(context);
+  WriteSmtpUtf8(context);
   std::vector<PostfixServer> servers = ReadPostfixServers(context);
   WritePostfixAccess(context, &servers);
   const PostfixClasses classes(context);
   PostfixRouting routing(context, classes);
   const bool accepts_untrusted = std::any_of(
       servers.begin(), servers.end(), [](const auto& server) { return server.accepts_untrusted; });
-  result.hosted =
-      WritePostfixDomains(context, classes, &routing, {accepts_untrusted, source.prefer_hosted});
+  const PostfixVerification verification = WritePostfixChecks(context, servers);
+  result.hosted = WritePostfixDomains(context, classes, &routing,
+                                      {accepts_untrusted, source.prefer_hosted, verification});
   routing.Write();
   WritePostfixMilters(context, servers);
   const std::vector<PostfixSecret> zones = WritePostfixBlocklists(context, servers);

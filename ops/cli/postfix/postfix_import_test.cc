@@ -168,6 +168,66 @@ TEST(PostfixBlocklistsTest, PostscreenListsAreImportedIfTheyReachTheThresholdAlo
   EXPECT_FALSE(Has(WithNetworks(kSites, kMaster).policy(), "blocklists"));
 }
 
+TEST(PostfixChecksTest, RestrictionsKeepTheirOrderCodeAndMode) {
+  const Imported imported = WithNetworks(
+      "smtpd_helo_restrictions = warn_if_reject reject_non_fqdn_hostname, reject_unknown_client,\n"
+      "  permit, reject_non_fqdn_sender");
+  EXPECT_TRUE(Has(imported.policy(), "require: FQDN_HELO\n  record_only: true\n}"));
+  EXPECT_TRUE(Has(imported.policy(), "require: CONFIRMED_REVERSE_DNS\n  action: DEFER\n}"));
+  EXPECT_FALSE(Has(imported.policy(), "FQDN_SENDER"));
+  EXPECT_TRUE(imported.IsTaken("smtpd_helo_restrictions"));
+}
+
+TEST(PostfixChecksTest, WhatATableNoLongerDoesIsReported) {
+  const Imported imported = WithNetworks(
+      "smtpd_relay_restrictions = check_sender_access hash:/senders, permit_mynetworks,\n"
+      "  reject_unauth_destination, reject_rbl_client bl.example",
+      "", {{"/senders", "a@x.example OK\nx.example 550 5.7.1 Go away\n*.y.example REJECT\n"}});
+  EXPECT_TRUE(Has(imported.policy(), "senders: \"a@x.example\"\n  skip_blocklists: true"));
+  EXPECT_TRUE(Has(imported.policy(), "text: \"Go away\""));
+  for (const char* const part : {"does not permit relaying", "only untrusted", "*.y.example"}) {
+    EXPECT_TRUE(Has(imported.Lost("smtpd_relay_restrictions"), part));
+  }
+}
+
+TEST(PostfixChecksTest, VerifiedDomainsAreHostedWithTheProfileBackup) {
+  const Imported imported = WithNetworks(
+      "relay_domains = a.example b.example\nrelay_transport = lmtp:inet:store.example\n"
+      "smtpd_recipient_restrictions = inline:{a.example=reject_unverified_recipient}");
+  EXPECT_TRUE(Has(imported.result().hosted.domains, "a.example,lmtp:[store.example]:24,backup"));
+  EXPECT_EQ(imported.Relayed(), ".a.example .b.example b.example");
+  EXPECT_TRUE(Has(imported.policy(), "\"b.example\" next_hop: \"lmtp:[store.example]:24\" }"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_recipient_restrictions"), "at .a.example is accepted"));
+}
+
+TEST(PostfixChecksTest, SmtpUtf8StaysOff) {
+  EXPECT_TRUE(Imported("").settings().smtputf8);
+  for (const char* const line : {"smtputf8_enable = no", "compatibility_level = 0",
+                                 "smtpd_discard_ehlo_keywords = SMTPUTF8"}) {
+    EXPECT_FALSE(Imported(line).settings().smtputf8) << line;
+  }
+}
+
+TEST(PostfixRoutesTest, LmtpHasItsOwnTlsLevelAndNoLogin) {
+  constexpr std::string_view kStore = "relay_transport = lmtp:[store.example]:2424\n";
+  EXPECT_TRUE(Has(WithNetworks(format("{}smtp_tls_security_level = encrypt", kStore)).policy(),
+                  ":2424\" tls: TLS_MAY"));
+  EXPECT_TRUE(
+      Has(WithNetworks(format("{}lmtp_sasl_auth_enable = yes", kStore)).Lost("relay_transport"),
+          "held"));
+  EXPECT_TRUE(
+      Has(WithNetworks("relay_transport = lmtp:unix:private/x").Lost("relay_transport"), "TCP"));
+}
+
+TEST(PostfixRoutesTest, ALoginForEveryHostIsReportedBeyondTheRelayHost) {
+  const Imported imported(
+      "relayhost = [p.example]\nsmtp_sasl_auth_enable = yes\n"
+      "smtp_sasl_password_maps = static:relay:secret\n"
+      "transport_maps = inline:{x.example=smtp:[inner.example]}");
+  EXPECT_TRUE(Has(imported.Lost("x.example"), "if inner.example offers none"));
+  EXPECT_TRUE(imported.IsTaken("relayhost"));
+}
+
 TEST(PostfixMiltersTest, MiltersKeepTheirOrderOptionsAndSockets) {
   const Imported imported = WithNetworks(
       "smtpd_milters = inet:localhost:11332,\n"

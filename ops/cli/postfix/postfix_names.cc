@@ -65,7 +65,7 @@ constexpr Group kGroups[] = {
      "smtpd_client_message_rate_limit smtpd_client_new_tls_session_rate_limit "
      "smtpd_client_recipient_rate_limit"},
     {PostfixVerdict::kNotPossible,
-     "clients cannot be denied by address; add permitted ones to `blocklist_exceptions`",
+     "add denied clients to `inbound_checks`, and permitted ones to `blocklist_exceptions`",
      "postscreen_access_list"},
     {PostfixVerdict::kNotPossible,
      "this mail is delivered at once: use `holdfast destination pause` to defer it",
@@ -187,7 +187,7 @@ constexpr Group kGroups[] = {
      "milter_mail_macros milter_protocol milter_rcpt_macros milter_unknown_command_macros "
      "receive_override_options smtpd_command_filter smtpd_proxy_ehlo smtpd_proxy_options "
      "smtpd_proxy_timeout"},
-    {PostfixVerdict::kNoMeaning, "applies only to address checks that are not supported",
+    {PostfixVerdict::kNoMeaning, "applies only to Postfix's own address checks",
      "address_verify_cache_cleanup_interval address_verify_default_transport "
      "address_verify_local_transport address_verify_map address_verify_negative_cache "
      "address_verify_negative_expire_time address_verify_negative_refresh_time "

@@ -1,9 +1,11 @@
 #include "ops/cli/postfix/postfix_restrictions.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/text.h"
 
 namespace holdfast::cli {
@@ -38,11 +40,45 @@ constexpr std::pair<std::string_view, RuleKind> kEvaluated[] = {
     {"reject_unauth_destination", RuleKind::kRejectOtherDomain},
     {"defer_unauth_destination", RuleKind::kRejectOtherDomain},
     {"reject_plaintext_session", RuleKind::kRejectPlaintext},
+    {"reject_unverified_recipient", RuleKind::kVerifyRecipient},
+    // Untrusted clients can send only to the relay domains.
+    {"reject_non_fqdn_recipient", RuleKind::kSkip},
+    {"reject_unknown_recipient_domain", RuleKind::kSkip},
     // A node makes these checks by itself.
     {"reject_unlisted_recipient", RuleKind::kSkip},
     {"check_recipient_maps", RuleKind::kSkip},
     {"reject_unauth_pipelining", RuleKind::kSkip},
     {"reject_authenticated_sender_login_mismatch", RuleKind::kSkip}};
+
+struct NameRestriction {
+  std::string_view word;
+  std::string_view requirement;
+  std::string_view field;  // What it examines.
+  std::string_view code_setting;
+};
+
+constexpr NameRestriction kNameRestrictions[] = {
+    {"reject_invalid_helo_hostname", "VALID_HELO", "helo_names", "invalid_hostname_reject_code"},
+    {"reject_invalid_hostname", "VALID_HELO", "helo_names", "invalid_hostname_reject_code"},
+    {"reject_non_fqdn_helo_hostname", "FQDN_HELO", "helo_names", "non_fqdn_reject_code"},
+    {"reject_non_fqdn_hostname", "FQDN_HELO", "helo_names", "non_fqdn_reject_code"},
+    {"reject_unknown_helo_hostname", "RESOLVABLE_HELO", "helo_names",
+     "unknown_hostname_reject_code"},
+    {"reject_unknown_hostname", "RESOLVABLE_HELO", "helo_names", "unknown_hostname_reject_code"},
+    {"reject_non_fqdn_sender", "FQDN_SENDER", "senders", "non_fqdn_reject_code"},
+    {"reject_unknown_sender_domain", "RESOLVABLE_SENDER", "senders", "unknown_address_reject_code"},
+    {"reject_unknown_address", "RESOLVABLE_SENDER", "senders", "unknown_address_reject_code"},
+    {"reject_unknown_reverse_client_hostname", "REVERSE_DNS", "clients",
+     "unknown_client_reject_code"},
+    {"reject_unknown_client_hostname", "CONFIRMED_REVERSE_DNS", "clients",
+     "unknown_client_reject_code"},
+    {"reject_unknown_client", "CONFIRMED_REVERSE_DNS", "clients", "unknown_client_reject_code"}};
+
+constexpr std::pair<std::string_view, std::string_view> kAccessTables[] = {
+    {"check_client_access", "clients"},
+    {"check_helo_access", "helo_names"},
+    {"check_sender_access", "senders"},
+    {"check_recipient_access", "recipients"}};
 
 bool StartsWithAny(std::string_view word, std::initializer_list<std::string_view> prefixes) {
   return std::any_of(prefixes.begin(), prefixes.end(),
@@ -71,27 +107,17 @@ PostfixRule RuleOf(RuleKind kind) {
   return rule;
 }
 
-// The clients that a key of an access table matches. Empty: it is a host name.
-std::vector<node::Network> ClientsOfKey(const PostfixEntry& entry) {
-  std::string key = entry.name;
-  if (entry.is_literal) {
-    if (key.find_first_of("/![") != std::string::npos) return {};
-    // "10.1" is 10.1.0.0/16.
-    const auto octets = std::count(key.begin(), key.end(), '.') + 1;
-    if (IsIpv4Text(key) && octets < 4) {
-      for (auto i = octets; i < 4; ++i) key += ".0";
-      key += format("/{}", 8 * octets);
-    }
-  } else if (key == "*") {
-    return {WholeFamily(true), WholeFamily(false)};
-  }
-  const bool is_negated = key.starts_with('!');
-  const std::optional<node::Network> network = ReadPostfixNetwork(key.substr(is_negated ? 1 : 0));
-  if (!network) return {};
-  if (!is_negated) return {*network};
-  std::vector<node::Network> rest;
-  SubtractNetwork(WholeFamily(network->is_ipv4), *network, &rest);
-  return rest;
+// `action`: "REJECT text", "450 4.7.1 text".
+PostfixRule RejectionOf(const std::string& action) {
+  constexpr size_t kTextBytesMax = 200;  // The limit of the policy.
+  PostfixRule rule = RuleOf(RuleKind::kReject);
+  std::string_view text = Trimmed(
+      std::string_view(action).substr(std::min(action.find_first_of(" \t"), action.size())));
+  if (StartsWithAny(text, {"4.", "5."})) text.remove_prefix(std::min(text.find(' '), text.size()));
+  rule.text = Trimmed(text).substr(0, kTextBytesMax);
+  if (!std::all_of(rule.text.begin(), rule.text.end(), absl::ascii_isprint)) rule.text.clear();
+  rule.defers = StartsWithAny(LowerAscii(action), {"4", "defer"});
+  return rule;
 }
 
 // Turns the text of restriction lists into rules.
@@ -154,6 +180,7 @@ class RuleCompiler {
     const std::string word = LowerAscii(name);
     for (const auto& [known, kind] : kEvaluated) {
       if (word != known) continue;
+      if (kind == RuleKind::kReject) return RejectionOf(word);
       if (kind == RuleKind::kRejectPlaintext && !context_.settings.IsOn("smtpd_tls_wrappermode")) {
         return Missing(format("{} (assumed to refuse all mail without SMTP AUTH)", name), kind);
       }
@@ -167,6 +194,9 @@ class RuleCompiler {
           stage_.time == RestrictionStage::kAtRcpt || context_.settings.IsOn("smtpd_delay_reject");
       return RuleOf(needs_recipient && !has_recipient ? RuleKind::kSkip : kind);
     }
+    for (const NameRestriction& known : kNameRestrictions) {
+      if (word == known.word) return Requirement(known);
+    }
     if (word == "check_relay_domains") {
       Missing("check_relay_domains for the client's host name");
       return List("permit_auth_destination, reject_unauth_destination");
@@ -178,9 +208,8 @@ class RuleCompiler {
     }
     // The zone of a paid list contains an access key, which the report must not show.
     if (StartsWithAny(word, {"reject_rhsbl", "permit_dnswl", "permit_rhswl"})) return Missing(name);
-    if (word == "check_client_access") return ClientTable(argument);
     const std::string text = argument.empty() ? name : format("{} {}", name, argument);
-    if (word.starts_with("check_") && word.ends_with("_access")) return OtherTable(text, argument);
+    if (word.starts_with("check_") && word.ends_with("_access")) return Table(word, argument);
     if (IsFilter(word)) return Missing(text);
     if (context_.settings.Lists("smtpd_restriction_classes", word)) return Setting(name);
     return Missing(format("{} (unknown, so it refuses all mail)", text), RuleKind::kError);
@@ -190,8 +219,8 @@ class RuleCompiler {
     PostfixRule list = RuleOf(RuleKind::kList);
     for (const std::string& zone : SplitPostfixList(zones)) {
       list.rules.push_back(RuleOf(RuleKind::kBlocklist));
-      list.rules.back().blocklist = context_.settings.At(setting_);
-      list.rules.back().blocklist.value = zone;
+      list.rules.back().at = context_.settings.At(setting_);
+      list.rules.back().at.value = zone;
     }
     return list;
   }
@@ -202,11 +231,14 @@ class RuleCompiler {
     if (word == "ok" || PostfixNumber(text)) return RuleOf(RuleKind::kPermit);
     if (word == "dunno" || word == "defer_if_reject") return RuleOf(RuleKind::kSkip);
     if (word == "reject" || word == "defer" || word == "defer_if_permit" || PostfixNumber(word)) {
-      return RuleOf(RuleKind::kReject);
+      PostfixRule rule = RejectionOf(text);
+      if (word == "reject") rule.defers = IsTemporary("access_map_reject_code");
+      return rule;
     }
     // Such mail did not go on to its recipient.
     if (word == "discard" || word == "hold" || word == "redirect") {
-      return Missing(word, RuleKind::kReject);
+      Missing(format("{} (such mail is refused instead)", word));
+      return RejectionOf(word == "discard" ? "reject" : "defer");
     }
     for (const std::string_view other : {"bcc", "filter", "info", "prepend", "warn"}) {
       if (word == other) return Missing(word);
@@ -214,35 +246,80 @@ class RuleCompiler {
     return List(text);
   }
 
-  PostfixRule ClientTable(const std::string& table) {
-    PostfixTables tables = ReadPostfixTables(table, context_.read);
-    bool is_complete = tables.problems.empty() && tables.lost.empty();
-    std::vector<std::pair<node::Network, const PostfixEntry*>> keys;
-    for (const PostfixEntry& entry : tables.entries) {
-      const std::vector<node::Network> clients = ClientsOfKey(entry);
-      is_complete &= !clients.empty();
-      for (const node::Network& client : clients) keys.emplace_back(client, &entry);
-    }
-    // In an indexed table the longest prefix counts, in the others the first line.
-    if (!keys.empty() && keys.front().second->is_literal) {
-      std::stable_sort(keys.begin(), keys.end(), [](const auto& left, const auto& right) {
-        return left.first.prefix_bits > right.first.prefix_bits;
-      });
-    }
-    if (!is_complete) Missing(format("check_client_access {} beyond its IP addresses", table));
-    PostfixRule rule = RuleOf(RuleKind::kClientTable);
-    for (const auto& [client, entry] : keys) {
-      if (IsMappedNetwork(client) || !rule.clients.Add(client, rule.rules.size())) continue;
-      rule.rules.push_back(Action(entry->value));
-      networks_.push_back({client, entry->line > 0 ? *entry : context_.settings.At(stage_.name)});
-    }
+  // Without smtpd_delay_reject, a list sees only the commands up to its own.
+  bool Sees(std::string_view field) const {
+    if (field == "clients" || context_.settings.IsOn("smtpd_delay_reject")) return true;
+    if (field == "helo_names") return stage_.name != kStages[0].name;
+    return stage_.time >=
+           (field == "senders" ? RestrictionStage::kAtMail : RestrictionStage::kAtRcpt);
+  }
+
+  bool IsTemporary(std::string_view code_setting) const {
+    context_.Take(code_setting);
+    return context_.settings.Value(code_setting).starts_with('4');
+  }
+
+  PostfixRule Requirement(const NameRestriction& known) const {
+    PostfixRule rule = RuleOf(Sees(known.field) ? RuleKind::kRequirement : RuleKind::kSkip);
+    rule.text = known.requirement;
+    rule.defers = IsTemporary(known.code_setting);
     return rule;
+  }
+
+  PostfixRule Table(const std::string& word, const std::string& table) {
+    const std::string text = format("{} {}", word, table);
+    const PostfixTables tables = ReadPostfixTables(table, context_.read);
+    PostfixRule rule;
+    for (const auto& [known, field] : kAccessTables) {
+      if (word == known) rule.field = field;
+    }
+    if (rule.field != "clients" && RejectsByDefault(tables)) {
+      return Missing(format("{} (assumed to refuse all mail)", text), RuleKind::kReject);
+    }
+    if (rule.field.empty() || !tables.problems.empty()) return Missing(text);
+    if (!Sees(rule.field)) return RuleOf(RuleKind::kSkip);
+    if (!tables.lost.empty()) Missing(format("the complex patterns of {}", text));
+    rule.text = text;
+    rule.at = context_.settings.At(setting_);
+    ReadRows(tables, &rule);
+    if (rule.field == "clients") IndexClients(&rule);
+    return rule;
+  }
+
+  void ReadRows(const PostfixTables& tables, PostfixRule* rule) {
+    constexpr size_t kTextsMax = 16;  // Each text takes a check of its own.
+    std::map<std::string, size_t> positions;
+    for (const PostfixEntry& entry : tables.entries) {
+      auto known = positions.find(entry.value);
+      if (known == positions.end()) {
+        PostfixRule action = Action(entry.value);
+        if (rule->actions.size() >= kTextsMax) action.text.clear();
+        const auto same = std::find_if(
+            rule->actions.begin(), rule->actions.end(), [&action](const PostfixRule& one) {
+              return one.kind != RuleKind::kList && one.kind == action.kind &&
+                     one.text == action.text && one.defers == action.defers;
+            });
+        known = positions.emplace(entry.value, same - rule->actions.begin()).first;
+        if (same == rule->actions.end()) rule->actions.push_back(std::move(action));
+      }
+      rule->rows.emplace_back(entry, known->second);
+    }
+  }
+
+  void IndexClients(PostfixRule* rule) {
+    rule->kind = RuleKind::kClientTable;
+    for (size_t i = 0; i < rule->rows.size(); ++i) {
+      const PostfixEntry& entry = rule->rows[i].first;
+      for (const node::Network& client : PostfixClientsOfKey(entry)) {
+        if (IsMappedNetwork(client) || !rule->clients.Add(client, i)) continue;
+        networks_.push_back({client, entry.line > 0 ? entry : context_.settings.At(stage_.name)});
+      }
+    }
   }
 
   // A table that rejects all but some senders or recipients is an allow list, which must not be
   // skipped as a block list is.
-  PostfixRule OtherTable(const std::string& text, const std::string& table) {
-    const PostfixTables tables = ReadPostfixTables(table, context_.read);
+  bool RejectsByDefault(const PostfixTables& tables) {
     std::vector<std::string> defaults;
     for (const PostfixEntry& entry : tables.entries) {
       if (!entry.is_literal && entry.name == "*") defaults.push_back(entry.value);
@@ -252,13 +329,10 @@ class RuleCompiler {
         defaults.push_back(line.value);
       }
     }
-    for (const std::string& action : defaults) {
+    return std::any_of(defaults.begin(), defaults.end(), [this](const std::string& action) {
       const RuleKind kind = Action(action).kind;
-      if (kind == RuleKind::kReject || kind == RuleKind::kList) {
-        return Missing(format("{} (assumed to refuse all mail)", text), RuleKind::kReject);
-      }
-    }
-    return Missing(text);
+      return kind == RuleKind::kReject || kind == RuleKind::kList;
+    });
   }
 
   PostfixRule Missing(const std::string& text, RuleKind kind = RuleKind::kSkip) {
@@ -325,6 +399,28 @@ std::vector<PostfixEntry> GivenMynetworks(const PostfixContext& context) {
 }
 
 }  // namespace
+
+std::vector<node::Network> PostfixClientsOfKey(const PostfixEntry& entry) {
+  std::string key = entry.name;
+  if (entry.is_literal) {
+    if (key.find_first_of("/![") != std::string::npos) return {};
+    // "10.1" is 10.1.0.0/16.
+    const auto octets = std::count(key.begin(), key.end(), '.') + 1;
+    if (IsIpv4Text(key) && octets < 4) {
+      for (auto i = octets; i < 4; ++i) key += ".0";
+      key += format("/{}", 8 * octets);
+    }
+  } else if (key == "*") {
+    return {WholeFamily(true), WholeFamily(false)};
+  }
+  const bool is_negated = key.starts_with('!');
+  const std::optional<node::Network> network = ReadPostfixNetwork(key.substr(is_negated ? 1 : 0));
+  if (!network) return {};
+  if (!is_negated) return {*network};
+  std::vector<node::Network> rest;
+  SubtractNetwork(WholeFamily(network->is_ipv4), *network, &rest);
+  return rest;
+}
 
 PostfixRestrictions::PostfixRestrictions(const PostfixContext& common, const PostfixServer& server)
     : implicit_tls_(server.implicit_tls) {
@@ -411,11 +507,17 @@ RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixReq
     case RuleKind::kClientTable: {
       const std::vector<size_t> matches = rule.clients.Containing(request.client);
       if (matches.empty()) return RuleKind::kSkip;
-      return Evaluate(rule.rules[*std::min_element(matches.begin(), matches.end())], request,
-                      warn_only, blocklists);
+      // In an indexed table the longest prefix counts, in the others the first line.
+      const size_t row = rule.rows.front().first.is_literal
+                             ? matches.front()
+                             : *std::min_element(matches.begin(), matches.end());
+      return Evaluate(rule.actions[rule.rows[row].second], request, warn_only, blocklists);
     }
     case RuleKind::kBlocklist:
-      if (blocklists != nullptr && !warn_only) blocklists->push_back(rule.blocklist);
+      if (blocklists != nullptr && !warn_only) blocklists->push_back(rule.at);
+      return RuleKind::kSkip;
+    case RuleKind::kRequirement:
+    case RuleKind::kVerifyRecipient:
       return RuleKind::kSkip;
     case RuleKind::kList:
       break;

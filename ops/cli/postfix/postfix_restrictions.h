@@ -3,9 +3,9 @@
 // restriction that permits or rejects decides, and no list may reject.
 //
 // Restrictions that depend on the client's address, on SMTP AUTH, on TLS or on the class of the
-// recipient's domain are evaluated. DNS blocklists are collected. The others (policy services,
-// sender tables) never permit. They reject only if they reject by default, and are noted as not
-// possible.
+// recipient's domain are evaluated. DNS blocklists are collected. The others never permit, and
+// reject only if they reject by default. Of these, access tables and checks of names are left to
+// postfix_checks.h, and the rest, such as policy services, are noted as not possible.
 // Threads: thread-compatible. Pure.
 // Limits:  restrictions beyond the first 500 of a server, with classes expanded, reject.
 #pragma once
@@ -30,7 +30,7 @@ struct PostfixRequest {
   bool authenticated = false;    // Implies TLS. Other clients use TLS only if it is implicit.
 };
 
-// A restriction, a list of them, or a table of client addresses.
+// A restriction, a list of them, or an access table.
 struct PostfixRule {
   enum class Kind {
     kSkip,
@@ -45,16 +45,32 @@ struct PostfixRule {
     kList,
     kClientTable,
     kBlocklist,
+    kRequirement,
+    kVerifyRecipient,
   };
   Kind kind = Kind::kSkip;
   bool warn_only = false;
-  std::vector<PostfixRule> rules;  // The members of a list, or the action of each table entry.
-  PostfixNetworkIndex clients;     // Positions in `rules`; the lowest match counts.
-  PostfixEntry blocklist;          // The setting that names it, with "zone=filter" as the value.
+  std::vector<PostfixRule> rules;  // The members of a list.
+  PostfixNetworkIndex clients;     // Positions in `rows`.
+  PostfixEntry at;  // The setting that names it. For kBlocklist, "zone=filter" is the value.
+  // For kReject the reply, for kRequirement its name in the policy, for a table the restriction.
+  std::string text;
+  bool defers = false;  // It rejects with 4xx.
+
+  // An access table of any kind.
+  std::string field;  // The list of an inbound check that it corresponds to.
+  std::vector<std::pair<PostfixEntry, size_t>> rows;  // With positions in `actions`.
+  std::vector<PostfixRule> actions;
 };
 
 class PostfixRestrictions {
  public:
+  struct List {
+    PostfixEntry at;
+    PostfixRule rule;
+    bool before_auth = false;  // Postfix evaluates it before a client can authenticate.
+  };
+
   // Notes what becomes of each list, class and of mynetworks.
   PostfixRestrictions(const PostfixContext& context, const PostfixServer& server);
 
@@ -65,14 +81,9 @@ class PostfixRestrictions {
   bool InMynetworks(const node::Network& client) const;
   // Every network on which a result can depend.
   const std::vector<PostfixNamedNetwork>& networks() const { return networks_; }
+  const std::vector<List>& lists() const { return lists_; }
 
  private:
-  struct List {
-    PostfixEntry at;
-    PostfixRule rule;
-    bool before_auth = false;  // Postfix evaluates it before a client can authenticate.
-  };
-
   void ReadMynetworks(const PostfixContext& context);
   void RequireTls(const PostfixContext& context, const PostfixServer& server);
   // kPermit, kReject, kError, or kSkip for no decision. Adds the lists that it passes to
@@ -85,6 +96,9 @@ class PostfixRestrictions {
   std::vector<PostfixNamedNetwork> networks_;
   std::vector<List> lists_;
 };
+
+// The clients that a key of an access table matches. Empty: it is a host name.
+std::vector<node::Network> PostfixClientsOfKey(const PostfixEntry& entry);
 
 // Notes the lists and classes of main.cf that no server uses.
 void TellUnusedPostfixRestrictions(const PostfixContext& context);

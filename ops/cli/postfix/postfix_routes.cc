@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "ops/cli/postfix/postfix_names.h"
 
 namespace holdfast::cli {
 namespace {
@@ -96,16 +97,49 @@ void PostfixRoutes::TellAuthorities(const PostfixSettings& settings) const {
 
 std::string PostfixRoutes::Fields(const std::string& pattern, const std::string& sender,
                                   const PostfixDelivery& delivery, const PostfixEntry& from) {
-  PostfixNotes& notes = context_.notes;
   const PostfixService* const service = context_.transports.Find(delivery.transport);
   const PostfixSettings settings =
       service == nullptr ? context_.settings : context_.settings.With(service->overrides);
   transports_used_.insert(delivery.transport);
-  PostfixHop hop = delivery.hop;
-  if (hop.others > 0) {
-    notes.NotPossible(from,
-                      "a route has one next hop: the others are not tried when it is unavailable");
+  if (delivery.hop.others > 0) {
+    context_.notes.NotPossible(
+        from, "a route has one next hop: the others are not tried when it is unavailable");
   }
+  return context_.transports.CommandOf(delivery.transport) == "lmtp"
+             ? LmtpFields(settings, delivery.hop, from)
+             : SmtpFields(settings, pattern, sender, delivery.hop, from);
+}
+
+std::string PostfixRoutes::LmtpFields(const PostfixSettings& settings, PostfixHop hop,
+                                      const PostfixEntry& from) const {
+  constexpr std::string_view kLevel = "lmtp_tls_security_level";
+  context_.With(settings).Take(kLevel);
+  context_.With(settings).Take("lmtp_tcp_port");
+  hop.is_host = true;
+  if (hop.port.empty()) hop.port = PostfixPort(settings.Value("lmtp_tcp_port"));
+  const std::string level = LowerAscii(settings.Value(kLevel));
+  const PostfixTls tls = ReadPostfixTls(IsPostfixOff(level) ? "may" : level, hop, settings);
+  std::string unmet = PostfixNumber(hop.port) ? "" : format("the port `{}`", hop.port);
+  if (!tls.unmet.empty()) unmet = kLevel;
+  for (const char* const name : {"lmtp_sasl_auth_enable", "lmtp_tls_wrappermode",
+                                 "lmtp_tls_policy_maps", "lmtp_enforce_tls"}) {
+    if (!IsPostfixOff(LowerAscii(settings.Value(name)))) unmet = name;
+  }
+  if (!unmet.empty()) {
+    context_.notes.NotPossible(
+        from, format("{} is not imported, so this mail is held: replace held.invalid with "
+                     "lmtp:[{}], and add `port`, `tls` or `login`",
+                     unmet, hop.host));
+    return std::string(kPostfixHeld);
+  }
+  return format("next_hop: {}{}", PostfixQuoted(format("lmtp:[{}]:{}", hop.host, hop.port)),
+                TlsField(tls, settings.At(kLevel)));
+}
+
+std::string PostfixRoutes::SmtpFields(const PostfixSettings& settings, const std::string& pattern,
+                                      const std::string& sender, PostfixHop hop,
+                                      const PostfixEntry& from) {
+  PostfixNotes& notes = context_.notes;
   const std::string port =
       hop.port.empty() ? PostfixPort(settings.Value("smtp_tcp_port")) : hop.port;
   if (!PostfixNumber(port)) {
@@ -114,6 +148,13 @@ std::string PostfixRoutes::Fields(const std::string& pattern, const std::string&
   }
   const PostfixEntry level = TlsLevel(settings, pattern, hop);
   const PostfixSecret* const login = logins_.Find(settings, hop, sender);
+  if (login != nullptr && login->from.name == "*" && from.name != "relayhost") {
+    notes.NotPossible(
+        from,
+        format("smtp_sasl_password_maps gives every host a login, which Postfix skipped without an "
+               "offer of AUTH: if {} offers none, remove `login` from its route, or mail waits",
+               hop.host));
+  }
   if (login != nullptr && !hop.is_host) {
     // An attacker who forges MX records must not get the password.
     hop.is_host = true;

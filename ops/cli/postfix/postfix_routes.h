@@ -33,6 +33,10 @@ class PostfixRoutes {
   void Finish();
 
  private:
+  std::string LmtpFields(const PostfixSettings& settings, PostfixHop hop,
+                         const PostfixEntry& from) const;
+  std::string SmtpFields(const PostfixSettings& settings, const std::string& pattern,
+                         const std::string& sender, PostfixHop hop, const PostfixEntry& from);
   // With the level and its attributes as the value.
   PostfixEntry TlsLevel(const PostfixSettings& settings, const std::string& pattern,
                         const PostfixHop& hop);

@@ -24,6 +24,7 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"default_transport", "smtp"},
     {"inet_interfaces", "all"},
     {"inet_protocols", "all"},
+    {"lmtp_tcp_port", "24"},
     {"local_recipient_maps", "proxy:unix:passwd.byname $alias_maps"},
     {"local_transport", "local:$myhostname"},
     {"message_size_limit", "10240000"},
@@ -45,6 +46,10 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
      "${{$compatibility_level} <level {1} ? {} : {permit_mynetworks, permit_sasl_authenticated, "
      "defer_unauth_destination}}"},
     {"smtpd_service_name", "smtpd"},
+    {"smtputf8_enable", "${{$compatibility_level} <level {1} ? {no} : {yes}}"},
+    {"unknown_address_reject_code", "450"},
+    {"unknown_client_reject_code", "450"},
+    {"unknown_hostname_reject_code", "450"},
     {"virtual_alias_domains", "$virtual_alias_maps"},
     {"virtual_mailbox_domains", "$virtual_mailbox_maps"},
     {"virtual_transport", "virtual"},

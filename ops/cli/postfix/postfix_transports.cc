@@ -191,6 +191,12 @@ std::string PostfixRouting::PrimaryFor(const std::string& domain) {
   const Routes& routes = RoutesFor(domain);
   const Route& route = routes.at("");
   if (routes.size() > 1 || route.resolved.delivery.kind != Kind::kSend) return "";
+  if (route.fields.starts_with("next_hop: \"lmtp:") && route.fields.ends_with('"')) {
+    const size_t begin = route.fields.find('"') + 1;
+    const auto store =
+        node::PrimaryAddress::Parse(route.fields.substr(begin, route.fields.size() - begin - 1));
+    return store.ok() ? store->ToString() : "";
+  }
   const PostfixHop& hop = route.resolved.delivery.hop;
   const std::string host = hop.is_host ? format("[{}]", hop.host) : hop.host;
   const std::string plain = format("next_hop: {}", PostfixQuoted(host.empty() ? "mx" : host));

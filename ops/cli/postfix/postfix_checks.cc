@@ -1,0 +1,264 @@
+#include "ops/cli/postfix/postfix_checks.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.h"
+#include "ops/cli/postfix/postfix_access_table.h"
+#include "ops/cli/postfix/postfix_restrictions.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr std::string_view kChecks =
+    "Checks of untrusted clients. ALLOW skips the rest of its group.";
+constexpr size_t kChecksBytesMax = node::kConfigBytesMax / 5;
+
+struct ImportedCheck {
+  std::string name;
+  std::string fields;
+  PostfixEntry from;
+  bool allows = false;
+  bool by_name = false;  // It depends on more than the client's address.
+  size_t blocklists_before = 0;
+  size_t blocklists_skipped = 0;
+  bool is_needed = true;
+};
+
+// The checks of one server.
+class CheckConverter {
+ public:
+  CheckConverter(const PostfixContext& context, const PostfixServer& server)
+      : context_(context.With(server.settings)), server_(server) {
+    if (!server.settings.Value("postscreen_dnsbl_sites").empty()) ++blocklists_;
+    const PostfixRestrictions restrictions(context, server);
+    for (const PostfixRestrictions::List& list : restrictions.lists()) ConvertList(list);
+    for (ImportedCheck& check : checks_) SkipBlocklists(check);
+    std::erase_if(checks_, [](const ImportedCheck& check) { return !check.is_needed; });
+    if (!is_closed_ && !opened_by_.name.empty()) {
+      context_.notes.NotPossible(opened_by_,
+                                 "an OK for a name or a mail address does not permit "
+                                 "relaying: add a user or an entry in `clients`");
+    }
+  }
+
+  const std::vector<ImportedCheck>& checks() const { return checks_; }
+  const PostfixVerification& verification() const { return verification_; }
+
+ private:
+  // What holds where a rule is reached.
+  struct Scope {
+    std::map<std::string, const PostfixAccessList*> lists;  // By field.
+    const PostfixRule* table = nullptr;                     // The innermost.
+    bool by_name = false;
+    bool warn_only = false;
+    bool has_mynetworks = true;  // Such clients get this far.
+    bool has_users = false;
+  };
+
+  void ConvertList(const PostfixRestrictions::List& list) {
+    at_ = list.at;
+    group_ = at_.name.substr(0, at_.name.rfind('_')).substr(at_.name.find('_') + 1);
+    allows_by_name_ = false;
+    const size_t first = checks_.size();
+    Scope scope;
+    scope.has_users = server_.accepts_users;
+    scope.has_mynetworks = !server_.requires_auth;
+    Convert(list.rule, scope);
+    bool refuses_later = false;
+    for (size_t i = checks_.size(); i-- > first;) {
+      ImportedCheck& check = checks_[i];
+      refuses_later |= !check.allows;
+      check.is_needed = refuses_later;
+      if (check.allows) check.blocklists_skipped = blocklists_ - check.blocklists_before;
+    }
+  }
+
+  // Networks become blocklist_exceptions instead.
+  void SkipBlocklists(ImportedCheck& check) const {
+    if (!check.by_name || check.blocklists_skipped == 0) return;
+    if (check.blocklists_skipped < blocklists_) {
+      return context_.notes.NotPossible(check.from,
+                                        "an OK that skipped only some DNS blocklists "
+                                        "now skips none: see skip_blocklists");
+    }
+    check.fields += "  skip_blocklists: true\n";
+    check.is_needed = true;
+  }
+
+  // True: the rule ends the list for everything in the scope.
+  bool Convert(const PostfixRule& rule, Scope scope) {
+    using Type = PostfixRule::Kind;
+    scope.warn_only |= rule.warn_only;
+    if (!rule.field.empty()) {
+      ConvertTable(rule, scope);
+    } else if (rule.kind == Type::kList) {
+      for (const PostfixRule& member : rule.rules) {
+        if (Convert(member, scope)) return true;
+        scope.has_mynetworks &= member.kind != Type::kPermitMynetworks;
+        scope.has_users &= member.kind != Type::kPermitAuthenticated;
+      }
+    } else if (rule.kind == Type::kPermit || rule.kind == Type::kPermitRelayDomain) {
+      allows_by_name_ |= scope.by_name && rule.kind == Type::kPermit;
+      if (scope.table != nullptr) Add("allow", "  action: ALLOW\n", scope);
+      return true;
+    } else if (rule.kind == Type::kReject || rule.kind == Type::kError ||
+               (rule.kind == Type::kRejectPlaintext && !server_.implicit_tls)) {
+      AddBlock(rule, scope);
+      return !scope.warn_only;
+    } else if (rule.kind == Type::kRequirement) {
+      Add(LowerAscii(rule.text), format("  require: {}\n{}", rule.text, ActionOf(rule, scope)),
+          scope);
+    } else if (!scope.warn_only) {
+      Observe(rule, scope);
+    }
+    return false;
+  }
+
+  // Restrictions that do not become checks.
+  void Observe(const PostfixRule& rule, const Scope& scope) {
+    if (rule.kind == PostfixRule::Kind::kBlocklist) {
+      ++blocklists_;
+      if (!scope.by_name) return;
+      context_.notes.NotPossible(
+          at_, format("a DNS blocklist cannot depend on the names in {}", scope.table->text));
+    } else if (rule.kind == PostfixRule::Kind::kRejectOtherDomain && scope.table == nullptr) {
+      is_closed_ |= !allows_by_name_;
+      if (allows_by_name_) opened_by_ = at_;
+    } else if (rule.kind == PostfixRule::Kind::kVerifyRecipient) {
+      verification_.from = at_;
+      const auto recipients = scope.lists.find("recipients");
+      if (recipients == scope.lists.end()) {
+        verification_.patterns = {{"*", true}};
+        return;
+      }
+      for (const auto& [key, is_entry] : recipients->second->entries) {
+        if (key.find('@') == std::string::npos) {
+          verification_.patterns[key] |= is_entry;
+        } else if (is_entry) {
+          context_.notes.NotPossible(at_, "recipients are verified for whole domains only");
+        }
+      }
+    }
+  }
+
+  void ConvertTable(const PostfixRule& table, const Scope& outer) {
+    if (outer.lists.contains(table.field)) {
+      return context_.notes.NotPossible(
+          table.at, format("{} is not checked within another table of its kind", table.text));
+    }
+    for (const auto& [action, list] : ConvertPostfixAccessTable(context_, table)) {
+      Scope scope = outer;
+      scope.table = &table;
+      scope.lists[table.field] = &list;
+      scope.by_name |= list.has_names;
+      if (list.has_names && !server_.accepts_untrusted) {
+        context_.notes.NotPossible(
+            table.at, format("{} is not checked for service {}, which accepts no untrusted clients",
+                             table.text, server_.at.name));
+      } else {
+        Convert(table.actions[action], scope);
+      }
+    }
+  }
+
+  static std::string ActionOf(const PostfixRule& rule, const Scope& scope) {
+    const bool defers = rule.defers || rule.kind == PostfixRule::Kind::kError;
+    return format("{}{}", defers ? "  action: DEFER\n" : "",
+                  scope.warn_only ? "  record_only: true\n" : "");
+  }
+
+  void AddBlock(const PostfixRule& rule, const Scope& scope) {
+    std::string fields = scope.table == nullptr ? "  clients: [\"0.0.0.0/0\", \"::/0\"]\n" : "";
+    fields += ActionOf(rule, scope);
+    if (!rule.text.empty()) fields += format("  text: {}\n", PostfixQuoted(rule.text));
+    Add("block", fields, scope);
+    if (scope.by_name && !scope.warn_only && (scope.has_mynetworks || scope.has_users)) {
+      context_.notes.NotPossible(
+          at_, format("{} now refuses only untrusted clients; restrict the others with `clients`, "
+                      "their users' senders or `suppressions`",
+                      scope.table->text));
+    }
+  }
+
+  void Add(std::string_view name, std::string_view more, const Scope& scope) {
+    if (!server_.accepts_untrusted) return;
+    std::string fields = format("  group: {}\n{}", PostfixQuoted(group_), more);
+    for (const auto& [field, list] : scope.lists) {
+      for (const auto& [key, is_entry] : list->entries) {
+        fields += format("  {}: {}\n", field, PostfixQuoted(is_entry ? key : "!" + key));
+      }
+    }
+    if (scope.table != nullptr && bytes_ + fields.size() > kChecksBytesMax) {
+      return context_.notes.NotPossible(
+          at_, format("{} is too large for a policy and is not fully checked: use a milter",
+                      scope.table->text));
+    }
+    bytes_ += fields.size();
+    const bool allows = name == "allow";
+    const bool is_list = scope.table != nullptr && (allows || name == "block");
+    checks_.push_back({is_list ? format("{}_{}", name, scope.table->field) : std::string(name),
+                       std::move(fields), at_, allows, scope.by_name, blocklists_});
+  }
+
+  const PostfixContext context_;
+  const PostfixServer& server_;
+  std::vector<ImportedCheck> checks_;
+  PostfixVerification verification_;
+  size_t bytes_ = 0;
+  size_t blocklists_ = 0;
+  bool is_closed_ = false;  // Some list refuses relaying whatever the tables of names say.
+  PostfixEntry opened_by_;
+  // Of the list that is being converted.
+  PostfixEntry at_;
+  std::string group_;
+  bool allows_by_name_ = false;
+};
+
+int RankAsMx(const PostfixServer& server) {
+  if (!server.accepts_untrusted) return 0;
+  const bool is_local =
+      std::all_of(server.addresses.begin(), server.addresses.end(), IsLoopbackText);
+  return (is_local ? 1 : 3) + (server.port == "25" ? 1 : 0);
+}
+
+}  // namespace
+
+bool PostfixVerification::Covers(std::string_view pattern) const {
+  while (pattern != "*" && !patterns.contains(pattern)) pattern = ParentPattern(pattern);
+  const auto found = patterns.find(pattern);
+  return found != patterns.end() && found->second;
+}
+
+PostfixVerification WritePostfixChecks(const PostfixContext& context,
+                                       const std::vector<PostfixServer>& servers) {
+  const auto mx = std::max_element(
+      servers.begin(), servers.end(),
+      [](const auto& left, const auto& right) { return RankAsMx(left) < RankAsMx(right); });
+  if (mx == servers.end()) return {};
+  const CheckConverter chosen(context, *mx);
+  const std::vector<ImportedCheck>& checks = chosen.checks();
+  std::map<std::string, int> names;
+  for (const ImportedCheck& check : checks) {
+    const int number = ++names[check.name];
+    context.policy.Add(kChecks,
+                       format("inbound_checks {{\n  name: \"{}{}\"\n{}}}", check.name,
+                              number > 1 ? format("_{}", number) : "", check.fields),
+                       check.from);
+  }
+  for (const PostfixServer& server : servers) {
+    if (&server == &*mx) continue;
+    const CheckConverter other(context, server);
+    const bool is_same =
+        chosen.verification().patterns == other.verification().patterns &&
+        std::equal(checks.begin(), checks.end(), other.checks().begin(), other.checks().end(),
+                   [](const auto& left, const auto& right) { return left.fields == right.fields; });
+    if (is_same || !server.accepts_untrusted) continue;
+    context.notes.NotPossible(server.at, format("its untrusted clients get the checks of service "
+                                                "{}, because all listeners share inbound_checks",
+                                                mx->at.name));
+  }
+  return chosen.verification();
+}
+
+}  // namespace holdfast::cli
