@@ -5,6 +5,7 @@ ARG BASE=docker.io/library/debian:bookworm-slim
 FROM ${BASE} AS build
 WORKDIR /src
 COPY ops/dev ops/packages.txt ops/
+COPY node/http/console/package.json node/http/console/package-lock.json node/http/console/
 # Java, which Bazel needs, fails to install on a slim image without this directory.
 RUN mkdir -p /usr/share/man/man1 && ops/dev setup build && ops/dev setup package
 COPY . .

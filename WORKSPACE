@@ -1,4 +1,4 @@
-# Everything comes from Debian's packages; nothing is downloaded at build time. Bazel's built-in
+# `ops/dev setup` installs all dependencies; nothing is downloaded at build time. Bazel's built-in
 # WORKSPACE suffix would fetch the four repositories below, so each is declared here first.
 workspace(name = "holdfast")
 

@@ -20,8 +20,8 @@ import base_system
 import deb
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-# Below the home directory, as in .bazelrc.
-DISK_CACHE = ".cache/holdfast-bazel"
+# Below the home directory, as in .bazelrc and ops/dev.
+CACHES = (".cache/holdfast-bazel", ".cache/holdfast-npm")
 
 
 def buildah(work: pathlib.Path, *arguments: str) -> None:
@@ -42,14 +42,14 @@ def base_arguments(suite: str, file_system: pathlib.Path, work: pathlib.Path) ->
             f"--volume={work}/apt.conf:/etc/apt/apt.conf:ro"]
 
 
-def first_stage_argument(options: argparse.Namespace, work: pathlib.Path) -> str:
+def first_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> list[str]:
     if options.from_source:
-        cache = pathlib.Path.home() / DISK_CACHE
-        cache.mkdir(parents=True, exist_ok=True)
-        return f"--volume={cache}:/root/{DISK_CACHE}"
+        for cache in CACHES:
+            (pathlib.Path.home() / cache).mkdir(parents=True, exist_ok=True)
+        return [f"--volume={pathlib.Path.home() / cache}:/root/{cache}" for cache in CACHES]
     os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="gzip")
     deb.build(options.programs.absolute(), work / "stage/package")
-    return f"--build-context=build={work}/stage"
+    return [f"--build-context=build={work}/stage"]
 
 
 def write_archive(layout: pathlib.Path, out: pathlib.Path) -> None:
@@ -77,9 +77,9 @@ def write_archive(layout: pathlib.Path, out: pathlib.Path) -> None:
 def build(options: argparse.Namespace, work: pathlib.Path) -> None:
     # This machine's programs and disk cache fit only its own release.
     suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    first_stage = first_stage_argument(options, work)
+    first_stage = first_stage_arguments(options, work)
     file_system = options.base or base_system.cached(suite, ["apt", "passwd"], options.refresh)
-    buildah(work, "build", "--isolation=chroot", "--pull-never", "--disable-compression=false", first_stage,
+    buildah(work, "build", "--isolation=chroot", "--pull-never", "--disable-compression=false", *first_stage,
             *base_arguments(suite, file_system, work), f"--tag=oci:{work}/layout", str(ROOT))
     write_archive(work / "layout", options.out)
 

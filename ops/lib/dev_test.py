@@ -10,14 +10,15 @@ import harness
 from cases import expect, expect_equal
 
 STAND_INS = {"apt-get": 'echo apt-get "$@"', "dpkg-query": "exit 1", "debconf-set-selections": "cat",
-             "bazel": "echo bazel", "sudo": 'exec "$@"'}
+             "bazel": 'echo bazel "$@"', "sudo": 'exec "$@"', "npm": "mkdir -p node_modules/.bin",
+             "node": "echo $0"}
 
 
-def dev(os_release, *arguments):
+def dev(os_release, *arguments, **stand_ins):
     """The exit code and the output. None: the system has no os-release file."""
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        for program, script in STAND_INS.items():
+        for program, script in (STAND_INS | stand_ins).items():
             (folder / program).write_text(f"#!/bin/sh\n{script}\n")
             (folder / program).chmod(0o755)
         if os_release:
@@ -45,6 +46,19 @@ def each_release_gets_its_packages():
         expect(code == 0 and f" libboost{wanted}-dev " in said and " lld " in said and other not in said, said)
 
 
+def without_the_registry():
+    debian = 'ID=debian\nVERSION_ID="12"'
+    code, said = dev(debian, "build")
+    expect(code == 0 and "bazel build" in said and "unavailable" not in said, said)
+    for npm in ("exit 1", "exit 0"):
+        code, said = dev(debian, "build", npm=npm)
+        expect(code == 0 and "without the web console" in said and "--define console=unavailable" in said, said)
+    for command in ("test", "package", "image"):
+        code, said = dev(debian, command, npm="exit 1")
+        expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [("other systems are refused at once", other_systems_are_refused),
+                                  ("without the npm registry, only a build goes on", without_the_registry),
                                   ("each release gets its packages", each_release_gets_its_packages)]))

@@ -154,6 +154,7 @@ def run_extended(run: Run, oracle: str | None) -> str:
     run.command("generated headers", "ops/dev", "ide")
     if oracle:
         run.command("etcd-io/raft's scripts", "ops/dev", "oracle", "--scripts", oracle, has_cases=True)
+    run.command("Biome", "ops/dev", "console", "lint")
     run.command("documentation site", "ops/dev", "docs")
     background = concurrent.futures.ThreadPoolExecutor(1)
     try:

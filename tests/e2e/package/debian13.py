@@ -64,6 +64,10 @@ class Trial:
         for verb, *arguments in (["init"], ["fetch", "--update-shallow", harness.ROOT, "HEAD"],
                                  ["checkout", "--force", "--detach", "FETCH_HEAD"]):
             subprocess.run(["git", verb, "--quiet", *arguments], cwd=clone, check=True)
+        # The chroot lacks this machine's settings for the npm registry.
+        cache = self.builder.root / "root/.cache"
+        cache.mkdir(exist_ok=True)
+        subprocess.run(["cp", "-au", unpacked.find("holdfast-npm"), cache], check=True)
 
     def dev(self, arguments):
         self.builder.run(f"/{CLONE}/ops/dev {arguments}")

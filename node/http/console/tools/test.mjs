@@ -14,8 +14,12 @@ const { outputFiles } = await build({
   loader: { ".css": "empty", ".svg": "empty" },
   write: false,
 });
-const { status } = spawnSync(process.execPath, [], {
+const { status, stdout } = spawnSync(process.execPath, ["--test-reporter=tap"], {
   input: outputFiles[0]?.contents,
-  stdio: ["pipe", "inherit", "inherit"],
+  stdio: ["pipe", "pipe", "inherit"],
+  encoding: "utf8",
 });
+// The last line is what `ops/dev test` counts.
+const [, passed = 0, failed = 1] = /^# pass (\d+)\n# fail (\d+)$/m.exec(stdout) ?? [];
+console.log(`${stdout}${passed} passed, ${failed} failed`);
 process.exit(status ?? 1);
