@@ -134,7 +134,7 @@ void AddVerbs(CLI::App& app, Session& session) {
     }
   };
   add("installation", {AddSetup, AddImport, AddEnroll});
-  add("monitoring", {AddOverview, AddTop, AddStatus, AddEvents, AddAudit});
+  add("monitoring", {AddOverview, AddTop, AddStats, AddStatus, AddEvents, AddAudit});
   add("troubleshooting", {AddDoctor, AddTrace, AddExplain, AddRoute, AddDebug});
   add("the queue and delivery", {AddQueue, AddDestination, AddPool, AddAutomaticActions});
   add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});

@@ -18,6 +18,7 @@ void AddContext(CLI::App& app, Session& session);
 void AddEnroll(CLI::App& app, Session& session);
 void AddAdminCertificates(CLI::App& cert, Session& session);
 void AddRollingRestarts(CLI::App& cluster, Session& session);
+void AddStats(CLI::App& app, Session& session);
 void AddOverview(CLI::App& app, Session& session);
 void AddCluster(CLI::App& app, Session& session);
 void AddRaiseLevel(CLI::App& cluster, Session& session);

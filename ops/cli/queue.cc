@@ -174,6 +174,9 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
   const bool reasons = std::any_of(page.messages().begin(), page.messages().end(),
                                    [&](const auto& entry) { return !reason_of(entry).empty(); });
   if (reasons) columns.push_back({"REASON"});
+  const bool subjects = std::any_of(page.messages().begin(), page.messages().end(),
+                                    [](const auto& entry) { return !entry.subject().empty(); });
+  if (subjects) columns.push_back({"SUBJECT"});
   Table table(std::move(columns));
   for (const admin::QueueEntry& entry : page.messages()) {
     std::vector<std::string> cells = {entry.queue_id(),
@@ -185,6 +188,7 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
                                       CellText(entry.destination(), kColumnCharactersMax),
                                       CellText(entry.last_status(), kColumnCharactersMax)};
     if (reasons) cells.push_back(ReasonText(reason_of(entry)));
+    if (subjects) cells.push_back(CellText(entry.subject(), kColumnCharactersMax));
     table.AddRow(std::move(cells));
   }
   table.Print(out);
@@ -231,13 +235,14 @@ void AddList(CLI::App* queue, Session& session) {
   verb->add_option("--limit", *limit, "number of messages to show; 0 for all")
       ->capture_default_str();
   verb->footer(
-      "Messages are listed by queue group, and within a group the oldest first.\n"
+      "Messages are listed oldest first, with subjects if the policy has keep_subjects.\n"
       "With --output json each line is one page of at most 1000 messages.\n"
       "Examples:\n"
       "  holdfast queue list\n"
       "  holdfast queue list --destination example.com --state deferred --older-than 4h");
   session.OnRun(verb, [&session, choice, limit] {
     admin::QueueListRequest request;
+    request.set_oldest_first(true);
     *request.mutable_filter() = choice->filter;
     if (NodeSupports(choice->filter, session)) RunList(session, std::move(request), *limit);
     NoteMailingsOf(choice->filter.user(), session);

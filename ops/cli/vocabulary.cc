@@ -35,7 +35,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"DATE", "--expires"},
     {"DIR", "--ca --data --directory --hosted --into --maildir --secrets"},
     {"DOMAIN", "--cname --destination --dkim --domain --return-domain --via"},
-    {"DURATION", "--deadline --for --keep-old --older-than --settle --timeout --wait"},
+    {"DURATION", "--deadline --for --keep-old --older-than --settle --step --timeout --wait"},
     {"FILE",
      "--acme-authority --attach --authority --bundle --certificate --config --daemon --file "
      "--headers --html --key "
@@ -48,7 +48,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"ID=HOST", "--new-node"},
     {"IP", "--source"},
     {"NAME",
-     "--actor --basic-auth --cause --column --context --format --include --name --output --profile "
+     "--actor --by --basic-auth --cause --column --context --format --include --name --output "
+     "--profile "
      "--role "
      "--scopes "
      "--selector --service --sort --ssh-user --stage --state --stream --tag --types --user"},

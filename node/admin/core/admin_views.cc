@@ -86,6 +86,18 @@ std::string OutcomeText(const queue::UnitView& unit, const queue::rows::Recipien
                                      static_cast<queue::RecipientEnd>(recipient.end())));
 }
 
+std::string FirstPendingRecipient(const queue::MessageView& view) {
+  const auto& addresses = view.row.envelope().recipients();
+  for (const queue::UnitView& unit : view.units) {
+    for (const queue::rows::RecipientRow& one : unit.row.recipients()) {
+      const int index = static_cast<int>(one.recipient());
+      if (one.end() == queue::rows::RecipientRow::OPEN && index < addresses.size())
+        return addresses[index].address();
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 queue::MessageState StateOf(admin::MessageState state) {
@@ -141,6 +153,8 @@ void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMaker
   entry->set_held_reason(view.row.held_reason());
   entry->set_group(group.value());
   entry->set_state_reason(StateReason(view, group, makers));
+  entry->set_subject(view.row.envelope().subject());
+  entry->set_recipient(FirstPendingRecipient(view));
 }
 
 void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <deque>
 #include <map>
 #include <thread>
 #include <utility>
@@ -30,7 +31,7 @@ constexpr absl::Duration kSummaryReserve = absl::Milliseconds(500);
 constexpr absl::Duration kFreshForListsMax = absl::Seconds(2);
 constexpr absl::Duration kNoteTime = absl::Seconds(2);
 
-std::string_view RoleName(const raft::GroupStatus& status) {
+std::string_view RaftRoleName(const raft::GroupStatus& status) {
   switch (status.role) {
     case raft::Role::kLeader:
       return "leader";
@@ -164,7 +165,7 @@ absl::Status NodeBackend::GetStatus(const AdminCall& /*call*/, admin::StatusResp
   for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
     admin::GroupStatus& group = *response->add_groups();
     group.set_group(status.group.value());
-    group.set_role(std::string(RoleName(status)));
+    group.set_role(std::string(RaftRoleName(status)));
     group.set_leading(status.leading);
     group.set_leader_node_id(status.leader.value());
     group.set_term(status.term);
@@ -342,12 +343,63 @@ absl::Status NodeBackend::QueueSummary(const AdminCall& call,
 
 absl::Status NodeBackend::QueueList(const AdminCall& call, const admin::QueueListRequest& request,
                                     admin::QueueListResponse* response) {
-  HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.page_token()));
-  const size_t page_size = std::max<size_t>(request.page_size(), 1);
-  const queue::QueueFilter filter = FilterOf(request.filter());
   if (request.page_token().empty()) {
     TellLate(WaitFresh(call, 1, kFreshForListsMax), response->mutable_late_groups());
   }
+  return request.oldest_first() ? ListOldestFirst(call, request, response)
+                                : ListByGroup(call, request, response);
+}
+
+void NodeBackend::AddEntries(const AdminCall& call, GroupId group, const AttemptMakers& makers,
+                             std::span<const queue::MessageView> messages,
+                             admin::QueueListResponse* response) const {
+  const MessageWaits waits = WaitsOf(call, group, messages);
+  for (const queue::MessageView& view : messages) {
+    admin::QueueEntry& entry = *response->add_messages();
+    FillEntry(view, group, makers, &entry);
+    TellWait(view, waits, parts_.clock.Now(), &entry);
+  }
+}
+
+absl::Status NodeBackend::ListOldestFirst(const AdminCall& call,
+                                          const admin::QueueListRequest& request,
+                                          admin::QueueListResponse* response) const {
+  constexpr size_t kMergedRowsMax = 5000;
+  const size_t page_size = std::max<size_t>(request.page_size(), 1);
+  const queue::QueueFilter filter = FilterOf(request.filter());
+  const AttemptMakers makers = Makers();
+  std::vector<std::unique_ptr<raft::StateReader>> states;
+  std::deque<GroupReader> readers;
+  std::vector<queue::ListedGroup> groups;
+  for (uint32_t number = 1; number <= parts_.queues.size(); ++number) {
+    states.push_back(parts_.groups.Rows(GroupId{number}));
+    groups.push_back({&readers.emplace_back(*states.back()), makers.Runs(GroupId{number})});
+  }
+  auto& entries = *response->mutable_messages();
+  std::string& token = *response->mutable_next_page_token() = request.page_token();
+  do {
+    HOLDFAST_ASSIGN_OR_RETURN(
+        queue::MergedPage page,
+        queue::ListOldestMessages(groups, filter, parts_.clock.Now(),
+                                  page_size - static_cast<size_t>(entries.size()), token,
+                                  kMergedRowsMax));
+    for (uint32_t i = 0; i < page.messages.size(); ++i) {
+      KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages[i]);
+      AddEntries(call, GroupId{i + 1}, makers, page.messages[i], response);
+    }
+    token = page.next_page_token;
+  } while (!token.empty() && static_cast<size_t>(entries.size()) < page_size &&
+           parts_.clock.Now() + absl::Seconds(1) <= call.deadline);
+  std::sort(entries.pointer_begin(), entries.pointer_end(),
+            [](const auto* a, const auto* b) { return a->queue_id() < b->queue_id(); });
+  return absl::OkStatus();
+}
+
+absl::Status NodeBackend::ListByGroup(const AdminCall& call, const admin::QueueListRequest& request,
+                                      admin::QueueListResponse* response) const {
+  HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.page_token()));
+  const size_t page_size = std::max<size_t>(request.page_size(), 1);
+  const queue::QueueFilter filter = FilterOf(request.filter());
   const AttemptMakers makers = Makers();
   while (position.group <= parts_.queues.size()) {
     const GroupId group{position.group};
@@ -359,12 +411,7 @@ absl::Status NodeBackend::QueueList(const AdminCall& call, const admin::QueueLis
                             page_size - static_cast<size_t>(response->messages_size()),
                             position.token, kListRowsMax, makers.Runs(group)));
     KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages);
-    const MessageWaits waits = WaitsOf(call, group, page.messages);
-    for (const queue::MessageView& view : page.messages) {
-      admin::QueueEntry& entry = *response->add_messages();
-      FillEntry(view, group, makers, &entry);
-      TellWait(view, waits, parts_.clock.Now(), &entry);
-    }
+    AddEntries(call, group, makers, page.messages, response);
     position.token = page.next_page_token;
     if (position.token.empty()) ++position.group;
     const bool full = static_cast<size_t>(response->messages_size()) >= page_size;

@@ -142,6 +142,14 @@ class NodeBackend final : public AdminBackend {
                               const admin::QueueSummaryRequest& request,
                               std::map<std::string, admin::QueueSummaryRow>* rows,
                               admin::QueueSummaryResponse* response) const;
+  // The two orders of QueueList().
+  absl::Status ListByGroup(const AdminCall& call, const admin::QueueListRequest& request,
+                           admin::QueueListResponse* response) const;
+  absl::Status ListOldestFirst(const AdminCall& call, const admin::QueueListRequest& request,
+                               admin::QueueListResponse* response) const;
+  void AddEntries(const AdminCall& call, GroupId group, const AttemptMakers& makers,
+                  std::span<const queue::MessageView> messages,
+                  admin::QueueListResponse* response) const;
   // What holds up these messages of a group, as far as this node knows.
   MessageWaits WaitsOf(const AdminCall& call, GroupId group,
                        std::span<const queue::MessageView> messages) const;

@@ -167,6 +167,10 @@ void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ost
   }
   out << "\nDestinations (delivered, deferred and bounced in the last hour):\n";
   table.Print(out);
+  if (overview.destinations_total() > static_cast<uint32_t>(overview.destinations_size())) {
+    out << format("{} of {} are shown (see --limit).\n", overview.destinations_size(),
+                  CountText(overview.destinations_total()));
+  }
 }
 
 void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {

@@ -27,7 +27,7 @@ FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList Queue
 PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
 ExplainReply ActionList KeptList AcmeStatus ScrubStatus TlsList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
-BlockList RevocationList""".split())
+Series BlockList RevocationList""".split())
 
 
 def generate_client(fleet):
