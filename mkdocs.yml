@@ -75,6 +75,7 @@ nav:
       - Clusters: guides/cluster.md
       - Clusters across sites: guides/multiple-sites.md
       - Remote administration: guides/remote-administration.md
+      - Admin API over HTTP: guides/admin-api.md
       - Load balancer: guides/load-balancer.md
       - TLS certificates: guides/tls.md
       - Automatic certificates (ACME): guides/acme.md
@@ -160,4 +161,5 @@ nav:
       - Salvage: design/salvage.md
       - Administration: design/administration.md
       - Remote operations: design/remote-operations.md
+      - HTTP bridge: design/admin-bridge.md
       - Build and tests: design/build-and-tests.md

@@ -11,6 +11,7 @@ from markdown_text import escape, link, page, prose, table
 
 OPEN = re.compile(r"(service|message|enum|oneof) (\w+) \{(\})?")
 METHOD = re.compile(r"rpc (\w+)\(((?:stream )?\w+)\) returns \(((?:stream )?\w+)\) \{")
+WEB_NOTES = {"option (web) = WITHOUT_LOGIN;": "; none over HTTP", "option (web) = NOT_SERVED;": "; not over HTTP"}
 ROLE = re.compile(r"option \(role\) = (\w+);")
 FIELD = re.compile(r"(?:((?:repeated |optional )?(?:[\w.]+|map<.*>)) )?(\w+) = \d+;")
 IGNORED = re.compile(r"((syntax|package|import|reserved) .*)?")
@@ -21,7 +22,8 @@ mapping. All services are in the package `holdfast.admin`.
 A node serves the API on its admin socket (`admin.sock` in the data directory by default), and over TCP with client
 certificates if [`admin.tcp`](configuration.md#admintcp) is set. The audit log identifies a TCP caller by the common
 name of its certificate. On the socket it records the caller's user ID and the metadata value `holdfast-actor`.
-Over TCP, each method requires a [role](../guides/remote-administration.md#roles)."""
+Over TCP and [over HTTP](../guides/admin-api.md),
+each method requires a [role](../guides/remote-administration.md#roles)."""
 
 
 @dataclasses.dataclass
@@ -65,6 +67,9 @@ def read(path: str, source: str) -> list[Definition]:
             stack.append(stack[-1])
         elif found := ROLE.fullmatch(line):
             stack[-1].members[-1].types += (found[1].lower(),)
+        elif line in WEB_NOTES:
+            method = stack[-1].members[-1]
+            method.types = (*method.types[:-1], method.types[-1] + WEB_NOTES[line])
         elif found := FIELD.fullmatch(line):
             if stack[-1].kind == "oneof":
                 text = f"Part of the oneof `{stack[-1].name}`. {stack[-1].text} {text}"

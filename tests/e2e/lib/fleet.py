@@ -79,8 +79,9 @@ class Fleet:
         self.nodes[number] = self.stack.enter_context(Machine(self.links.host(number)))
         return self.nodes[number]
 
-    def form(self, store_only=(), release=None):
-        """`release`: the directory with the programs of a release, which has no admin_authority_file."""
+    def form(self, store_only=(), release=None, node_extra=""):
+        """`release`: the directory with the programs of a release, which has no admin_authority_file.
+        In `node_extra`, OWN_TLS stands for the node's certificate and key."""
         for number in (1, 2, 3):
             node = self.machine(number)
             self.run("cert", "node", "--ca", "ca", "--node", number, "--host", host(number), "--out", node.directory)
@@ -100,7 +101,7 @@ class Fleet:
                 f'cluster {{ tls {{ {own} authority_file: "ca.pem" }} {peers} }}\n'
                 f'admin {{ tcp {{ address: "0.0.0.0:7027" {admin} }} }}\n'
                 + ("" if release else 'secrets_key_file: "secrets.key"\n')  # 0.1.0 lacks the field.
-                + ("store_only: true\n" if number in store_only else ""))
+                + ("store_only: true\n" if number in store_only else "") + node_extra.replace("OWN_TLS", own))
             node.spawn()
         self.wait_healthy()
 

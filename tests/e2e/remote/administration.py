@@ -4,6 +4,7 @@
 """
 
 import importlib
+import json
 import os
 import re
 import shutil
@@ -15,8 +16,10 @@ import sys
 import types
 
 import grpc
+from google.protobuf import descriptor_pb2
 
 import cases
+import connect_client
 import fleet as fleet_module
 import harness
 from cases import expect, expect_equal
@@ -28,6 +31,11 @@ PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy
 ExplainReply ActionList KeptList AcmeStatus ScrubStatus TlsList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
 Series BlockList RevocationList""".split())
+FOR_HELP_DESK = FOR_VIEWERS | {"QueueRetry", "SuppressionAdd", "SuppressionRemove", "RecipientsCheck", "DomainCheck",
+                               "BlockClear"}
+WITHOUT_LOGIN = {"SessionShow", "SessionLogin", "SessionLogout", "InvitationShow", "InvitationAccept"}
+# All other requests are empty.
+REQUESTS = {"SuppressionRemove": {"selection": {"address": "a@b.test"}}}
 
 
 def generate_client(fleet):
@@ -58,7 +66,8 @@ def grpcurl(fleet, name, number, method, request="{}"):
 def is_denied(connection, module, method):
     stub = getattr(importlib.import_module(f"proto.{module}_pb2_grpc"), f"{method.containing_service.name}Stub")
     call = getattr(stub(connection), method.name)
-    request = getattr(importlib.import_module(f"proto.{module}_pb2"), method.input_type.name)()
+    request = getattr(importlib.import_module(f"proto.{module}_pb2"), method.input_type.name)(
+        **REQUESTS.get(method.name, {}))
     try:
         answer = call(iter([request]) if isinstance(call, grpc.StreamUnaryMultiCallable) else request, timeout=20)
         if isinstance(call, grpc.UnaryStreamMultiCallable):
@@ -67,6 +76,50 @@ def is_denied(connection, module, method):
         expect(error.code() != grpc.StatusCode.UNIMPLEMENTED, f"{method.name} is not served")
         return error.code() == grpc.StatusCode.PERMISSION_DENIED
     return False
+
+
+def is_denied_over_http(client, method):
+    service = descriptor_pb2.ServiceDescriptorProto()
+    method.containing_service.CopyToProto(service)
+    declared, path = service.method[method.index], f"{service.name}/{method.name}"
+    if declared.client_streaming or declared.server_streaming:
+        with client.stream(path) as messages:
+            error = list(messages)[-1].get("error", {})
+    else:
+        status, body = client.call(path, **REQUESTS.get(method.name, {}))
+        error = {} if status == 200 else body
+    if error.get("code") == "unauthenticated":
+        return error == client.call("Admin/Status")[1]  # The handler of a failed login has another text.
+    if error.get("code") == "permission_denied":
+        return True
+    expect(error.get("code") not in ("internal", "unknown"), f"{path}: {error}")
+    expect_equal(error.get("code") == "unimplemented", declared.client_streaming, f"{path} is unimplemented")
+    return False
+
+
+def each_role_against_each_method_over_https(fleet):
+    address = f"{host(2)}:7443"
+    nobody = connect_client.Client(address, {"Origin": f"https://{address}", "Connect-Protocol-Version": "1"},
+                                   fleet.home / "ops1/ca.pem")
+    for role, allowed in ((None, WITHOUT_LOGIN), ("viewer", FOR_VIEWERS), ("helpdesk", FOR_HELP_DESK),
+                          ("operator", {one.name for _, one in fleet.methods})):
+        client = nobody
+        if role:
+            fleet.nodes[2].cli("admin", "add", role, "--role", role, "--no-password")
+            token = fleet.nodes[2].cli("admin", "token", role).stdout.strip()
+            client = nobody.with_headers(Origin=None, Authorization=f"Bearer {token}")
+        expect_equal({one.name for _, one in fleet.methods if not is_denied_over_http(client, one)}
+                     ^ (allowed - {"NodeFiles", "SessionLink"}), set(), f"wrong decisions for {role}")
+    status, error = connect_client.Client(f"{host(2)}:7080", client.headers).call("Admin/Status")
+    expect(status == 401 and "no TLS" in error["message"], f"plain HTTP from another machine: {error}")
+
+
+def no_method_answers_without_a_certificate(fleet):
+    credentials = grpc.ssl_channel_credentials((fleet.home / "ops1/ca.pem").read_bytes())
+    with grpc.secure_channel(f"{host(2)}:7027", credentials, [("grpc.enable_http_proxy", 0)]) as connection:
+        for _, method in fleet.methods:
+            call = connection.unary_unary(f"/{method.containing_service.full_name}/{method.name}")
+            expect_equal(call.future(b"", timeout=20).code(), grpc.StatusCode.UNAVAILABLE, method.name)
 
 
 def every_method_declares_a_role(fleet):
@@ -78,23 +131,27 @@ def every_method_declares_a_role(fleet):
 
 def each_role_against_each_method_while_a_node_is_down(fleet):
     fleet.run("--context", "guest", "status")  # The context learns of the other nodes.
+    fleet.run("--context", "desk", "status")
     fleet.nodes[1].kill()
     cases.wait_until(lambda: all(group["leader_node_id"] not in "01" for group in fleet.status()["groups"]), 30,
                      "new leaders")
     expect(re.search(r"\n[23] \*", fleet.run("--context", "guest", "cluster", "status")), "another node answers")
     audit = fleet.operate("audit", "list")
-    for name, allowed in (("guest", FOR_VIEWERS), ("ops1", {one.name for _, one in fleet.methods} - {"NodeFiles"})):
+    for name, allowed in (("guest", FOR_VIEWERS), ("desk", FOR_HELP_DESK),
+                          ("ops1", {one.name for _, one in fleet.methods} - {"NodeFiles"})):
         with channel(fleet, name, 2) as connection:
             expect_equal({one.name for module, one in fleet.methods if not is_denied(connection, module, one)}
                          ^ allowed, set(), f"wrong decisions for {name}")
         if fleet.options.grpcurl:
-            said = {one.name: grpcurl(fleet, name, 2, one.full_name) for _, one in fleet.methods}
+            said = {one.name: grpcurl(fleet, name, 2, one.full_name, json.dumps(REQUESTS.get(one.name, {})))
+                    for _, one in fleet.methods}
             expect_equal([one for one in said.values() if one.startswith(("Error invoking", "Failed"))], [], "errors")
             expect_equal({method for method, text in said.items() if "PermissionDenied" not in text} ^ allowed, set(),
                          f"wrong decisions for {name} with grpcurl")
         if name == "guest":
             expect_equal(fleet.operate("audit", "list"), audit, "the audit log after all calls of a viewer")
-    fleet.run("--context", "guest", "queue", "retry", "--all", code=1, says="requires the role operator")
+    fleet.run("--context", "guest", "queue", "retry", "--all", code=1, says="requires the role helpdesk")
+    fleet.run("--context", "desk", "suppression", "remove", "--domain", "b.test", "--yes", code=1, says="role operator")
     fleet.nodes[1].start()
     fleet.wait_healthy()
 
@@ -275,9 +332,10 @@ def the_guides_python_example_works(fleet):
 
 
 def prepare(fleet, _options):
-    fleet.form()
+    fleet.form(node_extra='console { address: "0.0.0.0:7443" tls { OWN_TLS } }')
+    fleet.add_administrator("desk", "helpdesk")
     fleet.add_administrator("guest", "viewer")
-    for name in ("ops1", "guest"):
+    for name in ("ops1", "desk", "guest"):
         fleet.run("context", "export", name, "--out", name)
     fleet.methods = generate_client(fleet)
     return (every_method_declares_a_role, the_guides_python_example_works, an_administrator_is_no_peer,
@@ -285,7 +343,8 @@ def prepare(fleet, _options):
             a_context_is_current_only_after_context_use,
             a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
             a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
-            a_context_skips_a_frozen_node)
+            a_context_skips_a_frozen_node, no_method_answers_without_a_certificate,
+            each_role_against_each_method_over_https)
 
 
 if __name__ == "__main__":
