@@ -230,10 +230,10 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
       OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
                            state_.policy, state_.records, node_->statistics, clock_,
-                           settings_.hostname, node_->cluster.beats(), state_.outages,
-                           state_.dead_letters,
+                           settings_.hostname, PortsOf(settings_).console_url(),
+                           node_->cluster.beats(), state_.outages, state_.dead_letters,
                            [this](admin::OverviewResponse* view) { doctor_->AddTo(view); }},
-      node_->statistics, node_->history,
+      node_->statistics, node_->history, node_->peers, state_.level,
       [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
   scrubber_ = std::make_unique<Scrubber>(Scrubber::Parts{settings_, node_->store, node_->host,
                                                          node_->relay.groups(), state_.health,

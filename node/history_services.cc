@@ -1,5 +1,6 @@
 #include "node/history_services.h"
 
+#include "node/admin/overview/figure_copier.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/memory_budgets.h"
 #include "node/runtime/store/node_store.h"
@@ -22,8 +23,9 @@ absl::Status HistoryServices::Start(const NodeSettings& settings, raft::Store& s
     HOLDFAST_ASSIGN_OR_RETURN(const raft::GroupRecord record, store.LoadGroup(group));
     options.applied[group] = record.applied;
   }
-  statistics_ =
-      std::make_unique<TrafficStats>(settings.data_dir + "/figures", options.applied, clock);
+  statistics_ = std::make_unique<TrafficStats>(settings.data_dir + "/statistics", options.applied,
+                                               clock, settings.data_dir + "/figures");
+  ServeFigures(*statistics_, peers.gate());
   if (settings.history.keep) {
     history_ = History::Start({peers, level, clock, statistics_.get()}, options);
     history_->Serve(peers.gate());

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/admin/overview/cluster_summary.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/admin/overview/standing_concerns.h"
 #include "node/admin/services/domain_service.h"
@@ -140,6 +141,12 @@ void AddConcerns(const Diagnosis& diagnosis, Verdict verdict, admin::OverviewRes
     concern.set_subject(one.subject());
     concern.set_text(one.text());
     concern.set_command(one.command());
+    concern.set_check(one.check());
+    InferTarget(&concern);
+    // The remaining subjects are domains, whatever their command.
+    if (concern.target().kind() == admin::ConcernTarget::CLUSTER && one.subject() != "cluster") {
+      SetTarget(admin::ConcernTarget::SENDING_DOMAIN, one.subject(), &concern);
+    }
     for (const admin::DomainRecord& record : one.publish()) {
       *concern.mutable_advice() +=
           format("{} {}. IN {} {}", concern.advice().empty() ? "Publish" : ";", record.name(),

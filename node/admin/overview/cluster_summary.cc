@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/common/cluster_health.h"
 
@@ -216,6 +217,7 @@ void AddConcern(const std::string& subject, const NodeState& state,
   concern.set_text(state.text);
   concern.set_advice(state.advice);
   concern.set_command(state.command);
+  InferTarget(&concern);
 }
 
 // Below the reserve the node refuses mail.

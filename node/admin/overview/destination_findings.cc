@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -219,6 +220,7 @@ void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewRes
   admin::Concern& concern = *response->add_concerns();
   concern.set_mood(one.verdict.mood);
   concern.set_subject(one.facts->name);
+  SetTarget(admin::ConcernTarget::DESTINATION, one.facts->name, &concern);
   concern.set_text(WhatIsWrong(one, now));
   concern.set_advice(AdviceFor(MeaningAt(*one.facts, CauseOf(one))));
   concern.set_command(format("holdfast explain {}", one.facts->name));
@@ -231,6 +233,7 @@ void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Tim
   admin::Concern& concern = *response->add_concerns();
   concern.set_mood(outage.mood());
   concern.set_subject(std::string(next_hop));
+  SetTarget(admin::ConcernTarget::NEXT_HOP, next_hop, &concern);
   concern.set_text(format("next hop {}: {} in {}: {}",
                           outage.unreachable() ? "is unreachable" : "defers mail",
                           FormatCount(outage.recipients, "recipient"),
@@ -279,6 +282,7 @@ void AddConcerns(const std::vector<Judged>& all, const Outages& outages, absl::T
   concern.set_subject(FormatCount(more, "more destination"));
   concern.set_text(FormatQueued(more_waiting));
   concern.set_command("holdfast queue summary");
+  SetTarget(admin::ConcernTarget::QUEUE, "", &concern);
 }
 
 void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
@@ -320,6 +324,7 @@ void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time 
   const std::vector<Judged> judged =
       JudgeAll(all, outages, now, std::max(destinations_max, kConcernsMax));
   AddConcerns(judged, outages, now, response);
+  response->set_destinations_total(static_cast<uint32_t>(all.size()));
   for (const Judged& one : judged) {
     if (static_cast<size_t>(response->destinations_size()) >= destinations_max) return;
     Fill(one, now, response->add_destinations());

@@ -2,6 +2,7 @@
 #include <google/protobuf/util/time_util.h>
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -12,20 +13,44 @@
 namespace holdfast::node {
 namespace {
 
+queue::MessageFacts RecalledFacts(const admin::MailEvent& event, absl::Time at) {
+  queue::MessageFacts facts;
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(event.queue_id());
+  facts.accepted = id ? id->time() : at;
+  facts.user = event.user();
+  const auto labels = std::make_shared<queue::MessageLabels>();
+  labels->stream = event.stream();
+  facts.labels = labels;
+  return facts;
+}
+
+queue::FeedbackRecorded RecalledComplaint(const admin::MailEvent& event, absl::Time at) {
+  const auto feedback = std::make_shared<command::Feedback>();
+  feedback->set_kind(command::Feedback::COMPLAINT);
+  feedback->set_stamped_us(absl::ToUnixMicros(at));
+  if (!event.recipients().empty()) feedback->set_address(event.recipients(0));
+  feedback->set_user(event.user());
+  feedback->set_stream(event.stream());
+  return {feedback};
+}
+
 // Only the fields that the figures need.
 std::optional<queue::Event> EventOf(const admin::MailEvent& event) {
   if (event.late()) return std::nullopt;  // The figures count our own attempts.
   const absl::Time at =
       absl::FromUnixMicros(google::protobuf::util::TimeUtil::TimestampToMicroseconds(event.time()));
   const queue::Reply reply = {event.code(), event.enhanced(), event.text(), event.remote(), ""};
+  if (event.type() == "complained") return RecalledComplaint(event, at);
   if (event.type() == "accepted") {
     queue::MessageAccepted accepted;
+    accepted.message = RecalledFacts(event, at);
     accepted.message.accepted = at;
     accepted.message.is_notice = !event.about().empty();
     return accepted;
   }
   if (event.type() == "deferred") {
     queue::RecipientDeferred deferred;
+    deferred.message = RecalledFacts(event, at);
     deferred.destination = event.destination();
     deferred.at = at;
     deferred.reply = reply;
@@ -36,6 +61,7 @@ std::optional<queue::Event> EventOf(const admin::MailEvent& event) {
         queue::RecipientEnd::kExpired}) {
     if (event.type() != queue::RecipientEndName(end)) continue;
     queue::RecipientFinal final;
+    final.message = RecalledFacts(event, at);
     final.destination = event.destination();
     final.end = end;
     final.at = at;
@@ -57,6 +83,8 @@ void TrafficStats::Recall(const History* history) {
     MutexLock lock(mutex_);
     figures_.Miss(before.at, started_);
   }
+  MutexLock lock(mutex_);
+  recalled_ = true;
 }
 
 bool TrafficStats::RecallGroup(const History& history, GroupId group, const Before& before,

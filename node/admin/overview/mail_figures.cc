@@ -1,46 +1,82 @@
 #include "node/admin/overview/mail_figures.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "base/text.h"
 #include "node/outbound/bounce/bounce_class.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr std::string_view kOthers = "other";
 
+TrafficSeries::Sample SeriesSample(TrafficSeries::Outcome outcome,
+                                   const queue::MessageFacts& message, std::string_view destination,
+                                   absl::Time at) {
+  const std::string_view stream = message.labels ? message.labels->stream : std::string_view();
+  return {outcome, at, {destination, message.user, stream}, at - message.accepted};
+}
+
 }  // namespace
 
-MailFigures::MailFigures(absl::Time since) : others_(&outcomes_[std::string(kOthers)]) {
+MailFigures::MailFigures(absl::Time since)
+    : series_(since), others_(&outcomes_[std::string(kOthers)]) {
   day_.Miss(since - absl::Hours(24), since);
   for (const char* const one : {"unknown_user", "full", "blocked", "policy", "other"}) {
     bounces_.emplace(one, 0);
   }
 }
 
+bool MailFigures::Reads(const queue::Event& event) {
+  return std::holds_alternative<queue::MessageAccepted>(event) ||
+         std::holds_alternative<queue::RecipientFinal>(event) ||
+         std::holds_alternative<queue::RecipientDeferred>(event) ||
+         std::holds_alternative<queue::FeedbackRecorded>(event);
+}
+
 void MailFigures::Count(std::span<const queue::Event> events, Seen seen, absl::Time now) {
   for (const queue::Event& event : events) {
     if (const auto* const accepted = std::get_if<queue::MessageAccepted>(&event)) {
-      if (accepted->message.is_notice) continue;
-      CountInAll(accepted->message.accepted, {.accepted = 1}, seen);
+      const queue::MessageFacts& message = accepted->message;
+      if (message.is_notice) continue;
+      CountInAll(SeriesSample(TrafficSeries::kAccepted, message, "", message.accepted),
+                 {.accepted = 1}, seen);
     } else if (const auto* const final = std::get_if<queue::RecipientFinal>(&event)) {
       CountFinal(*final, seen, now);
     } else if (const auto* const deferred = std::get_if<queue::RecipientDeferred>(&event)) {
       CountDeferred(*deferred, seen, now);
+    } else if (const auto* const recorded = std::get_if<queue::FeedbackRecorded>(&event)) {
+      if (seen != Seen::kBefore) CountComplaint(*recorded->feedback);
     }
   }
 }
 
-void MailFigures::CountInAll(absl::Time at, const MailCounts& counts, Seen seen) {
-  if (seen == Seen::kBefore) return;
-  day_.Add(at, counts);
-  seconds_.Add(at, counts);
+void MailFigures::CountComplaint(const command::Feedback& feedback) {
+  if (feedback.kind() != command::Feedback::COMPLAINT) return;
+  std::string domain = feedback.address().substr(feedback.address().rfind('@') + 1);
+  absl::AsciiStrToLower(&domain);
+  series_.Count({TrafficSeries::kComplained,
+                 absl::FromUnixMicros(feedback.stamped_us()),
+                 {domain, feedback.user(), feedback.stream()}});
 }
 
-void MailFigures::Miss(absl::Time from, absl::Time to) { day_.Miss(from, to); }
+void MailFigures::CountInAll(const TrafficSeries::Sample& sample, const MailCounts& counts,
+                             Seen seen) {
+  if (seen == Seen::kBefore) return;
+  series_.Count(sample);
+  day_.Add(sample.at, counts);
+  seconds_.Add(sample.at, counts);
+}
+
+void MailFigures::Miss(absl::Time from, absl::Time to) {
+  day_.Miss(from, to);
+  series_.Miss(from, to);
+}
 
 void MailFigures::CountFinal(const queue::RecipientFinal& final, Seen seen, absl::Time now) {
   using queue::RecipientEnd;
@@ -52,7 +88,8 @@ void MailFigures::CountFinal(const queue::RecipientFinal& final, Seen seen, absl
   Entry& entry = EntryOf(final.destination, now);
   MailCounts one;
   (delivered ? one.delivered : one.bounced) = 1;
-  CountInAll(final.at, one, seen);
+  const auto outcome = delivered ? TrafficSeries::kDelivered : TrafficSeries::kBounced;
+  CountInAll(SeriesSample(outcome, final.message, final.destination, final.at), one, seen);
   entry.hour.Add(final.at, one);
   if (!delivered) NoteBounce(final.reply, final.at, &entry);
   // Groups are applied one after the other, so events arrive out of order.
@@ -72,7 +109,9 @@ void MailFigures::CountDeferred(const queue::RecipientDeferred& deferred, Seen s
                                 absl::Time now) {
   Entry& entry = EntryOf(deferred.destination, now);
   const MailCounts one{.deferred = 1};
-  CountInAll(deferred.at, one, seen);
+  CountInAll(
+      SeriesSample(TrafficSeries::kDeferred, deferred.message, deferred.destination, deferred.at),
+      one, seen);
   entry.hour.Add(deferred.at, one);
   if (!deferred.reply.text.empty() && deferred.at >= entry.deferral.at) {
     entry.deferral = DeferralOf(deferred.reply, deferred.at);

@@ -22,7 +22,12 @@
 
 #include "node/admin/core/deferral.h"
 #include "node/admin/overview/rolling_counts.h"
+#include "node/admin/overview/traffic_series.h"
 #include "queue/state/events.h"
+
+namespace holdfast::figures {
+class SavedFigures;
+}
 
 namespace holdfast::node {
 
@@ -53,6 +58,7 @@ class MailFigures {
 
   static constexpr size_t kDestinationsMax = 10'000;
   static constexpr size_t kCountedMax = 200;
+  static constexpr size_t kCopiedMax = 2000;
   static constexpr size_t kBounceKindsMax = 4;
   static constexpr size_t kHostBytesMax = 300;
 
@@ -65,12 +71,23 @@ class MailFigures {
   MailFigures(const MailFigures&) = delete;  // It points into itself.
   MailFigures& operator=(const MailFigures&) = delete;
 
+  // Whether Count() reads this type of event.
+  static bool Reads(const queue::Event& event);
   void Count(std::span<const queue::Event> events, Seen seen, absl::Time now);
   // Marks the interval as incomplete.
   void Miss(absl::Time from, absl::Time to);
+  void NoteQueued(absl::Time at, uint64_t messages) { series_.NoteQueued(at, messages); }
+
+  void Save(absl::Time now, figures::SavedFigures* saved) const;
+  // Adds the kCopiedMax busiest destinations.
+  void SaveDestinations(absl::Time now, figures::SavedFigures* saved) const;
+  // Call before Count(). The time since the save is complete unless Miss() marks it.
+  void Load(const figures::SavedFigures& saved, absl::Time now);
+  // Takes what `other` has and this lacks. Both must have counted up to the same entries.
+  void FillFrom(const MailFigures& other, absl::Time now);
 
   const Day& day() const { return day_; }
-  Day& day() { return day_; }
+  const TrafficSeries& series() const { return series_; }
   // The counts of the `window` before `now`. The window is at most Seconds::kSlots seconds.
   MailCounts Recent(absl::Duration window, absl::Time now) const;
   // Destinations with traffic in the last hour, or with a deferral.
@@ -106,11 +123,13 @@ class MailFigures {
 
   void CountFinal(const queue::RecipientFinal& final, Seen seen, absl::Time now);
   void CountDeferred(const queue::RecipientDeferred& deferred, Seen seen, absl::Time now);
-  void CountInAll(absl::Time at, const MailCounts& counts, Seen seen);
+  void CountComplaint(const command::Feedback& feedback);
+  void CountInAll(const TrafficSeries::Sample& sample, const MailCounts& counts, Seen seen);
   Entry& EntryOf(const std::string& destination, absl::Time now);
   static void NoteBounce(const queue::Reply& reply, absl::Time at, Entry* entry);
   void Forget(absl::Time now);
 
+  TrafficSeries series_;
   Day day_;
   Seconds seconds_;
   std::unordered_map<std::string, Entry> destinations_;

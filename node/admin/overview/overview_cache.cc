@@ -8,6 +8,8 @@
 
 #include "base/log.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/overview/figure_copier.h"
+#include "node/admin/overview/series_query.h"
 #include "node/http/monitor/admin_json.h"
 
 namespace holdfast::node {
@@ -88,10 +90,12 @@ void OverviewCache::Run() {
   absl::Duration next_save = clock_.SinceBoot() + kSaveInterval;
   maker_.NoteTraffic();
   parts_.figures.Recall(parts_.history);
+  FigureCopier copier({parts_.figures, parts_.peers, parts_.level, clock_});
   while (true) {
     const Due due = Await(clock_.SinceBoot() + kTrafficInterval);
     if (due.stop) return;
     maker_.NoteTraffic();
+    copier.Tick();
     if (due.view || due.samples) Make(due);
     if (clock_.SinceBoot() < next_save) continue;
     next_save = clock_.SinceBoot() + kSaveInterval;
@@ -182,6 +186,13 @@ absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destination
   admin::OverviewResponse response = view->response;
   Shorten(destinations_max == 0 ? kDestinationsDefault : destinations_max, &response);
   return response;
+}
+
+absl::Status OverviewCache::Series(const admin::SeriesRequest& request,
+                                   admin::SeriesResponse* response) const {
+  return parts_.figures.Ask([&](const MailFigures& figures) {
+    return QuerySeries(figures.series(), request, clock_.Now(), response);
+  });
 }
 
 std::string OverviewCache::NothingYet() const {

@@ -1,7 +1,7 @@
 // node/admin/overview/overview_cache.h
 // OverviewCache serves the overview. It reads the queue's rows on its own thread, only while there
 // are requests, and for at most a twentieth of the time; concurrent callers share one result. It
-// also saves the node's traffic statistics.
+// also saves the node's traffic statistics, and runs their FigureCopier.
 //
 //   Look()   waits for a result that is at most a few seconds old     gRPC
 //   Json()   returns the last result without waiting                  HTTP
@@ -39,6 +39,8 @@ class OverviewCache {
     OverviewMaker::Parts maker;
     TrafficStats& figures;
     const History* history;  // Null: there is none.
+    Peers& peers;
+    const FeatureLevel& level;
     // Adds the mailings to a view; may be null. Runs on this object's thread.
     std::function<void(admin::OverviewResponse*)> add_mailings = nullptr;
   };
@@ -49,6 +51,7 @@ class OverviewCache {
 
   // `destinations_max`: 0 is kDestinationsDefault.
   absl::StatusOr<admin::OverviewResponse> Look(uint32_t destinations_max, absl::Duration timeout);
+  absl::Status Series(const admin::SeriesRequest& request, admin::SeriesResponse* response) const;
   // The response as JSON, of mood MOOD_UNSET until a recent one exists.
   std::string Json();
   // The registry must not be read after this object is destroyed.

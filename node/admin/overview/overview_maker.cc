@@ -15,10 +15,12 @@
 #include "node/admin/core/warnings.h"
 #include "node/admin/explain/delay_reasons.h"
 #include "node/admin/overview/cluster_summary.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/primary_findings.h"
 #include "node/admin/overview/standing_concerns.h"
 #include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/ask_context.h"
+#include "node/common/cluster_health.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"
@@ -249,19 +251,22 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
   for (const std::string& one : MemberWarnings(cluster)) left.erase(one);
   for (const std::string& one : parts_.outages.Warnings()) left.erase(one);
   const auto add = [&](const std::vector<std::string>& some, std::string_view subject,
-                       admin::Mood mood) {
+                       admin::Mood mood,
+                       admin::ConcernTarget::Kind kind = admin::ConcernTarget::CLUSTER) {
     for (const std::string& one : some) {
       left.erase(one);
-      *response->add_concerns() = ConcernOf(one, subject, mood);
+      admin::Concern& concern = *response->add_concerns() = ConcernOf(one, subject, mood);
+      if (concern.target().kind() == admin::ConcernTarget::CLUSTER) SetTarget(kind, "", &concern);
     }
   };
   // These two predict rejections. Actual ones are reported for their destinations.
   add(DkimWarnings(*records, now), "DKIM", admin::ATTENTION);
   add(DomainWarnings(*records), "domains", admin::ATTENTION);
-  add(LoginWarnings(logins), "login", admin::TROUBLE);
+  add(LoginWarnings(logins), "login", admin::TROUBLE, admin::ConcernTarget::SECRET);
   add(UserWarnings(*records), "user", admin::ATTENTION);
-  add(parts_.dead_letters.Warnings(now), "undelivered mail", admin::ATTENTION);
-  add(SecretWarnings(*records, now), "secret", admin::ATTENTION);
+  add(parts_.dead_letters.Warnings(now), "undelivered mail", admin::ATTENTION,
+      admin::ConcernTarget::DEAD_LETTERS);
+  add(SecretWarnings(*records, now), "secret", admin::ATTENTION, admin::ConcernTarget::SECRET);
   const std::string self = format("node {}", status.node_id());
   add({left.begin(), left.end()}, self, admin::ATTENTION);
 }
@@ -271,6 +276,21 @@ void OverviewMaker::NoteTraffic() {
   if (!parts_.backend.ClusterStatus({}, &cluster).ok()) return;
   rates_.Sample(cluster, parts_.clock.SinceBoot());
   NoteLeaders(cluster);
+  // The queue of a node that lags or has no quorum is that of an earlier time.
+  if (GroupsWithoutLeader(cluster) > 0 || !HasCaughtUp(cluster, cluster.node_id())) return;
+  uint64_t messages = 0;
+  for (const admin::ClusterGroup& group : cluster.groups()) messages += group.messages();
+  parts_.figures.NoteQueued(messages);
+}
+
+void OverviewMaker::FillConsoleUrls(admin::OverviewResponse* response) const {
+  for (admin::NodeLook& node : *response->mutable_nodes()) {
+    if (node.answers()) {
+      node.set_console_url(parts_.console_url);
+    } else if (const std::optional<HeardBeat> last = parts_.beats.Of(NodeId(node.node_id()))) {
+      node.set_console_url(last->beat.ports().console_url());
+    }
+  }
 }
 
 void OverviewMaker::NoteLeaders(const admin::ClusterStatusResponse& cluster) {
@@ -314,6 +334,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   if (headline.cut_off) SetTimestamp(*headline.cut_off, response.mutable_queue_as_of());
   FillWaiting(queue, status.queue(), response.mutable_waiting());
   SummarizeNodes(cluster, now, &response);
+  FillConsoleUrls(&response);
   FillRates(cluster, now, &response);
   NoteLeaders(cluster);
   if (!headline.cut_off && parts_.clock.SinceBoot() - without_leader_ >= kLeaderlessMin) {

@@ -44,9 +44,10 @@ class OverviewMaker {
     Context& apply;
     const PolicyHolder& policy;
     const RecordHolder& records;
-    const TrafficStats& figures;
+    TrafficStats& figures;
     const Clock& clock;
     std::string hostname;
+    std::string console_url;
     const BeatTable& beats;
     const OutageStatus& outages;
     const DeadLetterStatus& dead_letters;
@@ -62,11 +63,12 @@ class OverviewMaker {
   queue::Totals LedTotals() const;
   // Lists at most kDestinationsMax destinations.
   absl::StatusOr<admin::OverviewResponse> Make(const QueueByDestination& queue);
-  // Samples the nodes' counters; to be called every few seconds.
+  // Samples the nodes' counters and the size of the queue; to be called every few seconds.
   void NoteTraffic();
 
  private:
   void NoteLeaders(const admin::ClusterStatusResponse& cluster);
+  void FillConsoleUrls(admin::OverviewResponse* response) const;
   void FillRates(const admin::ClusterStatusResponse& cluster, absl::Time now,
                  admin::OverviewResponse* response);
   void FillWarnings(const admin::StatusResponse& status,

@@ -19,6 +19,10 @@ class OverviewService final : public admin::Overview::Service {
                     admin::OverviewResponse* response) override {
     return Answer(Make(CallOf(*context), *request, response), response);
   }
+  grpc::Status Series(grpc::ServerContext* /*context*/, const admin::SeriesRequest* request,
+                      admin::SeriesResponse* response) override {
+    return Answer(cache_.Series(*request, response), response);
+  }
 
  private:
   absl::Status Make(const AdminCall& call, const admin::OverviewRequest& request,

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 
 namespace holdfast::node {
@@ -55,6 +56,7 @@ admin::Concern ConcernOfPrimary(const PrimarySummary& one, absl::Time now) {
   admin::Concern concern;
   concern.set_mood(MoodOfPrimary(one, now));
   concern.set_subject(one.primary);
+  SetTarget(admin::ConcernTarget::PRIMARY, one.primary, &concern);
   concern.set_text(reason.empty() ? text : format("{}: {}", text, reason));
   concern.set_advice(IsPausedByGuard(one)
                          ? "Check that the primary has its mailboxes, then resume delivery."
@@ -71,6 +73,7 @@ void AddConcernOfPrimaries(admin::Mood mood, std::string subject, std::string te
   concern.set_subject(std::move(subject));
   concern.set_text(std::move(text));
   concern.set_command(kListDownCommand);
+  SetTarget(admin::ConcernTarget::PRIMARY, "", &concern);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 namespace holdfast::node {
 
@@ -26,6 +27,7 @@ struct MailCounts {
     bounced += other.bounced;
     return *this;
   }
+  uint64_t total() const { return uint64_t{accepted} + delivered + deferred + bounced; }
   bool operator==(const MailCounts&) const = default;
 };
 
@@ -57,6 +59,16 @@ class RollingCounts {
     const int64_t first = std::max(NumberOf(from), last - static_cast<int64_t>(slots) + 1);
     for (int64_t number = first; number <= last; ++number) {
       if (Slot* const slot = SlotFor(number)) slot->missing = true;
+    }
+  }
+  // Takes each interval of which `other` knows more.
+  void FillFrom(const RollingCounts& other, absl::Time now) {
+    const auto rank = [](const Slot& slot) {
+      return std::pair(slot.counts.total(), !slot.missing);
+    };
+    const int64_t last = NumberOf(now);
+    for (int64_t number = last - static_cast<int64_t>(slots) + 1; number <= last; ++number) {
+      if (rank(other.At(number)) > rank(At(number))) Put(other.At(number));
     }
   }
   // Returns zeros if nothing was counted.

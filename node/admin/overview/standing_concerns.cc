@@ -7,6 +7,7 @@
 #include "base/shell_word.h"
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 
 namespace holdfast::node {
@@ -34,6 +35,9 @@ admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now) {
              pause.is_tested() ? "a trial succeeds" : FormatShortTime(pause.until, now),
              pause.Because(), mail));
   concern.set_command(ResumeCommand(pause.mail));
+  SetTarget(pause.actor == kPausedByNode ? admin::ConcernTarget::AUTOMATIC_ACTION
+                                         : admin::ConcernTarget::PAUSE,
+            pause.mail.place == "*" ? "" : pause.mail.place, &concern);
   SetTimestamp(pause.from, concern.mutable_since());
   return concern;
 }
@@ -43,12 +47,14 @@ admin::Concern ConcernOf(std::string_view warning, std::string_view subject, adm
   concern.set_mood(mood);
   concern.set_subject(std::string(subject));
   concern.set_text(std::string(warning));
+  InferTarget(&concern);
   const size_t begin = warning.find("`holdfast ");
   if (begin == std::string_view::npos) return concern;
   const size_t end = warning.find('`', begin + 1);
   if (end == std::string_view::npos) return concern;
   const std::string_view command = warning.substr(begin + 1, end - begin - 1);
   concern.set_command(std::string(command));
+  InferTarget(&concern);
   const std::string_view last = command.substr(command.rfind(' ') + 1);
   // "holdfast node restart" has no argument, and a node's warning is about that node.
   const bool has_argument = std::count(command.begin(), command.end(), ' ') > 2;
@@ -81,25 +87,30 @@ void SummarizePathFaults(const Pauses& pauses, absl::Time now, admin::OverviewRe
                "through other nodes until a trial succeeds.",
                pause->mail.source));
     concern.set_command("holdfast action list");
+    SetTarget(admin::ConcernTarget::AUTOMATIC_ACTION, "", &concern);
     SetTimestamp(pause->from, concern.mutable_since());
   }
 }
 
 void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response) {
-  const auto add = [response](std::string text, std::string advice, std::string command) {
+  const auto add = [response](admin::ConcernTarget::Kind kind, std::string text, std::string advice,
+                              std::string command) {
     admin::Concern& concern = *response->add_concerns();
     concern.set_mood(admin::ATTENTION);
     concern.set_subject("queue");
     concern.set_text(std::move(text));
     concern.set_advice(std::move(advice));
     concern.set_command(std::move(command));
+    SetTarget(kind, "", &concern);
   };
   if (const uint64_t held = queue.held_messages(); held > 0) {
-    add(format("{} {} held", FormatCount(held, "message"), held == 1 ? "is" : "are"),
+    add(admin::ConcernTarget::HELD_MAIL,
+        format("{} {} held", FormatCount(held, "message"), held == 1 ? "is" : "are"),
         "Release, bounce or remove held messages.", "holdfast queue list --state held");
   }
   if (const uint64_t doubt = queue.in_doubt_recipients(); doubt > 0) {
-    add(format("{} {} in doubt: the message may already have been delivered",
+    add(admin::ConcernTarget::IN_DOUBT_MAIL,
+        format("{} {} in doubt: the message may already have been delivered",
                FormatCount(doubt, "recipient"), doubt == 1 ? "is" : "are"),
         "", "holdfast queue list --state in-doubt");
   }

@@ -72,5 +72,17 @@ TEST(StandingConcernsTest, AWarningOfAnotherNodeNamesThatNode) {
   EXPECT_EQ(response.concerns(0).subject(), "node 2");
 }
 
+TEST(StandingConcernsTest, AWarningHasATarget) {
+  const auto target = [](const char* warning, const char* subject) {
+    return ConcernOf(warning, subject, admin::ATTENTION).target().ShortDebugString();
+  };
+  EXPECT_EQ(target("run `holdfast user start anna` now", "user"), R"(kind: USER name: "anna")");
+  EXPECT_EQ(target("see `holdfast domain check --all`", "domains"), "kind: SENDING_DOMAIN");
+  EXPECT_EQ(target("see `holdfast kept list --unreported`", "mail"), "kind: DEAD_LETTERS");
+  EXPECT_EQ(target("see `holdfast action list`", "node 1"), "kind: AUTOMATIC_ACTION");
+  EXPECT_EQ(target("its clock is wrong", "node 2"), R"(kind: NODE name: "2")");
+  EXPECT_EQ(target("the link is broken", "nodes 1 and 2"), "kind: CLUSTER");
+}
+
 }  // namespace
 }  // namespace holdfast::node
