@@ -292,11 +292,11 @@ void AdminServices::AddServices() {
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
   AddBackups();
   questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
-  AddDiagnosticServices(
-      {*backend_, node_->relay, node_->host, node_->store, node_->peers, node_->apply,
-       *questions_context_, state_.policy, state_.level, node_->dkim_keys, state_.records, clock_,
-       settings_.node_id, state_.health, settings_.storage.compress_bodies, node_->history},
-      &services_);
+  AddDiagnosticServices({*backend_, node_->relay, node_->host, node_->store, node_->peers,
+                         node_->apply, *questions_context_, state_.policy, state_.level,
+                         node_->dkim_keys, state_.records, clock_, settings_.node_id, state_.health,
+                         settings_.storage.compress_bodies, node_->history, node_->rejections},
+                        &services_);
   services_.push_back(MakeDebugService({node_->watches, node_->relay.groups(), node_->peers,
                                         state_.level, clock_, settings_.node_id},
                                        node_->peers.gate()));

@@ -46,7 +46,10 @@ void BulkServices::MakeApiService() {
                              kQueueGroupsDefault,
                              settings_.api.value_or(ApiSettings()).idempotency_window},
       node_->relay.submit(), state_.admission, node_->session_log, node_->checks, session_options,
-      node_->io.executors(), std::max(timing.commit_timeout, timing.election_max * 3)});
+      node_->io.executors(), std::max(timing.commit_timeout, timing.election_max * 3),
+      [rejections = node_->rejections](const auto&... login) {
+        if (rejections != nullptr) rejections->Add(login...);
+      }});
 }
 
 void BulkServices::Start(const NodeParts& node) {

@@ -19,6 +19,7 @@
 #include "node/http/api_server/api_service.h"
 #include "node/node_parts.h"
 #include "node/outbound/suppression/suppression_frontend.h"
+#include "proto/overview.pb.h"
 
 namespace holdfast::node {
 

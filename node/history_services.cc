@@ -1,6 +1,9 @@
 #include "node/history_services.h"
 
+#include <algorithm>
+#include <functional>
 #include "node/admin/overview/figure_copier.h"
+
 #include "node/common/guarded_clock.h"
 #include "node/config/memory_budgets.h"
 #include "node/runtime/store/node_store.h"
@@ -30,13 +33,38 @@ absl::Status HistoryServices::Start(const NodeSettings& settings, raft::Store& s
     history_ = History::Start({peers, level, clock, statistics_.get()}, options);
     history_->Serve(peers.gate());
   }
+  StartRejections(settings, peers, clock);
   applied_ = std::make_unique<AppliedTap>(history_.get(), *statistics_);
   return absl::OkStatus();
+}
+
+void HistoryServices::StartRejections(const NodeSettings& settings, PeerRoom& peers,
+                                      const Clock& clock) {
+  if (settings.history.keep) {
+    RejectionLog::Options options;
+    options.store.directory = settings.data_dir + "/rejections";
+    options.store.bytes_max = std::min(uint64_t{1} << 30, settings.history.bytes_max / 10);
+    options.store.cache_bytes = 2 << 20;
+    options.store.journal_bytes = ScaledBudget(settings, 64 << 20, 16 << 20);
+    options.store.clock = &ProcessClock();
+    options.store.keep_for = settings.history.keep_for;
+    options.disk_reserve_bytes = settings.storage.disk_reserve_bytes;
+    rejections_ = std::make_unique<RejectionLog>(
+        RejectionLog::Parts{peers, clock, settings.node_id}, options);
+    on_rejection_ = std::bind_front(&RejectionLog::Add, rejections_.get());
+  }
+  peers.gate().Serve(peer_call::Request::kRejections,
+                     [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
+                       if (rejections_ == nullptr)
+                         return reply(absl::FailedPreconditionError("its history is disabled"));
+                       rejections_->Answer(request.rejections(), reply);
+                     });
 }
 
 void HistoryServices::Stop() {
   if (applied_ == nullptr) return;
   if (history_ != nullptr) history_->Stop();
+  if (rejections_ != nullptr) rejections_->Stop();
   applied_->Stop();
   statistics_->Save();
 }

@@ -14,8 +14,10 @@
 #include "node/admin/overview/applied_tap.h"
 #include "node/admin/overview/traffic_stats.h"
 #include "node/config/settings.h"
+#include "node/inbound/submit/session_log.h"
 #include "node/replication/peers/peer_room.h"
 #include "node/runtime/history/history.h"
+#include "node/runtime/history/rejection_log.h"
 #include "raft/host/group_host.h"
 
 namespace holdfast::node {
@@ -28,13 +30,21 @@ class HistoryServices {
   // Writes what is still queued, and saves the statistics.
   void Stop();
 
-  History* history() const { return history_.get(); }  // Null if disabled.
+  History* history() const { return history_.get(); }             // Null if disabled.
+  RejectionLog* rejections() const { return rejections_.get(); }  // Null if disabled.
+  const SessionLog::RejectionListener* rejection_listener() const {
+    return rejections_ == nullptr ? nullptr : &on_rejection_;
+  }
   TrafficStats& statistics() const { return *statistics_; }
   AppliedListener* listener() const { return applied_.get(); }
 
  private:
+  void StartRejections(const NodeSettings& settings, PeerRoom& peers, const Clock& clock);
+
   std::unique_ptr<TrafficStats> statistics_;
   std::unique_ptr<History> history_;
+  std::unique_ptr<RejectionLog> rejections_;
+  SessionLog::RejectionListener on_rejection_;
   std::unique_ptr<AppliedTap> applied_;
 };
 

@@ -269,6 +269,7 @@ NodeParts Node::Impl::Parts() {
                    *sts_,
                    history_.statistics(),
                    history_.history(),
+                   history_.rejections(),
                    dnssec_,
                    *relay_,
                    limits_.rates(),
@@ -316,6 +317,7 @@ absl::Status Node::Impl::StartGroups() {
       [this](GroupId group) -> raft::StateMachine& { return relay_->Machine(group); });
   MakeLoadWatch();
   HOLDFAST_RETURN_IF_ERROR(history_.Start(settings_, *store_, room_, state_.level, clock_));
+  session_log_.SetRejectionListener(history_.rejection_listener());
   HOLDFAST_RETURN_IF_ERROR(MakeRelay());
   limits_.Start({state_, *relay_, room_, logins_, session_log_, *apply_context_, clock_});
   sink_.Set(&relay_->submit());

@@ -44,6 +44,7 @@ struct NodeParts {
   StsPolicyFetcher& sts;
   TrafficStats& statistics;
   History* history;                                 // Null if disabled.
+  RejectionLog* rejections;                         // Null like `history`.
   std::shared_ptr<const smtp::DnssecWatch> dnssec;  // Null without DNSSEC validation.
   Relay& relay;
   SenderRateLimiter& rates;

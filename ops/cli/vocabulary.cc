@@ -26,7 +26,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--secret-stdin "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
      "--test-route "
-     "--trusted-clients --undo --unreleased --unreported --version --waiting --watch --yes"},
+     "--delivered --trusted-clients --undo --unreleased --unreported --version --waiting --watch "
+     "--yes"},
     {"ADDRESS",
      "--contact --deliver-to --postmaster --recipient --reply-to --sender --senders --test-to"},
     {"CLUSTER_ID", "--cluster-id --yes-i-accept-loss"},
@@ -52,7 +53,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--profile "
      "--role "
      "--scopes "
-     "--selector --service --sort --ssh-user --stage --state --stream --tag --types --user"},
+     "--status --selector --service --sort --ssh-user --stage --state --stream --tag --types "
+     "--user"},
     {"NETWORK", "--client --networks --trust"},
     {"NODE_ID", "--node --replaces --store-only-node"},
     {"NUMBER",

@@ -188,7 +188,7 @@ void SessionCore::NoteFields(std::string_view fields) {
   const std::vector<std::string> from = FromAddresses(fields);
   if (!from.empty()) final_.from_address = Printable(from.front(), kAddressShownMax);
   if (transaction_->decision.keep_subject) {
-    final_.subject = Printable(SubjectText(fields), kSubjectShownMax);
+    final_.subject = Printable(DecodeAnyEncodedWords(SubjectText(fields)), kSubjectShownMax);
   }
 }
 

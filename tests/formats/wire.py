@@ -47,6 +47,8 @@ READ_PAST = {
     "holdfast.peer_call.Answer: field 21": "the answer, to those who asked",
     "holdfast.peer_call.Request: field 22": "a probe: an older node refuses it as unknown, and is then not counted",
     "holdfast.peer_call.Answer: field 22": "the answer, to those who asked",
+    "holdfast.peer_call.Request: field 230": "a search in rejections: an older node refuses it, and is named as silent",
+    "holdfast.peer_call.Answer: field 230": "the answer, to those who asked",
     "holdfast.peer_call.ShareAsk: field 9": "for how long a node has asked in vain: an older one estimates it",
     "holdfast.peer.Hello: field 9": "the process ID: an older node does not detect clones",
     "holdfast.peer.Hello: field 10": "an announced address: an older node keeps the one that it knows",

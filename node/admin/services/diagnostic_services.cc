@@ -20,7 +20,8 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
   const FreshRows fresh({groups, parts.room, parts.clock, parts.node});
   services->push_back(
       MakeRouteService({parts.relay.queues(), parts.policy, parts.clock, parts.node}));
-  services->push_back(MakeHistoryService({parts.history, fresh, parts.relay.queues().size()}));
+  services->push_back(MakeHistoryService({parts.history, fresh, parts.relay.queues().size(),
+                                          parts.rejections, parts.policy, parts.clock}));
   services->push_back(MakeAuditService({parts.relay.control(), parts.clock, fresh}));
   const MailImport::Parts import{
       {groups, parts.room, parts.clock, parts.node, parts.relay.queues().size()},

@@ -13,6 +13,7 @@
 #include "node/replication/control/policy.h"
 #include "node/replication/peers/peer_room.h"
 #include "node/runtime/history/history.h"
+#include "node/runtime/history/rejection_log.h"
 #include "node/runtime/relay/relay.h"
 #include "node/security/dkim/dkim_keys.h"
 #include "raft/host/group_host.h"
@@ -41,6 +42,7 @@ struct DiagnosticParts {
   NodeHealth& health;
   bool compress_bodies = true;
   History* history = nullptr;  // Null: it is switched off.
+  RejectionLog* rejections = nullptr;
 };
 
 void AddDiagnosticServices(const DiagnosticParts& parts,

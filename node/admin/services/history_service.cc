@@ -1,32 +1,30 @@
 #include "node/admin/services/history_service.h"
 
+#include <fmt/ranges.h>
 #include <google/protobuf/util/time_util.h>
 
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "base/text.h"
 #include "node/admin/core/admin_call.h"
-#include "node/common/guarded_clock.h"
+#include "node/replication/control/hosted_domains.h"
 #include "node/runtime/history/event_feed.h"
 #include "node/runtime/history/event_reader.h"
 #include "node/runtime/history/mail_events.h"
+#include "node/runtime/history/search_query.h"
+#include "node/runtime/history/store_search.h"
 #include "proto/history.grpc.pb.h"
-#include "queue/state/queue_types.h"
 
 namespace holdfast::node {
 namespace {
 
 using google::protobuf::util::TimeUtil;
 
-constexpr uint32_t kMessagesDefault = 50;
-constexpr uint32_t kMessagesMax = 500;
-constexpr size_t kEventsOfOneMax = 5'000;  // For a message that is requested by its id.
-constexpr size_t kEventsOfManyMax = 200;   // For each message that a search finds.
-constexpr size_t kResponseBytesMax = 6 << 20;
-constexpr uint32_t kCandidatesMax = 20'000;
+constexpr absl::Duration kSearchTime = absl::Milliseconds(900);
 constexpr int kFollowersMax = 4;
 constexpr absl::Duration kFreshTimeout = absl::Seconds(2);
 constexpr absl::Duration kCatchUpTimeout = absl::Seconds(1);
@@ -36,26 +34,13 @@ absl::Time FromProto(const google::protobuf::Timestamp& time) {
   return absl::FromUnixMicros(TimeUtil::TimestampToMicroseconds(time));
 }
 
-// The search terms, most selective first. The first one is looked up in the index.
-absl::StatusOr<std::vector<Term>> ReadTerms(const admin::TraceRequest& request) {
-  std::vector<Term> terms;
-  for (const auto& [kind, text] :
-       {std::pair<TermKind, const std::string&>{TermKind::kMessageId, request.message_id()},
-        {TermKind::kRemoteId, request.remote_id()},
-        {TermKind::kTo, request.to()},
-        {TermKind::kFrom, request.from()},
-        {TermKind::kClient, request.client()},
-        {TermKind::kUser, request.user()}}) {
-    if (text.empty()) continue;
-    HOLDFAST_ASSIGN_OR_RETURN(Term term, ReadTerm(kind, text));
-    terms.push_back(std::move(term));
-  }
-  // Domains and networks match many messages, and files written by 0.2.0 do not index them.
-  std::stable_partition(terms.begin(), terms.end(), [](const Term& term) {
-    return term.kind != TermKind::kClientNetwork && !term.text.starts_with('@') &&
-           term.text != "<>";
-  });
-  return terms;
+// Most hosts know "+", whatever this cluster's policy says.
+std::string SearchDelimiters(const admin::TraceRequest& request, const PolicySnapshot& policy) {
+  const std::string address =
+      AddressText(WithoutPastedMarks(request.to().empty() ? request.address() : request.to()));
+  const HostedDomain* const home = policy.Hosted(address.substr(address.rfind('@') + 1));
+  return "+" + (home == nullptr ? policy.settings().recipient_delimiter
+                                : home->profile->recipient_delimiter);
 }
 
 class HistoryService final : public admin::History::Service {
@@ -94,96 +79,48 @@ class HistoryService final : public admin::History::Service {
   void CatchUp(admin::TraceResponse* response) const {
     std::vector<GroupId> groups;
     for (uint32_t group = 1; group <= parts_.queue_groups; ++group) groups.emplace_back(group);
-    for (const LateGroup& late : parts_.fresh.Wait(groups, kFreshTimeout)) {
-      response->add_warnings(format("the latest events of queue group {} may be missing: {}",
-                                    late.group.value(), late.reason));
+    std::map<std::string, std::vector<uint32_t>> by_reason;
+    for (const LateGroup& late : parts_.fresh.Wait(groups, kFreshTimeout))
+      by_reason[late.reason].push_back(late.group.value());
+    for (const auto& [reason, late] : by_reason) {
+      response->add_warnings(format("the latest events of queue group{} {} may be missing: {}",
+                                    late.size() == 1 ? "" : "s", fmt::join(late, ", "), reason));
     }
     parts_.history->CatchUp(kCatchUpTimeout);
   }
 
-  absl::Status Find(const AdminCall& call, const admin::TraceRequest& request,
-                    admin::TraceResponse* response) const {
+  absl::Status Find(const AdminCall& call, const admin::TraceRequest& asked,
+                    admin::TraceResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckHistory());
-    HOLDFAST_ASSIGN_OR_RETURN(const std::vector<Term> terms, ReadTerms(request));
-    if (terms.empty() && request.queue_id().empty()) {
-      return absl::InvalidArgumentError(
-          "specify a queue id, recipient, sender, user, client, Message-ID or remote id");
-    }
-    CatchUp(response);
-    absl::Time since = request.has_since() ? FromProto(request.since()) : absl::InfinitePast();
-    if (!request.queue_id().empty()) {
-      const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(request.queue_id());
-      if (!id) {
-        return MakeStatus(absl::StatusCode::kInvalidArgument,
-                          "invalid queue id `{}`: expected 16 digits and letters",
-                          std::string_view(request.queue_id()).substr(0, 100));
+    HOLDFAST_ASSIGN_OR_RETURN(const admin::TraceRequest request,
+                              ExpandQuery(asked, parts_.clock.Now()));
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    const std::string delimiters = SearchDelimiters(request, *policy);
+    HOLDFAST_ASSIGN_OR_RETURN(const auto criteria, SearchCriteria::Read(request, delimiters));
+    RejectionLog::AwaitPages rejections;
+    if (criteria.wants_rejections()) rejections = parts_.rejections->AskAll(request, delimiters);
+    std::vector<admin::TraceResponse> pages(1);
+    if (criteria.wants_accepted()) {
+      if (request.page_token().empty()) CatchUp(&pages.front());
+      const std::shared_ptr<const HistoryStore> store = parts_.history->store();
+      if (store->reindexing()) {
+        pages.front().add_warnings(
+            "this node has not finished indexing the history from before its upgrade, in which it "
+            "finds only exact addresses and ids");
       }
-      since = id->time();
-      HOLDFAST_ASSIGN_OR_RETURN(
-          HistoryStore::Message message,
-          parts_.history->store()->ReadMessage(id->ToString(), kEventsOfOneMax));
-      if (!message.events.empty()) AddMessage(id->ToString(), std::move(message), response);
-    } else {
-      HOLDFAST_RETURN_IF_ERROR(Search(call, request, terms, since, response));
+      const absl::Duration time = std::min(kSearchTime, (call.deadline - parts_.clock.Now()) / 2);
+      HOLDFAST_ASSIGN_OR_RETURN(pages.emplace_back(),
+                                search_.Run(*store, criteria, parts_.clock.SinceBoot() + time));
     }
-    AddMissing(since, request.has_until() ? FromProto(request.until()) : absl::InfiniteFuture(),
-               response);
+    // An id that was accepted was not rejected.
+    if (rejections && (criteria.queue_id().empty() || pages.back().messages().empty())) {
+      for (admin::TraceResponse& page : rejections()) pages.push_back(std::move(page));
+    }
+    *response = MergePages(std::move(pages), criteria.results_max());
+    *response->mutable_criteria() = request;
+    response->set_keeps_subjects(policy->settings().keep_subjects);
+    if (criteria.wants_accepted()) AddMissing(criteria.since(), criteria.until(), response);
     return absl::OkStatus();
-  }
-
-  absl::Status Search(const AdminCall& call, const admin::TraceRequest& request,
-                      const std::vector<Term>& terms, absl::Time since,
-                      admin::TraceResponse* response) const {
-    const uint32_t wanted = std::min(
-        request.messages_max() == 0 ? kMessagesDefault : request.messages_max(), kMessagesMax);
-    std::string below = request.page_token();
-    if (!below.empty() && !queue::QueueId::Parse(below)) {
-      return absl::InvalidArgumentError("invalid page token");
-    }
-    if (below.empty() && request.has_until()) {
-      below = queue::QueueId::FirstAt(FromProto(request.until())).ToString();
-    }
-    absl::Status failure;
-    uint32_t candidates = 0;
-    size_t bytes = 0;
-    std::string last;
-    const auto visit = [&](const std::string& queue_id) {
-      const bool full = response->messages_size() >= static_cast<int>(wanted) ||
-                        bytes > kResponseBytesMax || ++candidates > kCandidatesMax ||
-                        ProcessClock().Now() > call.deadline - absl::Seconds(1);
-      if (full) {
-        response->set_next_page_token(last);
-        return false;
-      }
-      last = queue_id;
-      absl::StatusOr<HistoryStore::Message> message =
-          parts_.history->store()->ReadMessage(queue_id, kEventsOfOneMax);
-      if (!message.ok()) {
-        failure = message.status();
-        return false;
-      }
-      const bool fits = std::all_of(terms.begin(), terms.end(), [&message](const Term& term) {
-        return FitsTerm(term, message->events);
-      });
-      if (!fits) return true;
-      if (message->events.size() > kEventsOfManyMax) {
-        message->left_out += message->events.size() - kEventsOfManyMax;
-        message->events.resize(kEventsOfManyMax);
-      }
-      bytes += AddMessage(queue_id, *std::move(message), response);
-      return true;
-    };
-    HOLDFAST_RETURN_IF_ERROR(parts_.history->store()->Find(terms.front(), below, since, visit));
-    return failure;
-  }
-
-  static size_t AddMessage(const std::string& queue_id, HistoryStore::Message message,
-                           admin::TraceResponse* response) {
-    admin::TracedMessage& traced = *response->add_messages();
-    traced.set_queue_id(queue_id);
-    for (admin::MailEvent& event : message.events) *traced.add_events() = std::move(event);
-    traced.set_events_left_out(message.left_out);
-    return traced.ByteSizeLong();
   }
 
   void AddMissing(absl::Time since, absl::Time until, admin::TraceResponse* response) const {
@@ -246,6 +183,7 @@ class HistoryService final : public admin::History::Service {
   }
 
   const HistoryServiceParts parts_;
+  StoreSearch search_{parts_.clock};
   std::atomic<int> followers_{0};
 };
 

@@ -2,14 +2,16 @@
 // The admin service for message history and events (proto/history.proto).
 // Threads:  called on gRPC's threads, which wait here. Lifetime: everything given outlives it.
 // Limits:   kFollowersMax concurrent event streams, because each occupies a thread. A trace
-//           examines kCandidatesMax messages and then returns a page token.
+//           searches for kSearchTime and then returns a page token.
 #pragma once
 
 #include <memory>
 
 #include "base/clock.h"
+#include "node/replication/control/policy.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/runtime/history/history.h"
+#include "node/runtime/history/rejection_log.h"
 
 namespace grpc {
 class Service;
@@ -21,6 +23,9 @@ struct HistoryServiceParts {
   History* history = nullptr;  // Null: it is switched off here.
   FreshRows fresh;
   uint32_t queue_groups = 0;
+  RejectionLog* rejections = nullptr;  // Null like `history`.
+  const PolicyHolder& policy;
+  const Clock& clock;
 };
 
 std::unique_ptr<grpc::Service> MakeHistoryService(HistoryServiceParts parts);

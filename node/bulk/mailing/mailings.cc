@@ -302,6 +302,10 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_sender(ascii_sender.value_or(owner_.sender.mailbox()));
   envelope.set_smtputf8(!ascii_sender);
   envelope.set_from_address(compiled.from_address());
+  if (parts_.policy.Current()->settings().keep_subjects) {
+    constexpr size_t kKeptSubjectBytesMax = 250;
+    envelope.set_subject(smtp::Printable(request.content().subject(), kKeptSubjectBytesMax));
+  }
   envelope.set_client(caller_.client);
   envelope.set_auth_user(owner_.user);
   envelope.set_standing(owner_.user.empty() ? command::STANDING_TRUSTED : command::STANDING_USER);

@@ -102,6 +102,14 @@ std::optional<ApiResponse> ApiService::Admit(const HttpHead& head, ApiRequest* r
     if (problem && problem->status == 401 && absl::IsUnavailable(parts_.health.MayAccept())) {
       return ProblemOf(parts_.health.MayAccept());
     }
+    if (problem && !head.authorization.empty()) {
+      smtp::ClientFacts client = request->client;
+      client.auth_mechanism = "API-KEY";
+      smtp::Rejection login;
+      login.command = "AUTH";
+      login.failed_user = UserOfPresentedKey(head.authorization, *parts_.records.Current());
+      parts_.on_failed_login(client, login, smtp::Reply::Plain(problem->status, problem->detail));
+    }
     if (problem) return *std::move(problem);
   }
   const uint64_t bytes = head.body_bytes.value_or(0);

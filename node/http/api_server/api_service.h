@@ -53,6 +53,9 @@ class ApiService final : public HttpService, private MessageSubmitter {
     std::vector<boost::asio::any_io_executor> executors;
     // How long a request with an idempotency key waits for its group to have a leader.
     absl::Duration leader_wait;
+    // Hears of each refused API key, in the form of a failed SMTP AUTH.
+    std::function<void(const smtp::ClientFacts&, const smtp::Rejection&, const smtp::Reply&)>
+        on_failed_login = [](const auto&...) {};
   };
 
   explicit ApiService(Parts parts);

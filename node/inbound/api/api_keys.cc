@@ -157,4 +157,9 @@ std::optional<ApiProblem> AuthenticateApiKey(std::string_view authorization, Api
   return std::nullopt;
 }
 
+std::string UserOfPresentedKey(std::string_view authorization, const RecordSnapshot& records) {
+  const RecordRow* const row = records.Find(kApiKeyKind, IdOfKey(PresentedKey(authorization)));
+  return row == nullptr ? "" : ApiKeyOf(*row).user();
+}
+
 }  // namespace holdfast::node

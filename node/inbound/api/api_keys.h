@@ -44,4 +44,7 @@ std::optional<ApiProblem> AuthenticateApiKey(std::string_view authorization, Api
                                              const RecordSnapshot& records, AuthThrottle& throttle,
                                              ApiRequest* request);
 
+// The user of the key that an Authorization field names, whether or not it is valid; else empty.
+std::string UserOfPresentedKey(std::string_view authorization, const RecordSnapshot& records);
+
 }  // namespace holdfast::node

@@ -51,6 +51,7 @@ void SessionLog::OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply
   metrics_.turned_away.Increment();
   CountRefused(reply);
   LogMailEvent(Rejected(client, reply));
+  if (const RejectionListener* const listener = rejections_) (*listener)(client, {}, reply);
 }
 
 void SessionLog::OnRejected(const smtp::ClientFacts& client, const smtp::Rejection& rejection,
@@ -62,6 +63,7 @@ void SessionLog::OnRejected(const smtp::ClientFacts& client, const smtp::Rejecti
   if (!rejection.from.empty() || !rejection.to.empty()) event.from = rejection.from;
   event.to = rejection.to;
   LogMailEvent(event);
+  if (const RejectionListener* const listener = rejections_) (*listener)(client, rejection, reply);
 }
 
 void SessionLog::OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,

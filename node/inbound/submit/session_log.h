@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "node/common/metrics.h"
@@ -35,6 +36,11 @@ class SessionLog final : public smtp::SessionObserver {
   // Hears which connections have ended, from now on. It outlives all sessions.
   void SetRates(SenderRateLimiter* rates) { rates_.store(rates, std::memory_order_release); }
 
+  // The same for every refusal.
+  using RejectionListener =
+      std::function<void(const smtp::ClientFacts&, const smtp::Rejection&, const smtp::Reply&)>;
+  void SetRejectionListener(const RejectionListener* listener) { rejections_ = listener; }
+
  private:
   void CountRefused(const smtp::Reply& reply);
 
@@ -43,6 +49,7 @@ class SessionLog final : public smtp::SessionObserver {
   const NodeHealth& health_;
   std::array<Counter*, kRefusalReasonNames.size()> refused_;  // By RefusalReason.
   std::atomic<SenderRateLimiter*> rates_{nullptr};
+  std::atomic<const RejectionListener*> rejections_{nullptr};
 };
 
 }  // namespace holdfast::node

@@ -28,10 +28,19 @@ void EventFrame::Add(const history::LoggedEvent& logged) {
   AddEntries(logged.event(), {group_, logged.index()});
 }
 
+absl::Status EventFrame::AddRun(GroupId group, std::string_view events) {
+  Begin(group);
+  return VisitEvents(events, 0, UINT64_MAX, [this](const history::LoggedEvent& logged) {
+    Add(logged);
+    return true;
+  });
+}
+
 void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition position) {
   std::vector<IndexEntry>& entries = piece_.entries;
   entries.push_back(MessageEntry(event.queue_id(), position));
   if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), position));
+  if (event.queue_id().empty()) return;
   const std::vector<Term> terms = TermsOf(event);
   for (const Term& term : terms) entries.push_back(TermEntry(term.Hash(), event.queue_id()));
   if (!terms.empty() && event.queue_id() > piece_.frame.newest_id()) {
@@ -42,6 +51,7 @@ void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition position)
 const std::string& EventFrame::Finish(const GroupCovers& covers, absl::Time now) {
   history::JournalFrame& frame = piece_.frame;
   for (const auto& [group, cover] : covers) (*frame.mutable_covers())[group.value()] = cover;
+  frame.set_index_version(kIndexVersion);
   frame.set_written_us(absl::ToUnixMicros(now));
   frame.set_index_entries(static_cast<uint32_t>(piece_.entries.size()));
   bytes_.append(reinterpret_cast<const char*>(piece_.entries.data()),

@@ -11,8 +11,10 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "base/status.h"
 #include "base/strong_id.h"
 #include "node/runtime/history/index_entry.h"
 #include "proto/history_files.pb.h"
@@ -38,6 +40,8 @@ class EventFrame {
   // The events that are added from now on are of this group, in the order of its log.
   void Begin(GroupId group);
   void Add(const history::LoggedEvent& logged);
+  // Begin(), and Add() for each event of a stored run.
+  absl::Status AddRun(GroupId group, std::string_view events);
 
   // Call once. The bytes live as long as this object.
   const std::string& Finish(const GroupCovers& covers, absl::Time now);

@@ -52,13 +52,14 @@ void AppendEvent(const history::LoggedEvent& event, std::string* run) {
 }
 
 absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
-                         const std::function<bool(history::LoggedEvent)>& visit) {
+                         const std::function<bool(history::LoggedEvent)>& visit,
+                         std::string_view needle) {
   while (!run.empty()) {
     std::string_view bytes;
     uint64_t index = 0;
     if (!TakeEvent(&run, &bytes, &index)) return Unreadable();
     if (index > last) break;
-    if (index < first) continue;
+    if (index < first || bytes.find(needle) == std::string_view::npos) continue;
     history::LoggedEvent event;
     if (!event.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Unreadable();
     if (!visit(std::move(event))) break;

@@ -17,8 +17,10 @@ namespace holdfast::node {
 void AppendEvent(const history::LoggedEvent& event, std::string* run);
 
 // Visits the events of entries first..last until `visit` returns false. kDataLoss: malformed run.
+// Events whose bytes do not contain `needle` are skipped without being parsed.
 absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
-                         const std::function<bool(history::LoggedEvent)>& visit);
+                         const std::function<bool(history::LoggedEvent)>& visit,
+                         std::string_view needle = "");
 
 // The log index of the first event.
 absl::StatusOr<uint64_t> FirstEntryOf(std::string_view run);

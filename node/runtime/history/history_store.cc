@@ -4,7 +4,6 @@
 #include <rocksdb/cache.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <filesystem>
 #include <map>
@@ -13,6 +12,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/log.h"
 #include "base/text.h"
 #include "node/runtime/history/event_run.h"
 #include "node/runtime/history/index_entry.h"
@@ -36,57 +36,26 @@ absl::Time TimeOf(std::string_view queue_id) {
   return id ? id->time() : absl::InfinitePast();
 }
 
-// Reads the ids of one term out of one segment, the newest first.
-class IdReader {
- public:
-  IdReader(std::shared_ptr<const Segment> segment, IndexEntry from)
-      : segment_(std::move(segment)), from_(from) {}
-
-  // nullopt at the end.
-  absl::StatusOr<std::optional<IndexEntry>> Peek() {
-    if (at_ == found_.size() && !at_end_) {
-      HOLDFAST_ASSIGN_OR_RETURN(found_, segment_->Find(from_, kFoundAtOnce));
-      at_ = 0;
-      at_end_ = found_.size() < kFoundAtOnce;
-      if (!at_end_) from_ = found_.back().Next();
-    }
-    if (at_ == found_.size()) return std::nullopt;
-    return found_[at_];
-  }
-  void Take() { ++at_; }
-
- private:
-  std::shared_ptr<const Segment> segment_;
-  IndexEntry from_;
-  std::vector<IndexEntry> found_;
-  size_t at_ = 0;
-  bool at_end_ = false;
-};
-
 // Tracks whether all recipients of a message are final. Later segments then have no events for it,
-// except for feedback about mail in a stream.
+// except for feedback.
 class Ends {
  public:
   void Note(const std::string& queue_id, const admin::MailEvent& event) {
-    constexpr std::array kEnds = std::to_array<std::string_view>(
-        {"delivered", "bounced", "expired", "suppressed", "removed"});
     if (event.queue_id() != queue_id) return;
-    if (event.type() == "accepted" && event.stream().empty()) recipients_ = event.recipients_size();
-    if (std::find(kEnds.begin(), kEnds.end(), event.type()) != kEnds.end()) ++ended_;
+    if (IsArrival(event.type())) recipients_ = event.recipients_size();
+    if (IsFinal(event.type()) && !event.late()) ++ended_;
+    if (IsRejection(event.type())) ended_ = recipients_;
   }
-  bool all() const { return recipients_ > 0 && ended_ >= recipients_; }
+  bool all() const { return recipients_ >= 0 && ended_ >= recipients_; }
 
  private:
-  int recipients_ = 0;
+  int recipients_ = -1;  // Until its arrival is seen.
   int ended_ = 0;
 };
 
 // Feedback may be in another group than its message, so it is sorted by time, after all else.
 int64_t FeedbackOrder(const admin::MailEvent& event) {
-  const std::string& type = event.type();
-  const bool is_feedback =
-      event.late() || type == "complained" || type == "unsubscribed" || type == "unclassified";
-  return is_feedback ? event.time().seconds() * 1'000'000 + event.time().nanos() / 1000 : 0;
+  return IsFeedback(event) ? event.time().seconds() * 1'000'000 + event.time().nanos() / 1000 : 0;
 }
 
 // Visits the events of the entries that concern a message. They may include other messages' events.
@@ -109,7 +78,7 @@ absl::Status VisitMessage(const Segment& segment, const std::string& queue_id,
         visit(group, std::move(logged));
         return true;
       };
-      HOLDFAST_RETURN_IF_ERROR(VisitEvents(run->events, index, index, take));
+      HOLDFAST_RETURN_IF_ERROR(VisitEvents(run->events, index, index, take, queue_id));
     }
     if (entries.size() < kFoundAtOnce) return absl::OkStatus();
     from = entries.back().Next();
@@ -132,6 +101,7 @@ HistoryStore::~HistoryStore() { Close(); }
 void HistoryStore::Close() {
   stopping_ = true;  // The next start seals the journal.
   if (sealing_.joinable()) sealing_.join();
+  if (reindexer_.joinable()) reindexer_.join();
 }
 
 std::string HistoryStore::PathOf(uint64_t number, std::string_view kind) const {
@@ -142,7 +112,40 @@ absl::StatusOr<std::unique_ptr<HistoryStore>> HistoryStore::Open(
     const HistoryStoreOptions& options) {
   std::unique_ptr<HistoryStore> store(new HistoryStore(options));
   HOLDFAST_RETURN_IF_ERROR(store->Load());
+  if (store->reindexing_) {
+    store->reindexer_ = std::thread([store = store.get()] { store->Reindex(); });
+    pthread_setname_np(store->reindexer_.native_handle(), "hf-history-idx");
+  }
   return store;
+}
+
+void HistoryStore::Reindex() {
+  std::vector<std::shared_ptr<const SealedSegment>> segments;
+  {
+    MutexLock lock(mutex_);
+    segments = sealed_;
+  }
+  bool failed = false;
+  for (; !segments.empty() && !stopping_; segments.pop_back()) {
+    const SealedSegment& old = *segments.back();
+    if (old.facts().index_version() >= kIndexVersion) continue;
+    const auto facts = old.Reindex(options_.directory + "/reindex.part", stopping_);
+    std::error_code error;
+    const uint64_t bytes = std::filesystem::file_size(old.path(), error);
+    MutexLock lock(mutex_);
+    const auto kept = std::ranges::find(sealed_, segments.back());
+    if (kept == sealed_.end()) {  // It was dropped meanwhile.
+      std::filesystem::remove(old.path(), error);
+    } else if (facts.ok()) {
+      *kept =
+          std::make_shared<SealedSegment>(old.path(), *facts, error ? old.bytes() : bytes, cache_);
+    } else if (!stopping_) {
+      failed = true;
+      Log(LogLevel::kWarn, "history_not_reindexed",
+          {{"path", old.path()}, {"reason", holdfast::Message(facts.status())}});
+    }
+  }
+  reindexing_ = failed || stopping_;
 }
 
 absl::Status HistoryStore::Load() {
@@ -184,6 +187,7 @@ absl::Status HistoryStore::LoadSealed(uint64_t newest) {
     if (gone) {  // It was dropped after that state was written.
       dropped_ = std::max(dropped_, absl::FromUnixMicros(facts.ended_us()));
     } else {
+      if (facts.index_version() < kIndexVersion) reindexing_ = true;
       sealed_.push_back(std::make_shared<SealedSegment>(path, facts, bytes, cache_));
     }
   }
@@ -297,46 +301,24 @@ HistoryStore::Segments HistoryStore::SegmentsSince(absl::Time since) const {
 
 absl::Status HistoryStore::Find(const Term& term, std::string_view below, absl::Time since,
                                 const std::function<bool(const std::string&)>& visit) const {
-  const uint64_t hash = term.Hash();
-  const IndexEntry from = TermEntry(hash, below.empty() ? "ZZZZZZZZZZZZZZZZ" : below);
-  // Smaller entries are newer. A segment is opened only when it may hold the next entry.
-  std::vector<std::pair<IndexEntry, std::shared_ptr<const Segment>>> closed;
-  for (std::shared_ptr<const Segment>& segment : SegmentsSince(since)) {
-    const std::string newest = segment->newest_id();
-    if (!newest.empty()) closed.emplace_back(TermEntry(hash, newest), std::move(segment));
+  IdCursor cursor = Cursor({term}, since);
+  for (std::string id(below);;) {
+    HOLDFAST_ASSIGN_OR_RETURN(id, cursor.Below(id));
+    if (id.empty() || TimeOf(id) < since || !visit(id)) return absl::OkStatus();
   }
-  std::sort(closed.begin(), closed.end(),
-            [](const auto& a, const auto& b) { return b.first < a.first; });
-  std::vector<IdReader> open;
-  std::optional<IndexEntry> visited;
-  if (!below.empty()) visited = from;
-  while (true) {
-    IdReader* next = nullptr;
-    IndexEntry newest{UINT64_MAX, UINT64_MAX};
-    const auto look = [&](IdReader& reader) -> absl::Status {
-      HOLDFAST_ASSIGN_OR_RETURN(const std::optional<IndexEntry> entry, reader.Peek());
-      if (entry && (next == nullptr || *entry < newest)) {
-        next = &reader;
-        newest = *entry;
-      }
-      return absl::OkStatus();
-    };
-    for (IdReader& reader : open) HOLDFAST_RETURN_IF_ERROR(look(reader));
-    if (!closed.empty() && (next == nullptr || closed.back().first <= newest)) {
-      open.emplace_back(std::move(closed.back().second), from);
-      closed.pop_back();
-      continue;
-    }
-    if (next == nullptr) return absl::OkStatus();
-    next->Take();
-    if (std::exchange(visited, newest) == newest) continue;
-    const std::string id = QueueIdOf(newest);
-    if (TimeOf(id) < since || !visit(id)) return absl::OkStatus();
-  }
+}
+
+IdCursor HistoryStore::Cursor(const std::vector<Term>& terms, absl::Time since) const {
+  return {SegmentsSince(since), terms};
 }
 
 absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::string& queue_id,
                                                                 size_t events_max) const {
+  return ReadMessage(queue_id, Reading{.events_max = events_max});
+}
+
+absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::string& queue_id,
+                                                                const Reading& reading) const {
   using EventOrder = std::tuple<int64_t, uint32_t, uint64_t, uint32_t>;
   std::map<EventOrder, admin::MailEvent> events;
   Message message;
@@ -345,7 +327,8 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
     admin::MailEvent& event = *logged.mutable_event();
     if (event.queue_id() != queue_id && event.about() != queue_id) return;
     ends.Note(queue_id, event);
-    if (events.size() >= events_max) {
+    if (events.size() >= reading.events_max &&
+        (!reading.all_outcomes || event.type() == "deferred")) {
       ++message.left_out;
       return;
     }
@@ -354,10 +337,13 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
     events[place] = std::move(event);
   };
   for (const std::shared_ptr<const Segment>& segment : SegmentsSince(TimeOf(queue_id))) {
+    // Segments that filled a gap were written long after their mail.
+    if (!reading.feedback && segment->newest_id() < queue_id) continue;
     HOLDFAST_RETURN_IF_ERROR(VisitMessage(*segment, queue_id, take));
-    if (ends.all()) break;
+    if (ends.all() && !reading.feedback) break;
   }
   // Events that filled a gap are in a later segment than their successors.
+  message.events.reserve(events.size());
   for (auto& [place, event] : events) message.events.push_back(std::move(event));
   return message;
 }
@@ -428,6 +414,7 @@ absl::Status HistoryStore::Tidy() {
   const bool age_known = options_.clock == nullptr || options_.clock->confirmed();
   const absl::Time now = age_known ? Now() : absl::InfinitePast();
   Drop(now);
+  journal_->SortIndex();
   return journal_->begun() < now - kJournalLife ? Roll() : absl::OkStatus();
 }
 

@@ -4,7 +4,8 @@
 // when the size or age limit is exceeded. History is not durable: a damaged store is recreated
 // empty.
 //
-// A search reads every segment that may match, so segments are few and large.
+// A search reads every segment that may match, so segments are few and large. Those of an
+// older release are indexed again in the background, newest first.
 //
 // Threads: thread-safe; one writer.
 // Errors:  of the file system and of RocksDB, whose tables the segments are.
@@ -26,6 +27,7 @@
 #include "base/status.h"
 #include "base/strong_id.h"
 #include "node/common/guarded_clock.h"
+#include "node/runtime/history/id_cursor.h"
 #include "node/runtime/history/journal.h"
 #include "node/runtime/history/sealed_segment.h"
 #include "node/runtime/history/search_terms.h"
@@ -60,7 +62,7 @@ class HistoryStore {
   static absl::StatusOr<std::unique_ptr<HistoryStore>> Open(const HistoryStoreOptions& options);
   ~HistoryStore();
 
-  // Stops the sealing thread, so that the directory can be opened again. Reading still works.
+  // Stops the background threads, so that the directory can be opened again. Reading still works.
   void Close();
 
   // Atomic. What was written can be read at once.
@@ -73,12 +75,22 @@ class HistoryStore {
   // Only ids below `below`, if that is not empty, and not from before `since`.
   absl::Status Find(const Term& term, std::string_view below, absl::Time since,
                     const std::function<bool(const std::string& queue_id)>& visit) const;
+  // The candidates for any of the terms. It may have some from before `since`.
+  IdCursor Cursor(const std::vector<Term>& terms, absl::Time since) const;
+  // Some segments lack the terms that are new in kIndexVersion.
+  bool reindexing() const { return reindexing_; }
   // A message's events with their ids, in log order. Very long lists are cut off at the end.
   struct Message {
     std::vector<admin::MailEvent> events;
     uint64_t left_out = 0;
   };
   absl::StatusOr<Message> ReadMessage(const std::string& queue_id, size_t events_max) const;
+  struct Reading {
+    size_t events_max = 0;
+    bool all_outcomes = false;  // Beyond `events_max`, only deferrals are left out.
+    bool feedback = true;       // False: segments after the message's end are not read.
+  };
+  absl::StatusOr<Message> ReadMessage(const std::string& queue_id, const Reading& reading) const;
   // Visits a group's events from entry `first` on, until `visit` returns false. Each names the
   // previous entry with events, so that a reader can detect what is missing. Segments from before
   // `since` are skipped.
@@ -112,6 +124,8 @@ class HistoryStore {
   void StartSealing(std::shared_ptr<Journal> journal);
   absl::Status Seal(const Journal& journal, const history::StoreState& state);
   absl::Status AwaitSealing();
+  // Runs on `reindexer_`.
+  void Reindex();
   absl::Time Now() const;
   void Drop(absl::Time now);
   // The oldest first, without those that ended before `since`.
@@ -124,6 +138,8 @@ class HistoryStore {
   Covers covers_;
   std::shared_ptr<Journal> journal_;
   std::thread sealing_;
+  std::thread reindexer_;
+  std::atomic<bool> reindexing_ = false;
   std::atomic<bool> stopping_ = false;
 
   mutable Mutex mutex_;

@@ -91,18 +91,26 @@ std::string PageOf(const std::vector<IndexEntry>& entries) {
   return page;
 }
 
-std::vector<IndexEntry> EntriesOf(std::string_view page) {
-  std::vector<IndexEntry> entries(page.size() / kEntryBytes);
-  const auto column = [&](size_t number) { return page.substr(number * entries.size()); };
+IndexEntry IndexPage::operator[](size_t position) const {
+  IndexEntry entry;
   for (size_t byte = 0; byte < 8; ++byte) {
-    const std::string_view highs = column(byte);
-    const std::string_view lows = column(byte + 8);
-    for (size_t i = 0; i < entries.size(); ++i) {
-      entries[i].high = entries[i].high << 8 | static_cast<unsigned char>(highs[i]);
-      entries[i].low = entries[i].low << 8 | static_cast<unsigned char>(lows[i]);
+    entry.high = entry.high << 8 | static_cast<unsigned char>(bytes_[byte * size() + position]);
+    entry.low = entry.low << 8 | static_cast<unsigned char>(bytes_[(byte + 8) * size() + position]);
+  }
+  return entry;
+}
+
+size_t IndexPage::LowerBound(const IndexEntry& entry) const {
+  size_t first = 0;
+  for (size_t end = size(); first < end;) {
+    const size_t middle = (first + end) / 2;
+    if ((*this)[middle] < entry) {
+      first = middle + 1;
+    } else {
+      end = middle;
     }
   }
-  return entries;
+  return first;
 }
 
 }  // namespace holdfast::node

@@ -44,6 +44,18 @@ LogPosition PlaceOf(const IndexEntry& message_entry);
 std::string BytesOf(const IndexEntry& entry);
 // A page of entries, in a layout that compresses well.
 std::string PageOf(const std::vector<IndexEntry>& entries);
-std::vector<IndexEntry> EntriesOf(std::string_view page);
+
+// Reads single entries from the bytes of a page, which must outlive it.
+class IndexPage {
+ public:
+  explicit IndexPage(std::string_view bytes) : bytes_(bytes) {}
+  size_t size() const { return bytes_.size() / sizeof(IndexEntry); }
+  IndexEntry operator[](size_t position) const;
+  // The position of the first entry that is not less than `entry`, or size().
+  size_t LowerBound(const IndexEntry& entry) const;
+
+ private:
+  std::string_view bytes_;
+};
 
 }  // namespace holdfast::node

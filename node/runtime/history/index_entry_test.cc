@@ -48,8 +48,13 @@ TEST(IndexEntryTest, BytesHaveTheSameOrder) {
 TEST(IndexEntryTest, APageGivesItsEntriesBack) {
   const IndexEntry one{0x0102'0304'0506'0708, 0x1112'1314'1516'1718};
   const IndexEntry other{0xF102'0304'0506'0709, 0xF112'1314'1516'1719};
-  EXPECT_THAT(EntriesOf(PageOf({one, other})), ElementsAre(one, other));
-  EXPECT_TRUE(EntriesOf("").empty());
+  const std::string bytes = PageOf({one, other});
+  const IndexPage page(bytes);
+  EXPECT_THAT((std::vector{page[0], page[1]}), ElementsAre(one, other));
+  EXPECT_EQ(page.LowerBound(one), 0U);
+  EXPECT_EQ(page.LowerBound(one.Next()), 1U);
+  EXPECT_EQ(page.LowerBound(other.Next()), page.size());
+  EXPECT_EQ(IndexPage("").size(), 0U);
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "node/runtime/history/search_terms.h"
 #include "raft/storage/byte_codec.h"
 #include "raft/storage/rocksdb_status.h"
 
@@ -22,6 +23,19 @@ using raft::FromRocksDb;
 constexpr size_t kHeadBytes = EventFrame::kHeadBytes;
 constexpr size_t kChecksumBytes = EventFrame::kChecksumBytes;
 constexpr size_t kPageEntries = 256;
+
+// Replaces the index entries that an older build has written.
+absl::Status ReindexPiece(std::string_view runs, JournalPiece& piece) {
+  EventFrame frame;
+  for (const history::RunPlace& run : piece.frame.runs()) {
+    const std::string_view events = runs.substr(0, run.bytes());
+    HOLDFAST_RETURN_IF_ERROR(frame.AddRun(GroupId(run.group()), events));
+    runs.remove_prefix(events.size());
+  }
+  piece.entries = frame.piece().entries;
+  piece.frame.set_newest_id(frame.piece().frame.newest_id());
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -80,6 +94,8 @@ absl::StatusOr<std::optional<JournalPiece>> Journal::ReadPiece(uint64_t offset,
   if (index_bytes > 0) {  // An empty vector has no buffer.
     std::memcpy(piece->entries.data(), rest.data() + body_bytes - index_bytes, index_bytes);
   }
+  if (piece->frame.index_version() < kIndexVersion)
+    HOLDFAST_RETURN_IF_ERROR(ReindexPiece(rest, *piece));
   piece->bytes = kHeadBytes + rest.size();
   return piece;
 }
@@ -131,6 +147,11 @@ void Journal::TakeRun(const history::RunPlace& run, uint64_t offset) {
   } else {
     locations.insert(at, location);
   }
+}
+
+void Journal::SortIndex() const {
+  MutexLock lock(mutex_);
+  Sort();
 }
 
 void Journal::Sort() const {
@@ -198,6 +219,7 @@ absl::Time Journal::begun() const {
 history::SegmentFacts Journal::Facts(absl::Time ended) const {
   history::SegmentFacts facts;
   facts.set_number(number_);
+  facts.set_index_version(kIndexVersion);
   facts.set_ended_us(absl::ToUnixMicros(ended));
   facts.set_newest_id(newest_id());
   std::vector<GroupId> groups;

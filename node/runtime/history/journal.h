@@ -9,7 +9,7 @@
 //
 // Threads: thread-safe; one writer.
 // Errors:  of the file system. After a failed Write() it must not be written any more.
-// Limits:  16 bytes of memory per index entry; a message with one recipient has about eleven.
+// Limits:  16 bytes of memory per index entry; a message with one recipient has about thirteen.
 #pragma once
 
 #include <absl/time/time.h>
@@ -43,6 +43,9 @@ class Journal final : public Segment {
   ~Journal() override;
 
   absl::Status Write(EventFrame& frame, const GroupCovers& covers, absl::Time now);
+
+  // Does the sorting that the next search would have to wait for.
+  void SortIndex() const;
 
   const std::string& path() const { return path_; }
   uint64_t number() const { return number_; }

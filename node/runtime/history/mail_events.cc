@@ -6,6 +6,8 @@
 
 #include "node/outbound/bounce/bounce_class.h"
 #include "queue/state/feedback.h"
+#include "smtp/protocol/address.h"
+#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 namespace {
@@ -36,10 +38,24 @@ const command::Enqueue* FindEnqueue(std::string_view queue_id, const command::Co
   return nullptr;
 }
 
+void SetOriginalRecipients(const command::Envelope& envelope, MailEvent& event) {
+  for (int i = 0; i < envelope.recipients_size(); ++i) {
+    const command::Recipient& recipient = envelope.recipients(i);
+    if (recipient.orcpt().empty()) continue;
+    const auto original = smtp::ParseOriginalRecipient(recipient.orcpt(), /*smtputf8=*/true);
+    if (!original || smtp::EqualsIgnoreCase(original->address, recipient.address())) continue;
+    while (event.original_recipients_size() < envelope.recipients_size())
+      event.add_original_recipients();
+    event.set_original_recipients(i, original->address);
+  }
+}
+
 void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   for (const command::Recipient& recipient : envelope.recipients()) {
     event.add_recipients(recipient.address());
   }
+  SetOriginalRecipients(envelope, event);
+  if (envelope.has_redelivery()) event.set_redelivery_of(envelope.redelivery().source().queue_id());
   event.set_client(envelope.client());
   event.set_client_name(envelope.client_name());
   event.set_ehlo(envelope.ehlo());
@@ -109,6 +125,7 @@ class Maker {
     if (const queue::MessageLabels* const labels = accepted.message.labels.get()) {
       event.add_recipients(labels->only_recipient);
       event.set_from_address(labels->from_address);
+      event.set_subject(command_.mailing().expand().envelope().subject());
     }
   }
   void operator()(const queue::RecipientFinal& final) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "node/runtime/history/event_run.h"
+#include "node/runtime/history/search_terms.h"
 #include "raft/storage/byte_codec.h"
 #include "raft/storage/rocksdb_status.h"
 
@@ -104,12 +105,42 @@ absl::StatusOr<history::StoreState> SealedSegment::ReadState() const {
   return MakeStatus(absl::StatusCode::kDataLoss, "{} has no state record", path_);
 }
 
+absl::StatusOr<history::SegmentFacts> SealedSegment::Reindex(const std::string& scratch,
+                                                             const std::atomic<bool>& stop) const {
+  HOLDFAST_ASSIGN_OR_RETURN(history::StoreState state, ReadState());
+  if (state.segments().empty()) return absl::DataLossError("its state record is incomplete");
+  history::SegmentFacts& own = *state.mutable_segments()->rbegin();
+  if (own.index_version() >= kIndexVersion) return own;
+  std::error_code error;
+  std::filesystem::remove(scratch, error);
+  GroupCovers covers;
+  HOLDFAST_ASSIGN_OR_RETURN(const auto journal, Journal::Open(scratch, own.number(), &covers));
+  std::filesystem::remove(scratch, error);  // It stays open.
+  for (const history::GroupRange& range : facts_.groups()) {
+    const GroupId group(range.group());
+    for (uint64_t next = 0; !stop;) {
+      HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Run> run, ReadRun(group, next));
+      if (!run) break;
+      EventFrame frame;
+      HOLDFAST_RETURN_IF_ERROR(frame.AddRun(group, run->events));
+      HOLDFAST_RETURN_IF_ERROR(journal->Write(frame, {}, ended()));
+      next = run->last + 1;
+    }
+  }
+  own = journal->Facts(ended());
+  const absl::Status written = Write(*journal, state, path_, stop);
+  if (written.ok()) return own;
+  std::filesystem::remove(path_ + ".part", error);
+  return written;
+}
+
 absl::StatusOr<std::vector<IndexEntry>> SealedSegment::Find(IndexEntry from, size_t max) const {
   std::vector<IndexEntry> found;
   HOLDFAST_ASSIGN_OR_RETURN(const auto row, Seek(PageKey(from)));
   for (; row->Valid() && row->key().starts_with("i"); row->Next()) {
-    for (const IndexEntry& entry : EntriesOf(FromSlice(row->value()))) {
-      if (entry < from) continue;
+    const IndexPage page(FromSlice(row->value()));
+    for (size_t i = page.LowerBound(from); i < page.size(); ++i) {
+      const IndexEntry entry = page[i];
       if (!entry.SharesKeyWith(from) || found.size() >= max) return found;
       found.push_back(entry);
     }

@@ -38,6 +38,10 @@ class SealedSegment final : public Segment {
   static absl::Status Write(const Journal& journal, const history::StoreState& state,
                             const std::string& path, const std::atomic<bool>& stop);
   absl::StatusOr<history::StoreState> ReadState() const;
+  // Atomically rewrites the file with an index of kIndexVersion, unless it has one, and returns its
+  // facts. This object goes on reading the old file. `scratch` is the path of a temporary file.
+  absl::StatusOr<history::SegmentFacts> Reindex(const std::string& scratch,
+                                                const std::atomic<bool>& stop) const;
 
   const history::SegmentFacts& facts() const { return facts_; }
   const std::string& path() const { return path_; }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "base/ascii.h"
 #include "base/characters.h"
@@ -21,32 +22,13 @@ namespace {
 constexpr size_t kRemoteIdBytesMin = 6;
 constexpr size_t kRemoteIdsMax = 3;
 // The terms of an accepted message other than its recipients.
-constexpr size_t kOtherTermsMax = 10;
+constexpr size_t kOtherTermsMax = 14;
 
 constexpr std::string_view kNullSender = "<>";
 
 bool EndsWord(char c) {
   if (absl::ascii_isalnum(c)) return false;
   return IsBlankOrLineEnd(c) || std::string_view(",;()[]<>\"'/").find(c) != std::string_view::npos;
-}
-
-// Also accepts "Jane <jane@big.example>". Most addresses are plain, and need no parser.
-std::string AddressText(std::string_view text) {
-  text = Trimmed(text);
-  if (text == kNullSender) return std::string(text);
-  const size_t open = text.rfind('<');
-  if (open != std::string_view::npos && text.ends_with('>')) {
-    text = Trimmed(text.substr(open + 1, text.size() - open - 2));
-  }
-  const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
-    return absl::ascii_isalnum(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
-  });
-  if (!is_plain) {
-    if (const std::optional<std::string> key = SenderKey(text)) return *key;
-  }
-  std::string plain = smtp::ToLowerAscii(text);
-  if (plain.ends_with('.')) plain.pop_back();
-  return plain;
 }
 
 std::string ClientText(std::string_view text) {
@@ -75,9 +57,7 @@ std::string TextOf(TermKind kind, std::string_view text) {
       return ClientText(text);
     case TermKind::kMessageId:
       return MessageIdText(text);
-    case TermKind::kUser:
-    case TermKind::kClientNetwork:
-    case TermKind::kRemoteId:
+    default:
       break;
   }
   return smtp::ToLowerAscii(Trimmed(text));
@@ -91,15 +71,22 @@ void Add(TermKind kind, std::string_view text, std::vector<Term>& terms) {
   if (std::find(terms.begin(), terms.end(), term) == terms.end()) terms.push_back(std::move(term));
 }
 
-// Adds "@domain" for each distinct domain of the address terms.
-void AddDomainTerms(std::vector<Term>& terms) {
-  std::set<Term> domains;
+// Adds "@domain" and the forms without an extension for the address terms. The index must not depend
+// on the policy, so any punctuation except a dot may be the delimiter.
+void AddWiderTerms(std::vector<Term>& terms) {
+  std::set<Term> wider;
   for (const Term& term : terms) {
     if (term.kind != TermKind::kTo && term.kind != TermKind::kFrom) continue;
-    const size_t at = term.text.rfind('@');
-    if (at != std::string::npos) domains.insert({term.kind, term.text.substr(at)});
+    const std::string& text = term.text;
+    const size_t at = text.rfind('@');
+    if (at == std::string::npos) continue;
+    wider.insert({term.kind, text.substr(at)});
+    for (size_t i = 1; i < at; ++i) {
+      if (!absl::ascii_ispunct(text[i]) || text[i] == '.' || text.find(text[i]) < i) continue;
+      wider.insert({term.kind, text.substr(0, i) + text.substr(at)});
+    }
   }
-  terms.insert(terms.end(), domains.begin(), domains.end());
+  terms.insert(terms.end(), wider.begin(), wider.end());
 }
 
 bool Fits(const Term& wanted, const Term& term) {
@@ -110,6 +97,62 @@ bool Fits(const Term& wanted, const Term& term) {
 }
 
 }  // namespace
+
+// Most addresses are plain, and need no parser.
+std::string AddressText(std::string_view text) {
+  text = Trimmed(text);
+  if (text == kNullSender) return std::string(text);
+  const size_t open = text.rfind('<');
+  if (open != std::string_view::npos && text.ends_with('>')) {
+    text = Trimmed(text.substr(open + 1, text.size() - open - 2));
+  }
+  const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
+    return absl::ascii_isalnum(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
+  });
+  if (!is_plain) {
+    if (const std::optional<std::string> key = SenderKey(text)) return *key;
+  }
+  std::string plain = smtp::ToLowerAscii(text);
+  if (plain.ends_with('.')) plain.pop_back();
+  return plain;
+}
+
+std::string_view WithoutPastedMarks(std::string_view text) {
+  constexpr std::string_view kMailto = "mailto:";
+  for (size_t before = 0; std::exchange(before, text.size()) != text.size();) {
+    text = Trimmed(text);
+    if (text.size() <= 2) break;
+    if (std::string_view(",;:").find(text.back()) != std::string_view::npos) text.remove_suffix(1);
+    for (const std::string_view marks : {"<>", "()", "[]", "''"}) {
+      if (text.size() > 2 && text.front() == marks[0] && text.back() == marks[1])
+        text = text.substr(1, text.size() - 2);
+    }
+    if (text.size() > kMailto.size() &&
+        smtp::ToLowerAscii(text.substr(0, kMailto.size())) == kMailto) {
+      text = text.substr(0, text.find('?')).substr(kMailto.size());
+    }
+  }
+  return text;
+}
+
+std::string_view SenderOf(const admin::MailEvent& event) {
+  if (!event.sender().empty()) return event.sender();
+  return event.recipients().empty() ? "" : kNullSender;
+}
+
+bool IsRejection(std::string_view type) { return type == "rejected" || type == "login_failed"; }
+
+bool IsArrival(std::string_view type) { return type == "accepted" || IsRejection(type); }
+
+bool IsFinal(std::string_view type) {
+  return type == "delivered" || type == "bounced" || type == "expired" || type == "suppressed" ||
+         type == "removed";
+}
+
+bool IsFeedback(const admin::MailEvent& event) {
+  const std::string_view type = event.type();
+  return event.late() || type == "complained" || type == "unsubscribed" || type == "unclassified";
+}
 
 uint64_t Term::Hash() const {
   // FNV-1a, whose upper bits are mixed well by the multiplications behind it.
@@ -172,32 +215,45 @@ std::vector<std::string> RemoteIds(std::string_view answer) {
 
 std::vector<Term> TermsOf(const admin::MailEvent& event) {
   std::vector<Term> terms;
-  if (event.type() == "accepted") {
+  if (IsArrival(event.type())) {
     terms.reserve(static_cast<size_t>(event.recipients_size()) + kOtherTermsMax);
-    Add(TermKind::kFrom, event.sender().empty() ? kNullSender : event.sender(), terms);
+    Add(TermKind::kFrom, SenderOf(event), terms);
     if (event.from_address() != event.sender()) Add(TermKind::kFrom, event.from_address(), terms);
     Add(TermKind::kUser, event.user(), terms);
     Add(TermKind::kClient, event.client(), terms);
     Add(TermKind::kClient, event.policy_client(), terms);
     Add(TermKind::kClientNetwork, event.client(), terms);
     Add(TermKind::kMessageId, event.message_id(), terms);
+    Add(TermKind::kStream, event.stream(), terms);
+    Add(TermKind::kMailing, event.mailing(), terms);
+    Add(TermKind::kMailing, event.campaign(), terms);
+    for (const std::string& tag : event.tags()) Add(TermKind::kTag, tag, terms);
     // Thousands of recipients are not compared with each other.
     const auto others = static_cast<ptrdiff_t>(terms.size());
     for (const std::string& to : event.recipients()) {
       terms.push_back({TermKind::kTo, AddressText(to)});
     }
+    for (const std::string& to : event.original_recipients()) {
+      if (!to.empty()) terms.push_back({TermKind::kTo, AddressText(to)});
+    }
     std::rotate(terms.begin(), terms.begin() + others, terms.end());
-    AddDomainTerms(terms);
+    AddWiderTerms(terms);
+    terms.push_back({TermKind::kAny, ""});
   } else if (event.type() == "delivered") {
     for (std::string& id : RemoteIds(event.text())) {
       terms.push_back({TermKind::kRemoteId, std::move(id)});
     }
   }
+  if (event.type() != "accepted") terms.push_back({TermKind::kEventType, event.type()});
+  if (IsFeedback(event) || event.type() == "unreported" || event.type() == "evicted")
+    terms.push_back({TermKind::kFeedback, ""});
   return terms;
 }
 
-bool FitsTerm(const Term& term, const std::vector<admin::MailEvent>& events) {
-  return std::any_of(events.begin(), events.end(), [&term](const admin::MailEvent& event) {
+bool FitsTerm(const Term& term, const std::vector<admin::MailEvent>& events,
+              std::string_view queue_id) {
+  return std::any_of(events.begin(), events.end(), [&](const admin::MailEvent& event) {
+    if (event.queue_id() != queue_id) return false;
     const std::vector<Term> terms = TermsOf(event);
     return std::any_of(terms.begin(), terms.end(),
                        [&term](const Term& one) { return Fits(term, one); });

@@ -82,7 +82,8 @@ TEST(SearchTermsTest, AMessageIsFoundByAllThatItHas) {
                   Term{TermKind::kFrom, "a@one.test"}, Term{TermKind::kClient, "192.0.2.1"},
                   Term{TermKind::kClient, "shop"}, Term{TermKind::kClientNetwork, "192.0.2.1:4711"},
                   Term{TermKind::kMessageId, "1@one.test"}, Term{TermKind::kTo, "@three.test"},
-                  Term{TermKind::kTo, "@two.test"}, Term{TermKind::kFrom, "@one.test"}));
+                  Term{TermKind::kTo, "@two.test"}, Term{TermKind::kFrom, "@one.test"},
+                  Term{TermKind::kAny, ""}));
   EXPECT_TRUE(FitsTerm({TermKind::kTo, "c@three.test"}, {event}));
   EXPECT_FALSE(FitsTerm({TermKind::kFrom, "c@three.test"}, {event}));
 }

@@ -33,14 +33,22 @@ std::string TlsText(std::string_view tls) {
   return format("TLS {}", tls.substr(0, tls.find(' ')));
 }
 
-void AddAcceptance(const admin::MailEvent& event, Line& line) {
-  line.Add("from", event.sender().empty() ? "<>" : event.sender());
+void AddEnvelope(const admin::MailEvent& event, Line& line) {
+  line.Add("from", event.sender().empty() && !event.recipients().empty() ? "<>" : event.sender());
   std::string to;
-  for (const std::string& recipient : event.recipients()) {
+  for (int i = 0; i < event.recipients_size(); ++i) {
     if (!to.empty()) to += ", ";
-    to += recipient;
+    to += event.recipients(i);
+    if (i < event.original_recipients_size() && !event.original_recipients(i).empty()) {
+      to += format(" (sent to {})", event.original_recipients(i));
+    }
   }
   line.Add("to", to);
+}
+
+void AddAcceptance(const admin::MailEvent& event, Line& line) {
+  AddEnvelope(event, line);
+  line.Add("redelivery of", event.redelivery_of());
   if (!event.about().empty()) line.Add("DSN for", event.about());
   line.Add("client", event.client());
   line.Add("SPF", event.sender_spf());
@@ -74,6 +82,18 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
     line.Add("next attempt", MomentText(event.next_attempt(), style.zone));
 }
 
+void AddRejection(const admin::MailEvent& event, Line& line) {
+  AddEnvelope(event, line);
+  EventStyle style;
+  style.with_recipient = false;
+  AddAnswer(event, style, line);
+  line.Add(event.type() == "rejected" ? "at" : "mechanism", event.command());
+  line.Add("client", event.client());
+  line.Add("user", event.user());
+  line.Add("subject", event.subject());
+  line.Add("node", format("{}", event.node_id()));
+}
+
 }  // namespace
 
 std::string MomentText(const google::protobuf::Timestamp& time, absl::TimeZone zone) {
@@ -87,6 +107,8 @@ std::string EventLine(const admin::MailEvent& event, const EventStyle& style) {
   if (style.with_message) line.Add("", event.queue_id());
   if (event.type() == "accepted") {
     AddAcceptance(event, line);
+  } else if (event.type() == "rejected" || event.type() == "login_failed") {
+    AddRejection(event, line);
   } else {
     AddAnswer(event, style, line);
   }

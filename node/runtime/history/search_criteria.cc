@@ -1,0 +1,250 @@
+#include "node/runtime/history/search_criteria.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <clocale>
+#include <cwctype>
+#include <functional>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "node/config/sender_key.h"
+#include "node/runtime/history/search_query.h"
+#include "node/runtime/history/traced_message.h"
+#include "queue/state/queue_types.h"
+#include "smtp/protocol/reply.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kResultsDefault = 50;
+constexpr uint32_t kResultsMax = 500;
+
+void AppendCodePoint(char32_t point, std::string& out) {
+  if (point < 0x80) return out.push_back(static_cast<char>(point));
+  int following = 1 + static_cast<int>(point >= 0x800) + static_cast<int>(point >= 0x10000);
+  out += static_cast<char>(0xFF80 >> following | point >> (6 * following));
+  while (following-- > 0) out += static_cast<char>(0x80 | (point >> (6 * following) & 0x3F));
+}
+
+std::string FoldCase(std::string text) {
+  unsigned char all_bits = 0;
+  for (char& c : text) {
+    all_bits |= static_cast<unsigned char>(c);
+    c = absl::ascii_tolower(c);
+  }
+  static auto* const kUnicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  if (all_bits < 0x80 || kUnicode == nullptr) return text;
+  std::string folded;
+  for (std::string_view rest = text; !rest.empty();) {
+    const size_t bytes = std::max<size_t>(Utf8CharacterBytes(rest), 1);
+    if (bytes == 1) {
+      folded += rest.front();
+    } else {
+      // Through upper case, because Greek has two small sigmas.
+      const wint_t upper = towupper_l(CodePointOf(rest.substr(0, bytes)), kUnicode);
+      AppendCodePoint(towlower_l(upper, kUnicode), folded);
+    }
+    rest.remove_prefix(bytes);
+  }
+  return folded;
+}
+
+absl::Time RequestedTime(const google::protobuf::Timestamp& time) {
+  return absl::FromUnixSeconds(time.seconds()) + absl::Nanoseconds(time.nanos());
+}
+
+absl::Status CheckOutcome(const std::string& outcome) {
+  const std::vector<std::string> names = {
+      "accepted",   "queued",  "deferred",   "held",         "delivered", "bounced",     "expired",
+      "suppressed", "removed", "complained", "unsubscribed", "rejected",  "login_failed"};
+  if (outcome.empty() || std::ranges::find(names, outcome) != names.end()) return absl::OkStatus();
+  return UnknownSearchName("status", outcome, names);
+}
+
+}  // namespace
+
+SearchCriteria::Fragment SearchCriteria::Fragment::Of(std::string_view text) {
+  Fragment fragment{FoldCase(std::string(text)), ""};
+  if (!std::ranges::all_of(text, absl::ascii_isascii)) {
+    fragment.ascii = SenderKey(format("@{}", text)).value_or("@").substr(1);
+  }
+  return fragment;
+}
+
+bool SearchCriteria::Fragment::IsIn(std::string_view folded_text) const {
+  return folded_text.find(folded) != std::string_view::npos ||
+         (!ascii.empty() && folded_text.find(ascii) != std::string_view::npos);
+}
+
+std::optional<SearchCriteria::Address> SearchCriteria::ReadAddress(std::string_view text) {
+  if (text.empty()) return std::nullopt;
+  text = WithoutPastedMarks(text);
+  return Address{ReadTerm(TermKind::kFrom, text).value_or(Term()).text, Fragment::Of(text)};
+}
+
+absl::StatusOr<SearchCriteria> SearchCriteria::Read(const admin::TraceRequest& request,
+                                                    std::string_view delimiters) {
+  SearchCriteria criteria;
+  HOLDFAST_RETURN_IF_ERROR(criteria.ReadRange(request));
+  HOLDFAST_RETURN_IF_ERROR(CheckOutcome(request.outcome()));
+  criteria.outcome_ = request.outcome();
+  criteria.wants_rejections_ =
+      request.outcome().empty() ? request.with_rejections() : IsRejection(request.outcome());
+  criteria.delimiters_ = delimiters;
+  criteria.to_ = ReadAddress(request.to());
+  criteria.from_ = ReadAddress(request.from());
+  criteria.either_ = ReadAddress(request.address());
+  for (const std::optional<Address>& address : {criteria.to_, criteria.from_, criteria.either_}) {
+    if (address && address->part.folded.empty()) {
+      return absl::InvalidArgumentError("invalid address: it has only blanks");
+    }
+  }
+  for (const auto& [kind, text] :
+       {std::pair<TermKind, const std::string&>{TermKind::kMessageId, request.message_id()},
+        {TermKind::kRemoteId, request.remote_id()},
+        {TermKind::kClient, request.client()},
+        {TermKind::kUser, request.user()},
+        {TermKind::kStream, request.stream()},
+        {TermKind::kMailing, request.mailing()},
+        {TermKind::kTag, request.tag()}}) {
+    if (text.empty()) continue;
+    HOLDFAST_ASSIGN_OR_RETURN(criteria.terms_.emplace_back(), ReadTerm(kind, text));
+  }
+  for (const std::string& word : SearchWords(request.text()))
+    criteria.words_.push_back(Fragment::Of(word));
+  criteria.subject_ = Fragment::Of(Trimmed(request.subject()));
+  return criteria;
+}
+
+absl::Status SearchCriteria::ReadRange(const admin::TraceRequest& request) {
+  results_max_ =
+      request.messages_max() == 0 ? kResultsDefault : std::min(request.messages_max(), kResultsMax);
+  if (request.has_since()) since_ = RequestedTime(request.since());
+  if (request.has_until()) until_ = RequestedTime(request.until());
+  below_ = request.page_token();
+  if (!below_.empty() && !queue::QueueId::Parse(below_))
+    return absl::InvalidArgumentError("invalid page token");
+  if (below_.empty() && request.has_until()) below_ = queue::QueueId::FirstAt(until_).ToString();
+  if (request.queue_id().empty()) return absl::OkStatus();
+  const auto id = queue::QueueId::ParseTyped(WithoutPastedMarks(request.queue_id()));
+  if (!id) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "invalid queue id `{}`: expected 16 digits and letters",
+                      smtp::Printable(request.queue_id(), 100));
+  }
+  queue_id_ = id->ToString();
+  since_ = std::max(since_, id->time());
+  return absl::OkStatus();
+}
+
+std::vector<std::vector<Term>> SearchCriteria::IndexTerms() const {
+  std::vector<std::vector<Term>> lists;
+  // Addresses are not indexed without an extension that begins with a dot.
+  const auto term_of = [this](TermKind kind, const Address& address) {
+    const size_t at = address.exact.rfind('@');
+    const bool by_domain = at != std::string::npos && delimiters_.find('.') != std::string::npos;
+    return Term{kind, address.exact.substr(by_domain ? at : 0)};
+  };
+  if (to_ && !to_->exact.empty()) lists.push_back({term_of(TermKind::kTo, *to_)});
+  if (from_ && !from_->exact.empty()) lists.push_back({term_of(TermKind::kFrom, *from_)});
+  if (either_ && !either_->exact.empty()) {
+    lists.push_back({term_of(TermKind::kTo, *either_),
+                     term_of(TermKind::kFrom, *either_),
+                     {TermKind::kMessageId, either_->part.folded}});
+  }
+  for (const Term& term : terms_) lists.push_back({term});
+  if (!outcome_.empty() && outcome_ != "accepted" && outcome_ != "queued") {
+    lists.push_back({Term{TermKind::kEventType, outcome_}});
+  }
+  if (lists.empty()) lists.push_back({Term{TermKind::kAny, ""}});
+  return lists;
+}
+
+bool SearchCriteria::IsAddress(const Address& wanted, std::string_view address) const {
+  if (address.empty()) return false;
+  if (wanted.exact.empty()) return wanted.part.IsIn(FoldCase(std::string(address)));
+  const std::string key = AddressText(address);
+  if (wanted.exact.starts_with('@')) return key.ends_with(wanted.exact);
+  return key == wanted.exact || std::ranges::any_of(delimiters_, [&](const char& delimiter) {
+           return SenderKeyWithoutExtension(key, {&delimiter, 1}) == wanted.exact;
+         });
+}
+
+bool SearchCriteria::IsSender(const Address& wanted, const admin::MailEvent& event) const {
+  return IsAddress(wanted, SenderOf(event)) || IsAddress(wanted, event.from_address());
+}
+
+bool SearchCriteria::IsRecipient(const Address& wanted,
+                                 const admin::TracedRecipient& recipient) const {
+  return IsAddress(wanted, recipient.address()) || IsAddress(wanted, recipient.original());
+}
+
+bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) const {
+  if (words_.empty()) return true;
+  std::string text(queue_id);
+  const auto add = [&text](std::string_view field) {
+    if (!field.empty()) text.append(1, '\n').append(field);
+  };
+  for (const admin::MailEvent& event : events) {
+    if (event.queue_id() != queue_id) continue;
+    add(event.remote());
+    add(ReplyOf(event));
+    if (!IsArrival(event.type())) continue;
+    for (const std::string* field :
+         {&event.sender(), &event.from_address(), &event.subject(), &event.message_id(),
+          &event.user(), &event.client(), &event.client_name()}) {
+      add(*field);
+    }
+    std::ranges::for_each(event.recipients(), add);
+    std::ranges::for_each(event.original_recipients(), add);
+  }
+  text = FoldCase(std::move(text));
+  return std::ranges::all_of(words_, [&text](const Fragment& word) { return word.IsIn(text); });
+}
+
+bool SearchCriteria::HasOutcome(const admin::TracedRecipient& recipient,
+                                const Events& events) const {
+  if (outcome_ != "complained" && outcome_ != "unsubscribed")
+    return recipient.outcome() == outcome_;
+  return std::ranges::any_of(events, [&](const admin::MailEvent& event) {
+    return event.type() == outcome_ &&
+           (event.recipients().empty() ||
+            AddressText(event.recipients(0)) == AddressText(recipient.address()));
+  });
+}
+
+std::optional<std::vector<admin::TracedRecipient>> SearchCriteria::Match(
+    std::string_view queue_id, const Events& events) const {
+  if (events.empty()) return std::nullopt;
+  const admin::MailEvent& first = events.front();
+  const auto fits = [&](const Term& term) { return FitsTerm(term, events, queue_id); };
+  if ((!subject_.folded.empty() && !subject_.IsIn(FoldCase(first.subject()))) ||
+      (from_ && !IsSender(*from_, first)) || !HasWords(queue_id, events) ||
+      !std::ranges::all_of(terms_, fits) || (IsRejection(outcome_) && first.type() != outcome_)) {
+    return std::nullopt;
+  }
+  std::vector<admin::TracedRecipient> recipients = RecipientsOf(queue_id, events);
+  // Keeps those that are selected. If there are none, it keeps all and returns false.
+  const auto narrow = [&recipients](const auto& selects) {
+    if (std::ranges::none_of(recipients, selects)) return false;
+    std::erase_if(recipients, std::not_fn(selects));
+    return true;
+  };
+  if (to_ && !narrow([&](const auto& one) { return IsRecipient(*to_, one); })) return std::nullopt;
+  if (either_ && !IsSender(*either_, first) &&
+      !narrow([&](const auto& one) { return IsRecipient(*either_, one); }) &&
+      !fits({TermKind::kMessageId, either_->part.folded})) {
+    return std::nullopt;
+  }
+  if (!outcome_.empty() && !IsArrival(outcome_) &&
+      !narrow([&](const auto& one) { return HasOutcome(one, events); })) {
+    return std::nullopt;
+  }
+  return recipients;
+}
+
+}  // namespace holdfast::node
