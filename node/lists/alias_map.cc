@@ -40,13 +40,16 @@ class AliasFileReader {
       line_ = lines.number();
     }
     if (line_ != 0) ReadEntry(entry);
+    invisible_.Note(kInvisibleNote, &file_.notes);
+    declarations_.Note("lines that only declare a domain were skipped", &file_.notes);
     return std::move(file_);
   }
 
  private:
-  void Problem(std::string text) { file_.problems.Add(line_, std::move(text)); }
+  void Problem(std::string text) { file_.problems.Add(line_, std::move(text), domain_); }
 
   void ReadEntry(std::string_view rest) {
+    domain_.clear();
     rest = Trimmed(rest);
     std::string_view key = TakeListWord(&rest, " \t");
     // "example.com anything" only declares a virtual alias domain.
@@ -54,11 +57,13 @@ class AliasFileReader {
                                  rest.find('@') == std::string_view::npos &&
                                  ReadListDomain(key).has_value();
     if (declares_domain && (default_domain_.empty() || ReadListDomain(key) == default_domain_)) {
-      return;
+      return declarations_.Add(line_);
     }
     if (key.ends_with(':')) key.remove_suffix(1);  // As in aliases(5).
     const std::optional<ListAddress> alias = ReadListAddress(key, default_domain_);
     if (!alias) return Problem(InvalidAddressText(key.substr(0, key.find(':'))));
+    domain_ = alias->domain;
+    if (alias->had_invisible) invisible_.Add(line_);
     if (const std::optional<std::string> why = WildcardProblem(*alias)) return Problem(*why);
     AliasEntry entry{line_, {}};
     while (!(rest = Trimmed(rest)).empty() && !rest.starts_with('#')) {
@@ -89,6 +94,7 @@ class AliasFileReader {
       Problem(*why);
       return false;
     }
+    if (target->had_invisible) invisible_.Add(line_);
     const bool is_domain = target->local_part.empty();
     if (!targets->empty() && (is_domain || targets->front().starts_with('@'))) {
       Problem("a target such as @example.com must be the only one of its line");
@@ -101,7 +107,10 @@ class AliasFileReader {
   }
 
   const std::string_view default_domain_;
-  size_t line_ = 0;  // Where the current entry begins.
+  size_t line_ = 0;     // Where the current entry begins.
+  std::string domain_;  // Of the current entry, once it is known.
+  LineCount invisible_;
+  LineCount declarations_;
   AliasFile file_;
 };
 

@@ -31,6 +31,7 @@ using DomainAliases = std::map<std::string, AliasEntry, std::less<>>;
 
 struct AliasFile {
   std::map<std::string, DomainAliases, std::less<>> domains;
+  std::vector<std::string> notes;
   ListProblems problems;
 
   // The line of the first alias that `message` mentions; 0 if there is none.

@@ -1,6 +1,8 @@
 #include "node/lists/csv_rows.h"
 
+#include <absl/strings/numbers.h>
 #include <csv.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -62,11 +64,61 @@ size_t CountFilledCells(const std::vector<std::string>& cells) {
                                            [](const std::string& cell) { return !cell.empty(); }));
 }
 
-bool IsSeparatorLine(std::string_view line) {
-  return line.size() <= 5 && StartsWithIgnoringCase(line, "sep=");
+// The separator of Excel's "sep=;" line.
+std::optional<char> DeclaredSeparator(std::string_view line) {
+  if (line.starts_with('"')) line.remove_prefix(1);
+  if (line.size() < 5 || !StartsWithIgnoringCase(line, "sep=")) return std::nullopt;
+  if (line.find_first_not_of("\",;\t ", 5) != std::string_view::npos) return std::nullopt;
+  // A byte beyond ASCII is only a part of a character.
+  if (line[4] == '"' || (line[4] & 0x80) != 0) return std::nullopt;
+  return line[4];
+}
+
+// Reads the row that begins in the current line as a header. It has no cells if it does not end.
+CsvLayout ReadHeaderAt(ListLines lines, char separator,
+                       const std::function<bool(std::string_view line)>& is_entry) {
+  constexpr size_t kHeaderLinesMax = 100;
+  CsvLayout layout{separator, lines.number(), {}};
+  CsvRowParser parser(separator, /*strict=*/false);
+  while (parser.Feed(lines.line()) && parser.in_row()) {
+    if (!lines.Next() || is_entry(lines.line())) return layout;
+    if (lines.number() - layout.header_line == kHeaderLinesMax) return layout;
+  }
+  layout.header = parser.cells();
+  layout.header_end = lines.number();
+  return layout;
 }
 
 }  // namespace
+
+std::optional<size_t> CsvLayout::FindColumn(std::string_view name) const {
+  const std::string key = CsvColumnKey(name);
+  for (const bool exact : {true, false}) {
+    for (size_t i = 0; i < header.size(); ++i) {
+      if (exact ? header[i] == name : !key.empty() && CsvColumnKey(header[i]) == key) return i;
+    }
+  }
+  size_t number = 0;
+  if (!absl::SimpleAtoi(ToAbsl(name), &number) || number == 0) return std::nullopt;
+  return number - 1;
+}
+
+std::string CsvLayout::Describe(const std::set<size_t>& columns) const {
+  constexpr size_t kNamesMax = 12;
+  std::vector<std::string> names;
+  for (const size_t column : columns) {
+    if (names.size() == kNamesMax) break;
+    const bool has_name = column < header.size() && !header[column].empty();
+    names.push_back(has_name ? ListExcerpt(header[column]) : std::to_string(column + 1));
+  }
+  return format(
+      "column{} {}{}", columns.size() == 1 ? "" : "s", fmt::join(names, ", "),
+      columns.size() > kNamesMax ? format(" and {} more", columns.size() - kNamesMax) : "");
+}
+
+void CsvLayout::NoteTitles(std::vector<std::string>* notes) const {
+  titles.Note("lines above the header were skipped", notes);
+}
 
 std::vector<std::string> SplitCsvLine(std::string_view line, char separator) {
   CsvRowParser parser(separator, /*strict=*/false);
@@ -85,27 +137,73 @@ std::string CsvColumnKey(std::string_view name) {
 
 std::optional<CsvLayout> FindCsvHeader(std::string_view text,
                                        const std::function<bool(std::string_view line)>& is_entry,
-                                       const std::function<int(const std::string& key)>& rank) {
-  constexpr int kCandidatesMax = 20;
+                                       const std::function<int(const std::string& name)>& rank,
+                                       bool has_comments) {
+  constexpr int kCandidatesMax = 30;
   std::optional<CsvLayout> best;
   std::pair<int, size_t> best_score;
+  std::string separators(kCsvSeparators);
+  LineCount titles;
   ListLines lines(text);
-  for (int i = 0; i < kCandidatesMax && lines.NextEntry() && !is_entry(lines.line()); ++i) {
-    for (const char separator : kCsvSeparators) {
-      std::vector<std::string> cells = SplitCsvLine(lines.line(), separator);
-      std::pair<int, size_t> score(0, CountFilledCells(cells));
-      for (const std::string& cell : cells) {
-        score.first = std::max(score.first, rank(CsvColumnKey(cell)));
+  for (int seen = 0; seen < kCandidatesMax && (has_comments ? lines.NextEntry() : lines.Next());) {
+    if (Trimmed(lines.line()).empty() || (best && lines.number() <= best->header_end)) continue;
+    if (const std::optional<char> declared = DeclaredSeparator(lines.line());
+        seen++ == 0 && declared) {
+      separators.assign(1, *declared);
+      continue;
+    }
+    if (is_entry(lines.line())) break;
+    for (const char separator : separators) {
+      CsvLayout layout = ReadHeaderAt(lines, separator, is_entry);
+      std::pair<int, size_t> score(0, CountFilledCells(layout.header));
+      for (const std::string& name : layout.header) {
+        if (!name.empty()) score.first = std::max(score.first, rank(name));
       }
       if (score.first == 0 || score < best_score) continue;
       // Of two equally good lines, the first is a title.
-      const bool is_same_line = best && best->header_line == lines.number();
-      if (score == best_score && is_same_line && cells.size() <= best->header.size()) continue;
+      const bool is_tie = score == best_score && best->header_line == lines.number();
+      if (is_tie && layout.header.size() <= best->header.size()) continue;
+      layout.has_comments = has_comments;
+      layout.titles = titles;
       best_score = score;
-      best = CsvLayout{separator, lines.number(), std::move(cells)};
+      best = std::move(layout);
     }
+    titles.Add(lines.number());
   }
   return best;
+}
+
+std::optional<char> FindCsvSeparator(std::string_view line, const CellTest& test) {
+  for (const char separator : kCsvSeparators) {
+    const std::vector<std::string> cells = SplitCsvLine(line, separator);
+    if (cells.size() > 1 && std::any_of(cells.begin(), cells.end(), test)) return separator;
+  }
+  return std::nullopt;
+}
+
+std::set<size_t> FindCsvColumns(std::string_view text, const CsvLayout& layout,
+                                const CellTest& test) {
+  std::set<size_t> columns;
+  ListProblems reported_later;
+  const auto look = [&](size_t /*line*/, const std::vector<std::string>& cells) {
+    if (!layout.header.empty() && ExcessCellsProblem(cells, layout.header.size())) return;
+    for (size_t i = 0; i < cells.size(); ++i) {
+      if (!columns.contains(i) && test(cells[i])) columns.insert(i);
+    }
+  };
+  ReadCsvRows(text, layout, look, &reported_later);
+  return columns;
+}
+
+std::optional<std::string> ExcessCellsProblem(const std::vector<std::string>& cells,
+                                              size_t columns) {
+  size_t used = cells.size();
+  while (used > columns && cells[used - 1].empty()) --used;
+  if (used <= columns) return std::nullopt;
+  return format(
+      "the row has {} cells, but the table has {} column{}; enclose cells that contain "
+      "the separator in double quotes",
+      used, columns, columns == 1 ? "" : "s");
 }
 
 void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRow& take,
@@ -116,7 +214,7 @@ void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRo
     if (!parser.in_row()) {
       const std::string_view content = Trimmed(lines.line());
       if (content.empty() || (layout.has_comments && content.front() == '#')) continue;
-      if (lines.number() <= layout.header_line || IsSeparatorLine(lines.line())) continue;
+      if (lines.number() <= layout.header_end || DeclaredSeparator(lines.line())) continue;
       first_line = lines.number();
     }
     if (parser.Feed(lines.line())) {

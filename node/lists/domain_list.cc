@@ -1,7 +1,5 @@
 #include "node/lists/domain_list.h"
 
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <map>
@@ -32,20 +30,50 @@ std::optional<size_t> DomainFieldOf(std::string_view key) {
   return std::nullopt;
 }
 
+// An IPv4 address is not.
+bool IsDottedDomain(std::string_view word) {
+  return word.find('.') != std::string_view::npos && ReadListDomain(word).has_value() &&
+         word.find_first_not_of("0123456789.") != std::string_view::npos;
+}
+
 // A line is an entry if it begins with a domain.
 bool IsDomainEntry(std::string_view line) {
   line = Trimmed(line);
   if (line.starts_with('"')) line.remove_prefix(1);
-  const std::string_view word = line.substr(0, line.find_first_of(" \t,;|\""));
-  return word.find('.') != std::string_view::npos && ReadListDomain(word).has_value();
+  return IsDottedDomain(line.substr(0, line.find_first_of(" \t,;|:\"")));
 }
 
 class DomainFileReader {
  public:
+  explicit DomainFileReader(DomainPairs pairs) : pairs_(pairs) {}
+
   DomainFile Read(std::string_view bytes) && {
     const std::string text = DecodeListText(bytes, &file_.problems);
+    pairs_ == DomainPairs::kDomains ? ReadWords(text) : ReadTable(text);
+    wildcards_.Note("entries for all domains or for subdomains were skipped", &file_.notes,
+                    "list each domain, or use the policy's relay_domains");
+    placeholders_.Note(format("values such as {} are not primaries and were ignored", placeholder_),
+                       &file_.notes, "write a host name without a dot in brackets");
+    assumed_.Note("lines whose second domain was read as the primary of the first", &file_.notes,
+                  "--format table confirms this, and --format list hosts both");
+    invisible_.Note(kInvisibleNote, &file_.notes);
+    return std::move(file_);
+  }
+
+ private:
+  void ReadWords(std::string_view text) {
+    for (ListLines lines(text); lines.NextEntry();) {
+      std::string line(lines.line());
+      for (const char separator : kCsvSeparators)
+        std::replace(line.begin(), line.end(), separator, ' ');
+      for (const std::string& word : Words(line)) ReadRow(lines.number(), {word});
+    }
+  }
+
+  void ReadTable(std::string_view text) {
     std::optional<CsvLayout> layout = FindCsvHeader(
-        text, IsDomainEntry, [](const std::string& key) { return DomainFieldOf(key) == 0u; });
+        text, IsDomainEntry,
+        [](const std::string& name) { return DomainFieldOf(CsvColumnKey(name)) == 0u; });
     if (layout) {
       ReadHeader(*layout);
     } else if (ListLines first(text); first.NextEntry()) {
@@ -60,10 +88,8 @@ class DomainFileReader {
     } else {
       for (ListLines lines(text); lines.NextEntry();) ReadRow(lines.number(), Words(lines.line()));
     }
-    return std::move(file_);
   }
 
- private:
   static std::vector<std::string> Words(std::string_view line) {
     std::vector<std::string> words;
     while (!(line = Trimmed(line)).empty() && !line.starts_with('#')) {
@@ -78,11 +104,11 @@ class DomainFileReader {
   }
 
   void ReadHeader(const CsvLayout& layout) {
-    constexpr size_t kIgnoredMax = 10;
+    layout.NoteTitles(&file_.notes);
     has_header_ = true;
     columns_.fill(std::nullopt);
     width_ = layout.header.size();
-    std::vector<std::string> ignored;
+    std::set<size_t> ignored;
     for (size_t i = 0; i < layout.header.size(); ++i) {
       const std::string& name = layout.header[i];
       const std::optional<size_t> field = DomainFieldOf(CsvColumnKey(name));
@@ -91,23 +117,37 @@ class DomainFileReader {
                            format("column {} repeats an earlier column", ListExcerpt(name)));
       } else if (field) {
         columns_.at(*field) = i;
-      } else if (!name.empty() && ignored.size() < kIgnoredMax) {
-        ignored.push_back(ListExcerpt(name));
+        if (*field == 1) names_primary_ = CsvColumnKey(name) != "transport";
+      } else if (!name.empty()) {
+        ignored.insert(i);
       }
     }
     if (ignored.empty()) return;
-    file_.notes.push_back(
-        format("columns other than domain, primary, profile and contact were "
-               "ignored: {}",
-               fmt::join(ignored, ", ")));
+    file_.notes.push_back(format("only domain, primary, profile and contact are read, not {}",
+                                 layout.Describe(ignored)));
+  }
+
+  // Whether the cells could also be several domains, as in the value of relay_domains.
+  bool MayBeDomains(const std::vector<std::string>& cells) const {
+    if (has_header_ || pairs_ == DomainPairs::kPrimary || cells.size() < 2) return false;
+    const auto is_domain = [](std::string_view cell) {
+      return IsDottedDomain(cell.substr(0, cell.find(',')));
+    };
+    return cells[0] != cells[1] && is_domain(cells[0]) && is_domain(cells[1]) &&
+           (cells.size() == 2 || is_domain(cells[2]) || (cells.size() == 3 && cells[2].empty()));
   }
 
   void ReadRow(size_t line, const std::vector<std::string>& cells) {
-    for (size_t i = width_; i < cells.size(); ++i) {
-      if (cells[i].empty()) continue;
-      return file_.problems.Add(
-          line, format("the row has {} cells, but at most {} are expected", cells.size(), width_));
+    if (MayBeDomains(cells)) {
+      if (pairs_ == DomainPairs::kAmbiguous) {
+        return file_.problems.Add(line, format("{} may be another domain (--format list) or the "
+                                               "primary (--format table)",
+                                               ListExcerpt(cells[1])));
+      }
+      assumed_.Add(line);
     }
+    if (const auto problem = ExcessCellsProblem(cells, width_))
+      return file_.problems.Add(line, *problem);
     std::array<std::string, kDomainFields> fields;
     for (size_t i = 0; i < kDomainFields; ++i) {
       if (columns_[i] && *columns_[i] < cells.size()) fields[i] = cells[*columns_[i]];
@@ -115,42 +155,55 @@ class DomainFileReader {
       return file_.problems.Add(
           line, format("{} is not valid UTF-8; save the file as UTF-8", ListExcerpt(fields[i])));
     }
-    const std::optional<std::string> domain = ReadListDomain(fields[0]);
-    if (!domain || domain->find('.') == std::string::npos) {
+    std::string_view key = fields[0];
+    const bool has_colon = key.ends_with(':');  // As in Exim's files.
+    if (has_colon) key.remove_suffix(1);
+    if (key == "*" || ((key.starts_with('.') || key.starts_with("*.")) &&
+                       ReadListDomain(key.substr(key.find('.') + 1)))) {
+      return wildcards_.Add(line);
+    }
+    const std::optional<ListAddress> name = ReadListAddress(format("@{}", key));
+    if (!name || name->domain.find('.') == std::string::npos) {
       return file_.problems.Add(
           line, format("{} is not a domain, such as example.com", ListExcerpt(fields[0])));
     }
+    const std::string& domain = name->domain;
+    if (name->had_invisible) invisible_.Add(line);
     if (IsRefusingMapValue(format("{} {}", fields[1], fields[2]))) {
       return file_.problems.Add(
-          line, format("the entry refuses or discards mail for {}; remove it", *domain));
+          line, format("the entry refuses or discards mail for {}; remove it", domain), domain);
     }
-    DropPlaceholder(line, &fields[1]);
-    for (const std::string_view transport : {"smtp:", "relay:"}) {
-      // In "smtp:25" the word is a host name.
-      const size_t next = fields[1].find_first_not_of("0123456789", transport.size());
-      if (!StartsWithIgnoringCase(fields[1], transport) || next == std::string::npos) continue;
-      fields[1].erase(0, transport.size());
+    if (has_colon && IsDottedDomain(fields[1])) {
+      return file_.problems.Add(line,
+                                format("{} may be an account or a host; remove it, or write "
+                                       "a host in brackets",
+                                       ListExcerpt(fields[1])),
+                                domain);
     }
     // Only CSV can express an empty cell.
     const auto has = [&](size_t field) {
       const std::optional<size_t> column = columns_.at(field);
       return !fields.at(field).empty() || (is_csv_ && column && *column < cells.size());
     };
-    Add({line, *domain, fields[1], fields[2], fields[3], has(2), has(3)});
+    Add({line, domain, ReadPrimary(line, domain, fields[1]), fields[2], fields[3], has(2), has(3)});
   }
 
-  // Postfix ignores the values of a relay_domains map, so they can be any word.
-  void DropPlaceholder(size_t line, std::string* primary) {
-    if (has_header_ || primary->empty() || primary->find_first_of(".:[") != std::string::npos) {
-      return;
+  std::string ReadPrimary(size_t line, const std::string& domain, const std::string& value) {
+    for (const std::string_view transport : {"smtp:", "relay:", ":"}) {
+      if (!StartsWithIgnoringCase(value, transport)) continue;
+      // transport(5): the default next hop is the domain. In "smtp:25" the word is a host name.
+      if (value.size() == transport.size()) return domain;
+      if (value.find_first_not_of("0123456789", transport.size()) == std::string::npos) continue;
+      return value.substr(transport.size());
     }
-    if (!std::exchange(has_placeholder_, true)) {
-      file_.notes.push_back(
-          format("values such as {} (line {}) are not primaries and were ignored; write a host "
-                 "name without a dot in brackets",
-                 ListExcerpt(*primary), line));
-    }
-    primary->clear();
+    // The values of a relay_domains map can be any word, and "virtual:" names no host either.
+    const bool is_word =
+        value.substr(0, value.size() - value.ends_with(':')).find_first_of(".:[") ==
+        std::string::npos;
+    if (names_primary_ || value.empty() || !is_word) return value;
+    if (placeholder_.empty()) placeholder_ = ListExcerpt(value);
+    placeholders_.Add(line);
+    return "";
   }
 
   void Add(DomainRow row) {
@@ -159,23 +212,33 @@ class DomainFileReader {
     const DomainRow& first = file_.rows[found->second];
     if (std::tie(first.primary, first.profile, first.contact) !=
         std::tie(row.primary, row.profile, row.contact)) {
-      file_.problems.Add(row.line, format("{} has other settings in line {}; remove one of the two",
-                                          row.domain, first.line));
+      file_.problems.Add(
+          row.line,
+          format("{} has other settings in line {}; remove one of the two", row.domain, first.line),
+          row.domain);
     }
   }
 
+  const DomainPairs pairs_;
   std::array<std::optional<size_t>, kDomainFields> columns_ = {0, 1, 2, 3};
   size_t width_ = kDomainFields;
   bool is_csv_ = false;
   bool has_header_ = false;
-  bool has_placeholder_ = false;
+  bool names_primary_ = false;  // A header says that the values are hosts, and not transports.
+  std::string placeholder_;     // The first.
+  LineCount placeholders_;
+  LineCount wildcards_;
+  LineCount assumed_;
+  LineCount invisible_;
   std::map<std::string, size_t> positions_;
   DomainFile file_;
 };
 
 }  // namespace
 
-DomainFile ReadDomainFile(std::string_view bytes) { return DomainFileReader().Read(bytes); }
+DomainFile ReadDomainFile(std::string_view bytes, DomainPairs pairs) {
+  return DomainFileReader(pairs).Read(bytes);
+}
 
 std::string DomainFileLine(const DomainRow& row) {
   return format("{},{},{},{}\n", CsvCell(row.domain), CsvCell(row.primary), CsvCell(row.profile),

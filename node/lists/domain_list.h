@@ -1,8 +1,9 @@
 // node/lists/domain_list.h
 // Reads hosted domains from a file. The columns are domain, primary, profile and contact: in any
 // order below a CSV header, or else in this order, separated as in CSV or by blanks. A Postfix
-// transport map therefore works too, and so does a relay_domains map: without a header, a plain
-// word such as OK is not a primary. Only the domain is validated here; the node checks the rest.
+// transport map therefore works too, and so do a relay_domains map and cPanel's userdomains: unless
+// a header calls it the primary, a plain word such as OK is none. Only the domain is validated here;
+// the node checks the rest.
 //
 //   domain,primary,profile,contact
 //   customer.example,[mail.customer.example],backup,admin@other.example
@@ -37,7 +38,15 @@ struct DomainFile {
   ListProblems problems;
 };
 
-DomainFile ReadDomainFile(std::string_view bytes);
+// What a line such as "a.example, b.example" means in a file without a header.
+enum class DomainPairs {
+  kAssumePrimary,  // Like kPrimary, with a note.
+  kAmbiguous,      // It is a problem.
+  kPrimary,        // The MX hosts of b.example are the primary of a.example.
+  kDomains,        // Every word of the file is a domain.
+};
+
+DomainFile ReadDomainFile(std::string_view bytes, DomainPairs pairs = DomainPairs::kAssumePrimary);
 
 // The header and the lines of the CSV form, each with its line end.
 inline constexpr std::string_view kDomainFileHeader = "domain,primary,profile,contact\n";

@@ -8,8 +8,8 @@ namespace holdfast::lists {
 namespace {
 
 // The rows as CSV, or else the first problem as "LINE: text".
-std::string DomainsIn(std::string_view bytes) {
-  const DomainFile file = ReadDomainFile(bytes);
+std::string DomainsIn(std::string_view bytes, DomainPairs pairs = DomainPairs::kAmbiguous) {
+  const DomainFile file = ReadDomainFile(bytes, pairs);
   if (!file.problems.empty()) {
     return format("{}: {}", file.problems.first()[0].line, file.problems.first()[0].text);
   }
@@ -57,10 +57,35 @@ TEST(DomainFileTest, AMissingColumnDiffersFromAnEmptyCell) {
 }
 
 TEST(DomainFileTest, ProblemsNameTheirLine) {
-  EXPECT_TRUE(DomainsIn("a.example\n.b.example\n").starts_with("2: `.b.example` is not a domain"));
+  EXPECT_TRUE(DomainsIn("a.example\nb..example\n").starts_with("2: `b..example` is not a domain"));
   EXPECT_TRUE(DomainsIn("a.example [x]\nA.example [y]\n").starts_with("2: a.example has other"));
   EXPECT_TRUE(DomainsIn("domain,primary\na.example,x,y\n").starts_with("2: the row has 3 cells"));
   EXPECT_TRUE(DomainsIn("a.example \xFF\n").starts_with("1: `?` is not valid UTF-8"));
+}
+
+TEST(DomainFileTest, TwoDomainsInALineAreNotSilentlyADomainAndItsPrimary) {
+  for (const char* const file :
+       {"a.example, b.example\n", "a.example b.example\n", "a.example,b.example,\n"}) {
+    EXPECT_TRUE(
+        DomainsIn(file).starts_with("1: `b.example` may be another domain (--format list)"));
+    EXPECT_EQ(DomainsIn(file, DomainPairs::kDomains), "a.example,,,\nb.example,,,\n");
+    EXPECT_EQ(DomainsIn(file, DomainPairs::kPrimary), "a.example,b.example,,\n");
+    EXPECT_EQ(ReadDomainFile(file, DomainPairs::kAssumePrimary).notes.size(), 1u);
+  }
+  EXPECT_EQ(DomainsIn("a.example 192.0.2.1\n"), "a.example,192.0.2.1,,\n");
+}
+
+TEST(DomainFileTest, TransportsAndAccountsAreNoPrimaries) {
+  for (const char* const file :
+       {"domain,transport\na.example,virtual\n", "a.example dovecot:\n", "a.example: alice\n",
+        "*: nobody\na.example\n", "a.example\n.a.example smtp:[gw]\n"}) {
+    EXPECT_EQ(DomainsIn(file), "a.example,,,\n") << file;
+    EXPECT_EQ(ReadDomainFile(file).notes.size(), 1u) << file;
+  }
+  EXPECT_EQ(DomainsIn("a.example :[gw.example]\nb.example relay:\n"),
+            "a.example,[gw.example],,\nb.example,b.example,,\n");
+  EXPECT_TRUE(
+      DomainsIn("a.example: mx.a.example\n").starts_with("1: `mx.a.example` may be an account"));
 }
 
 }  // namespace

@@ -9,43 +9,78 @@
 #include "base/text.h"
 #include "base/utf16.h"
 #include "base/utf8.h"
-#include "node/config/sender_key.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::lists {
 namespace {
 
-std::string_view WithoutEnclosing(std::string_view text, char open, char close) {
-  const bool is_enclosed = text.size() > 1 && text.front() == open && text.back() == close;
-  return is_enclosed ? Trimmed(text.substr(1, text.size() - 2)) : text;
+constexpr std::string_view kByteOrderMark = "\uFEFF";
+
+// An earlier conversion has lost a letter, so the address would never match.
+bool HasReplacementCharacter(std::string_view text) {
+  return text.find("\uFFFD") != std::string_view::npos;
 }
 
-// An address with a character that cannot be seen would silently never match.
-bool HasInvisibleCharacter(std::string_view text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (static_cast<unsigned char>(text[i]) < 0x80) continue;
-    const std::string_view rest = text.substr(i);
-    constexpr std::string_view kZeroWidthSpace = "\u200B";
-    constexpr std::string_view kReplacementCharacter = "\uFFFD";
-    if (ControlCharacterBytes(rest) > 0 || rest.starts_with(kZeroWidthSpace) ||
-        rest.starts_with(kReplacementCharacter)) {
-      return true;
-    }
-  }
-  return false;
+// nullopt: it is not UTF-16.
+std::optional<std::string> DecodeUtf16(std::string_view bytes, ListProblems* problems) {
+  std::optional<std::string> text = FromUtf16(bytes);
+  if (!text || bytes.size() % 2 == 0) return text;
+  problems->Add(0, "the UTF-16 text ends in the middle of a character; copy the file again");
+  return "";
 }
 
 }  // namespace
 
-void ListProblems::Add(size_t line, std::string text) {
+void ListProblems::Add(size_t line, std::string text, const std::string& domain) {
+  if (!by_domain_.contains(domain)) by_domain_[domain] = {line, text};
   if (++count_ <= kKeptMax) first_.push_back({line, std::move(text)});
 }
 
-std::string DecodeListText(std::string_view bytes, ListProblems* problems) {
-  const std::optional<std::string> converted = FromUtf16(bytes);
-  if (converted && bytes.size() % 2 != 0) {
-    problems->Add(0, "the UTF-16 text ends in the middle of a character; copy the file again");
+void LineCount::Note(std::string_view what, std::vector<std::string>* notes,
+                     std::string_view advice) const {
+  if (count_ == 0) return;
+  notes->push_back(
+      format("{}: {}, from line {}{}{}", what, count_, first_, advice.empty() ? "" : "; ", advice));
+}
+
+std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems* problems) {
+  *guessed = false;
+  std::optional<std::string> text = DecodeUtf16(bytes, problems);
+  if (!text && IsUtf8(bytes)) text = bytes;
+  if (text)
+    return text->starts_with(kByteOrderMark) ? text->substr(kByteOrderMark.size())
+                                             : *std::move(text);
+  size_t utf8_line = 0;
+  size_t other_line = 0;
+  for (ListLines lines(bytes); (utf8_line == 0 || other_line == 0) && lines.Next();) {
+    const std::string_view line = lines.line();
+    if (std::all_of(line.begin(), line.end(), [](char c) { return (c & 0x80) == 0; })) continue;
+    size_t& first = IsUtf8(line) ? utf8_line : other_line;
+    if (first == 0) first = lines.number();
+  }
+  if (utf8_line != 0 || bytes.starts_with(kByteOrderMark)) {
+    problems->Add(other_line,
+                  "this line is not in UTF-8, but other parts of the file are; correct it, and "
+                  "save the file as UTF-8");
     return "";
   }
+  *guessed = true;
+  std::string converted;
+  for (const char c : bytes) AppendUtf8(FromWindows1252(static_cast<unsigned char>(c)), &converted);
+  return converted;
+}
+
+std::string DecodeListText(std::string_view bytes, ListProblems* problems,
+                           std::vector<std::string>* notes) {
+  if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xD0\xCF\x11\xE0")) {
+    problems->Add(0,
+                  "this is a spreadsheet (.xlsx, .xls or .ods) or a ZIP archive; open it and save "
+                  "it as \"CSV UTF-8\"");
+    return "";
+  }
+  bool guessed = false;
+  const std::optional<std::string> converted =
+      notes == nullptr ? DecodeUtf16(bytes, problems) : DecodeSavedText(bytes, &guessed, problems);
   const std::string_view source = converted ? std::string_view(*converted) : bytes;
   if (source.find('\0') != std::string_view::npos) {
     problems->Add(0,
@@ -53,7 +88,11 @@ std::string DecodeListText(std::string_view bytes, ListProblems* problems) {
                   "instead of its .db file, and save a spreadsheet as CSV");
     return "";
   }
-  constexpr std::string_view kByteOrderMark = "\uFEFF";
+  if (guessed) {
+    notes->emplace_back(
+        "the file is not in UTF-8 and was read as Windows-1252; if accented letters come out "
+        "wrong, save it as \"CSV UTF-8\"");
+  }
   constexpr std::string_view kNoBreakSpace = "\u00A0";
   std::string text;
   text.reserve(source.size());
@@ -125,28 +164,21 @@ std::string QuotedLocalPart(std::string local_part) {
 }
 
 std::optional<ListAddress> ReadListAddress(std::string_view text, std::string_view default_domain) {
-  text = WithoutEnclosing(WithoutEnclosing(Trimmed(text), '"', '"'), '\'', '\'');
-  text = WithoutEnclosing(text, '<', '>');
-  for (const std::string_view prefix : {"smtp:", "mailto:"}) {
-    if (StartsWithIgnoringCase(text, prefix)) text = Trimmed(text.substr(prefix.size()));
+  absl::StatusOr<smtp::WrittenAddress> address =
+      smtp::ReadAddress(text, {.whole_domain = true, .default_domain = default_domain});
+  if (!address.ok() || address->path.domain_kind != smtp::DomainKind::kName ||
+      address->path.local_part == R"("")" || HasReplacementCharacter(address->path.local_part)) {
+    return std::nullopt;
   }
-  if (text.empty() || HasInvisibleCharacter(text)) return std::nullopt;
-  const bool is_bare = text.find('@') == std::string_view::npos;
-  if (is_bare && default_domain.empty()) return std::nullopt;
-  if (!is_bare && text.ends_with('.')) text.remove_suffix(1);
-  const std::optional<std::string> key =
-      is_bare ? node::SenderKey(format("{}@{}", text, default_domain)) : node::SenderKey(text);
-  if (!key || key->ends_with(']')) return std::nullopt;
-  const size_t at = key->rfind('@');
-  if (at == 0 && !text.starts_with('@')) return std::nullopt;  // The local part "".
-  return ListAddress{key->substr(0, at), key->substr(at + 1)};
+  return ListAddress{smtp::ToLowerAscii(smtp::UnquoteLocalPart(address->path.local_part)),
+                     std::move(address->path.domain_key), address->had_invisible};
 }
 
 std::string InvalidAddressText(std::string_view text) {
   const std::string excerpt = ListExcerpt(text);
   if (!IsUtf8(text)) return format("{} is not valid UTF-8; save the file as UTF-8", excerpt);
-  if (HasInvisibleCharacter(text)) {
-    return format("{} contains an invisible or damaged character; type it again", excerpt);
+  if (HasReplacementCharacter(text)) {
+    return format("{} contains a damaged character; type it again", excerpt);
   }
   if (text.find('@') == std::string_view::npos) {
     return format("{} is not a mail address: expected user@domain, or --domain with one domain",

@@ -1,10 +1,11 @@
 // node/lists/list_text.h
-// What the readers of domain, recipient and alias lists share: decoding, lines, addresses, and
-// problems with their line numbers.
+// What the readers of all lists share: decoding, lines, addresses, and problems and notes with
+// their line numbers.
 // Threads: pure functions and values.
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,20 +23,47 @@ class ListProblems {
  public:
   static constexpr size_t kKeptMax = 20;
 
-  void Add(size_t line, std::string text);
+  // With a `domain`, the problem does not put the entries of other domains in doubt.
+  void Add(size_t line, std::string text, const std::string& domain = "");
   bool empty() const { return count_ == 0; }
   size_t count() const { return count_; }
   const std::vector<ListProblem>& first() const { return first_; }
+  // The first problem of each domain, and under "" the first that has no domain.
+  const std::map<std::string, ListProblem>& by_domain() const { return by_domain_; }
 
  private:
   std::vector<ListProblem> first_;
+  std::map<std::string, ListProblem> by_domain_;
   size_t count_ = 0;
 };
 
+// Counts the lines that were skipped or repaired for one reason.
+class LineCount {
+ public:
+  void Add(size_t line) {
+    if (count_++ == 0) first_ = line;
+  }
+  // Adds "WHAT: 3, from line 7; ADVICE" to `notes`, unless there were none.
+  void Note(std::string_view what, std::vector<std::string>* notes,
+            std::string_view advice = "") const;
+
+ private:
+  size_t count_ = 0;
+  size_t first_ = 0;
+};
+
+inline constexpr std::string_view kInvisibleNote = "invisible characters were removed from entries";
+
+// Converts UTF-16 and Windows-1252 to UTF-8, and removes a leading byte order mark. `*guessed` says
+// that Windows-1252 was assumed. The result is empty, with a problem, if the encoding is mixed.
+std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems* problems);
+
 // Converts UTF-16 to UTF-8, CRLF and CR to LF, and non-breaking spaces to spaces, and removes byte
-// order marks. Other encodings are not guessed: their bytes stay, and matter only in an address.
-// The result is empty, with a problem, if the file is not text.
-std::string DecodeListText(std::string_view bytes, ListProblems* problems);
+// order marks. With `notes`, other encodings are treated as by DecodeSavedText(), and a guess is
+// noted. Without, their bytes stay, and matter only in an address. The result is empty, with a
+// problem, if the file is not text.
+std::string DecodeListText(std::string_view bytes, ListProblems* problems,
+                           std::vector<std::string>* notes = nullptr);
 
 // Iterates over the lines of decoded text. Lifetime: the text outlives it.
 class ListLines {
@@ -62,6 +90,7 @@ std::string_view TakeListWord(std::string_view* text, std::string_view ends);
 struct ListAddress {
   std::string local_part;  // Empty for "@domain".
   std::string domain;
+  bool had_invisible = false;
 
   std::string Text() const;  // With QuotedLocalPart().
   auto operator<=>(const ListAddress&) const = default;
@@ -70,8 +99,8 @@ struct ListAddress {
 // An unquoted local part in the form for SMTP and for lists: in quotes if it needs them.
 std::string QuotedLocalPart(std::string local_part);
 
-// Reads "user@domain" or "@domain", also in angle brackets or quotes, after "smtp:" or "mailto:",
-// and with a final dot. A name without "@" belongs to `default_domain`, unless that is empty.
+// smtp::ReadAddress() for the lists of hosted domains: with "@domain", and without address literals.
+// A name without "@" belongs to `default_domain`, unless that is empty.
 std::optional<ListAddress> ReadListAddress(std::string_view text,
                                            std::string_view default_domain = "");
 // Explains why ReadListAddress() refuses `text`.

@@ -10,38 +10,46 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/status.h"
 #include "node/lists/list_text.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::lists {
 
+// The header of `holdfast mailing failures --csv`, whose cells are from SpreadsheetCell().
+inline constexpr std::string_view kFailureColumns = "email,outcome,reason,reply,time,queue_id";
+
 struct MailingListOptions {
-  std::string address_column;  // Empty: it is recognized by its name.
+  std::string address_column;  // A name, or a number from 1. Empty: it is detected.
+  // The other columns will not be used, so they need no header.
+  bool only_addresses = false;
 };
 
 struct MailingList {
-  std::vector<std::string> columns;  // As in the header; "email" if the file has none.
+  // As in the header. Without one, the address column is "email", and the others have no names.
+  std::vector<std::string> columns;
   size_t address_column = 0;
-  std::vector<std::string> notes;  // For the user.
+  size_t header_line = 0;          // Without a header: the first row.
+  std::vector<std::string> notes;  // What was skipped or assumed.
 };
 
-// `address` is the address cell without a display name, angle brackets or "mailto:". It is not
-// validated, and may be empty. `cells` has one element for each column.
-using TakeMailingRow = std::function<void(size_t line, std::string_view address,
-                                          const std::vector<std::string>& cells)>;
+struct MailingRow {
+  size_t line = 0;
+  const std::vector<std::string>& cells;         // There may be fewer or more than columns.
+  absl::StatusOr<smtp::WrittenAddress> address;  // Or why the row is invalid.
+  // The column that marks the person as unsubscribed or undeliverable.
+  std::optional<size_t> unsubscribed_by = std::nullopt;
+};
 
-// Calls `take` for each row. Rows that cannot be read are added to `problems` instead, and so is a
-// file that is no such list. If `header` is given, it is set before the first call of `take`.
-MailingList ReadMailingList(std::string_view bytes, const MailingListOptions& options,
-                            const TakeMailingRow& take, ListProblems* problems,
-                            MailingList* header = nullptr);
-
-// Converts UTF-16 and Windows-1252 to UTF-8, and removes a leading byte order mark. `*guessed` says
-// that Windows-1252 was assumed. The result is empty, with a problem, if the encoding is mixed.
-std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems* problems);
+// Sets the columns of `*list`, calls `take` for each row, and then completes the notes. Returns the
+// problems that may affect more than one row, such as an ambiguous header or an unclosed quote.
+ListProblems ReadMailingList(std::string_view bytes, const MailingListOptions& options,
+                             const std::function<void(const MailingRow&)>& take, MailingList* list);
 
 // A cell for a comma-separated file. Control characters become blanks, and an apostrophe is put
 // before text that a spreadsheet would evaluate as a formula.

@@ -1,8 +1,5 @@
 #include "node/lists/recipient_list.h"
 
-#include <absl/strings/numbers.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -20,11 +17,19 @@ namespace {
 using ColumnKeys = std::initializer_list<std::string_view>;
 
 // In LDIF and CSV, these always hold addresses of their entry.
-constexpr std::string_view kAddressAttributes[] = {
-    "emailaddresses",   "gosamailalternateaddress", "mail",
-    "mailalias",        "mailalternateaddress",     "mailalternativeaddress",
-    "maillocaladdress", "mailprimaryaddress",       "primarysmtpaddress",
-    "proxyaddresses",   "zimbramailalias",          "zimbramaildeliveryaddress"};
+constexpr std::string_view kAddressAttributes[] = {"emailaddresses",
+                                                   "gosamailalternateaddress",
+                                                   "mail",
+                                                   "mailalias",
+                                                   "mailalternateaddress",
+                                                   "mailalternativeaddress",
+                                                   "maillocaladdress",
+                                                   "mailprimaryaddress",
+                                                   "primarysmtpaddress",
+                                                   "proxyaddresses",
+                                                   "shadowaddress",
+                                                   "zimbramailalias",
+                                                   "zimbramaildeliveryaddress"};
 // These are read if a cell contains "@": Exchange's Alias is a bare name, an Address may be postal.
 constexpr std::string_view kAddressColumns[] = {
     "address",      "addresses",    "adresse",   "alias",        "aliases",
@@ -49,7 +54,7 @@ bool HasOtherAddressType(std::string_view text) {
                      [text](std::string_view type) { return StartsWithIgnoringCase(text, type); });
 }
 
-// "anna@example.com" of "Anna Smith <anna@example.com>"; other text is returned unchanged.
+// Skips the display name of the first address in `text`, so that the rest can be split at blanks.
 std::string_view WithoutDisplayName(std::string_view text) {
   const size_t open = text.find('<');
   if (open == std::string_view::npos || HasAtSign(text.substr(0, open))) return text;
@@ -67,14 +72,20 @@ class RecipientCollector {
   const std::vector<std::string>& column_keys() const { return column_keys_; }
   RecipientFile& file() { return file_; }
   void Problem(size_t line, std::string text) { file_.problems.Add(line, std::move(text)); }
+  // It concerns only the domain of `entry`, if that can be told.
+  void EntryProblem(size_t line, std::string_view entry, std::string text) {
+    const std::string_view domain = HasAtSign(entry) ? entry.substr(entry.find('@') + 1) : "";
+    file_.problems.Add(line, std::move(text), ReadListDomain(domain).value_or(""));
+  }
 
   void Add(size_t line, std::string_view text) { Add(line, text, options_.default_domain); }
   void Add(size_t line, std::string_view text, std::string_view default_domain) {
     std::optional<ListAddress> address = ReadListAddress(text, default_domain);
-    if (!address) return Problem(line, InvalidAddressText(text));
+    if (!address) return EntryProblem(line, text, InvalidAddressText(text));
     if (const std::optional<std::string> why = WildcardProblem(*address)) {
-      return Problem(line, *why);
+      return EntryProblem(line, text, *why);
     }
+    if (address->had_invisible) invisible_.Add(line);
     DomainRecipients& list = file_.domains[address->domain];
     if (list.first_line == 0) list.first_line = line;
     if (address->local_part.empty()) {
@@ -102,7 +113,9 @@ class RecipientCollector {
                            (HasAtSign(word) && word.find_first_of(":=") == std::string_view::npos);
       if (is_smtp || !has_other_types) Add(line, word);
     }
+    if (has_other_types) SkipOtherType(line);
   }
+  void SkipOtherType(size_t line) { other_types_.Add(line); }
 
   // Takes the value of a map entry, which in a virtual map is a list of addresses.
   void AddTargets(size_t line, std::string_view value) {
@@ -113,26 +126,48 @@ class RecipientCollector {
     }
   }
 
+  void AddUnread(size_t line, std::string_view attribute, ListAddress address) {
+    unread_.push_back({line, std::string(attribute), std::move(address)});
+  }
+
   RecipientFile Finish() && {
+    invisible_.Note(kInvisibleNote, &file_.notes);
+    other_types_.Note("values of other types than smtp: were skipped", &file_.notes);
     for (auto& [domain, list] : file_.domains) {
       std::vector<std::string>& names = list.local_parts;
       std::sort(names.begin(), names.end());
       names.erase(std::unique(names.begin(), names.end()), names.end());
     }
     for (const auto& [target, line] : targets_) {
-      const auto found = file_.domains.find(target.domain);
-      if (found == file_.domains.end()) continue;
-      const std::vector<std::string>& names = found->second.local_parts;
-      if (std::binary_search(names.begin(), names.end(), target.local_part)) continue;
-      found->second.only_targets.emplace(target.local_part, line);
+      if (!file_.domains.contains(target.domain) || IsListed(target)) continue;
+      file_.domains[target.domain].only_targets.emplace(target.local_part, line);
+    }
+    for (const auto& [line, attribute, address] : unread_) {
+      if (!IsListed(address)) file_.unread[attribute].emplace(address.domain, line);
     }
     return std::move(file_);
   }
 
  private:
+  struct Unread {
+    size_t line = 0;
+    std::string attribute;
+    ListAddress address;
+  };
+
+  bool IsListed(const ListAddress& address) const {
+    const auto found = file_.domains.find(address.domain);
+    if (found == file_.domains.end()) return false;
+    const std::vector<std::string>& names = found->second.local_parts;
+    return std::binary_search(names.begin(), names.end(), address.local_part);
+  }
+
   const RecipientFileOptions& options_;
   std::vector<std::string> column_keys_;
   std::map<ListAddress, size_t> targets_;  // With their first lines.
+  std::vector<Unread> unread_;
+  LineCount invisible_;
+  LineCount other_types_;
   RecipientFile file_;
 };
 
@@ -234,43 +269,21 @@ class RecipientCsvReader {
 
   void Read() {
     if (!(out_.column_keys().empty() ? DetectColumns() : FindNamedColumns())) return;
-    out_.file().format = format("CSV, {}", Describe(columns_));
-    if (domain_column_) out_.file().format += format(" with {}", Describe({*domain_column_}));
+    out_.file().format = format("CSV, {}", layout_.Describe(columns_));
+    if (domain_column_)
+      out_.file().format += format(" with {}", layout_.Describe({*domain_column_}));
     ReadCsvRows(
         text_, layout_,
         [this](size_t line, const std::vector<std::string>& cells) { ReadRow(line, cells); },
         &out_.file().problems);
-    if (rows_skipped_ > 0) {
-      out_.file().notes.push_back(format("rows without an address were skipped: {}, from line {}",
-                                         rows_skipped_, first_skipped_line_));
-    }
+    layout_.NoteTitles(&out_.file().notes);
+    skipped_.Note("rows without an address were skipped", &out_.file().notes);
   }
 
  private:
-  // "column `Email`", "columns 1, 3".
-  std::string Describe(const std::set<size_t>& columns) const {
-    constexpr size_t kNamesMax = 10;
-    std::vector<std::string> names;
-    for (const size_t column : columns) {
-      if (names.size() == kNamesMax) break;
-      names.push_back(column < keys_.size() ? ListExcerpt(layout_.header[column])
-                                            : std::to_string(column + 1));
-    }
-    return format("column{} {}", columns.size() == 1 ? "" : "s", fmt::join(names, ", "));
-  }
-
-  std::optional<size_t> FindColumn(std::string_view key) const {
-    const auto found = std::find(keys_.begin(), keys_.end(), key);
-    if (found == keys_.end()) return std::nullopt;
-    return static_cast<size_t>(found - keys_.begin());
-  }
-
   bool FindNamedColumns() {
     for (const std::string& name : out_.options().columns) {
-      std::optional<size_t> column = FindColumn(CsvColumnKey(name));
-      if (size_t number = 0; !column && absl::SimpleAtoi(name, &number) && number > 0) {
-        column = number - 1;
-      }
+      const std::optional<size_t> column = layout_.FindColumn(name);
       if (!column) {
         out_.Problem(layout_.header_line, format("there is no column {}", ListExcerpt(name)));
         return false;
@@ -280,20 +293,8 @@ class RecipientCsvReader {
     return true;
   }
 
-  std::set<size_t> ColumnsWithAtSign() const {
-    std::set<size_t> columns;
-    ListProblems reported_later;
-    const auto look = [&columns](size_t /*line*/, const std::vector<std::string>& cells) {
-      for (size_t i = 0; i < cells.size(); ++i) {
-        if (HasAtSign(cells[i])) columns.insert(i);
-      }
-    };
-    ReadCsvRows(text_, layout_, look, &reported_later);
-    return columns;
-  }
-
   bool DetectColumns() {
-    std::set<size_t> candidates = ColumnsWithAtSign();
+    std::set<size_t> candidates = FindCsvColumns(text_, layout_, HasAtSign);
     for (size_t i = 0; i < keys_.size(); ++i) {
       if (HasColumnKey(kAddressAttributes, keys_[i]) ||
           (HasColumnKey(kAddressColumns, keys_[i]) && candidates.contains(i))) {
@@ -303,14 +304,16 @@ class RecipientCsvReader {
     }
     if (!columns_.empty()) {
       if (candidates.empty()) return true;
-      out_.file().notes.push_back(
-          format("addresses in {} were not read; --column selects columns", Describe(candidates)));
+      out_.file().notes.push_back(format("addresses in {} were not read; --column selects columns",
+                                         layout_.Describe(candidates)));
       return true;
     }
     if (candidates.size() > 1) {
-      out_.Problem(layout_.header_line,
+      ListLines first(text_);
+      first.NextEntry();
+      out_.Problem(std::max(layout_.header_line, first.number()),
                    format("there are addresses in {}; select the recipients with --column",
-                          Describe(candidates)));
+                          layout_.Describe(candidates)));
       return false;
     }
     columns_ = std::move(candidates);
@@ -319,7 +322,7 @@ class RecipientCsvReader {
         continue;
       }
       columns_.insert(i);
-      domain_column_ = FindColumn("domain");
+      domain_column_ = layout_.FindColumn("domain");
     }
     if (!columns_.empty()) return true;
     out_.Problem(layout_.header_line, "no column has addresses; select one with --column");
@@ -327,11 +330,9 @@ class RecipientCsvReader {
   }
 
   void ReadRow(size_t line, const std::vector<std::string>& cells) {
-    // A separator in an unquoted cell shifts the addresses into another column.
-    for (size_t i = keys_.size(); !keys_.empty() && i < cells.size(); ++i) {
-      if (cells[i].empty()) continue;
-      return out_.Problem(
-          line, format("the row has {} cells, but the header has {}", cells.size(), keys_.size()));
+    if (const auto problem =
+            ExcessCellsProblem(cells, keys_.empty() ? cells.size() : keys_.size())) {
+      return out_.Problem(line, *problem);
     }
     bool has_address = false;
     for (const size_t column : columns_) {
@@ -346,9 +347,10 @@ class RecipientCsvReader {
     }
     if (has_address) return;
     if (*columns_.begin() >= cells.size()) {
-      return out_.Problem(line, format("the row ends before {}", Describe({*columns_.begin()})));
+      return out_.Problem(line,
+                          format("the row ends before {}", layout_.Describe({*columns_.begin()})));
     }
-    if (rows_skipped_++ == 0) first_skipped_line_ = line;
+    skipped_.Add(line);
   }
 
   const std::string_view text_;
@@ -357,14 +359,14 @@ class RecipientCsvReader {
   std::vector<std::string> keys_;
   std::set<size_t> columns_;
   std::optional<size_t> domain_column_;
-  size_t rows_skipped_ = 0;
-  size_t first_skipped_line_ = 0;
+  LineCount skipped_;
 };
 
 // Without a header, the first line with an address decides.
 std::optional<CsvLayout> DetectRecipientCsv(std::string_view text,
                                             const std::vector<std::string>& wanted) {
-  const auto rank = [&wanted](const std::string& key) {
+  const auto rank = [&wanted](const std::string& name) {
+    const std::string key = CsvColumnKey(name);
     const bool is_number = key.find_first_not_of("0123456789") == std::string::npos;
     if (HasColumnKey(wanted, key) && !is_number) return 3;
     if (HasColumnKey(kAddressAttributes, key) || HasColumnKey(kAddressColumns, key)) return 2;
@@ -381,14 +383,12 @@ std::optional<CsvLayout> DetectRecipientCsv(std::string_view text,
   const bool is_list =
       begins_with_address && (rest.empty() || rest.find_first_of(",;|") != 0) && wanted.empty();
   if (is_list) return std::nullopt;
-  for (const char separator : kCsvSeparators) {
-    const std::vector<std::string> cells = SplitCsvLine(lines.line(), separator);
-    const auto is_address = [&wanted](const std::string& cell) {
-      return !wanted.empty() || ReadListAddress(cell).has_value();
-    };
-    if (cells.size() > 1 && std::any_of(cells.begin(), cells.end(), is_address)) {
-      return CsvLayout{separator, 0, {}};
-    }
+  // The comma in "Berg, Bo <bo@example.com>" separates no cells.
+  const auto is_address = [&wanted](const std::string& cell) {
+    return !wanted.empty() || (WithoutDisplayName(cell) == cell && ReadListAddress(cell));
+  };
+  if (const std::optional<char> separator = FindCsvSeparator(lines.line(), is_address)) {
+    return CsvLayout{*separator, 0, {}};
   }
   return wanted.empty() ? std::nullopt : std::optional(CsvLayout());
 }
@@ -441,19 +441,26 @@ class LdifReader {
     }
     const bool is_wanted = out_.column_keys().empty() ? HasColumnKey(kAddressAttributes, key)
                                                       : HasColumnKey(out_.column_keys(), key);
-    if (!is_wanted) return;
-    if (value.starts_with('<')) return out_.Problem(line, "a value from a URL is not supported");
+    if (is_wanted && value.starts_with('<')) {
+      return out_.Problem(line, "a value from a URL is not supported");
+    }
     std::string decoded;
     if (value.starts_with(':')) {
-      if (!absl::Base64Unescape(ToAbsl(Trimmed(value.substr(1))), &decoded)) {
+      if (!absl::Base64Unescape(ToAbsl(Trimmed(value.substr(1))), &decoded) && is_wanted) {
         return out_.Problem(line, "the value after `::` is not valid base64");
       }
       value = decoded;
     }
     value = Trimmed(value);
+    if (!is_wanted) return NoteUnread(line, text.substr(0, colon), value);
     const bool has_type = key == "proxyaddresses" && value.find(':') != std::string_view::npos;
-    if (value.empty() || (has_type && !StartsWithIgnoringCase(value, "smtp:"))) return;
-    out_.Add(line, value);
+    if (has_type && !StartsWithIgnoringCase(value, "smtp:")) return out_.SkipOtherType(line);
+    if (!value.empty()) out_.Add(line, value);
+  }
+
+  void NoteUnread(size_t line, std::string_view attribute, std::string_view value) {
+    std::optional<ListAddress> address = HasAtSign(value) ? ReadListAddress(value) : std::nullopt;
+    if (address) out_.AddUnread(line, attribute, *std::move(address));
   }
 
   RecipientCollector& out_;

@@ -43,7 +43,10 @@ struct RecipientFile {
   std::map<std::string, DomainRecipients, std::less<>> domains;
   std::string format;              // How it was read: "CSV, column `Email`".
   std::vector<std::string> notes;  // What was skipped.
-  ListProblems problems;           // If there are any, `domains` is incomplete.
+  // The LDIF attributes that were not read, each with the domains and first lines of its addresses
+  // that are in no list. The caller names those whose domains are hosted.
+  std::map<std::string, std::map<std::string, size_t>> unread;
+  ListProblems problems;  // If there are any, `domains` is incomplete.
 };
 
 RecipientFile ReadRecipientFile(std::string_view bytes, const RecipientFileOptions& options = {});

@@ -43,6 +43,9 @@ constexpr std::string_view kFilesOfAnnaAndBen[] = {
     "anna@a.example,Anna\nben@b.example,\"Miller, Ben\"\n",
     "Smith, Anna;anna@a.example\nMiller, Ben;ben@b.example\n",
     "Anna\t\tanna@a.example\nBen\tx\tben@b.example\n",
+    "Smith, Anna <anna@a.example>\nben@b.example\n",
+    "\"Full\nname\",Email\nAnna,anna@a.example\nBen,ben@b.example\n",
+    "dn: mail=anna@a.example,ou=Users\nmail: anna@a.example\nshadowAddress: ben@b.example\n",
     "Email\nanna@a.example\nben@b.example\n",
     "sep=;\nName;E-Mail;Manager\nAnna;anna@a.example;boss@c.example\n;;\nBen;ben@b.example;\n",
     "Mail users,,\n\nName,Note,Email\nAnna,\"two\n# lines\",anna@a.example\nBen,,ben@b.example\n",
@@ -82,13 +85,13 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
            {"a@a.example\nb@a.example,c@a.example\n", "2: `b@a.example` is followed by `,`"},
            {"a@a.example OK\n b@a.example OK\n", "2: the line begins with a blank"},
            {"a@a.example\nj\xF6rg@a.example\n", "2: `j?rg@a.example` is not valid UTF-8"},
-           {"a@a.example\nb\u200B@a.example\n", "2: `b\u200B@a.example` contains an invisible"},
+           {"a@a.example\nb\uFFFD@a.example\n", "2: `b\uFFFD@a.example` contains a damaged"},
            {"a@a.example\n*@a.example\n", "2: `*@a.example` is not a wildcard; write `@a.example`"},
            {"a@a.example OK\nb@a.example REJECT\n", "2: the entry refuses"},
            {"a@a.example 500\nb@a.example\tdiscard it\n", "2: the entry refuses"},
            {"a@a.example OK\nb@a.example 550 5.1.1 Gone\n", "2: the entry refuses"},
            {"a@a.example OK\nb@a.example\n  REJECT\n", "3: the entry refuses"},
-           {"a@a.example,b@a.example\n", "0: there are addresses in columns 1, 2"},
+           {"a@a.example,b@a.example\n", "1: there are addresses in columns 1, 2"},
            {"Name,Email\nSmith, Anna,a@a.example\n", "2: the row has 3 cells"},
            {"Name,Email\nAnna,a@a.example\nBen b@a.example\n", "3: the row ends before"},
            {"Name,Email\nA,a@a.example\n\"Ben,b@a.example\nC,c@a.example\n", "3: a double quote"},
@@ -102,7 +105,7 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
        }) {
     EXPECT_TRUE(RecipientsIn(file).starts_with(problem)) << file << RecipientsIn(file);
   }
-  EXPECT_TRUE(RecipientsIn(std::string("PK\3\4\0\0x", 7)).starts_with("0: this is not a text"));
+  EXPECT_TRUE(RecipientsIn(std::string("PK\3\4\0\0x", 7)).starts_with("0: this is a spread"));
   EXPECT_TRUE(RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("0: the UTF-16 text ends"));
 }
 
@@ -157,6 +160,18 @@ TEST(RecipientFileTest, AllProblemsAreCountedAndTheFirstAreKept) {
   const ListProblems problems = ReadRecipientFile(text).problems;
   EXPECT_EQ(problems.count(), 100u);
   EXPECT_EQ(problems.first().size(), ListProblems::kKeptMax);
+}
+
+TEST(RecipientFileTest, UnreadAttributesWithFurtherAddressesAreReturned) {
+  const RecipientFile file = ReadRecipientFile(
+      "dn: mail=a@a.example,o=x\nuid: A@a.example\nmail: a@a.example\notherMailbox:: "
+      "YkBhLmV4YW1wbGU=\n");
+  EXPECT_EQ(file.unread, (decltype(file.unread){{"otherMailbox", {{"a.example", 4}}}}));
+}
+
+TEST(RecipientFileTest, AnInvisibleCharacterIsRemovedAndNoted) {
+  EXPECT_EQ(RecipientsIn("b\u200B@a.example\n"), "b@a.example");
+  EXPECT_EQ(ReadRecipientFile("b\u200B@a.example\n").notes.size(), 1u);
 }
 
 }  // namespace

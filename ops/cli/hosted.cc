@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/lists/domain_list.h"
+#include "node/lists/list_loss.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
@@ -16,8 +17,8 @@ namespace {
 
 void AddHostedSettings(CLI::App* verb, admin::HostedDomain* settings, std::string_view scope) {
   verb->add_option("--primary", *settings->mutable_primary(),
-                   format("server with the mailboxes{}: [mail.example.com], [192.0.2.1]:2525 or "
-                          "lmtp:[store.example]:24",
+                   format("server with the mailboxes{}: [mail.example.com], [192.0.2.1]:2525, "
+                          "lmtp:[store.example]:24, or mx for the domain's own MX hosts",
                           scope));
   verb->add_option("--profile", *settings->mutable_profile(),
                    format("entry of the policy's domain_profiles{}; `default` and `backup` are "
@@ -85,63 +86,160 @@ struct HostedLoadOptions {
   admin::HostedDomain defaults;
   bool has_profile = false;  // Whether the option was given; its value may be empty.
   bool has_contact = false;
-  admin::HostedLoadRequest request;
+  std::string format;
+  bool complete = false;
+  bool force = false;
+  admin::HostedLoadRequest request;  // Without domains.
 };
 
-// Adds the rows to the request. What neither a row nor an option gives keeps its stored value.
-bool AddDomainRows(Session& session, lists::DomainFile* file, HostedLoadOptions* options) {
-  std::map<std::string, admin::HostedDomain> stored;
-  const std::function<void(const admin::HostedExportResponse&)> take =
-      [&stored](const admin::HostedExportResponse& part) {
-        for (const admin::HostedDomain& one : part.domains()) stored[one.domain()] = one;
-      };
-  if (!session.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take)) return false;
-  const admin::HostedDomain& defaults = options->defaults;
-  for (const lists::DomainRow& row : file->rows) {
-    admin::HostedDomain& domain = *options->request.add_domains() = stored[row.domain];
-    domain.set_domain(row.domain);
-    if (!row.primary.empty() || !defaults.primary().empty()) {
-      domain.set_primary(row.primary.empty() ? defaults.primary() : row.primary);
-    }
-    if (row.has_profile || options->has_profile) {
-      domain.set_profile(row.profile.empty() ? defaults.profile() : row.profile);
-    }
-    if (row.has_contact || options->has_contact) {
-      domain.set_contact(row.contact.empty() ? defaults.contact() : row.contact);
-    }
-    if (!domain.primary().empty()) continue;
-    file->problems.Add(
-        row.line, format("{} has no primary; add it to the line or use --primary", row.domain));
-  }
-  return true;
-}
+class HostedLoad {
+ public:
+  HostedLoad(Session& session, HostedLoadOptions options)
+      : session_(session), options_(std::move(options)), skipped_(options_.path) {}
 
-void LoadHostedDomains(const CLI::App& app, Session& session, HostedLoadOptions options) {
-  const std::optional<std::string> bytes = ReadListFile(session, options.path);
-  if (!bytes) return;
-  lists::DomainFile file = lists::ReadDomainFile(*bytes);
-  for (const std::string& note : file.notes) session.err() << "note: " << Shown(note) << '\n';
-  if (file.rows.empty() && file.problems.empty()) file.problems.Add(0, "the file has no domains");
-  AllowTimeForLists(app, session);
-  if (file.problems.empty() && !AddDomainRows(session, &file, &options)) return;
-  admin::HostedChangeResponse response;
-  if (file.problems.empty()) {
-    if (!session.Call(&HostedStub::HostedLoad, options.request, &response)) return;
-    for (admin::HostedProblem& problem : *response.mutable_problems()) {
-      const size_t line = problem.index() < file.rows.size() ? file.rows[problem.index()].line : 0;
-      problem.set_text(format("{}: {}", ListLocation(options.path, line), problem.text()));
+  void Run(const CLI::App& app) {
+    const std::optional<std::string> bytes = ReadListFile(session_, options_.path);
+    if (!bytes) return;
+    file_ = lists::ReadDomainFile(*bytes, Pairs());
+    for (const std::string& note : file_.notes) session_.err() << "note: " << Shown(note) << '\n';
+    if (file_.rows.empty() && file_.problems.empty())
+      file_.problems.Add(0, "the file has no domains");
+    AllowTimeForLists(app, session_);
+    if (IsUsable() && !MergeWithStored()) return;
+    if (!IsUsable()) {
+      AddListProblems(options_.path, file_.problems, &response_);
+    } else if (!Load() || (response_.problems().empty() && !RemoveAbsent())) {
+      return;
     }
-  } else {
-    AddListProblems(options.path, file.problems, &response);
+    skipped_.Report(session_, response_.mutable_skipped());
+    if (!ReportListChange(session_, response_)) return;
+    PrintHostedNotes(session_, response_);
+    session_.out() << format(
+        "{}: {} added, {} changed, {} unchanged{}{}\n", CountOf(file_.rows.size(), "domain"),
+        CountText(response_.added()), CountText(response_.changed()),
+        CountText(response_.unchanged()),
+        options_.complete ? format(", {} removed", CountText(response_.removed())) : "",
+        options_.request.dry_run() ? " (dry run: nothing was changed)" : "");
+    if (!options_.request.dry_run()) session_.TellWhere();
   }
-  if (!ReportListChange(session, response)) return;
-  PrintHostedNotes(session, response);
-  session.out() << format("{}: {} added, {} changed, {} unchanged{}\n",
-                          CountOf(file.rows.size(), "domain"), CountText(response.added()),
-                          CountText(response.changed()), CountText(response.unchanged()),
-                          options.request.dry_run() ? " (dry run: nothing was changed)" : "");
-  if (!options.request.dry_run()) session.TellWhere();
-}
+
+ private:
+  lists::DomainPairs Pairs() const {
+    using enum lists::DomainPairs;
+    if (!options_.format.empty()) return options_.format == "list" ? kDomains : kPrimary;
+    // A file without primaries needs --primary, and --complete would remove a domain that is missed.
+    return options_.defaults.primary().empty() && !options_.complete ? kAssumePrimary : kAmbiguous;
+  }
+
+  bool IsUsable() {
+    if (options_.complete) skipped_.Take(&file_.problems);
+    return file_.problems.empty();
+  }
+
+  // What neither a row nor an option gives keeps its stored value.
+  bool MergeWithStored() {
+    const std::function<void(const admin::HostedExportResponse&)> take =
+        [this](const admin::HostedExportResponse& part) {
+          for (const admin::HostedDomain& one : part.domains()) absent_[one.domain()] = one;
+        };
+    if (!session_.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take))
+      return false;
+    stored_count_ = absent_.size();
+    const admin::HostedDomain& defaults = options_.defaults;
+    for (lists::DomainRow& row : file_.rows) {
+      const admin::HostedDomain stored = absent_[row.domain];
+      absent_.erase(row.domain);
+      if (row.primary.empty())
+        row.primary = (defaults.primary().empty() ? stored : defaults).primary();
+      if (row.profile.empty())
+        row.profile = (row.has_profile || options_.has_profile ? defaults : stored).profile();
+      if (row.contact.empty())
+        row.contact = (row.has_contact || options_.has_contact ? defaults : stored).contact();
+      if (!row.primary.empty()) continue;
+      file_.problems.Add(
+          row.line, format("{} has no primary; add it to the line or use --primary", row.domain),
+          row.domain);
+    }
+    return true;
+  }
+
+  // With --complete, the request is repeated without the domains that the node has refused.
+  bool Load() {
+    size_t skipped = 0;
+    do {
+      skipped = skipped_.size();
+      admin::HostedLoadRequest request = options_.request;
+      std::vector<const lists::DomainRow*> sent;
+      for (const lists::DomainRow& row : file_.rows) {
+        if (skipped_.contains(row.domain)) continue;
+        sent.push_back(&row);
+        admin::HostedDomain& domain = *request.add_domains();
+        domain.set_domain(row.domain);
+        domain.set_primary(row.primary);
+        domain.set_profile(row.profile);
+        domain.set_contact(row.contact);
+      }
+      response_.Clear();
+      if (!session_.Call(&HostedStub::HostedLoad, request, &response_)) return false;
+      for (admin::HostedProblem& problem : *response_.mutable_problems()) {
+        const size_t line = problem.index() < sent.size() ? sent[problem.index()]->line : 0;
+        if (options_.complete) skipped_.Add(problem.domain(), line, problem.text());
+        problem.set_text(format("{}: {}", ListLocation(options_.path, line), problem.text()));
+      }
+    } while (skipped_.size() > skipped);
+    return true;
+  }
+
+  bool SkipRiskyRemovals() {
+    admin::HostedListResponse all;
+    if (!FetchHostedList(session_, {}, &all)) return false;
+    const bool is_large =
+        lists::IsLargeLoss(absent_.size(), stored_count_) || absent_.size() == stored_count_;
+    for (const admin::HostedDomainState& one : all.domains()) {
+      const std::string& domain = one.settings().domain();
+      if (!absent_.contains(domain) || (!is_large && one.waiting_messages() == 0)) continue;
+      const std::string why = is_large ? format("the file lacks {} of {}", absent_.size(),
+                                                CountOf(stored_count_, "domain"))
+                                       : "it is not in the file, but has queued mail";
+      skipped_.Add(domain, 0, format("{}; --force removes it", why), /*needs_force=*/true);
+    }
+    return true;
+  }
+
+  bool RemoveAbsent() {
+    std::erase_if(absent_, [this](const auto& one) { return skipped_.contains(one.first); });
+    if (options_.complete && !options_.force && !absent_.empty() && !SkipRiskyRemovals())
+      return false;
+    std::vector<std::string> names;
+    for (const auto& [domain, settings] : absent_) {
+      if (!skipped_.contains(domain)) names.push_back(domain);
+    }
+    if (names.empty()) return true;
+    session_.err() << format(
+        "note: not in the file, {}: {}\n",
+        options_.complete ? "and therefore removed" : "and kept without --complete",
+        DomainsText(names));
+    if (!options_.complete) return true;
+    response_.set_removed(static_cast<uint32_t>(names.size()));
+    admin::HostedRemoveRequest request;
+    request.mutable_domains()->Assign(names.begin(), names.end());
+    request.set_force(options_.force);
+    request.set_reason(options_.request.reason());
+    admin::HostedChangeResponse removed;
+    if (options_.request.dry_run() || session_.Call(&HostedStub::HostedRemove, request, &removed))
+      return true;
+    session_.Fail("the file's domains were imported, but the removal failed; repeat the command");
+    return false;
+  }
+
+  Session& session_;
+  const HostedLoadOptions options_;
+  lists::DomainFile file_;
+  std::map<std::string, admin::HostedDomain> absent_;  // Hosted, but not in the file.
+  size_t stored_count_ = 0;
+  SkippedDomains skipped_;
+  admin::HostedChangeResponse response_;
+};
 
 void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
   CLI::App* const verb = hosted->add_subcommand("import", "Add or update the domains of a file");
@@ -151,20 +249,30 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
                    "contact; - for standard input")
       ->required();
   AddHostedSettings(verb, &options->defaults, " where the file has none");
+  verb->add_option("--format", options->format,
+                   "list: every word is a domain; table: the second cell of a line is its primary; "
+                   "default: detected")
+      ->check(CLI::IsMember({"list", "table"}));
+  CLI::Option* const complete = verb->add_flag(
+      "--complete", options->complete,
+      "the file has all domains: remove the others, and skip only the domains that have a problem");
+  verb->add_flag("--force", options->force,
+                 "remove domains that have queued mail, or are more than a fifth and more than ten")
+      ->needs(complete);
   verb->add_flag_callback(
       "--dry-run", [options] { options->request.set_dry_run(true); },
       "check the file and count the changes, but change nothing");
   verb->add_option("--reason", *options->request.mutable_reason(), "recorded in the audit log");
   verb->footer(
-      "Domains that the file does not name are kept, and so are the values of columns that it\n"
-      "lacks. If any line is invalid, nothing changes.\n"
+      "The values of columns that the file lacks are kept. Without --complete, so are the\n"
+      "domains that it does not name, and nothing changes if any line is invalid.\n"
       "Examples:\n"
       "  holdfast hosted import domains.csv --dry-run\n"
       "  holdfast hosted import domains.txt --primary '[mail.example.com]' --profile backup");
   session.OnRun(verb, [&app, &session, verb, options] {
     options->has_profile = verb->count("--profile") > 0;
     options->has_contact = verb->count("--contact") > 0;
-    LoadHostedDomains(app, session, *options);
+    HostedLoad(session, *options).Run(app);
   });
 }
 
@@ -196,18 +304,6 @@ void PrintHostedDomains(Session& session, const admin::HostedListResponse& all, 
                   BytesText(one.waiting_bytes()), ReasonText(HostedStateText(one))});
   }
   table.Print(session.out());
-}
-
-bool FetchHostedList(Session& session, admin::HostedListRequest request,
-                     admin::HostedListResponse* all) {
-  do {
-    admin::HostedListResponse page;
-    if (!session.Call(&HostedStub::HostedList, request, &page)) return false;
-    request.set_after(page.next());
-    page.clear_next();
-    all->MergeFrom(page);
-  } while (!request.after().empty());
-  return true;
 }
 
 // A primary counts as down only after its profile's down_after.
@@ -320,6 +416,7 @@ void AddHosted(CLI::App& app, Session& session) {
   AddHostedAdd(hosted, session);
   AddHostedRemove(hosted, session);
   AddHostedLoad(app, hosted, session);
+  AddHostedConvert(app, hosted, session);
   AddHostedList(hosted, session);
   AddHostedShow(hosted, session);
   AddHostedExport(hosted, session);

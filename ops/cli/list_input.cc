@@ -1,6 +1,9 @@
 #include "ops/cli/list_input.h"
 
+#include <fmt/ranges.h>
+
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -38,6 +41,49 @@ void AllowTimeForLists(const CLI::App& app, Session& session) {
   constexpr double kListSeconds = 1800;
   const bool is_given = app.count("--timeout") > 0;
   session.AllowSeconds(is_given ? session.options().timeout_seconds : kListSeconds);
+}
+
+bool FetchHostedList(Session& session, admin::HostedListRequest request,
+                     admin::HostedListResponse* all) {
+  do {
+    admin::HostedListResponse page;
+    if (!session.Call(&HostedStub::HostedList, request, &page)) return false;
+    request.set_after(page.next());
+    page.clear_next();
+    all->MergeFrom(page);
+  } while (!request.after().empty());
+  return true;
+}
+
+void SkippedDomains::Add(const std::string& domain, size_t line, std::string_view why,
+                         bool needs_force) {
+  const auto [found, is_new] = problems_.try_emplace(domain);
+  if (!is_new) return;
+  found->second.set_domain(domain);
+  found->second.set_text(format("{}: {} was skipped: {}", ListLocation(path_, line), domain, why));
+  found->second.set_needs_force(needs_force);
+}
+
+void SkippedDomains::Take(lists::ListProblems* problems, bool needs_force) {
+  if (problems->by_domain().contains("")) return;
+  for (const auto& [domain, problem] : problems->by_domain())
+    Add(domain, problem.line, problem.text, needs_force);
+  *problems = {};
+}
+
+void SkippedDomains::Report(
+    Session& session, google::protobuf::RepeatedPtrField<admin::HostedProblem>* skipped) const {
+  for (const auto& [domain, problem] : problems_) {
+    session.Fail(problem.text());
+    *skipped->Add() = problem;
+  }
+}
+
+std::string DomainsText(const std::vector<std::string>& domains) {
+  constexpr size_t kNamedMax = 10;
+  const size_t named = std::min(domains.size(), kNamedMax);
+  return format("{}{}", fmt::join(domains.data(), domains.data() + named, ", "),
+                named < domains.size() ? format(" and {} more", domains.size() - named) : "");
 }
 
 }  // namespace holdfast::cli

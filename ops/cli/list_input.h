@@ -5,9 +5,12 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/text.h"
 #include "node/lists/list_text.h"
@@ -27,6 +30,35 @@ std::string ListLocation(const std::string& path, size_t line);
 // Restarts the time limit, because reading may have taken long. Unless --timeout was given, the
 // limit is long enough for millions of entries.
 void AllowTimeForLists(const CLI::App& app, Session& session);
+
+// Reads all pages. False when a call failed.
+bool FetchHostedList(Session& session, admin::HostedListRequest request,
+                     admin::HostedListResponse* all);
+
+// "a.example, b.example and 3 more".
+std::string DomainsText(const std::vector<std::string>& domains);
+
+// The domains that an import with --complete leaves unchanged, each with its first problem.
+class SkippedDomains {
+ public:
+  explicit SkippedDomains(std::string path) : path_(std::move(path)) {}
+
+  void Add(const std::string& domain, size_t line, std::string_view why, bool needs_force = false);
+  // Moves the problems here, unless one of them concerns the whole file.
+  void Take(lists::ListProblems* problems, bool needs_force = false);
+  bool contains(const std::string& domain) const { return problems_.contains(domain); }
+  size_t size() const { return problems_.size(); }
+  // Prints each as a failure, and adds it to a response.
+  void Report(Session& session,
+              google::protobuf::RepeatedPtrField<admin::HostedProblem>* skipped) const;
+
+ private:
+  const std::string path_;
+  std::map<std::string, admin::HostedProblem> problems_;
+};
+
+// Adds `hosted convert`.
+void AddHostedConvert(const CLI::App& app, CLI::App* hosted, Session& session);
 
 // Adds the problems of a file to a HostedChangeResponse or RecipientsChangeResponse.
 template <typename Response>

@@ -151,7 +151,7 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
     admin::ListMailingFailuresResponse page;
     session.AllowSeconds(session.options().timeout_seconds);
     if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
-    if (csv && request.after().empty()) session.out() << kFailureColumns << '\n';
+    if (csv && request.after().empty()) session.out() << lists::kFailureColumns << '\n';
     request.set_after(page.next());
     all.mutable_late_groups()->MergeFrom(page.late_groups());
     for (admin::MailingFailure& one : *page.mutable_failures()) {
@@ -204,11 +204,11 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   } while (!request.after().empty());
   if (request.removed()) CheckCancelled(session, request.id(), removed);
   std::string rows;
-  const auto take = [&](size_t, std::string_view address, const std::vector<std::string>& cells) {
-    if (failed.erase(node::SenderKey(address).value_or("")) > 0) rows += QuotedCsvRow(cells);
+  const auto take = [&](const lists::MailingRow& row) {
+    if (row.address.ok() && failed.erase(row.address->Key()) > 0) rows += QuotedCsvRow(row.cells);
   };
-  lists::ListProblems problems;
-  const lists::MailingList list = lists::ReadMailingList(*bytes, options, take, &problems);
+  lists::MailingList list;
+  const lists::ListProblems problems = lists::ReadMailingList(*bytes, options, take, &list);
   for (const lists::ListProblem& problem : problems.first()) {
     session.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
   }

@@ -18,9 +18,6 @@ void AddMailingSend(CLI::App& mailing, Session& session);
 // False if the node was unreachable for longer than --timeout.
 bool WatchMailing(Session& session, admin::MailingResponse* response);
 
-// The header of `mailing failures --csv`.
-inline constexpr std::string_view kFailureColumns = "email,outcome,reason,reply,time,queue_id";
-
 // For a list of the user's queued mail: names the mailings that have recipients outside it.
 void NoteMailingsOf(const std::string& user, Session& session);
 

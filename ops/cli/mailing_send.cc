@@ -8,18 +8,14 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
-#include <unordered_map>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "node/common/json_string.h"
-#include "node/config/sender_key.h"
-#include "node/lists/csv_rows.h"
-#include "node/lists/mailing_list.h"
+#include "node/lists/list_text.h"
+#include "node/lists/mailing_recipients.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/mailing_print.h"
@@ -31,7 +27,7 @@ namespace {
 
 struct MailingSendArguments {
   admin::CreateMailingRequest request;
-  lists::MailingListOptions list_options;
+  std::string column;
   std::string list;
   std::string html;
   std::string text;
@@ -44,69 +40,11 @@ struct MailingSendArguments {
   bool allow_raw_html = false;
   bool allow_dead_link = false;
   bool skip_invalid = false;
+  bool include_unsubscribed = false;
   bool no_summary = false;
   bool dry_run = false;
   bool again = false;
   bool no_wait = false;
-};
-
-// "first_name" for "First Name".
-std::string MailingVariableName(std::string_view column) {
-  std::string name;
-  for (const char c : column) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x80 || absl::ascii_isalnum(byte)) {
-      name += absl::ascii_tolower(byte);
-    } else if (!name.empty() && name.back() != '_') {
-      name += '_';
-    }
-  }
-  if (name.ends_with('_')) name.pop_back();
-  return name;
-}
-
-// Turns the rows of a list into recipients. A column is a variable under its own name and under
-// MailingVariableName(). Columns that the template does not mention are not sent to the cluster.
-class MailingColumns {
- public:
-  MailingColumns(const lists::MailingList& list, const admin::MailingContent& content) {
-    std::string texts = format("{}\n{}\n{}\n{}\n{}", content.from(), content.reply_to(),
-                               content.subject(), content.text(), content.html());
-    for (const admin::MailingHeader& header : content.headers()) texts += header.value();
-    std::unordered_set<std::string> taken = {""};
-    for (const bool exact : {true, false}) {
-      for (size_t i = 0; i < list.columns.size(); ++i) {
-        std::string name = exact ? list.columns[i] : MailingVariableName(list.columns[i]);
-        // The built-in `email` is the bare address.
-        if (!taken.insert(name).second || (name == "email" && i == list.address_column)) continue;
-        if (name == "name" || (name == "full_name" && !name_column_)) name_column_ = i;
-        if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
-      }
-    }
-    // The order of the columns must not make it another mailing.
-    std::sort(variables_.begin(), variables_.end());
-  }
-
-  admin::MailingRecipient Recipient(std::string_view address,
-                                    const std::vector<std::string>& cells) const {
-    admin::MailingRecipient recipient;
-    recipient.set_address(std::string(address));
-    if (name_column_) recipient.set_name(cells[*name_column_]);
-    if (variables_.empty()) return recipient;
-    std::string& json = *recipient.mutable_variables();
-    for (const auto& [name, column] : variables_) {
-      json += json.empty() ? '{' : ',';
-      node::AppendJsonString(name, &json);
-      json += ':';
-      node::AppendJsonString(cells[column], &json);
-    }
-    json += '}';
-    return recipient;
-  }
-
- private:
-  std::vector<std::pair<std::string, size_t>> variables_;
-  std::optional<size_t> name_column_;
 };
 
 // FNV-1a with 128 bits. It only has to tell one operator's inputs apart.
@@ -225,7 +163,7 @@ class MailingSender {
     *text = lists::DecodeSavedText(*bytes, &guessed, &problems);
     if (problems.empty() && text->empty()) problems.Add(0, "the file is empty");
     if (guessed) Warn(format("{}: the file is not in UTF-8 and was read as Windows-1252", path));
-    return Report(path, problems);
+    return Report(path, problems, problems.count());
   }
 
   bool ReadContent() {
@@ -245,14 +183,14 @@ class MailingSender {
     return false;
   }
 
-  // Whether there are no problems.
-  bool Report(const std::string& path, const lists::ListProblems& problems) {
+  // `problems` has the first of `count`. Whether there are none.
+  bool Report(const std::string& path, const lists::ListProblems& problems, size_t count) {
     for (const lists::ListProblem& problem : problems.first()) {
       session_.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
     }
-    if (problems.count() > problems.first().size()) {
-      session_.Fail(format("{} of {} problems are shown", problems.first().size(),
-                           CountText(problems.count())));
+    if (count > problems.first().size()) {
+      session_.Fail(
+          format("{} of {} problems are shown", problems.first().size(), CountText(count)));
     }
     return problems.empty();
   }
@@ -261,7 +199,7 @@ class MailingSender {
   bool AcceptInvalid(const lists::ListProblems& listed, size_t count) {
     if (count == 0) return true;
     if (!arguments_.skip_invalid) {
-      Report(arguments_.list, listed);
+      Report(arguments_.list, listed, count);
       session_.Fail("nothing was sent; correct these rows, or omit them with --skip-invalid");
       return false;
     }
@@ -274,81 +212,38 @@ class MailingSender {
   }
 
   bool ReadRecipients() {
-    const std::optional<std::string> bytes = ReadListFile(session_, arguments_.list);
+    std::optional<std::string> bytes = ReadListFile(session_, arguments_.list);
     if (!bytes) return false;
-    std::optional<MailingColumns> columns;
-    bool is_failure_list = false;
-    std::unordered_set<std::string> seen;
-    std::unordered_map<std::string, uint32_t> by_domain;
-    lists::ListProblems unreadable;
-    lists::ListProblems invalid;
-    const auto take = [&](size_t line, std::string_view address,
-                          const std::vector<std::string>& cells) {
-      if (!columns) {
-        columns.emplace(list_, request_.content());
-        is_failure_list = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns;
-      }
-      if (is_failure_list) address = lists::WithoutFormulaGuard(address);
-      std::optional<std::string> key = node::SenderKey(address);
-      if (!key || key->starts_with('@')) {
-        invalid.Add(line, address.empty() ? "the address is missing"
-                                          : format("{} is not a valid mail address",
-                                                   lists::ListExcerpt(address)));
-      } else if (!seen.insert(*key).second) {
-        result_.set_duplicates(result_.duplicates() + 1);
-      } else {
-        recipients_.push_back(columns->Recipient(address, cells));
-        lines_.push_back(line);
-        largest_domain_ = std::max(largest_domain_, ++by_domain[key->substr(key->rfind('@'))]);
-      }
-    };
-    list_ = lists::ReadMailingList(*bytes, arguments_.list_options, take, &unreadable, &list_);
-    for (const std::string& note : list_.notes) {
+    admin::ParseListRequest request;
+    request.set_list(*std::move(bytes));
+    request.set_column(arguments_.column);
+    request.set_include_unsubscribed(arguments_.include_unsubscribed);
+    *request.mutable_content() = request_.content();
+    list_ = lists::ReadMailingRecipients(request);
+    for (const std::string& note : list_.notes()) {
       Warn(format("{}: {}", ListLocation(arguments_.list, 0), note));
     }
-    if (!Report(arguments_.list, unreadable) || !AcceptInvalid(invalid, invalid.count())) {
-      return false;
-    }
-    if (recipients_.empty()) {
-      session_.Fail(format("{} has no recipients", ListLocation(arguments_.list, 0)));
-      return false;
-    }
-    DivideIntoBatches();
-    return true;
+    lists::ListProblems problems;
+    for (const auto& problem : list_.problems()) problems.Add(problem.line(), problem.text());
+    if (list_.refused()) return Report(arguments_.list, problems, list_.invalid());
+    if (!AcceptInvalid(problems, list_.invalid())) return false;
+    result_.set_duplicates(list_.duplicates());
+    if (list_.valid() > 0) return true;
+    session_.Fail(format("{} has no recipients", ListLocation(arguments_.list, 0)));
+    return false;
   }
 
-  // Depends only on the input, so that a second run makes the same batches. Several batches for
-  // each queue group spread the work evenly.
-  void DivideIntoBatches() {
-    constexpr size_t kBatchBytesMax = 2 << 20;
-    const size_t rows_max = std::clamp<size_t>((recipients_.size() + 47) / 48, 250, 10'000);
-    size_t bytes = 0;
-    for (size_t i = 0; i < recipients_.size(); ++i) {
-      const size_t row_bytes = recipients_[i].ByteSizeLong();
-      if (i == 0 || i - bounds_.back() == rows_max || bytes + row_bytes > kBatchBytesMax) {
-        bounds_.push_back(i);
-        bytes = 0;
-      }
-      bytes += row_bytes;
-    }
-    bounds_.push_back(recipients_.size());
-  }
-  size_t batches() const { return bounds_.size() - 1; }
-  template <typename Request>
-  void AddBatch(size_t batch, Request* request) const {
-    for (size_t i = bounds_[batch]; i < bounds_[batch + 1]; ++i) {
-      *request->add_recipients() = recipients_[i];
-    }
-  }
+  int batches() const { return list_.batches_size(); }
 
   // Adds the node's verdict on a batch to the result. Whether to go on.
-  bool TakeVerdict(size_t batch, const admin::MailingResponse& response) {
+  bool TakeVerdict(int batch, const admin::MailingResponse& response) {
     lists::ListProblems problems;
     for (const admin::MailingProblem& problem : response.problems()) {
-      problems.Add(lines_.at(bounds_[batch] + problem.index()), problem.text());
+      problems.Add(list_.batches(batch).lines().at(static_cast<int>(problem.index())),
+                   problem.text());
     }
     if (batch == 0 && response.refused() && response.valid() == 0) {
-      std::vector<std::string> names = list_.columns;
+      std::vector<std::string> names(list_.columns().begin(), list_.columns().end());
       std::erase(names, "");
       session_.Fail(format("{}: {}", ListLocation(arguments_.list, problems.first().at(0).line),
                            problems.first()[0].text));
@@ -365,13 +260,13 @@ class MailingSender {
     return AcceptInvalid(problems, response.invalid());
   }
 
-  bool CheckBatch(size_t batch) {
+  bool CheckBatch(int batch) {
     admin::CreateMailingRequest request = request_;
     request.set_dry_run(true);
     request.set_no_warnings(batch > 0);
-    request.set_expected_recipients(largest_domain_);
-    if (arguments_.dry_run) request.set_total_recipients(static_cast<uint32_t>(recipients_.size()));
-    AddBatch(batch, &request);
+    request.set_expected_recipients(list_.largest_domain());
+    if (arguments_.dry_run) request.set_total_recipients(list_.valid());
+    *request.mutable_recipients() = list_.batches(batch).recipients();
     admin::MailingResponse response;
     if (!Call(&MailingStub::CreateMailing, request, &response)) return false;
     for (const std::string& warning : response.warnings()) Warn(warning);
@@ -381,7 +276,7 @@ class MailingSender {
   }
 
   void CheckOtherBatches() {
-    for (size_t batch = 1; batch < batches(); ++batch) {
+    for (int batch = 1; batch < batches(); ++batch) {
       if (!CheckBatch(batch)) return;
     }
     WarnOfSuppressions();
@@ -395,7 +290,8 @@ class MailingSender {
     request_.set_no_summary(true);
     request_.set_skip_invalid(false);
     request_.set_name(request_.name().empty() ? "test" : format("test of {}", request_.name()));
-    admin::MailingRecipient& recipient = *request_.add_recipients() = recipients_.front();
+    admin::MailingRecipient& recipient = *request_.add_recipients() =
+        list_.batches(0).recipients(0);
     recipient.set_address(arguments_.test_to);
     admin::MailingResponse response;
     if (!Call(&MailingStub::CreateMailing, request_, &response)) return;
@@ -409,7 +305,7 @@ class MailingSender {
     result_.set_valid(1);
     *result_.mutable_mailing() = response.mailing();
     Say(format("mailing {}: one sample for {}, with the values of line {}", response.mailing().id(),
-               Shown(arguments_.test_to), lines_.front()));
+               Shown(arguments_.test_to), list_.batches(0).lines(0)));
     Follow();
     if (result_.mailing().state() == "finished" && result_.mailing().counts().delivered() == 0) {
       session_.Fail("the sample was not delivered");
@@ -421,7 +317,9 @@ class MailingSender {
   bool FindDraft() {
     MailingInputHash hash;
     hash.Add(request_.content().SerializeAsString());
-    for (const admin::MailingRecipient& one : recipients_) hash.Add(one.SerializeAsString());
+    for (const auto& batch : list_.batches()) {
+      for (const auto& one : batch.recipients()) hash.Add(one.SerializeAsString());
+    }
     admin::CreateMailingRequest request = request_;
     request.set_draft(true);
     request.set_no_warnings(true);
@@ -453,13 +351,15 @@ class MailingSender {
 
   bool Upload() {
     bool ok = true;
-    for (size_t batch = 0; ok && batch < batches(); ++batch) {
+    uint32_t remaining = list_.valid();
+    for (int batch = 0; ok && batch < batches(); ++batch) {
       admin::AddMailingBatchRequest request;
       request.set_id(result_.mailing().id());
       request.set_batch(stored_batches_);
-      request.set_remaining_recipients(static_cast<uint32_t>(recipients_.size() - bounds_[batch]));
+      request.set_remaining_recipients(remaining);
+      remaining -= static_cast<uint32_t>(list_.batches(batch).recipients_size());
       request.set_skip_invalid(arguments_.skip_invalid);
-      AddBatch(batch, &request);
+      *request.mutable_recipients() = list_.batches(batch).recipients();
       const bool shows = session_.to_terminal() && !session_.json();
       // The cursor returns to the start, so that the next text replaces this.
       if (shows) session_.err() << format("{:>3}% stored\r", 100 * batch / batches()) << std::flush;
@@ -495,6 +395,9 @@ class MailingSender {
     if (result_.duplicates() > 0) {
       text += format(", {} removed", CountOf(result_.duplicates(), "duplicate"));
     }
+    if (list_.unsubscribed() > 0) {
+      text += format(", {} skipped", CountOf(list_.unsubscribed(), "unsubscribed row"));
+    }
     if (result_.invalid() > 0) {
       text += format(", {} skipped", CountOf(result_.invalid(), "invalid row"));
     }
@@ -523,11 +426,7 @@ class MailingSender {
   Session& session_;
   const MailingSendArguments arguments_;
   admin::CreateMailingRequest request_;  // Without recipients.
-  lists::MailingList list_;
-  std::vector<admin::MailingRecipient> recipients_;
-  std::vector<size_t> lines_;    // Of each recipient.
-  std::vector<size_t> bounds_;   // The first recipient of each batch, and then the end.
-  uint32_t largest_domain_ = 0;  // Its recipients.
+  admin::ParseListResponse list_;
   uint32_t stored_batches_ = 0;
   size_t skips_shown_ = 0;
   admin::MailingResponse result_;
@@ -537,8 +436,10 @@ void AddMailingContentOptions(CLI::App& verb, MailingSendArguments& arguments) {
   admin::MailingContent& content = *arguments.request.mutable_content();
   verb.add_option("--list", arguments.list, "CSV file with an `email` column; - is standard input")
       ->required();
-  verb.add_option("--column", arguments.list_options.address_column,
-                  "the address column, if it is not recognized");
+  verb.add_option("--column", arguments.column,
+                  "the address column (a name, or a number from 1); default: detected");
+  verb.add_flag("--include-unsubscribed", arguments.include_unsubscribed,
+                "also send to rows that the file marks as unsubscribed; suppressions still apply");
   verb.add_option("--sender,--from", *content.mutable_from(),
                   "sender: ADDRESS or \"NAME <ADDRESS>\"")
       ->required();

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/lists/alias_map.h"
+#include "node/lists/list_loss.h"
 #include "node/lists/recipient_list.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/list_input.h"
@@ -48,14 +49,14 @@ struct RecipientsLoadOptions {
   std::vector<std::string> domains;
   std::vector<std::string> columns;
   bool skip_unhosted = false;
+  bool complete = false;
   admin::RecipientsLoadRequest request;  // Without lists.
 };
 
 class RecipientsLoad {
  public:
   RecipientsLoad(const CLI::App& app, Session& session, RecipientsLoadOptions options)
-      : app_(app), session_(session), options_(std::move(options)), requests_{options_.request} {
-    requests_.front().set_source(ListLocation(options_.path, 0));
+      : app_(app), session_(session), options_(std::move(options)), skipped_(options_.path) {
     for (const std::string& text : options_.domains) {
       const std::optional<std::string> domain = lists::ReadListDomain(text);
       if (!domain)
@@ -68,26 +69,24 @@ class RecipientsLoad {
     lists::ListProblems problems;
     if (!Read(&problems)) return;
     AllowTimeForLists(app_, session_);
-    if (problems.empty()) {
-      if (options_.skip_unhosted && !FetchHostedDomains()) return;
-      Pack(&problems);
+    if (problems.empty() || options_.complete) {
+      if (!FetchHostedDomains()) return;
+      SkipDomainsWith(&problems);
     }
+    if (problems.empty()) SelectDomains(&problems);
     const bool checks_targets = problems.empty() && !options_.request.force();
     if (checks_targets && !FindRemovedTargets(&problems)) return;
+    if (checks_targets && options_.complete) skipped_.Take(&problems, /*needs_force=*/true);
     admin::RecipientsChangeResponse response;
     if (problems.empty()) {
-      requests_.back().set_complete(true);
-      if (!session_.Send(&HostedStub::RecipientsLoad, requests_, &response)) return;
-      for (admin::HostedProblem& problem : *response.mutable_problems()) {
-        problem.set_text(
-            format("{}: {}", ListLocation(options_.path, LineOf(problem)), problem.text()));
-      }
+      if (!Load(&response)) return;
     } else {
       AddListProblems(options_.path, problems, &response);
       for (admin::HostedProblem& problem : *response.mutable_problems()) {
         problem.set_needs_force(checks_targets);
       }
     }
+    skipped_.Report(session_, response.mutable_skipped());
     if (!ReportListChange(session_, response)) return;
     PrintRecipientsChange(session_, response, options_.request.aliases(),
                           options_.request.dry_run());
@@ -104,6 +103,7 @@ class RecipientsLoad {
     if (options_.request.aliases()) {
       aliases_ = lists::ReadAliasFile(*bytes, default_domain);
       *problems = aliases_.problems;
+      for (const std::string& note : aliases_.notes) Note(note);
       return true;
     }
     recipients_ = lists::ReadRecipientFile(*bytes, {default_domain, options_.columns});
@@ -116,11 +116,30 @@ class RecipientsLoad {
   }
 
   bool FetchHostedDomains() {
-    const std::function<void(const admin::HostedExportResponse&)> take =
-        [this](const admin::HostedExportResponse& part) {
-          for (const admin::HostedDomain& one : part.domains()) hosted_.insert(one.domain());
-        };
-    return session_.Stream(&HostedStub::HostedExport, admin::HostedExportRequest(), take);
+    admin::HostedListResponse all;
+    if (!FetchHostedList(session_, {}, &all)) return false;
+    for (const admin::HostedDomainState& one : all.domains()) {
+      hosted_[one.settings().domain()] =
+          options_.request.aliases() ? one.aliases() : one.recipients();
+    }
+    for (const auto& [attribute, lines] : recipients_.unread) {
+      for (const auto& [domain, line] : lines) {
+        if (!hosted_.contains(domain) || !IsWanted(domain)) continue;
+        Note(format(
+            "addresses in attribute {} were not read (see line {}); --column selects attributes",
+            lists::ListExcerpt(attribute), line));
+        break;
+      }
+    }
+    return true;
+  }
+
+  void SkipDomainsWith(lists::ListProblems* problems) {
+    if (problems->by_domain().contains("")) return;
+    for (const auto& [domain, problem] : problems->by_domain()) {
+      if (IsWanted(domain)) skipped_.Add(domain, problem.line, problem.text);
+    }
+    *problems = {};
   }
 
   // A virtual map that is loaded without --aliases would replace the mailboxes by their aliases.
@@ -129,8 +148,6 @@ class RecipientsLoad {
     for (const auto& [domain, list] : recipients_.domains) {
       if (list.only_targets.empty() || list.accepts_all) continue;
       if (!selected_.empty() && !selected_.contains(domain)) continue;
-      if (hosted_.empty() && !FetchHostedDomains()) return false;
-      if (hosted_.empty()) break;
       if (hosted_.contains(domain)) request.add_domains(domain);
     }
     if (request.domains().empty()) return true;
@@ -143,17 +160,74 @@ class RecipientsLoad {
             problems->Add(found->second,
                           format("the target {}@{} would be removed from the recipient list; load "
                                  "a virtual map with --aliases, or use --force",
-                                 name, stored.domain()));
+                                 name, stored.domain()),
+                          stored.domain());
           }
         };
     return session_.Stream(&HostedStub::RecipientsExport, request, take);
   }
 
-  bool IsWanted(const std::string& domain) {
-    const bool is_wanted = (selected_.empty() || selected_.contains(domain)) &&
-                           (!options_.skip_unhosted || hosted_.contains(domain));
-    if (!is_wanted && skipped_++ == 0) first_skipped_ = domain;
-    return is_wanted;
+  bool IsWanted(const std::string& domain) const {
+    return (selected_.empty() || selected_.contains(domain)) &&
+           (!options_.skip_unhosted || hosted_.contains(domain));
+  }
+
+  void SelectDomains(lists::ListProblems* problems) {
+    std::vector<std::string> unwanted;
+    const auto select = [&](const std::string& domain, size_t line) {
+      if (!IsWanted(domain)) return unwanted.push_back(domain);
+      loaded_.insert(domain);
+      if (!options_.complete || hosted_.contains(domain)) return;
+      skipped_.Add(domain, line, "it is not a hosted domain; add it, or use --skip-unhosted");
+    };
+    for (const auto& [domain, list] : recipients_.domains) {
+      select(domain, list.first_line);
+      if (!list.accepts_all || !IsWanted(domain)) continue;
+      Note(format("@{} matches every address, so this domain gets no recipient list", domain));
+    }
+    for (const auto& [domain, list] : aliases_.domains) select(domain, list.begin()->second.line);
+    loaded_.insert(selected_.begin(), selected_.end());
+    if (!unwanted.empty()) {
+      Note(format("{} of the file skipped: {}", CountOf(unwanted.size(), "domain"),
+                  DomainsText(unwanted)));
+    }
+    if (loaded_.empty() && !(options_.complete && options_.request.force())) {
+      if (skipped_.size() > 0) return;
+      problems->Add(0, unwanted.empty()
+                           ? "the file has no addresses; to empty a list, name its domain with "
+                             "--domain and add --force"
+                           : "none of its domains is hosted; see `holdfast hosted list`");
+    } else if (selected_.empty()) {
+      SelectAbsentDomains();
+    }
+  }
+
+  // The domains that have entries, but none in the file.
+  void SelectAbsentDomains() {
+    std::vector<std::string> absent;
+    uint64_t lost = 0;
+    uint64_t stored = 0;
+    for (const auto& [domain, entries] : hosted_) {
+      stored += entries;
+      if (entries == 0 || loaded_.contains(domain) || skipped_.contains(domain)) continue;
+      absent.push_back(domain);
+      lost += entries;
+    }
+    if (absent.empty()) return;
+    if (!options_.complete) {
+      return Note(format("not in the file, and kept without --complete: the lists of {}",
+                         DomainsText(absent)));
+    }
+    // An empty recipient list refuses all mail.
+    const bool is_risky = !options_.request.aliases() || lists::IsLargeLoss(lost, stored);
+    for (const std::string& domain : absent) {
+      loaded_.insert(domain);
+      if (!is_risky || options_.request.force()) continue;
+      skipped_.Add(
+          domain, 0,
+          format("it is not in the file; to empty its list, add --domain {} --force", domain),
+          /*needs_force=*/true);
+    }
   }
 
   // The part of the domain's list to which `bytes` more can be added.
@@ -173,14 +247,10 @@ class RecipientsLoad {
     return *lists.rbegin();
   }
 
-  void PackRecipients(const std::string& domain, lists::DomainRecipients& list) {
-    if (list.accepts_all) {
-      Note(format("@{} matches every address, so this domain gets no recipient list", domain));
-      return ListWithSpace(domain, 0).set_delete_list(true);
-    }
-    for (std::string& name : std::exchange(list.local_parts, {})) {
-      admin::RecipientList& part = ListWithSpace(domain, name.size());
-      part.add_local_parts(lists::QuotedLocalPart(std::move(name)));
+  void PackRecipients(const std::string& domain, const lists::DomainRecipients& list) {
+    if (list.accepts_all) return ListWithSpace(domain, 0).set_delete_list(true);
+    for (const std::string& name : list.local_parts) {
+      ListWithSpace(domain, name.size()).add_local_parts(lists::QuotedLocalPart(name));
     }
   }
 
@@ -194,26 +264,40 @@ class RecipientsLoad {
     }
   }
 
-  void Pack(lists::ListProblems* problems) {
-    for (auto& [domain, list] : recipients_.domains) {
-      if (IsWanted(domain)) PackRecipients(domain, list);
+  void Pack() {
+    requests_ = {options_.request};
+    requests_.front().set_source(ListLocation(options_.path, 0));
+    bytes_ = 0;
+    for (const std::string& domain : loaded_) {
+      if (skipped_.contains(domain)) continue;
+      if (recipients_.domains.contains(domain)) {
+        PackRecipients(domain, recipients_.domains.at(domain));
+      } else if (aliases_.domains.contains(domain)) {
+        PackAliases(domain, aliases_.domains.at(domain));
+      } else {
+        ListWithSpace(domain, 0).set_delete_list(options_.complete && options_.request.aliases());
+      }
     }
-    for (const auto& [domain, list] : aliases_.domains) {
-      if (IsWanted(domain)) PackAliases(domain, list);
-    }
-    for (const std::string& domain : selected_) {
-      const bool is_in_file =
-          recipients_.domains.contains(domain) || aliases_.domains.contains(domain);
-      if (!is_in_file) ListWithSpace(domain, 0);
-    }
-    if (skipped_ > 0) {
-      Note(format("{} of the file skipped, such as {}", CountOf(skipped_, "domain"),
-                  first_skipped_));
-    }
-    if (!requests_.front().lists().empty()) return;
-    problems->Add(0, skipped_ > 0 ? "none of its domains is hosted; see `holdfast hosted list`"
-                                  : "the file has no addresses; to empty a list, name its domain "
-                                    "with --domain and add --force");
+    requests_.back().set_complete(true);
+  }
+
+  // With --complete, the load is repeated without the domains that the node has refused. The node
+  // thus checks the aliases of the others against the lists that these keep.
+  bool Load(admin::RecipientsChangeResponse* response) {
+    size_t skipped = 0;
+    do {
+      skipped = skipped_.size();
+      Pack();
+      response->Clear();
+      if (!session_.Send(&HostedStub::RecipientsLoad, requests_, response)) return false;
+      for (admin::HostedProblem& problem : *response->mutable_problems()) {
+        const size_t line = LineOf(problem);
+        if (options_.complete)
+          skipped_.Add(problem.domain(), line, problem.text(), problem.needs_force());
+        problem.set_text(format("{}: {}", ListLocation(options_.path, line), problem.text()));
+      }
+    } while (skipped_.size() > skipped);
+    return true;
   }
 
   // The node knows no line numbers. A list that shrinks is not the fault of any line.
@@ -232,13 +316,13 @@ class RecipientsLoad {
   Session& session_;
   const RecipientsLoadOptions options_;
   std::set<std::string> selected_;
-  std::set<std::string> hosted_;
-  lists::RecipientFile recipients_;  // One of these two stays empty.
+  std::map<std::string, uint64_t> hosted_;  // With the sizes of their lists.
+  std::set<std::string> loaded_;            // Their lists are replaced, unless they are skipped.
+  lists::RecipientFile recipients_;         // One of these two stays empty.
   lists::AliasFile aliases_;
   std::vector<admin::RecipientsLoadRequest> requests_;
   size_t bytes_ = 0;  // In the last request.
-  size_t skipped_ = 0;
-  std::string first_skipped_;
+  SkippedDomains skipped_;
 };
 
 constexpr const char* kRecipientsForceHelp =
@@ -258,7 +342,7 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
       "check the file and show the changes, but change nothing");
   verb->add_flag_callback(
       "--force", [request] { request->set_force(true); },
-      "allow a list to lose all its entries, or more than a fifth and more than ten, and allow "
+      "allow a list to become empty, or to lose more than a fifth and more than ten, and allow "
       "alias targets that are not in the recipient list");
   CLI::Option* const aliases = verb->add_flag_callback(
       "--aliases", [request] { request->set_aliases(true); },
@@ -267,6 +351,9 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
                    "load only these domains; with one, names without @ belong to it")
       ->delimiter(',')
       ->allow_extra_args(false);
+  verb->add_flag("--complete", options->complete,
+                 "the file has all domains: empty the lists of the others, and skip only the "
+                 "domains that have a problem");
   verb->add_flag("--skip-unhosted", options->skip_unhosted,
                  "skip addresses in domains that are not hosted, instead of refusing the file");
   verb->add_option("--column", options->columns,
@@ -277,11 +364,11 @@ void AddRecipientsLoad(const CLI::App& app, CLI::App* recipients, Session& sessi
       ->excludes(aliases);
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer(
-      "Each list is replaced atomically. If any line is invalid, nothing changes.\n"
+      "Each list is replaced atomically. Without --complete, an invalid line changes nothing.\n"
       "Examples:\n"
       "  holdfast recipients import addresses.txt --dry-run\n"
       "  holdfast recipients import exchange.ldif --skip-unhosted\n"
-      "  holdfast recipients import /etc/postfix/virtual --aliases");
+      "  holdfast recipients import /etc/postfix/virtual --aliases --complete");
   session.OnRun(verb, [&app, &session, options] { RecipientsLoad(app, session, *options).Run(); });
 }
 

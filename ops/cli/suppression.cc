@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/lists/csv_rows.h"
 #include "node/lists/mailing_list.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/list_input.h"
@@ -112,6 +113,18 @@ std::string SuppressionOwnerText(const std::string& owner) {
   return owner == "*" ? "everybody" : format("user {}", Shown(owner));
 }
 
+std::string PolicySuppressionText(const admin::PolicySuppression& entry) {
+  return format(
+      "the policy's `suppressions` entry {}{} stops all its mail; remove that entry with `holdfast "
+      "policy edit`",
+      Shown(entry.address()), entry.reason().empty() ? "" : format(" ({})", Shown(entry.reason())));
+}
+
+void WarnOfPolicySuppression(Session& session, const admin::SuppressionRemoveResponse& response) {
+  if (!response.has_policy_entry()) return;
+  session.err() << "warning: " << PolicySuppressionText(response.policy_entry()) << '\n';
+}
+
 // False when a call failed. `take` ends the list by clearing the token of the next page.
 bool ForEachSuppressionPage(Session& session, admin::SuppressionListRequest request,
                             const std::function<void(admin::SuppressionListResponse&)>& take) {
@@ -181,6 +194,7 @@ void RemoveSelectedSuppressions(Session& session, admin::SuppressionRemoveReques
     *list.mutable_selection() = selection;
     const auto count = [&total](const admin::SuppressionListResponse& page) {
       total.set_rows(total.rows() + static_cast<uint64_t>(page.entries_size()));
+      if (page.has_policy_entry()) *total.mutable_policy_entry() = page.policy_entry();
     };
     if (!ForEachSuppressionPage(session, list, count)) return;
   }
@@ -192,8 +206,10 @@ void RemoveSelectedSuppressions(Session& session, admin::SuppressionRemoveReques
       return;
     }
     total.set_rows(total.rows() + page.rows());
+    if (page.has_policy_entry()) *total.mutable_policy_entry() = page.policy_entry();
     request.set_page_token(page.next_page_token());
   }
+  WarnOfPolicySuppression(session, total);
   if (session.json()) return session.PrintJson(total);
   session.out() << format(
       "{} {}{}\n", dry_run ? "would remove" : "removed", CountOf(total.rows(), "suppression"),
@@ -240,6 +256,7 @@ void AddSuppressionRemove(CLI::App* group, Session& session) {
     }
     admin::SuppressionRemoveResponse response;
     if (!session.Call(&SuppressionStub::SuppressionRemove, *request, &response)) return;
+    WarnOfPolicySuppression(session, response);
     if (response.rows() == 0) {
       return session.Fail(
           format("{0} has no such suppression; `holdfast suppression show {0}` shows its rows",
@@ -285,21 +302,30 @@ void AddSuppressionShow(CLI::App* group, Session& session) {
   CLI::App* const verb =
       group->add_subcommand("show", "Show whether, why and since when an address is suppressed");
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/false);
-  verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, or its hash")->required();
+  verb->add_option("ADDRESS", *scope->mutable_address(), "the recipient, its hash, or @DOMAIN")
+      ->required();
   verb->footer("Examples:\n  holdfast suppression show anna@example.com");
   session.OnRun(verb, [&session, scope] {
     if (scope->address().empty()) return session.Fail("the address is empty");
     admin::SuppressionListRequest request;
     *request.mutable_selection() = *scope;
+    const bool is_domain = scope->address().size() > 1 && scope->address().starts_with('@');
+    if (is_domain) {
+      request.mutable_selection()->set_domain(scope->address().substr(1));
+      request.mutable_selection()->clear_address();
+    }
     request.set_inactive(true);
     admin::SuppressionListResponse all;
-    const auto take = [&all](auto& page) { all.mutable_entries()->MergeFrom(page.entries()); };
-    if (!ForEachSuppressionPage(session, request, take)) return;
+    if (!ForEachSuppressionPage(session, request, [&all](auto& page) { all.MergeFrom(page); }))
+      return;
+    all.clear_next_page_token();
     if (session.json()) return session.PrintJson(all);
-    if (!all.entries().empty()) {
-      return PrintSuppressions(all, /*with_address=*/false, session.out());
+    if (all.entries().empty()) {
+      session.out() << format("{} is not in the suppression table\n", Shown(scope->address()));
+    } else {
+      PrintSuppressions(all, /*with_address=*/is_domain, session.out());
     }
-    session.out() << format("{} is not in the suppression table\n", Shown(scope->address()));
+    if (all.has_policy_entry()) session.out() << PolicySuppressionText(all.policy_entry()) << '\n';
   });
 }
 
@@ -385,13 +411,16 @@ class SuppressionImport {
     request_.set_source(MendUtf8(ListLocation(path_, 0)));
   }
 
-  void Run(std::string_view bytes, const lists::MailingListOptions& options) {
-    const auto take = [this](size_t line, std::string_view address, const auto& cells) {
-      if (!failed_) Take(line, address, cells);
+  void Run(std::string_view bytes, const std::string& column) {
+    const lists::MailingListOptions options{.address_column = column, .only_addresses = true};
+    const auto take = [this](const lists::MailingRow& row) {
+      if (!failed_) Take(row);
     };
-    const lists::MailingList list =
-        lists::ReadMailingList(bytes, options, take, &problems_, &header_);
-    for (const std::string& note : list.notes) session_.err() << "note: " << note << "\n";
+    const lists::ListProblems malformed = lists::ReadMailingList(bytes, options, take, &list_);
+    for (const auto& [line, text] : malformed.first()) problems_.Add(line, text);
+    unlisted_ += malformed.count() - malformed.first().size();
+    if (rows_ > 0 && !IsExport()) NoteIgnoredColumns();
+    for (const std::string& note : list_.notes) session_.err() << "note: " << Shown(note) << "\n";
     if (!failed_ && !lines_.empty()) Flush();
     if (failed_) {
       return session_.Fail("the import is incomplete; repeat it, which skips the rows that exist");
@@ -430,15 +459,38 @@ class SuppressionImport {
            (cells[6].empty() || ReadTime(cells[6], entry->mutable_until()));
   }
 
-  void Take(size_t line, std::string_view address, const std::vector<std::string>& cells) {
+  bool IsExport() const {
+    const std::vector<std::string>& columns = list_.columns;
+    return columns.size() >= kSuppressionColumnsMin &&
+           columns.size() <= std::size(kSuppressionColumns) &&
+           std::equal(columns.begin(), columns.end(), std::begin(kSuppressionColumns));
+  }
+
+  void NoteIgnoredColumns() {
+    std::set<size_t> ignored;
+    for (size_t i = 0; i < list_.columns.size(); ++i) {
+      if (i != list_.address_column) ignored.insert(i);
+    }
+    if (ignored.empty()) return;
+    list_.notes.push_back(
+        format("only the addresses were read, not {}; every row is suppressed with --cause {}",
+               lists::CsvLayout{.header = list_.columns}.Describe(ignored),
+               scope_.reason().empty() ? "manual" : scope_.reason()));
+  }
+
+  void Take(const lists::MailingRow& row) {
+    const size_t line = row.line;
+    ++rows_;
     admin::SuppressionEntry entry;
-    const std::vector<std::string>& columns = header_.columns;
-    if (columns.size() < kSuppressionColumnsMin ||
-        columns.size() > std::size(kSuppressionColumns) ||
-        !std::equal(columns.begin(), columns.end(), std::begin(kSuppressionColumns))) {
-      entry.set_address(MendUtf8(address));
+    if (!IsExport()) {
+      if (!row.address.ok()) return problems_.Add(line, std::string(Message(row.address.status())));
+      entry.set_address(row.address->path.mailbox());
       entry.set_owner("*");
-    } else if (!ReadExported(cells, &entry)) {
+    } else if (row.cells.size() < list_.columns.size() ||
+               lists::ExcessCellsProblem(row.cells, list_.columns.size())) {
+      return problems_.Add(line, format("the row has {}, but the header has {}",
+                                        CountOf(row.cells.size(), "cell"), list_.columns.size()));
+    } else if (!ReadExported(row.cells, &entry)) {
       return problems_.Add(line, "`since` or `until` is not a time like 2026-01-02T03:04:05Z");
     }
     ApplySuppressionScope(scope_, &entry);
@@ -486,16 +538,18 @@ class SuppressionImport {
     for (const lists::ListProblem& problem : problems_.first()) {
       session_.Fail(format("{}: {}", ListLocation(path_, problem.line), Shown(problem.text)));
     }
-    session_.Fail(format("{} in the file; the other rows were imported. Correct it and repeat",
-                         CountOf(total_.invalid(), "problem")));
+    session_.Fail(format(
+        "{} in the file; {} imported. Correct it and repeat", CountOf(total_.invalid(), "problem"),
+        total_.added() + total_.existed() > 0 ? "the other rows were" : "nothing was"));
   }
 
   Session& session_;
   const std::string path_;
   const admin::SuppressionSelection scope_;
-  lists::MailingList header_;
+  lists::MailingList list_;
+  size_t rows_ = 0;
   lists::ListProblems problems_;
-  uint64_t unlisted_ = 0;  // Invalid rows that the node only counted.
+  uint64_t unlisted_ = 0;  // Problems that were only counted.
   admin::SuppressionAddRequest request_;
   std::vector<size_t> lines_;  // Of the request's entries.
   size_t bytes_ = 0;
@@ -506,20 +560,20 @@ class SuppressionImport {
 void AddSuppressionImport(CLI::App* group, Session& session) {
   CLI::App* const verb = group->add_subcommand("import", "Add the addresses of a CSV file");
   const auto path = std::make_shared<std::string>();
-  const auto options = std::make_shared<lists::MailingListOptions>();
+  const auto column = std::make_shared<std::string>();
   verb->add_option("FILE", *path, "CSV, or one address in each line; - is standard input")
       ->required();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
-  verb->add_option("--column,--address-column", options->address_column,
-                   "the column with the addresses, if its name is not recognized");
+  verb->add_option("--column,--address-column", *column,
+                   "the address column (a name, or a number from 1); default: detected");
   verb->footer(
       "A file from `holdfast suppression export` keeps its users, streams, reasons and times.\n"
       "Bad rows are listed and skipped. Repeating an import is safe.\n"
       "Examples:\n"
       "  holdfast suppression import bounces.csv --user shop --cause unknown_recipient");
-  session.OnChange(verb, [&session, path, options, scope] {
+  session.OnChange(verb, [&session, path, column, scope] {
     const std::optional<std::string> bytes = ReadListFile(session, *path);
-    if (bytes) SuppressionImport(session, *path, *scope).Run(*bytes, *options);
+    if (bytes) SuppressionImport(session, *path, *scope).Run(*bytes, *column);
   });
 }
 

@@ -47,8 +47,8 @@ void CheckAliases(std::string_view bytes) {
   }
 }
 
-void CheckDomains(std::string_view bytes) {
-  const DomainFile file = ReadDomainFile(bytes);
+void CheckDomains(std::string_view bytes, DomainPairs pairs) {
+  const DomainFile file = ReadDomainFile(bytes, pairs);
   CheckProblems(file.problems);
   for (const DomainRow& row : file.rows) HOLDFAST_CHECK(IsUtf8(DomainFileLine(row)));
 }
@@ -61,6 +61,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   holdfast::lists::CheckRecipients(bytes, {});
   holdfast::lists::CheckRecipients(bytes, {"default.example", {"2", "mail"}});
   holdfast::lists::CheckAliases(bytes);
-  holdfast::lists::CheckDomains(bytes);
+  holdfast::lists::CheckDomains(bytes, holdfast::lists::DomainPairs::kAssumePrimary);
+  holdfast::lists::CheckDomains(bytes, holdfast::lists::DomainPairs::kDomains);
   return 0;
 }

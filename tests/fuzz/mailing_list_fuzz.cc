@@ -1,5 +1,5 @@
-// Fuzzes the reader of mailing lists. All text that it returns is UTF-8, every row has the header's
-// width, and a cell for a spreadsheet is one cell that does not begin a formula.
+// Fuzzes the reader of mailing lists. All text that it returns is UTF-8, every address is read
+// as itself again, and a cell for a spreadsheet is one cell that does not begin a formula.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -7,28 +7,31 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/utf8.h"
 #include "node/lists/csv_rows.h"
 #include "node/lists/mailing_list.h"
+#include "node/lists/mailing_recipients.h"
 
 namespace holdfast::lists {
 namespace {
 
-void CheckMailingList(std::string_view bytes, const MailingListOptions& options) {
-  MailingList header;
-  ListProblems problems;
-  size_t last_line = 0;
-  const auto take = [&](size_t line, std::string_view address,
-                        const std::vector<std::string>& cells) {
-    HOLDFAST_CHECK(line > last_line && cells.size() == header.columns.size());
-    last_line = line;
-    HOLDFAST_CHECK(IsUtf8(address) &&
-                   cells.at(header.address_column).find(address) != std::string::npos);
-    for (const std::string& cell : cells) HOLDFAST_CHECK(IsUtf8(cell));
-  };
-  const MailingList list = ReadMailingList(bytes, options, take, &problems, &header);
-  for (const std::string& column : list.columns) HOLDFAST_CHECK(IsUtf8(column));
-  for (const ListProblem& problem : problems.first()) HOLDFAST_CHECK(IsUtf8(problem.text));
+void CheckMailingList(std::string_view bytes, const std::string& column) {
+  admin::ParseListRequest request;
+  request.set_list(std::string(bytes));
+  request.set_column(column);
+  request.mutable_content()->set_text("{{name}} note");
+  const admin::ParseListResponse list = ReadMailingRecipients(request);
+  // Protobuf refuses to parse a string that is not UTF-8.
+  HOLDFAST_CHECK(admin::ParseListResponse().ParseFromString(list.SerializeAsString()));
+  HOLDFAST_CHECK(!list.refused() || (list.batches().empty() && !list.problems().empty()));
+  uint32_t last_line = 0;
+  for (const auto& batch : list.batches()) {
+    for (int i = 0; i < batch.recipients_size(); ++i) {
+      HOLDFAST_CHECK(batch.lines(i) > last_line);
+      last_line = batch.lines(i);
+      const auto again = smtp::ReadAddress(batch.recipients(i).address());
+      HOLDFAST_CHECK(again.ok() && again->path.mailbox() == batch.recipients(i).address());
+    }
+  }
 }
 
 void CheckSpreadsheetCell(std::string_view bytes) {
@@ -43,7 +46,8 @@ void CheckSpreadsheetCell(std::string_view bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   holdfast::lists::CheckMailingList(bytes, {});
-  holdfast::lists::CheckMailingList(bytes, {"name"});
+  holdfast::lists::CheckMailingList(bytes, "name");
+  holdfast::lists::CheckMailingList(bytes, "2");
   holdfast::lists::CheckSpreadsheetCell(bytes);
   return 0;
 }

@@ -2,6 +2,7 @@
 
 #include "node/config/written_names.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 
@@ -16,9 +17,8 @@ absl::StatusOr<std::string> ReadDestination(const std::string& text) {
 absl::StatusOr<std::optional<std::string>> ReadSender(const std::string& text) {
   if (text.empty()) return std::optional<std::string>();
   if (text == "<>") return std::optional<std::string>("");
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  if (smtp::ParseMailbox(text, rules).path) return std::optional<std::string>(text);
+  if (const auto read = smtp::ReadAddress(text); read.ok())
+    return std::optional(read->path.mailbox());
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "invalid sender `{}`: expected news@example.com, or \"<>\" for the null sender",
                     text);

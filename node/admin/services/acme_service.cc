@@ -13,6 +13,7 @@
 #include "node/security/acme/acme_records.h"
 #include "proto/acme.grpc.pb.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -54,9 +55,10 @@ absl::StatusOr<record::AcmeAccount> EnabledAccount(record::AcmeAccount account,
                                                    const admin::AcmeEnableRequest& request) {
   account.set_enabled(true);
   HOLDFAST_RETURN_IF_ERROR(SetAcmeDirectory(request, &account));
-  const std::string& contact = request.contact();
+  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(request.contact());
+  const std::string contact = read.ok() ? read->path.mailbox() : request.contact();
   // RFC 8555 7.3: a mailto URL with one address and no header fields.
-  if (!contact.empty() && (!smtp::ParseMailbox(contact, {}).path ||
+  if (!contact.empty() && (!read.ok() || read->path.needs_smtputf8() ||
                            contact.find_first_of("?,%#\" ") != std::string::npos)) {
     return absl::InvalidArgumentError("--contact: expected one address, such as ops@example.com");
   }

@@ -17,6 +17,7 @@
 #include "node/replication/control/domain_patterns.h"
 #include "proto/hosted.grpc.pb.h"
 #include "smtp/protocol/address_extension.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -337,18 +338,12 @@ class HostedService final : public admin::Hosted::Service {
 
   absl::Status Check(const admin::RecipientsCheckRequest& request,
                      admin::RecipientsCheckResponse* response) {
-    smtp::PathRules rules;
-    rules.allow_utf8 = true;
-    const std::optional<smtp::Path> address =
-        smtp::ParseMailbox(Trimmed(request.address()), rules).path;
-    if (!address) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument, "`{}` is not a valid email address",
-                        Trimmed(request.address()).substr(0, 255));
-    }
+    HOLDFAST_ASSIGN_OR_RETURN(const smtp::WrittenAddress address,
+                              smtp::ReadAddress(request.address()));
     const std::shared_ptr<const PolicySnapshot> policy = FreshestPolicy();
-    RecipientDecision decision = Decide(*address);
-    if (!decision.hosted) JudgeUnhosted(*policy, *address, &decision);
-    if (const HostedDomain* const domain = policy->Hosted(address->domain_key)) {
+    RecipientDecision decision = Decide(address.path);
+    if (!decision.hosted) JudgeUnhosted(*policy, address.path, &decision);
+    if (const HostedDomain* const domain = policy->Hosted(address.path.domain_key)) {
       response->add_steps(format("{} is hosted with the primary {} and the profile {}.",
                                  domain->name, domain->primary, domain->profile->name));
     }

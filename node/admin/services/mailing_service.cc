@@ -8,6 +8,7 @@
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/audit_note.h"
 #include "node/bulk/mailing/mailings.h"
+#include "node/lists/mailing_recipients.h"
 #include "proto/mailing.grpc.pb.h"
 
 namespace holdfast::node {
@@ -24,6 +25,18 @@ class MailingService final : public admin::Mailings::Service {
     const absl::Status status = mailings_.Create(OperatorOf(*context), *request, response);
     if (status.ok() && !request->draft()) Audit(*context, "send", "", *response);
     return AnswerWithProblems(status, response);
+  }
+
+  grpc::Status ParseList(grpc::ServerContext*, const admin::ParseListRequest* request,
+                         admin::ParseListResponse* response) override {
+    constexpr size_t kListBytesMax = 8 << 20;
+    constexpr size_t kRecipientBytesMax = 15 << 20;  // Within the default limit of a message.
+    if (request->list().size() > kListBytesMax) {
+      return ToGrpc(absl::InvalidArgumentError(
+          "the list is larger than 8 MiB; split it, or use `holdfast mailing send`"));
+    }
+    *response = lists::ReadMailingRecipients(*request, kRecipientBytesMax);
+    return Answer(absl::OkStatus(), response);
   }
 
   grpc::Status AddMailingBatch(grpc::ServerContext* context,

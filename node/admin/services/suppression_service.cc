@@ -17,6 +17,7 @@
 #include "node/replication/tables/table_store.h"
 #include "node/security/auth/users.h"
 #include "proto/suppression.grpc.pb.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -175,6 +176,21 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   }
 
  private:
+  template <typename Response>
+  void AddPolicyEntry(const admin::SuppressionSelection& asked, Response* response) const {
+    const absl::StatusOr<smtp::WrittenAddress> address =
+        smtp::ReadAddress(asked.address().empty() ? format("@{}", asked.domain()) : asked.address(),
+                          {.whole_domain = true});
+    if (!address.ok()) return;
+    const std::shared_ptr<const PolicySnapshot> policy = frontend_.parts().policy.Current();
+    for (const std::string& key : {address->Key(), format("@{}", address->path.domain_key)}) {
+      const auto found = policy->settings().suppressions.find(key);
+      if (found == policy->settings().suppressions.end()) continue;
+      response->mutable_policy_entry()->set_address(key);
+      return response->mutable_policy_entry()->set_reason(found->second);
+    }
+  }
+
   // A misspelt name would suppress nothing. Dated rows come from an export, and may outlive both.
   absl::Status CheckScope(const Suppression& row, const PolicySettings& policy,
                           const RecordSnapshot& records) const {
@@ -239,6 +255,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     if (request.keep_suppressed() && !request.forget()) {
       return absl::InvalidArgumentError("keep_suppressed needs forget");
     }
+    AddPolicyEntry(request.selection(), response);
     if (filter.address_hash.empty()) return RemoveSelected(call, request, filter, response);
     const TableAudit audit{call.Audited(),
                            request.keep_suppressed() ? "suppression forget" : "suppression remove",
@@ -277,6 +294,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
     HOLDFAST_ASSIGN_OR_RETURN(SuppressionFilter filter, ReadSuppressionFilter(request.selection()));
     filter.inactive = request.inactive();
+    AddPolicyEntry(request.selection(), response);
     HOLDFAST_ASSIGN_OR_RETURN(const SuppressionPage page,
                               table_.List(filter, request.page_token(), kSuppressionPageRows));
     for (const Suppression& row : page.rows) ShowSuppression(row, response->add_entries());

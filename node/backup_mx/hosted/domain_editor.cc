@@ -13,7 +13,7 @@
 #include "node/config/network_address.h"
 #include "node/config/primary.h"
 #include "node/config/written_names.h"
-#include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -23,16 +23,15 @@ constexpr int kHostedNotesMax = 10;
 
 absl::StatusOr<std::string> ReadContact(std::string_view written, const std::string& domain) {
   if (written.empty()) return std::string();
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const std::optional<smtp::Path> path = smtp::ParseMailbox(written, rules).path;
-  const std::optional<std::string> contact = path ? smtp::AsciiMailbox(*path) : std::nullopt;
+  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(written);
+  const std::optional<std::string> contact =
+      read.ok() ? smtp::AsciiMailbox(read->path) : std::nullopt;
   if (!contact) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "invalid contact `{}`: expected an email address with an ASCII local part",
                       written.substr(0, 255));
   }
-  if (path->domain_key == domain) {
+  if (read->path.domain_key == domain) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "the contact {} is in the hosted domain itself, so an outage warning could "
                       "not be delivered; use an address in another domain",
@@ -42,9 +41,13 @@ absl::StatusOr<std::string> ReadContact(std::string_view written, const std::str
 }
 
 absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain& given,
-                                                       const PolicySnapshot& policy) {
+                                                       const PolicySnapshot& policy,
+                                                       bool converting = false) {
   HOLDFAST_ASSIGN_OR_RETURN(std::string name, HostedDomainName(given.domain()));
-  HOLDFAST_ASSIGN_OR_RETURN(const PrimaryAddress primary, PrimaryAddress::Parse(given.primary()));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const PrimaryAddress primary,
+      PrimaryAddress::Parse(smtp::EqualsIgnoreCase(given.primary(), "mx") ? name
+                                                                          : given.primary()));
   HostedSettings settings;
   settings.primary = primary.ToString();
   settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
@@ -62,9 +65,11 @@ absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain
                       format("{}", fmt::join(names, ", ")),
                       names.size() < profiles.size() ? ", ..." : "");
   }
-  if (const auto why = PolicyConflict(policy.settings(), name, settings.profile_name)) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "{} cannot be hosted: {}; change the policy first", name, *why);
+  const bool is_relayed = policy.settings().relay_domains.contains(name);
+  if (const auto why = PolicyConflict(policy.settings(), name, settings.profile_name);
+      why && !(converting && is_relayed)) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "{} cannot be hosted: {}; {}", name, *why,
+                      is_relayed ? "use `holdfast hosted convert`" : "change the policy first");
   }
   return HostedDomains::Change(std::move(name), std::move(settings));
 }
@@ -147,7 +152,8 @@ absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadR
   std::set<std::string> names;
   uint32_t added = 0;
   for (int i = 0; i < request.domains_size(); ++i) {
-    absl::StatusOr<HostedDomains::Change> change = ReadHostedDomain(request.domains(i), *policy);
+    absl::StatusOr<HostedDomains::Change> change =
+        ReadHostedDomain(request.domains(i), *policy, request.converting());
     if (change.ok() && !names.insert(change->first).second) {
       change = absl::InvalidArgumentError(format("{} is given twice; keep one", change->first));
     }

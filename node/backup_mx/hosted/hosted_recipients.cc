@@ -72,7 +72,8 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
     auto start = [this, &question](auto done) {
       recipients_.Decide({question.rcpt.recipient, question.trusted, false,
                           question.mail.parameters.size_bytes.value_or(0),
-                          !smtp::IsAscii(question.mail.reverse_path.local_part)},
+                          !smtp::IsAscii(question.mail.reverse_path.local_part),
+                          question.mail.reverse_path.is_null()},
                          std::move(done));
     };
     RecipientDecision decision = co_await AwaitCallback<RecipientDecision>(start);
@@ -131,6 +132,26 @@ void AskVerifier(RecipientVerifier* verifier, UnknownRecipient recipient,
     decision.steps.insert(decision.steps.end(), verdict.steps.begin(), verdict.steps.end());
     done(std::move(decision));
   });
+}
+
+// The primary makes these up for its outgoing mail, so that no list can hold them: an SRS address,
+// or a listed address with a BATV tag.
+bool IsSignedReturnPath(const smtp::Path& address, const PolicySnapshot& policy,
+                        const TableReader& reader) {
+  const std::string key = ListKey(address.local_part);
+  const auto separators = std::count(key.begin(), key.end(), '=');
+  if (key.starts_with("srs0") || key.starts_with("srs1")) {
+    return key.find_first_of("=+-") == 4 && separators >= 3;
+  }
+  // Microsoft 365: bob+SRS=HASH=TT=far.example=joe.
+  if (key.find("+srs=") != std::string::npos) return separators >= 4;
+  if (!key.starts_with("prvs=") && !key.starts_with("msprvs1=") && !key.starts_with("btv1=="))
+    return false;
+  smtp::Path untagged = address;
+  untagged.local_part = key.substr(key.rfind('=') + 1);
+  if (separators < 2 || untagged.local_part.empty()) return false;
+  const absl::StatusOr<Resolution> found = ResolveRecipient(untagged, policy, StoredLists(reader));
+  return !found.ok() || !found->unlisted;
 }
 
 // Whether `address` still leads to the question that the verifier was asked.
@@ -193,7 +214,14 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
   const smtp::Path& first = found->targets.front();
   const HostedDomain* const domain = policy->Hosted(first.domain_key);
   const bool unknown = found->unlisted && !query.trusted;
-  const bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
+  bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
+  if (unknown && !asks && found->has_list && (query.null_sender || query.explain)) {
+    asks = IsSignedReturnPath(first, *policy, parts_.tables.reader());
+    if (asks)
+      decision.steps.emplace_back(
+          "It has the form of SRS or BATV, so the primary decides on bounces to it. Other mail is "
+          "refused.");
+  }
   const bool unlisted = unknown && !asks && found->has_list;
   decision.refusal = unlisted ? smtp::Reply(550, {5, 1, 1}, "No such user here")
                               : LimitRefusal(parts_.hooks, *policy, query, found->targets);

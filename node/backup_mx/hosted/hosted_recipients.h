@@ -36,6 +36,7 @@ struct RecipientQuery {
   bool explain = false;  // See UnknownRecipient::explain.
   uint64_t declared_bytes = 0;
   bool utf8_sender = false;  // Its local part is not ASCII.
+  bool null_sender = false;
 };
 
 struct RecipientDecision : RecipientVerdict {

@@ -6,7 +6,8 @@
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/hosted/recipient_resolver.h"
-#include "smtp/protocol/address.h"
+#include "node/lists/list_loss.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -16,15 +17,11 @@ constexpr int kListedChangesMax = 100;
 // Stands for any address that only a catch-all matches.
 constexpr std::string_view kAnyLocalPart = "any0address";
 
-std::optional<smtp::Path> ParseListedAddress(std::string_view text) {
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  return smtp::ParseMailbox(text, rules).path;
-}
-
 absl::StatusOr<std::string> ReadListKey(std::string_view local_part) {
-  const std::optional<smtp::Path> path = ParseListedAddress(format("{}@x.example", local_part));
-  const std::string key = path && path->local_part == local_part ? ListKey(local_part) : "";
+  const absl::StatusOr<smtp::WrittenAddress> read =
+      smtp::ReadAddress(format("{}@x.example", local_part));
+  const std::string key =
+      read.ok() && read->path.local_part == local_part ? ListKey(local_part) : "";
   if (key == "*") {
     return absl::InvalidArgumentError(
         "`*` is not a wildcard; load the entry `@domain` to match every address");
@@ -45,11 +42,11 @@ absl::StatusOr<std::string> ReadAliasTarget(const admin::RecipientAlias& alias,
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "@{} is valid only as the single target of another domain's catch-all", name);
   }
-  const std::optional<smtp::Path> path = ParseListedAddress(target);
+  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(target);
   // Mail that arrives without SMTPUTF8 could not be sent to a local part beyond ASCII.
-  if (path && smtp::IsAscii(path->local_part) && !target.starts_with('|') &&
+  if (read.ok() && smtp::IsAscii(read->path.local_part) && !target.starts_with('|') &&
       !target.starts_with('/')) {
-    return format("{}@{}", path->local_part, path->domain_key);
+    return format("{}@{}", read->path.local_part, read->path.domain_key);
   }
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "invalid alias target `{}`: expected an address with an ASCII local part in a "
@@ -80,10 +77,8 @@ absl::StatusOr<std::pair<std::string, std::string>> ReadAlias(const admin::Recip
 // Why a change needs --force: it looks like the result of a truncated file.
 std::optional<std::string> ShrinkWarning(const std::string& domain, uint64_t before,
                                          uint64_t after) {
-  constexpr uint64_t kLossIgnoredMax = 10;
   if (after >= before) return std::nullopt;
-  const uint64_t loss = before - after;
-  if (after > 0 && (loss <= kLossIgnoredMax || loss * 5 <= before)) return std::nullopt;
+  if (after > 0 && !lists::IsLargeLoss(before - after, before)) return std::nullopt;
   return format(
       "the list of {} would shrink from {} to {} entries; use --force if this is intended", domain,
       before, after);
@@ -121,18 +116,16 @@ std::map<std::string, std::set<std::string>> ReadEditedAddresses(
     admin::RecipientsChangeResponse* response) {
   std::map<std::string, std::set<std::string>> keys;
   for (int i = 0; i < request.addresses_size(); ++i) {
-    const std::string_view text = Trimmed(request.addresses(i));
     const auto index = static_cast<uint32_t>(i);
-    const std::optional<smtp::Path> path = ParseListedAddress(text);
-    if (!path) {
-      AddHostedProblem(response, "",
-                       format("`{}` is not a valid email address", text.substr(0, 255)), index);
-    } else if (const auto key = ReadListKey(path->local_part); !key.ok()) {
-      AddHostedProblem(response, path->domain, Message(key.status()), index);
-    } else if (const auto domain = FindHostedDomain(policy, path->domain_key); !domain.ok()) {
-      AddHostedProblem(response, path->domain, Message(domain.status()), index);
+    const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(request.addresses(i));
+    if (!read.ok()) {
+      AddHostedProblem(response, "", Message(read.status()), index);
+    } else if (const auto key = ReadListKey(read->path.local_part); !key.ok()) {
+      AddHostedProblem(response, read->path.domain, Message(key.status()), index);
+    } else if (const auto domain = FindHostedDomain(policy, read->path.domain_key); !domain.ok()) {
+      AddHostedProblem(response, read->path.domain, Message(domain.status()), index);
     } else {
-      keys[path->domain_key].insert(ListKey(path->local_part));
+      keys[read->path.domain_key].insert(*key);
     }
   }
   return keys;
@@ -258,9 +251,10 @@ absl::Status ListLoad::EndDomain() {
   CountListChange(change, changed, response_);
   std::optional<std::string> warning =
       ShrinkWarning(domain_, change.entries_before(), entries.size());
+  const bool is_large = lists::IsLargeLoss(change.removed(), change.entries_before());
+  if (aliases_ && list.deleted && !is_large) warning.reset();
   // The targets of all aliases may change for good reasons.
-  if (!warning && !aliases_ && change.removed() > 0 &&
-      change.removed() == change.entries_before()) {
+  if (!warning && !aliases_ && is_large && change.removed() == change.entries_before()) {
     warning =
         format("every address in the list of {} would be replaced; use --force if this is intended",
                domain_);

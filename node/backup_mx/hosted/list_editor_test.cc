@@ -83,13 +83,14 @@ TEST_F(ListEditorTest, EmptyingOrShrinkingByOverAFifthAndTenNeedsForce) {
   EXPECT_TRUE(needs_force(1, 0));
 }
 
-TEST_F(ListEditorTest, ReplacingEveryAddressNeedsForce) {
-  Load({List("a.example", {"x", "y"})});
-  const auto refused = Load({List("a.example", {"u", "v", "w"})});
+TEST_F(ListEditorTest, ReplacingAllOfMoreThanTenAddressesNeedsForce) {
+  Load({List("a.example", Names(10, "old"))});
+  EXPECT_EQ(Load({List("a.example", Names(11))}).problem_count(), 0u);
+  const auto refused = Load({List("a.example", Names(11, "new"))});
   ASSERT_EQ(refused.problem_count(), 1u);
-  EXPECT_TRUE(refused.problems(0).needs_force() && Listed("x"));
+  EXPECT_TRUE(refused.problems(0).needs_force() && Listed("u0"));
   options_.set_force(true);
-  EXPECT_EQ(Load({List("a.example", {"u", "v", "w"})}).problem_count(), 0u);
+  EXPECT_EQ(Load({List("a.example", Names(11, "new"))}).problem_count(), 0u);
 }
 
 TEST_F(ListEditorTest, AStarIsNotAnAddress) {

@@ -6,22 +6,23 @@
 #include "node/security/auth/users.h"
 #include "queue/state/rows.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
 
 absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   // ASCII only, because the messages may lack SMTPUTF8.
-  const smtp::PathResult parsed = smtp::ParseMailbox(address, smtp::PathRules());
-  if (!parsed.path || parsed.path->domain_key.empty()) {
+  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(address);
+  if (!read.ok() || read->path.needs_smtputf8()) {
     return MakeStatus(
         absl::StatusCode::kInvalidArgument,
         "invalid --deliver-to `{}`: expected one ASCII address, such as anna@example.com",
         std::string_view(address).substr(0, 255));
   }
   command::Recipient recipient;
-  recipient.set_address(address);
-  recipient.set_destination(parsed.path->domain_key);
+  recipient.set_address(read->path.mailbox());
+  recipient.set_destination(read->path.domain_key);
   return recipient;
 }
 

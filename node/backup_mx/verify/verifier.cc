@@ -241,15 +241,22 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
 void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
                      VerificationFacts* facts) {
   const bool accepted_all = VerificationCore::AcceptsAll(*facts);
+  const Policy policy = parts_.policy.Current();
+  const HostedDomain* const domain = policy->Hosted(facts->name);
+  // Only short-lived return paths are probed there, and nothing would refresh their rows.
+  const bool is_list_only =
+      domain != nullptr && domain->profile->verify == RecipientVerification::kListOnly;
   {
     MutexLock lock(mutex_);
     VerifiedRowChanges rows = core_.Learn(*facts, plan, result, Now());
+    if (is_list_only)
+      std::erase_if(rows, [](const auto& row) { return row.first.table == kVerifiedTable; });
     const auto check = rows.find({kCatchAllTable, facts->name, std::string(kCatchAllCheckKey)});
     if (check != rows.end()) facts->check = CatchAllCheck::Decode(*check->second);
     if (parts_.level.Speaks(kPrimaryFaultsLevel)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
     unwritten_.Add(std::move(rows));
   }
-  if (accepted_all || !VerificationCore::AcceptsAll(*facts)) return;
+  if (accepted_all || is_list_only || !VerificationCore::AcceptsAll(*facts)) return;
   Log(LogLevel::kWarn, "primary_accepts_all",
       {{"domain", facts->name},
        {"primary", facts->primary},

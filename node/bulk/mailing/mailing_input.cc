@@ -14,6 +14,7 @@
 #include "queue/state/mailings.h"
 #include "smtp/compose/variables.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -81,19 +82,16 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
                                                             const admin::MailingRecipient& given,
                                                             std::string_view unsubscribe_url,
                                                             uint64_t bytes_max, std::string* key) {
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  const std::optional<smtp::Path> path = smtp::ParseMailbox(given.address(), rules).path;
-  if (!path || path->domain_kind != smtp::DomainKind::kName) {
+  const absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(given.address());
+  if (!address.ok() || address->path.domain_kind != smtp::DomainKind::kName) {
     return absl::InvalidArgumentError("the address is not valid; expected user@domain");
   }
-  *key = format("{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(path->local_part)),
-                path->domain_key);
+  *key = address->Key();
   command::MailingRecipient stored;
-  const std::optional<std::string> ascii = smtp::AsciiMailbox(*path);
-  stored.set_address(ascii.value_or(given.address()));
+  const std::optional<std::string> ascii = smtp::AsciiMailbox(address->path);
+  stored.set_address(ascii.value_or(address->path.mailbox()));
   stored.set_smtputf8(!ascii);
-  stored.set_destination(path->domain_key);
+  stored.set_destination(address->path.domain_key);
   std::string& variables = *stored.mutable_variables();
   if (!given.variables().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(const JsonValue value, ReadJsonObject("variables", given.variables(),

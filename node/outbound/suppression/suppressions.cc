@@ -14,6 +14,7 @@
 #include "node/outbound/suppression/token_keys.h"
 #include "node/replication/tables/table_store.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -69,16 +70,16 @@ absl::StatusOr<Suppression> SuppressionFor(std::string_view address, std::string
     return absl::InvalidArgumentError(
         "a whole domain cannot be in the suppression table; list it in the policy's suppressions");
   }
-  smtp::PathRules rules;
-  rules.allow_utf8 = true;
-  if (address.size() > kAddressBytesMax || !smtp::ParseMailbox(address, rules).path) {
+  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(address);
+  const std::string mailbox = read.ok() ? read->path.mailbox() : "";
+  if (mailbox.empty() || mailbox.size() > kAddressBytesMax) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "`{}` is not an address; expected a form like anna@example.com",
                       MendUtf8(address.substr(0, 100)));
   }
   Suppression row;
-  row.address_hash = AddressHash(address);
-  row.address = smtp::ToLowerAscii(address);
+  row.address_hash = AddressHash(mailbox);
+  row.address = smtp::ToLowerAscii(mailbox);
   row.owner = owner;
   row.stream = stream;
   row.reason = reason;

@@ -1,0 +1,222 @@
+#include "node/lists/mailing_recipients.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/common/json_string.h"
+#include "node/lists/mailing_list.h"
+
+namespace holdfast::lists {
+namespace {
+
+// "first_name" for "First Name".
+std::string MailingVariableName(std::string_view column) {
+  std::string name;
+  for (const char c : column) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= 0x80 || absl::ascii_isalnum(byte)) {
+      name += absl::ascii_tolower(byte);
+    } else if (!name.empty() && name.back() != '_') {
+      name += '_';
+    }
+  }
+  if (name.ends_with('_')) name.pop_back();
+  return name;
+}
+
+// The names in the tags of a template: "a" and "b" of "{{a}} {{#if b}}".
+std::unordered_set<std::string_view> NamesInTags(std::string_view text) {
+  std::unordered_set<std::string_view> names;
+  for (size_t open = 0; (open = text.find("{{")) != std::string_view::npos;) {
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of("{#^& ", open)));
+    std::string_view tag = text.substr(0, text.find("}}"));
+    text.remove_prefix(tag.size());
+    for (const std::string_view keyword : {"else ", "if ", "unless ", "each "}) {
+      if (tag.starts_with(keyword)) tag.remove_prefix(keyword.size());
+    }
+    names.insert(Trimmed(tag));
+  }
+  return names;
+}
+
+class MailingColumns {
+ public:
+  MailingColumns(const MailingList& list, const admin::MailingContent& content,
+                 ListProblems* problems) {
+    std::string texts = format("{}\n{}\n{}\n{}\n{}", content.from(), content.reply_to(),
+                               content.subject(), content.text(), content.html());
+    for (const admin::MailingHeader& header : content.headers()) texts += header.value();
+    const std::unordered_set<std::string_view> tagged = NamesInTags(texts);
+    std::unordered_set<std::string> taken = {""};
+    for (const bool exact : {true, false}) {
+      for (size_t i = 0; i < list.columns.size(); ++i) {
+        const std::string& column = list.columns[i];
+        std::string name = exact ? column : MailingVariableName(column);
+        // The built-in `email` is the bare address.
+        const bool is_built_in = name == "email" && column == list.columns[list.address_column];
+        if (!taken.insert(name).second || is_built_in) continue;
+        if (name == "name" || (name == "full_name" && !name_column_)) name_column_ = i;
+        if (tagged.contains(name)) cells_min_ = std::max(cells_min_, i + 1);
+        if ((tagged.contains(name) || name_column_ == i) &&
+            std::count(list.columns.begin(), list.columns.end(), column) > 1) {
+          problems->Add(list.header_line,
+                        format("two columns are named {}; rename one", ListExcerpt(column)));
+        }
+        // The whole text counts, because a template may change its delimiters.
+        if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
+      }
+    }
+    // The order of the columns must not make it another mailing.
+    std::sort(variables_.begin(), variables_.end());
+  }
+
+  // A shorter row lacks a value that the template uses.
+  size_t cells_min() const { return cells_min_; }
+
+  admin::MailingRecipient Recipient(const MailingRow& row) const {
+    admin::MailingRecipient recipient;
+    recipient.set_address(row.address->path.mailbox());
+    if (name_column_ && *name_column_ < row.cells.size())
+      recipient.set_name(row.cells[*name_column_]);
+    std::string json;
+    for (const auto& [name, column] : variables_) {
+      if (column >= row.cells.size()) continue;
+      json += json.empty() ? '{' : ',';
+      node::AppendJsonString(name, &json);
+      json += ':';
+      node::AppendJsonString(row.cells[column], &json);
+    }
+    if (!json.empty()) recipient.set_variables(json + '}');
+    return recipient;
+  }
+
+ private:
+  std::vector<std::pair<std::string, size_t>> variables_;
+  std::optional<size_t> name_column_;
+  size_t cells_min_ = 0;
+};
+
+class MailingRecipientsReader {
+ public:
+  MailingRecipientsReader(const admin::ParseListRequest& request, size_t bytes_max)
+      : request_(request), bytes_max_(bytes_max) {}
+
+  admin::ParseListResponse Read() && {
+    const ListProblems malformed = ReadMailingList(
+        request_.list(), {request_.column()}, [this](const MailingRow& row) { Take(row); }, &list_);
+    if (!malformed.empty()) refusals_ = malformed;
+    result_.set_refused(!refusals_.empty());
+    const ListProblems& problems = result_.refused() ? refusals_ : invalid_;
+    result_.set_invalid(static_cast<uint32_t>(problems.count()));
+    for (const ListProblem& problem : problems.first()) {
+      admin::ParseListResponse::Problem& added = *result_.add_problems();
+      added.set_line(static_cast<uint32_t>(problem.line));
+      added.set_text(problem.text);
+    }
+    for (const std::string& column : list_.columns) {
+      result_.add_columns(column);
+      result_.add_variables(MailingVariableName(column));
+    }
+    result_.set_address_column(static_cast<uint32_t>(list_.address_column));
+    for (const auto& [column, rows] : unsubscribed_) {
+      rows.Note(format("rows that column {} marks as unsubscribed were skipped",
+                       ListExcerpt(list_.columns[column])),
+                &list_.notes, "--include-unsubscribed sends to them");
+    }
+    short_rows_.Note("rows that lack their last cells were accepted", &list_.notes);
+    result_.mutable_notes()->Assign(list_.notes.begin(), list_.notes.end());
+    if (!result_.refused()) DivideIntoBatches();
+    return std::move(result_);
+  }
+
+ private:
+  // An address's key, and whether a row marks it as unsubscribed.
+  using Seen = std::unordered_map<std::string, bool>;
+  struct Entry {
+    admin::MailingRecipient recipient;
+    size_t line = 0;
+    const Seen::value_type* seen = nullptr;
+  };
+
+  void Take(const MailingRow& row) {
+    constexpr size_t kFramingBytes = 8;
+    if (!columns_) columns_.emplace(list_, request_.content(), &refusals_);
+    if (!refusals_.empty()) return;
+    if (row.unsubscribed_by && !request_.include_unsubscribed()) {
+      if (row.address.ok()) seen_[row.address->Key()] = true;
+      unsubscribed_[*row.unsubscribed_by].Add(row.line);
+      return result_.set_unsubscribed(result_.unsubscribed() + 1);
+    }
+    if (!row.address.ok())
+      return invalid_.Add(row.line, std::string(Message(row.address.status())));
+    if (row.cells.size() < columns_->cells_min()) {
+      return invalid_.Add(row.line, format("the row ends before column {}, which the template uses",
+                                           ListExcerpt(list_.columns[columns_->cells_min() - 1])));
+    }
+    const auto [seen, is_new] = seen_.emplace(row.address->Key(), false);
+    if (!is_new) return result_.set_duplicates(result_.duplicates() + 1);
+    if (row.cells.size() < list_.columns.size()) short_rows_.Add(row.line);
+    entries_.push_back({columns_->Recipient(row), row.line, &*seen});
+    bytes_ += entries_.back().recipient.ByteSizeLong() + kFramingBytes;
+    if (bytes_ <= bytes_max_) return;
+    refusals_.Add(row.line, format("the recipients and their values exceed {} MiB; split the list, "
+                                   "or use `holdfast mailing send`",
+                                   bytes_max_ >> 20));
+  }
+
+  // Several batches for each queue group spread the work evenly.
+  void DivideIntoBatches() {
+    constexpr size_t kBatchBytesMax = 2 << 20;
+    const size_t omitted =
+        std::erase_if(entries_, [](const Entry& one) { return one.seen->second; });
+    result_.set_duplicates(result_.duplicates() + static_cast<uint32_t>(omitted));
+    result_.set_valid(static_cast<uint32_t>(entries_.size()));
+    const size_t rows_max = std::clamp<size_t>((entries_.size() + 47) / 48, 250, 10'000);
+    std::unordered_map<std::string_view, uint32_t> by_domain;
+    admin::ParseListResponse::Batch* batch = nullptr;
+    for (size_t bytes = 0; !entries_.empty(); entries_.pop_front()) {
+      Entry& entry = entries_.front();
+      const size_t row_bytes = entry.recipient.ByteSizeLong();
+      if (batch == nullptr || std::cmp_equal(batch->lines_size(), rows_max) ||
+          bytes + row_bytes > kBatchBytesMax) {
+        batch = result_.add_batches();
+        bytes = 0;
+      }
+      bytes += row_bytes;
+      *batch->add_recipients() = std::move(entry.recipient);
+      batch->add_lines(static_cast<uint32_t>(entry.line));
+      const std::string_view key = entry.seen->first;
+      result_.set_largest_domain(
+          std::max(result_.largest_domain(), ++by_domain[key.substr(key.rfind('@'))]));
+    }
+  }
+
+  const admin::ParseListRequest& request_;
+  const size_t bytes_max_;
+  MailingList list_;
+  std::optional<MailingColumns> columns_;
+  Seen seen_;
+  std::deque<Entry> entries_;
+  size_t bytes_ = 0;
+  std::map<size_t, LineCount> unsubscribed_;  // By column.
+  LineCount short_rows_;
+  ListProblems invalid_;
+  ListProblems refusals_;
+  admin::ParseListResponse result_;
+};
+
+}  // namespace
+
+admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
+                                               size_t bytes_max) {
+  return MailingRecipientsReader(request, bytes_max).Read();
+}
+
+}  // namespace holdfast::lists

@@ -1,0 +1,21 @@
+// node/lists/mailing_recipients.h
+// Turns a list into the batches of a mailing, for `holdfast mailing send` and for ParseList.
+//
+// A column is a variable under its own name, and in the form "first_name". Columns that the
+// template does not mention are left out. An address that any row marks as unsubscribed is omitted.
+// The result depends only on the request, so that an interrupted upload can be repeated.
+// Threads: a pure function.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "proto/mailing.pb.h"
+
+namespace holdfast::lists {
+
+// The list is refused if its recipients take more than `bytes_max`.
+admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
+                                               size_t bytes_max = SIZE_MAX);
+
+}  // namespace holdfast::lists
