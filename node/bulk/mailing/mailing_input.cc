@@ -12,6 +12,7 @@
 #include "node/bulk/mailing/mailings.h"
 #include "node/inbound/api/json.h"
 #include "queue/state/mailings.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/variables.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/written_address.h"
@@ -102,7 +103,9 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
   }
   smtp::AddRecipientName(variables, given.name());
   for (const admin::MailingHeader& header : given.headers()) {
-    smtp::AddRecipientField(variables, header.name(), header.value());
+    const auto value = smtp::RepairedValue(header.name(), header.value(), compiled.from_address());
+    if (!value.ok()) return Annotate(value.status(), format("headers/{}", header.name()));
+    smtp::AddRecipientField(variables, header.name(), *value);
   }
   HOLDFAST_ASSIGN_OR_RETURN(const uint64_t bytes,
                             compiled.Check({stored.address(), variables, unsubscribe_url}));

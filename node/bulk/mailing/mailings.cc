@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/bulk/mailing/foreign_content.h"
 #include "node/bulk/mailing/mailing_input.h"
 #include "node/bulk/mailing/mailing_store.h"
 #include "node/bulk/mailing/mailing_views.h"
@@ -341,6 +342,7 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
   std::vector<std::string> found =
       warnings.OfDomain(owner_.sender.domain_key, owner_.stream, caller_.deadline);
   found.push_back(dead_link);
+  found.push_back(ForeignTagsWarning(request.content()));
   found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
   found.push_back(
       warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
@@ -379,7 +381,7 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
   HOLDFAST_ASSIGN_OR_RETURN(const MailingTimes times, ReadMailingTimes(start, parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(CheckMailingLabels(request));
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
-                            CompileMailing(request.content()));
+                            CompileForCluster(request, parts_));
   HOLDFAST_RETURN_IF_ERROR(
       CheckOwner(user, request.stream(), compiled.from_address(), compiled.estimated_bytes()));
   StoredRecipients recipients;
