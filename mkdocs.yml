@@ -63,6 +63,7 @@ nav:
       - Recipient lists and aliases: guides/recipient-lists.md
       - Recipient verification: guides/recipient-verification.md
       - Spam filtering: guides/spam-filtering.md
+      - Inbound checks: guides/inbound-checks.md
       - DNS blocklists: guides/blocklists.md
       - Backscatter protection: guides/backscatter.md
       - Outages of a primary: guides/primary-outages.md

@@ -38,5 +38,15 @@ TEST(StreamReaderTest, InvalidStreamsAreRefused) {
   EXPECT_FALSE(ReadPolicy(R"(streams { name: "s" })", {.feature_level = 2}).ok());
 }
 
+TEST(StreamReaderTest, ChecksTheUnsubscribePage) {
+  const auto is_valid = [](const std::string& fields) {
+    return ReadPolicy("streams { name: 'a' unsubscribe_page { " + fields + " } }").ok();
+  };
+  EXPECT_TRUE(is_valid("language: 'pt-BR' title: 'Cancelar inscrição'"));
+  EXPECT_FALSE(is_valid("language: 'de\">'"));
+  EXPECT_FALSE(is_valid("title: ''"));
+  EXPECT_FALSE(is_valid("text: '" + std::string(1001, 'x') + "'"));
+}
+
 }  // namespace
 }  // namespace holdfast::node

@@ -27,6 +27,17 @@ TEST_F(TokenTest, TheFormatIsFixed) {
             "8skp3rsw4rhz4d8c14cqp3zper");
 }
 
+TEST_F(TokenTest, ALinkHasTheSenderIfThereIsRoom) {
+  token_.sender = "shop.example";
+  for (const size_t size : {20, 241, 242}) {
+    token_.address.resize(size, 'a');
+    const std::string text = EncodeToken(token_, TokenPurpose::kUnsubscribe, keys_[1]);
+    const Token read = DecodeToken(text, TokenPurpose::kUnsubscribe, keys_).value();
+    EXPECT_EQ(read.address, token_.address);
+    EXPECT_EQ(read.sender, size < 242 ? "shop.example" : "");
+  }
+}
+
 TEST_F(TokenTest, AReturnPathFitsALocalPartAndIsReadInAnyCase) {
   token_.days_queued = 3;
   const std::string text = EncodeToken(token_, TokenPurpose::kReturnPath, keys_[1]);

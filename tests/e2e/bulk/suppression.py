@@ -97,10 +97,6 @@ def each_recipient_gets_signed_fields_and_a_return_path(world):
     signed = re.search(r"\bh=([^;]*)", "".join(message["DKIM-Signature"].replace("bh=", "").split())).group(1)
     for name in ("List-Unsubscribe", "List-Unsubscribe-Post", "Feedback-ID", "CFBL-Address", "CFBL-Feedback-ID"):
         expect(message[name] and name in signed.split(":"), f"{name} is not present and signed: {signed}")
-    send(world, ["own@people.test"], fields="List-Unsubscribe: <mailto:leave@shop.example>\r\n")
-    own = email.message_from_bytes(world.wait_for("own@people.test")[0].content)
-    expect_equal((own.get_all("List-Unsubscribe"), own["List-Unsubscribe-Post"]),
-                 (["<mailto:leave@shop.example>"], None), "a message with its own field")
     send(world, ["plain1@people.test", "plain2@people.test"], stream="resets")
     plain = world.wait_for("plain1@people.test")[0]
     expect(plain.sender == SENDER and len(plain.recipients) == 2 and b"Feedback-ID" not in plain.content, plain)

@@ -11,7 +11,7 @@ CLIENTS = ("127.0.0.1", "10.1.2.3", "10.1.9.9", "10.2.0.5", "203.0.113.9")
 SENDERS = ("anna@client.test", "news@shop.test", "sales@shop.test", "old@old.test", "")
 DOMAINS = ("corp.test", "sales.corp.test", "deep.sales.corp.test", "partner.test", "far.test", "bank.test",
            "mail.bank.test")
-BLOCKED = "is on a block list"  # In Postfix's reply, when a check refuses that the import only reports.
+BLOCKED = "is on a block list"  # In Postfix's reply, when the table of senders refuses.
 
 # The receiving hosts: address, and certificate. Each listens on every one of HOP_PORTS.
 HOSTS = {"mx.good.test": ("198.51.100.1", "trusted"), "hop.good.test": ("198.51.100.2", "trusted"),

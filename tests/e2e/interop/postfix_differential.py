@@ -13,7 +13,6 @@ import base64
 import collections
 import contextlib
 import dataclasses
-import ipaddress
 import json
 import os
 import pathlib
@@ -62,6 +61,7 @@ ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_secu
 NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
 CLOSED_PORT = "trusted clients refused on the submission port"
 EXTENSION = "extensions accepted where there is a recipient list"
+ONLY_UNTRUSTED = "refuses only untrusted clients|accepts no untrusted clients"
 OTHER_LOGIN = "own login is used|its login is not used|login needs a host"
 
 
@@ -116,7 +116,7 @@ def zone() -> dict[str, dns_responder.Answer]:
 
 
 @contextlib.contextmanager
-def private_world() -> Iterator[World]:
+def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World]:
     """Inside the namespaces, where every IPv4 address is local."""
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["ip", "route", "add", "local", "0.0.0.0/0", "dev", "lo"], check=True)
@@ -130,7 +130,7 @@ def private_world() -> Iterator[World]:
         for own, path in (("resolv.conf", "/etc/resolv.conf"), ("trusted.pem", "/etc/ssl/certs/ca-certificates.crt")):
             subprocess.run(["mount", "--bind", str(folder / own), os.path.realpath(path)], check=True)
         tools.create_secrets_key(folder / "secrets.key")
-        stack.enter_context(dns_responder.Responder(zone(), port=53))
+        stack.enter_context(dns_responder.Responder(zone() | more_names, port=53))
         arrivals: dict[str, Arrival] = {}
         answers = {"DOT": lambda session: record_arrival(arrivals, session)}
         for port in configurations.HOP_PORTS:
@@ -228,12 +228,6 @@ def through_node(world: World, seed: int, configuration: Configuration) -> tuple
         return outcomes(world, f"node-{seed}", replies), lost, policy.read_text() + own
 
 
-def names_client(said: str, client: str, words: str) -> bool:
-    """A line "NETWORKS: WORDS ..." covers the client, or is abridged."""
-    return any(network.endswith("more") or ipaddress.ip_address(client) in ipaddress.ip_network(network)
-               for networks in re.findall(f"^(.*): {words}", said, re.M) for network in networks.split(", "))
-
-
 def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], relays: bool) -> str:
     """For an offer that only one side accepted: the documented reason, or "". `relays`: the client may relay anyway."""
     said = "\n".join(setting["text"] for setting in lost)
@@ -244,12 +238,13 @@ def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], rel
         return "recipient lists are for strangers"
     if NO_TRANSPORT.search(old.reply) and not new.arrival:
         return "accepted but not sent" if "held" in said or (relays and old.reply.startswith("5")) else ""
-    if configurations.BLOCKED in old.reply and "checks are not made: " in said:
+    if configurations.BLOCKED in old.reply and (relays or offer.logs_in) and re.search(ONLY_UNTRUSTED, said):
         return "block list, as reported"
     if offer.logs_in:
         return "user, as reported" if "restricts clients after SMTP AUTH" in said else ""
-    if offer.recipient.endswith(("corp.test", "partner.test")) and names_client(said, offer.client, "may send to the"):
-        return "block list, as reported"
+    if offer.recipient.endswith(("corp.test", "partner.test")) and any(
+            one["name"] == str(offer.port) and "get the checks of service" in one["text"] for one in lost):
+        return "checks of another service, as reported"
     return ""
 
 
@@ -322,7 +317,7 @@ def main() -> int:
         counter.fail("Postfix in a network namespace", reason)
         return counter.finish()
     netns.require()
-    with private_world() as world:
+    with private_world({}) as world:
         for seed in range(options.seed, options.seed + options.count):
             counter.run(f"configuration {seed}", compare, world, seed)
         if options.count >= 30:
