@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/admin/accounts/account_service.h"
+#include "node/admin/accounts/session_service.h"
 #include "node/admin/core/attention_gauges.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
@@ -266,6 +268,24 @@ void AdminServices::AddDoctor() {
   services_.push_back(MakeDoctorService(*doctor_));
 }
 
+void AdminServices::AddAccounts() {
+  const auto requires_totp = [this] {
+    return state_.policy.Current()->settings().console_requires_totp;
+  };
+  const std::string& cluster_id = node_->peers.cluster_id();
+  const auto sessions = std::make_shared<ConsoleSessions>(ConsoleSessions::Parts{
+      node_->records, node_->secret_keys, clock_, settings_.console.value_or(ConsoleSettings()),
+      cluster_id.empty() ? settings_.hostname : cluster_id, settings_.node_id, requires_totp});
+  authenticate_web_ = [sessions](const WebRequest& request) {
+    return sessions->Authenticate(request);
+  };
+  const ConsoleAddresses addresses{settings_.hostname, console_url_, http_address_};
+  services_.push_back(
+      MakeSessionService({sessions, node_->records, node_->logins.guard(), clock_, addresses}));
+  services_.push_back(MakeAccountService(
+      {node_->records, state_.level, node_->peers, clock_, addresses, requires_totp}));
+}
+
 void AdminServices::AddBackups() {
   const BackupServiceParts parts{*backend_,       node_->relay.control(), state_.policy,
                                  state_.records,  node_->secret_keys,     node_->relay.groups(),
@@ -290,6 +310,7 @@ void AdminServices::AddServices() {
                                                clock_.SinceBoot());
                        }}));
   services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
+  AddAccounts();
   AddBackups();
   questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
   AddDiagnosticServices({*backend_, node_->relay, node_->host, node_->store, node_->peers,

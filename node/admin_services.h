@@ -68,6 +68,7 @@ class AdminServices {
   std::string StatusJson();
   void AddMetrics();
   void AddServices();
+  void AddAccounts();
   void AddBackups();
   void AddDoctor();
   FreshRows MakeFreshRows() const;

@@ -176,6 +176,7 @@ admin::BackupContents ContentsOf(const admin::Backup& backup) {
   for (const admin::BackupRecord& record : backup.records()) {
     if (record.kind() == "secret") contents.add_secrets(record.name());
     if (record.kind() == "user") contents.add_users(record.name());
+    if (record.kind() == "account") contents.add_accounts(record.name());
     if (record.kind() == "dkim") contents.add_dkim_keys(record.name());
     if (record.kind() == "certificate") contents.add_certificates(record.name());
     if (record.kind() == "pause") contents.add_pauses(record.name());
@@ -222,6 +223,7 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   AddNames("policy versions", versions, &table);
   AddNames("secrets", contents.secrets(), &table);
   AddNames("users", contents.users(), &table);
+  if (!contents.accounts().empty()) AddNames("administrators", contents.accounts(), &table);
   AddNames("DKIM keys", contents.dkim_keys(), &table);
   AddNames("certificates", contents.certificates(), &table);
   AddNames("pauses", contents.pauses(), &table);
@@ -252,6 +254,7 @@ void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer,
   }
   out << format("  secrets    {}\n  users      {}\n  DKIM keys  {}\n  pauses     {}\n",
                 answer.secrets(), answer.users(), answer.dkim_keys(), answer.pauses());
+  if (answer.accounts() != 0) out << format("  accounts   {}\n", answer.accounts());
   if (answer.certificates() != 0) {
     out << format("  TLS        {}\n", CountOf(answer.certificates(), "certificate"));
   }

@@ -134,13 +134,13 @@ void AddVerbs(CLI::App& app, Session& session) {
     }
   };
   add("installation", {AddSetup, AddImport, AddEnroll});
-  add("monitoring", {AddOverview, AddTop, AddStats, AddStatus, AddEvents, AddAudit});
+  add("monitoring", {AddConsole, AddOverview, AddTop, AddStats, AddStatus, AddEvents, AddAudit});
   add("troubleshooting", {AddDoctor, AddTrace, AddExplain, AddRoute, AddDebug});
   add("the queue and delivery", {AddQueue, AddDestination, AddPool, AddAutomaticActions});
   add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
   add("a backup MX", {AddHosted, AddRecipients, AddKept});
   add("bulk mail", {AddMailing, AddSuppression, AddWebhook});
-  add("the cluster", {AddCluster, AddNode, AddCert, AddTls, AddAcme, AddBackup});
+  add("the cluster", {AddCluster, AddNode, AddCert, AddAdmin, AddTls, AddAcme, AddBackup});
   add("this program", {AddContext, AddVersion, AddHelp});
 }
 

@@ -37,6 +37,8 @@ void AddQueueImport(CLI::App& queue, Session& session);
 void AddWhy(CLI::App& queue, Session& session);
 void AddExplain(CLI::App& app, Session& session);
 void AddAutomaticActions(CLI::App& app, Session& session);
+void AddAdmin(CLI::App& app, Session& session);
+void AddConsole(CLI::App& app, Session& session);
 void AddAudit(CLI::App& app, Session& session);
 void AddDestination(CLI::App& app, Session& session);
 void AddPolicy(CLI::App& app, Session& session);

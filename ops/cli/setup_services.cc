@@ -245,8 +245,8 @@ bool SetupServices::ExtendPolicy() {
     request.set_reason(kSetupReason);
     admin::SecretSetResponse response;
     if (!session_.Call(&admin::Secrets::Stub::SecretSet, request, &response)) return false;
-    steps_.Say("Console login",
-               format("user {}; password, shown once: {}", kConsoleUser, request.value()));
+    steps_.Say("Console login", format("for the overview only: user {}; password, shown once: {}",
+                                       kConsoleUser, request.value()));
   }
   return ApplySetupPolicy(steps_, current, *text, "policy");
 }
@@ -306,6 +306,7 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
     const std::string direct =
         node.console->tls ? own : format("http://{}/", node.console->address.ToString());
     steps_.Say("Console", node.console->url.empty() ? direct : node.console->url);
+    steps_.Say("Accounts", "`holdfast admin add NAME --role operator` prints an invitation");
   }
   if (options_.return_domain.empty()) return;
   const bool receives =

@@ -21,7 +21,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--force --forget --help --hold-queued --include-unsubscribed --new-key --no-basic-auth "
      "--no-lock "
      "--no-summary --no-wait --offline "
-     "--partial "
+     "--local --no-password --partial "
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --require-https "
      "--secret-stdin "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
@@ -45,7 +45,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"HOST:PORT",
      "--acme-address --address --admin-address --api-address --console-address --listen "
      "--peer-address"},
-    {"ID", "--mailing --job --message-id --remote-id --resume"},
+    {"ID", "--mailing --job --message-id --remote-id --resume --revoke"},
     {"ID=HOST", "--new-node"},
     {"IP", "--source"},
     {"NAME",

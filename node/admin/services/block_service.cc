@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/admin/accounts/account.h"
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
@@ -14,6 +15,16 @@
 
 namespace holdfast::node {
 namespace {
+
+// The version under which the failures of a user or account count now; nullopt for an unknown name.
+std::optional<uint64_t> ThrottledVersion(const RecordSnapshot& records, std::string_view name) {
+  if (const RecordRow* const user = records.Find(kUserKind, name)) return user->version;
+  if (!name.starts_with(kWebActorPrefix) && !name.starts_with(kCodeThrottlePrefix))
+    return std::nullopt;
+  const absl::StatusOr<Account> account = FindAccount(records, name.substr(name.find(':') + 1));
+  if (!account.ok()) return std::nullopt;
+  return account->open.password_set_us();
+}
 
 class BlockService final : public admin::LoginBlocks::Service {
  public:
@@ -33,12 +44,12 @@ class BlockService final : public admin::LoginBlocks::Service {
   void List(admin::BlockListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     for (const AuthThrottle::Block& block : parts_.guard.Blocks(parts_.clock.Now())) {
-      const RecordRow* const user = records->Find(kUserKind, block.user);
+      const std::optional<uint64_t> version = ThrottledVersion(*records, block.user);
       // A new password lifts the block.
-      if (user != nullptr && user->version != block.version) continue;
+      if (version && *version != block.version) continue;
       admin::LoginBlock& shown = *response->add_blocks();
       shown.set_network(block.network);
-      if (!block.user.empty()) shown.set_user(user == nullptr ? "" : block.user);
+      if (!block.user.empty()) shown.set_user(version ? block.user : "");
       shown.set_failures(block.failures);
       SetTimestamp(block.failed, shown.mutable_last_failure());
       SetTimestamp(block.until, shown.mutable_until());

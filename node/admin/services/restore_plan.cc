@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/admin/accounts/account.h"
 #include "node/admin/core/access_rules.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/inbound/api/api_keys.h"
@@ -46,12 +47,14 @@ std::string_view NounOf(std::string_view kind) {
   if (kind == kAcmeKind) return "ACME";
   if (kind == kWebhookKind) return "webhook";
   if (kind == kApiKeyKind) return "API key";
+  if (kind == kAccountKind) return "account";
   return "";
 }
 
 void Count(std::string_view kind, admin::BackupRestoreResponse* summary) {
   if (kind == kSecretKind) summary->set_secrets(summary->secrets() + 1);
   if (kind == kUserKind) summary->set_users(summary->users() + 1);
+  if (kind == kAccountKind) summary->set_accounts(summary->accounts() + 1);
   if (kind == kDkimKind) summary->set_dkim_keys(summary->dkim_keys() + 1);
   if (kind == kCertificateKind) summary->set_certificates(summary->certificates() + 1);
   if (kind == kPauseKind) summary->set_pauses(summary->pauses() + 1);

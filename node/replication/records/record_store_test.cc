@@ -6,40 +6,10 @@
 #include <filesystem>
 #include <fstream>
 
-#include "node/replication/control/control_state.h"
-#include "node/replication/control/control_tables.h"
-#include "node/replication/groups/fake_groups.h"
-#include "proto/command.pb.h"
+#include "node/replication/records/applying_groups.h"
 
 namespace holdfast::node {
 namespace {
-
-// A control group that applies proposals immediately.
-class ApplyingGroups final : public FakeGroups {
- public:
-  explicit ApplyingGroups(RecordHolder& records) : records_(records) {}
-
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration,
-                    raft::ProposeCallback done) override {
-    EXPECT_EQ(group, kControlGroup);
-    command::Command command;
-    EXPECT_TRUE(command.ParseFromString(proposal.command));
-    last = command.set_records();
-    ControlState state(tables_);
-    const ControlResult result = state.Apply(command, ++index_);
-    records_.Publish(std::make_shared<const RecordSnapshot>(state.Records()));
-    done({result.verdict == ControlVerdict::kApplied ? absl::OkStatus()
-                                                     : absl::AbortedError("changed"),
-          raft::LogIndex{}, 1});
-  }
-
-  command::SetRecords last;
-
- private:
-  RecordHolder& records_;
-  MemoryControlTables tables_;
-  int64_t index_ = 0;
-};
 
 class RecordStoreTest : public ::testing::Test {
  protected:

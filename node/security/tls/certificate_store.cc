@@ -61,7 +61,7 @@ absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable
   }
   if (problems.empty()) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "every node needs the secrets key before a certificate is stored, but {}",
+                    "every node needs the secrets key before a secret is stored, but {}",
                     fmt::join(problems, ", and "));
 }
 

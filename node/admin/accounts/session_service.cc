@@ -1,0 +1,193 @@
+#include "node/admin/accounts/session_service.h"
+
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "node/admin/accounts/password_login.h"
+#include "node/admin/accounts/totp.h"
+#include "node/admin/core/access_rules.h"
+#include "node/admin/core/admin_call.h"
+#include "node/inbound/api/form.h"
+#include "node/security/auth/password.h"
+#include "proto/accounts.grpc.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kOwnInvitationLifetime = absl::Minutes(15);
+// Short, because these calls share few threads with logins, which must work without a quorum.
+constexpr absl::Duration kSessionWriteTimeout = absl::Seconds(5);
+
+AuthThrottle::Try ClientOf(const WebRequest& request) {
+  return {request.client.value_or(request.peer), /*unnamed=*/!request.client, "", 0};
+}
+
+class SessionService final : public admin::Sessions::Service {
+ public:
+  explicit SessionService(SessionServiceParts parts)
+      : parts_(std::move(parts)),
+        sessions_(*parts_.sessions),
+        passwords_({parts_.records, parts_.throttle, parts_.clock}) {}
+
+  grpc::Status SessionLink(grpc::ServerContext* context, const admin::SessionLinkRequest* request,
+                           admin::SessionLinkResponse* response) override {
+    return Answer(Link(CallOf(*context), RoleOf(*context), *request, response), response);
+  }
+  grpc::Status SessionShow(grpc::ServerContext* context, const admin::SessionShowRequest*,
+                           admin::SessionShowResponse* response) override {
+    return OverHttp(*context, response, [&](WebCall& web) { return Show(web, response); });
+  }
+  grpc::Status SessionLogin(grpc::ServerContext* context, const admin::SessionLoginRequest* request,
+                            admin::SessionLoginResponse* response) override {
+    return OverHttp(*context, response, [&](WebCall& web) {
+      return request->link_token().empty() ? Login(web, *request, response)
+                                           : LoginWithLink(web, request->link_token(), response);
+    });
+  }
+  grpc::Status SessionLogout(grpc::ServerContext* context, const admin::SessionLogoutRequest*,
+                             admin::SessionLogoutResponse* response) override {
+    return OverHttp(*context, response, [&](WebCall& web) { return Logout(web, response); });
+  }
+  grpc::Status InvitationShow(grpc::ServerContext* context,
+                              const admin::InvitationShowRequest* request,
+                              admin::InvitationShowResponse* response) override {
+    return OverHttp(*context, response, [&](WebCall&) { return Describe(*request, response); });
+  }
+  grpc::Status InvitationAccept(grpc::ServerContext* context,
+                                const admin::InvitationAcceptRequest* request,
+                                admin::InvitationAcceptResponse* response) override {
+    return OverHttp(*context, response,
+                    [&](WebCall& web) { return Accept(web, *request, response); });
+  }
+
+ private:
+  static grpc::Status OverHttp(const grpc::ServerContext& context,
+                               google::protobuf::Message* response,
+                               const std::function<absl::Status(WebCall&)>& serve) {
+    if (const std::shared_ptr<WebCall> web = WebCallOf(context))
+      return Answer(serve(*web), response);
+    return ToGrpc(absl::FailedPreconditionError("this method is served only over HTTP"));
+  }
+
+  absl::Time WriteDeadline() const { return parts_.clock.Now() + kSessionWriteTimeout; }
+
+  void LogLogin(const WebCall& web, const admin::ConsoleSession& session,
+                const char* mechanism) const {
+    const AuthThrottle::Try from = ClientOf(web.request());
+    Log(LogLevel::kInfo, "console_login",
+        {{from.unnamed ? "proxy" : "client", from.client.ToString()},
+         {"user", session.name()},
+         {"role", RoleName(session.role())},
+         {"mechanism", mechanism}});
+  }
+
+  absl::Status Link(const AdminCall& call, admin::AccessRole role,
+                    const admin::SessionLinkRequest& request,
+                    admin::SessionLinkResponse* response) {
+    ConsoleAddresses addresses = parts_.addresses;
+    if (request.local()) addresses.console_url.clear();
+    response->set_name(call.actor.substr(call.actor.find(':') + 1));
+    response->set_role(role == admin::MEMBER ? admin::OPERATOR : role);
+    const std::string token =
+        sessions_.NewLink(response->name(), response->role(), call.actor.starts_with("tls:"));
+    *response->mutable_link() =
+        MakeConsoleLink(addresses, "login", token, parts_.clock.Now() + kLoginLinkLifetime);
+    if (response->link().url().empty()) {
+      return absl::FailedPreconditionError(
+          "http_address is \"off\" on this node; set it in the node file, or run `holdfast setup "
+          "--console`");
+    }
+    Log(LogLevel::kInfo, "console_link_created",
+        {{"actor", call.Audited()}, {"role", RoleName(response->role())}});
+    return absl::OkStatus();
+  }
+
+  absl::Status Show(const WebCall& web, admin::SessionShowResponse* response) {
+    const absl::StatusOr<admin::ConsoleSession> session = sessions_.Identify(web.request());
+    if (session.ok()) {
+      *response->mutable_session() = *session;
+    } else if (!absl::IsNotFound(session.status())) {
+      response->set_problem(std::string(Message(session.status())));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status LoginWithLink(WebCall& web, const std::string& token,
+                             admin::SessionLoginResponse* response) {
+    const absl::StatusOr<admin::ConsoleSession> session = sessions_.BeginWithLink(token, web);
+    if (session.ok()) {
+      *response->mutable_session() = *session;
+      LogLogin(web, *session, "link");
+    } else {
+      LogConsoleRefusal(ClientOf(web.request()), "", "invalid login link");
+    }
+    return session.status();
+  }
+
+  absl::Status Login(WebCall& web, const admin::SessionLoginRequest& request,
+                     admin::SessionLoginResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(Account account, passwords_.Check(request, ClientOf(web.request())));
+    if (request.change_credentials() || (!account.open.has_totp() && sessions_.requires_totp())) {
+      response->set_invitation_token(account.Invite(parts_.clock.Now() + kOwnInvitationLifetime));
+      return Annotate(SaveAccount(parts_.records, account, UpkeepNote(account), WriteDeadline()),
+                      "cannot set a password or TOTP secret now");
+    }
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, web));
+    LogLogin(web, response->session(), account.open.has_totp() ? "password+totp" : "password");
+    return absl::OkStatus();
+  }
+
+  absl::Status Logout(WebCall& web, admin::SessionLogoutResponse* response) {
+    if (const absl::Status ended = sessions_.End(web, WriteDeadline()); !ended.ok()) {
+      response->set_warning(
+          format("only this browser's cookie was cleared, and the account's sessions may stay "
+                 "valid until they expire: {}",
+                 Message(ended)));
+    }
+    if (const std::optional<WebCaller>& caller = web.caller()) {
+      Log(LogLevel::kInfo, "console_logout", {{"actor", caller->actor}});
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Describe(const admin::InvitationShowRequest& request,
+                        admin::InvitationShowResponse* response) const {
+    HOLDFAST_ASSIGN_OR_RETURN(const Account account, passwords_.Invited(request.token()));
+    response->set_name(account.name);
+    response->set_role(account.role());
+    // New each time, so that whoever passed the link on cannot know it.
+    response->set_totp_secret(TotpSecretText(RandomBytes(kTotpSecretBytes)));
+    // Some apps overwrite an entry that has the same issuer and name.
+    const std::string issuer = PercentEncoded(format("Holdfast {:.24}", sessions_.cluster_id()));
+    response->set_totp_uri(format("otpauth://totp/{0}:{1}?secret={2}&issuer={0}", issuer,
+                                  PercentEncoded(account.name), response->totp_secret()));
+    response->set_totp_required(sessions_.requires_totp());
+    response->set_has_totp(account.open.has_totp());
+    return absl::OkStatus();
+  }
+
+  absl::Status Accept(WebCall& web, const admin::InvitationAcceptRequest& request,
+                      admin::InvitationAcceptResponse* response) {
+    // The deadline also covers the hashing.
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const Account account,
+        passwords_.Accept(request, sessions_.requires_totp(), WriteDeadline() + absl::Seconds(10)));
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, web));
+    LogLogin(web, response->session(), "invitation");
+    return absl::OkStatus();
+  }
+
+  const SessionServiceParts parts_;
+  ConsoleSessions& sessions_;
+  PasswordLogin passwords_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeSessionService(SessionServiceParts parts) {
+  return std::make_unique<SessionService>(std::move(parts));
+}
+
+}  // namespace holdfast::node

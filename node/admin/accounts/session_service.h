@@ -1,0 +1,27 @@
+// node/admin/accounts/session_service.h
+// The admin service for logins to the console (Sessions of proto/accounts.proto).
+// Threads:  gRPC's.
+// Lifetime: everything in the parts outlives the service.
+#pragma once
+
+#include <grpcpp/impl/service_type.h>
+
+#include <memory>
+
+#include "node/admin/accounts/console_links.h"
+#include "node/admin/accounts/sessions.h"
+#include "node/security/auth/auth_throttle.h"
+
+namespace holdfast::node {
+
+struct SessionServiceParts {
+  std::shared_ptr<ConsoleSessions> sessions;
+  RecordStore& records;
+  AuthThrottle& throttle;
+  const Clock& clock;
+  ConsoleAddresses addresses;
+};
+
+std::unique_ptr<grpc::Service> MakeSessionService(SessionServiceParts parts);
+
+}  // namespace holdfast::node
