@@ -156,8 +156,6 @@ absl::StatusOr<RelayConversion> PlanRelayConversion(const std::string& policy_te
                               profile_name, node::DurationText(profile->second.expiry)));
   plan.policy = policy_text;
   RemoveRelayEntries(domains, &plan);
-  // The node refuses an empty text.
-  if (Trimmed(plan.policy).empty()) plan.policy = "# All settings have their defaults.\n";
   return plan;
 }
 

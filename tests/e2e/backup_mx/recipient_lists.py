@@ -4,17 +4,20 @@ maps (`postmap -q`) and for the expansion of a virtual map.
   ops/dev run tests/e2e/backup_mx/recipient_lists.py [--only PART]
 """
 
+import concurrent.futures
 import contextlib
 import json
 import os
 import random
 import smtplib
 import sys
+import threading
 
 import cases
 import dns_responder
 import emails
 import harness
+import hosted_world
 import postfix
 import sink as sink_module
 import tools
@@ -145,6 +148,140 @@ def missing_columns_keep_their_values():
         expect_refused(node.cli("hosted", "load", "-", input_text="b.test OK", check=False), "b.test has no primary")
 
 
+def expect_said(run, code, *parts):
+    expect(run.returncode == code and all(part in run.stdout + run.stderr for part in parts),
+           f"expected {parts}, got exit code {run.returncode}: {run.stdout}{run.stderr}")
+
+
+def a_complete_export_of_recipients_skips_only_domains_with_problems():
+    many = [f"user{number:02}@c.test" for number in range(20)]
+    with started_node() as node:
+        host(node, [f"{letter}.test" for letter in "abcde"])
+        load(node, "\n".join(["ann@a.test", "eve@b.test", *many, "x@d.test", "x@e.test"]))
+        expect_said(load(node, "ann@a.test\neva@b.test\n"), 0, "+1 -1", "c.test, d.test, e.test")
+        export = "new@a.test\neva@b.test\nuser00@c.test\ny@d.test\n(y@d.test\nx@foreign.test\n"
+        expect_refused(load(node, export + "cut", "--complete", check=False), "input:7:")
+        expect_refused(load(node, "", "--complete", check=False), "no addresses")
+        dry = json.loads(load(node, export, "--complete", "--dry-run", "--output", "json", check=False).stdout)
+        expect_equal({one["domain"]: one["needs_force"] for one in dry["skipped"]},
+                     {"c.test": True, "d.test": False, "e.test": True, "foreign.test": False}, "skipped")
+        expect_said(load(node, export, "--complete", check=False), 1, "+1 -1", "from 20 to 1", "input:5: d.test")
+        expect_equal(node.cli("recipients", "export").stdout.split(),
+                     ["new@a.test", "eva@b.test", *many, "x@d.test", "x@e.test"], "the lists")
+        load(node, export, "--complete", "--domain", "c.test,e.test", "--force")
+        export = "new@a.test\neva@b.test\nuser00@c.test\nx@d.test\n"
+        expect_said(load(node, export, "--complete"), 0, "+0 -0")
+        expect_equal(rcpt_codes(node.smtp_port, ["x@e.test"]), {"x@e.test": 550}, "the emptied list")
+        run = load(node, "dn: x\nmail: new@a.test\notherMailbox: o@a.test\nforward: o@foreign.test\n")
+        expect("`otherMailbox` were not read (see line 3)" in run.stderr and "forward" not in run.stderr, run.stderr)
+
+
+def a_complete_export_removes_deleted_aliases():
+    def exported():
+        return node.cli("recipients", "export", "--aliases").stdout
+
+    kept = "x@b.test y@b.test\n"
+    many = "".join(f"u{number:02}@c.test y@c.test\n" for number in range(11))
+    with started_node() as node:
+        host(node, ["a.test", "b.test", "c.test"])
+        load(node, "ann@a.test bob@a.test\n" + kept + many, "--aliases")
+        expect_said(load(node, kept + many, "--aliases"), 0, "+0 -0", "without --complete: the lists of a.test")
+        expect_said(load(node, kept, "--aliases", "--complete", check=False), 1, "+0 -0", "--domain a.test --force")
+        expect_said(load(node, kept + many, "--aliases", "--complete"), 0, "+0 -1")
+        expect_equal(exported(), kept + many, "the aliases")
+        for number, bad in enumerate(("x@b.test x@foreign.test\n", "x@b.test |run\n")):
+            new = f"new{number}@a.test bob@a.test\n"
+            expect_said(load(node, new + bad + many, "--aliases", "--complete", check=False), 1, "input:2: b.test")
+            expect_equal(exported(), new + kept + many, "the aliases beside a refused one")
+
+
+def a_complete_export_removes_deleted_domains():
+    with started_node() as node:
+        def run(text, *options):
+            return node.cli("hosted", "import", "-", "--primary", "mx", *options, input_text=text, check=False)
+
+        def hosted():
+            return [row.split(",")[:2] for row in node.cli("hosted", "export").stdout.split()[1:]]
+
+        expect_refused(run("a.test, b.test\n"), "input:1:", "--format list")
+        expect_said(run("a.test, b.test c.test\n", "--format", "list"), 0, "3 added")
+        expect_said(run("a.test: alice\n*: nobody\n"), 0, "1 unchanged", "line 2", "b.test, c.test")
+        export = "a.test [x.invalid] nosuch\nb.test\nd.test\n"
+        expect_said(run(export, "--complete", "--dry-run"), 1, "1 removed")
+        expect_said(run(export, "--complete"), 1, "input:1: a.test was skipped", "1 added", "1 removed")
+        expect_equal(hosted(), [[name, name] for name in ("a.test", "b.test", "d.test")], "domains and primaries")
+        host(node, [f"d{number}.test" for number in range(10)])
+        expect_said(run("a.test\n", "--complete"), 1, "lacks 12 of 13 domains", "0 removed")
+        expect_said(run("a.test\n", "--complete", "--force"), 0, "12 removed")
+        host(node, ["queued.test"], f"[127.0.0.1]:{harness.free_port()}")
+        with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", 60) as client:
+            client.sendmail("sender@client.test", ["x@queued.test"], "Subject: waits\r\n\r\nx\r\n")
+        wait_until(lambda: node.cli_json("hosted", "show", "queued.test")["state"]["waiting_messages"] == "1", 60,
+                   "the message is counted", 0.5)
+        expect_said(run("a.test\n", "--complete"), 1, "queued mail", "0 removed")
+
+
+def the_primary_decides_on_bounces_to_srs_and_batv_addresses():
+    signed = ["SRS0=ab12=cd=far.test=joe@customer.test", "prvs=1234abcdef=bob@customer.test"]
+    unlisted = ["carl@customer.test", "prvs=1234abcdef=carl@customer.test"]
+    with hosted_world.World(users=[*hosted_world.USERS, *signed, *unlisted]) as world:
+        def reply(address, sender=""):
+            def final():
+                code = world.send([address], address[:4], sender=sender)[0]
+                return code if code // 100 != 4 else None
+            return wait_until(final, 60, f"a final reply for {address}", 0.3)
+
+        world.load_recipients(hosted_world.USERS)
+        for address in signed:
+            expect_equal((reply(address), reply(address, hosted_world.SENDER)), (250, 550), address)
+            expect_equal(world.wait_delivered(address[:4]), [address], "the mailbox")
+        for address in [*unlisted, signed[0].replace("ab12", "fake")]:
+            expect_equal(reply(address), 550, address)
+
+
+def a_relay_domain_is_converted_without_a_refusal():
+    with sink_module.Sink() as primary, hosted_world.World(3, domains=(), postfix_primary=False, policy=(
+            '# Customers\nrelay_domains { domain: "a.test" recipients: "ann" }\n'
+            f'routes {{ destination: "a.test" next_hop: "[127.0.0.1]:{primary.port}" '
+            'ehlo_name: "x.test" }\n')) as world:
+        replies = {node.smtp_port: [] for node in world.nodes}
+        done = threading.Event()
+
+        def client(node):
+            while not done.is_set():
+                identity = f"{node.smtp_port}-{len(replies[node.smtp_port])}"
+                replies[node.smtp_port].append((world.send(["ann@a.test"], identity, node)[0],
+                                                world.rcpt("bob@a.test", node)[0]))
+
+        def wait_for_more():
+            before = {port: len(codes) for port, codes in replies.items()}
+            wait_until(lambda: all((250, 550) in replies[port][count + 1:] for port, count in before.items()), 60,
+                       "every node has answered again")
+
+        cli = world.nodes[1].cli
+        expect_said(cli("hosted", "add", "a.test", "--primary", "mx", check=False), 1, "hosted convert")
+        expect_refused(cli("hosted", "convert", "a.test", check=False), "ehlo_name", "--force")
+        cli("hosted", "convert", "a.test", "--force", "--dry-run")
+        expect_equal(world.node.cli_json("hosted", "list")["total"], 0, "domains before the conversion")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            clients = [pool.submit(client, node) for node in world.nodes]
+            try:
+                wait_for_more()
+                expect_said(cli("hosted", "convert", "a.test", "--force"), 0, "is now hosted", "1 recipient")
+                wait_for_more()
+            finally:
+                done.set()
+            for one in clients:
+                one.result()
+        pairs = sum(replies.values(), [])
+        expect_equal([pair for pair in pairs if pair[0] >= 500 or pair[1] == 250], [], "wrong replies")
+        wait_until(lambda: len(primary.records()) >= sum(pair[0] == 250 for pair in pairs), 60, "all mail arrives")
+        policy = cli("policy", "show").stdout
+        expect("# Customers" in policy and '"a.test"' not in policy, policy)
+        expect_equal(cli("recipients", "export").stdout, "ann@a.test\n", "the list")
+        return f"{len(pairs)} messages"
+
+
 def exports_can_be_loaded_again():
     exchange = ('#TYPE Selected.Mailbox\r\n"Name";"EmailAddresses";"Password"\r\n'
                 '"Jörg";"SMTP:Jörg@bücher.test X500:/o=A/ou=B C smtp:#team@a.test";"hunter2"\r\n')
@@ -254,4 +391,7 @@ if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(function.__name__.replace("_", " "), function) for function in (
         samples_agree_with_postmap, a_refused_load_changes_nothing, mailboxes_are_not_lost_by_mistake,
         missing_columns_keep_their_values, exports_can_be_loaded_again, bad_aliases_are_refused_by_line,
+        a_complete_export_of_recipients_skips_only_domains_with_problems, a_complete_export_removes_deleted_aliases,
+        a_complete_export_removes_deleted_domains, the_primary_decides_on_bounces_to_srs_and_batv_addresses,
+        a_relay_domain_is_converted_without_a_refusal,
         expansions_equal_those_of_postfix, large_postfix_maps_are_imported_as_files)]))

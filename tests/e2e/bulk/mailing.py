@@ -62,9 +62,9 @@ def bad_input(world):
     good = "email\nnever@x.example\n"
     for rows, subject, flags, words in (
             (LISTS / "libreoffice.xlsx", "x", [], "save it as"),
-            ("email,name\nnever@x.example,A\nnever2@x.example\n", "x", [], "list.csv:3: the row has 1 cell"),
+            ("email,name\nnever@x.example,A\nnever2@x.example\n", "{{name}}", [], "list.csv:3: the row ends"),
             ('email,name\nnever@x.example,"A\n', "x", [], "list.csv:2: a double quote is not closed"),
-            ("who,name\nnever@x.example,A\n", "x", [], "--column"),
+            ("who,boss\nnever@x.example,never2@x.example\n", "x", [], "--column"),
             (good + "never at x\n", "x", [], "list.csv:3: `never at x`"),
             (good, "{{city}}", [], "the columns are: email"),
             ('email,city\nnever@x.example,A\nnever2@x.example,"A\nBcc: b@x.example"\n', "{{city}}", [], "list.csv:3:"),
