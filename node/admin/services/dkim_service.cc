@@ -228,7 +228,7 @@ class DkimService final : public admin::Dkim::Service {
     for (const std::string& domain : domains) {
       const std::vector<DomainKey> keys = KeysInUse(DomainKeys(*records, domain));
       for (const DomainKey& key : keys) {
-        Show(domain, keys, key, /*with_records=*/false, response->add_keys());
+        Show(domain, keys, key, /*with_records=*/!only.empty(), response->add_keys());
       }
     }
     return absl::OkStatus();
