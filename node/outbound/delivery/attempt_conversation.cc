@@ -79,6 +79,11 @@ void ExtendHostFailure(const HostFailover& failover, std::vector<size_t>* positi
   result->recipients = std::vector<smtp::RecipientOutcome>(positions->size(), first);
 }
 
+void LogConversion(const AttemptTask& task, std::string_view converted) {
+  if (converted.empty()) return;
+  Log(LogLevel::kInfo, "converted", {{"queue_id", task.queue_id}, {"reason", converted}});
+}
+
 }  // namespace
 
 AttemptConversation::AttemptConversation(AttemptRunner& runner, AttemptPlace place,
@@ -486,10 +491,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     TakeOwnFailure(fitted.status(), stored);
     co_return;
   }
-  if (!content.converted().empty()) {
-    Log(LogLevel::kInfo, "converted",
-        {{"queue_id", task_->queue_id}, {"reason", content.converted()}});
-  }
+  LogConversion(*task_, content.converted());
   PrefixedContent prefixed(content);
   SignedContent leaving(prefixed, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
   absl::Status signing;
@@ -500,17 +502,14 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   if (signing.ok()) {
     signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());
   }
-  if (!signing.ok()) {
-    TakeOwnFailure(signing, stored);
-    co_return;
-  }
-  if (aborted_) co_return;
+  if (!signing.ok()) TakeOwnFailure(signing, stored);
+  if (!signing.ok() || aborted_) co_return;
   if (!leaving.key_problem().empty()) {
     AwaitKey(positions, leaving.key_problem());
     co_return;
   }
-  fitted->content_bytes += prefixed.field_bytes() + leaving.field_bytes();
-  fitted->content_bytes -= prefixed.replaced_bytes();
+  fitted->content_bytes +=
+      prefixed.field_bytes() + leaving.field_bytes() - prefixed.replaced_bytes();
   smtp::TransactionResult result = co_await connection_->Send(*std::move(fitted), leaving, *this);
   if (!result.own_failure.ok() && !result.dot_sent) {
     TakeOwnFailure(result.own_failure, stored);

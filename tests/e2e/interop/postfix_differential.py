@@ -9,52 +9,24 @@ fixed.
 """
 
 import argparse
-import base64
 import collections
 import contextlib
 import dataclasses
 import json
-import os
-import pathlib
 import re
 import smtplib
-import ssl
-import subprocess
 import sys
-import tempfile
-from collections.abc import Iterator
 
-import certs
-import dns_responder
 import harness
 import netns
 import postfix
 import postfix_configurations as configurations
-import sasl
-import scripted_smtp
 import tools
 from cases import Cases, expect, wait_until
 from postfix_configurations import Configuration, Offer
+from postfix_world import Arrival, World, private_world
 
 SECONDS = 60
-MAIN = """inet_interfaces = all
-relayhost =
-smtp_host_lookup = dns
-notify_classes =
-smtp_tls_CAfile = /etc/ssl/certs/ca-certificates.crt
-smtp_sasl_security_options =
-smtp_connection_cache_on_demand = no
-default_destination_concurrency_failed_cohort_limit = 1000
-minimal_backoff_time = 1h
-maximal_backoff_time = 1h
-in_flow_delay = 0
-smtpd_tls_security_level = may
-smtpd_tls_cert_file = {folder}/self-signed.pem
-smtpd_tls_key_file = {folder}/self-signed.key
-smtpd_peername_lookup = no
-smtpd_error_sleep_time = 0
-smtpd_hard_error_limit = 1000
-"""
 # Settings whose NOT POSSIBLE lines can explain that the node refuses what Postfix accepted.
 ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_security_level|relay_domains|\d+")
 # The reply for a recipient whose transport is `error` or `retry`.
@@ -66,82 +38,9 @@ OTHER_LOGIN = "own login is used|its login is not used|login needs a host"
 
 
 @dataclasses.dataclass(frozen=True)
-class Arrival:
-    address: str
-    port: int
-    ehlo: str
-    user: str
-    tls: bool
-
-
-def record_arrival(arrivals: dict[str, Arrival], session: scripted_smtp.Session) -> None:
-    # A bounce quotes the subject in its body.
-    if found := re.search(rb"^Subject: (offer \S+)", session.content.partition(b"\r\n\r\n")[0], re.M):
-        login = session.last.get("AUTH")
-        user = base64.b64decode(login.split()[2]).decode().split("\0", 1)[1] if login else ""
-        ehlo = session.last.get("EHLO", "").partition(" ")[2]
-        arrivals[found[1].decode()] = Arrival(*session.socket.getsockname(), ehlo, user, session.tls)
-
-
-@dataclasses.dataclass
-class World:
-    folder: pathlib.Path
-    old: postfix.Postfix
-    settings: dict[str, str]  # Of every main.cf.
-    arrivals: dict[str, Arrival]  # By subject.
-    totals: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
-
-
-@dataclasses.dataclass(frozen=True)
 class Outcome:
     reply: str  # Empty: accepted.
     arrival: Arrival | None
-
-
-def make_certificate(folder: pathlib.Path, name: str, hosts: list[str]) -> ssl.SSLContext:
-    names = ",".join(f"DNS:{host}" for host in hosts)
-    tools.run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                      "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}",
-                      "-keyout", str(folder / f"{name}.key"), "-out", str(folder / f"{name}.pem")])
-    return certs.server_context(folder / f"{name}.pem", folder / f"{name}.key")
-
-
-def zone() -> dict[str, dns_responder.Answer]:
-    records = collections.defaultdict(list)
-    for host, (address, _) in configurations.HOSTS.items():
-        records[host].append((dns_responder.A, address))
-    for domain, host in configurations.MX.items():
-        records[domain].append((dns_responder.MX, f"10 {host}"))
-    return {name: dns_responder.Answer(tuple(found)) for name, found in records.items()}
-
-
-@contextlib.contextmanager
-def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World]:
-    """Inside the namespaces, where every IPv4 address is local."""
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    subprocess.run(["ip", "route", "add", "local", "0.0.0.0/0", "dev", "lo"], check=True)
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, contextlib.ExitStack() as stack:
-        folder = pathlib.Path(name)
-        contexts = {}
-        for kind in ("trusted", "self-signed"):
-            hosts = {host: address for host, (address, own) in configurations.HOSTS.items() if own == kind}
-            contexts.update(dict.fromkeys(hosts.values(), make_certificate(folder, kind, list(hosts))))
-        (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
-        for own, path in (("resolv.conf", "/etc/resolv.conf"), ("trusted.pem", "/etc/ssl/certs/ca-certificates.crt")):
-            subprocess.run(["mount", "--bind", str(folder / own), os.path.realpath(path)], check=True)
-        tools.create_secrets_key(folder / "secrets.key")
-        stack.enter_context(dns_responder.Responder(zone() | more_names, port=53))
-        arrivals: dict[str, Arrival] = {}
-        answers = {"DOT": lambda session: record_arrival(arrivals, session)}
-        for port in configurations.HOP_PORTS:
-            stack.enter_context(scripted_smtp.Host("0.0.0.0", port, answers, contexts, keywords=("AUTH PLAIN",)))
-        passwords = stack.enter_context(sasl.Passwords(configurations.USER, configurations.PASSWORD))
-        lines = [line for line in passwords.settings().splitlines(True) if "_type" in line or "_path" in line]
-        old = stack.enter_context(postfix.Postfix(0, MAIN.format(folder=folder) + "".join(lines)))
-        # Each name once: with many warnings about repeated ones, postlogd blocks on its own socket.
-        settings = dict(re.findall(r"^(\w+) = ?(.*)", (old.directory / "config" / "main.cf").read_text(), re.M))
-        del settings["mynetworks"]
-        yield World(folder, old, settings, arrivals)
 
 
 def send(client: smtplib.SMTP, offer: Offer, subject: str) -> str:

@@ -1,4 +1,4 @@
-"""The inbound checks of `holdfast import postfix` against a private Postfix, in the world of postfix_differential.py.
+"""The inbound checks of `holdfast import postfix` against a private Postfix, in a network namespace.
 
 With random restrictions and access tables, both must give an untrusted client's RCPT the same class of reply, except
 as docs/guides/from-postfix.md says. One more configuration has verification, LMTP and no SMTPUTF8.
@@ -17,7 +17,7 @@ import sys
 import harness
 import netns
 import postfix
-import postfix_differential
+import postfix_world
 import scripted_smtp
 from cases import Cases, expect, expect_equal, wait_until
 from dns_responder import A, MX, PTR, SERVFAIL, TXT, Answer
@@ -167,7 +167,7 @@ def main():
     counter = Cases()
     netns.require()
     settings = harness.NodeOptions(listener_extra="roles: MX", node_extra='resolver { trust_anchor_file: "off" }')
-    with postfix_differential.private_world(ZONE) as world, harness.Node(settings) as node:
+    with postfix_world.private_world(ZONE) as world, harness.Node(settings) as node:
         node.start()
         for seed in range(options.seed, options.seed + options.count):
             counter.run(f"configuration {seed}", compare, world, node, seed)
