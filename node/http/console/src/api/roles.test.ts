@@ -11,7 +11,7 @@ test("the help desk ranks between viewer and operator", () => {
     [false, false, true, true],
   );
   assert.deepEqual(
-    roles.map((role) => mayCall(role, Admin.method.queueCat)),
+    roles.map((role) => mayCall(role, Admin.method.queueRelease)),
     [false, false, false, true],
   );
 });

@@ -17,7 +17,8 @@ export function quote(word: string): string {
 
 /**
  * A command line that is safe to paste. `subcommand` is trusted; no other value can become an option
- * or shell syntax. Empty and false options are left out, and a list repeats its option.
+ * or shell syntax. Empty and false options are left out, and a list gives its option for each
+ * element, even an empty one.
  */
 export function holdfast(
   subcommand: string,
@@ -26,7 +27,7 @@ export function holdfast(
 ) {
   const flags = Object.entries(options).flatMap(([name, values]) =>
     [values].flat().flatMap((value) => {
-      if (value === undefined || value === false || value === "") return [];
+      if (value === undefined || value === false || values === "") return [];
       if (value === true) return `--${name}`;
       const text = String(value);
       return `--${name}${text.startsWith("-") ? "=" : " "}${quote(text)}`;

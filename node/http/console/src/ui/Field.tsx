@@ -16,7 +16,15 @@ export interface FieldSpec
   > {
   label: string;
   /** The value of a checkbox is "on" or "". */
-  type?: "text" | "password" | "number" | "url" | "datetime-local" | "checkbox" | "textarea";
+  type?:
+    | "text"
+    | "password"
+    | "number"
+    | "url"
+    | "date"
+    | "datetime-local"
+    | "checkbox"
+    | "textarea";
   /** Makes it a choice: titles by value. */
   options?: Record<string, string>;
   initial?: string;

@@ -1,6 +1,6 @@
 import { ChevronRight, Inbox, type LucideIcon, Search, X } from "lucide-react";
 import { type ReactNode, useEffect, useId, useRef } from "react";
-import { href, navigate, useRoute, visible } from "@/lib";
+import { href, navigate, type Params, useRoute, visible } from "@/lib";
 import type { Tone } from "./Status";
 import { Text } from "./Text";
 
@@ -125,14 +125,14 @@ export function Card({ title, note, actions, className = "", children }: CardPro
 }
 
 /** Links that set the parameter `tab`. The first tab has the key "". */
-export function Tabs({ tabs }: { tabs: Record<string, ReactNode> }) {
+export function Tabs({ tabs, keep }: { tabs: Record<string, ReactNode>; keep?: Params }) {
   const { page, params } = useRoute();
   return (
     <nav className="tabs" aria-label="Views">
       {Object.entries(tabs).map(([tab, title]) => (
         <a
           key={tab}
-          href={href(page, { tab })}
+          href={href(page, { ...keep, tab })}
           aria-current={tab === (params.tab ?? "") ? "page" : undefined}
         >
           {title}

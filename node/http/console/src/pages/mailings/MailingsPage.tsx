@@ -1,5 +1,114 @@
-import { Page } from "@/ui";
+import { type Mailing, Mailings } from "@proto/mailing_pb";
+import { Plus, Send } from "lucide-react";
+import { usePages } from "@/api";
+import { href, navigate, to, useParams } from "@/lib";
+import {
+  Button,
+  type Column,
+  CountLink,
+  Empty,
+  Incomplete,
+  Loaded,
+  MailingLink,
+  Page,
+  SenderLink,
+  Table,
+  Time,
+} from "@/ui";
+import { MailingDetails } from "./MailingDetails";
+import { countsOf, nameOf, ProgressBar, StateBadge } from "./progress";
+
+const COLUMNS: Column<Mailing>[] = [
+  { title: "Mailing", kind: "grow", cell: (row) => <MailingLink id={row.id} name={nameOf(row)} /> },
+  { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+  {
+    title: "Progress",
+    kind: "grow",
+    optional: true,
+    cell: (row) => <ProgressBar of={countsOf(row)} />,
+  },
+  {
+    title: "Recipients",
+    kind: "number",
+    cell: (row) => (
+      <CountLink value={countsOf(row).accepted} href={to.search({ mailing: row.id })} />
+    ),
+  },
+  {
+    title: "Delivered",
+    kind: "number",
+    cell: (row) => (
+      <CountLink
+        value={countsOf(row).delivered}
+        href={to.search({ mailing: row.id, status: "delivered" })}
+      />
+    ),
+  },
+  {
+    title: "Failed",
+    kind: "number",
+    cell: (row) => (
+      <CountLink
+        value={countsOf(row).failed}
+        href={href("mailings", { id: row.id, tab: "failures" })}
+      />
+    ),
+  },
+  { title: "Sender", optional: true, cell: ({ user }) => <SenderLink name={user} /> },
+  {
+    title: "Start",
+    optional: true,
+    cell: ({ startAt, created }) => <Time at={startAt ?? created} />,
+  },
+];
+
+function MailingList() {
+  const list = usePages(
+    Mailings.method.listMailings,
+    {},
+    {
+      rows: ({ mailings }) => mailings,
+      next: ({ next }) => (next ? { after: next } : undefined),
+    },
+  );
+  return (
+    <Page
+      title="Mailings"
+      description="Templates sent to lists, and campaigns submitted by SMTP or the HTTP API."
+      actions={
+        <Button
+          kind="primary"
+          icon={Plus}
+          method={Mailings.method.createMailing}
+          onClick={() => navigate(href("new-mailing"))}
+        >
+          New mailing
+        </Button>
+      }
+    >
+      <Incomplete of={list.pages} />
+      <Loaded query={list}>
+        {(rows) => (
+          <Table
+            label="Mailings"
+            columns={COLUMNS}
+            rows={rows}
+            rowKey={({ id }) => id}
+            rowHref={({ id }) => to.mailing(id)}
+            more={list.more}
+            empty={
+              <Empty icon={Send} title="No mailings yet">
+                Choose New mailing to send a template to the recipients in a CSV file.
+              </Empty>
+            }
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}
 
 export default function MailingsPage() {
-  return <Page title="Mailings" />;
+  const { id } = useParams();
+  return id ? <MailingDetails key={id} id={id} /> : <MailingList />;
 }

@@ -1,5 +1,87 @@
-import { Page } from "@/ui";
+import "./new-mailing.css";
+import { Mailings } from "@proto/mailing_pb";
+import { Send } from "lucide-react";
+import { type ReactElement, useRef } from "react";
+import { href } from "@/lib";
+import { Button, Card, Field, openDialog, Page } from "@/ui";
+import { SendDialog, TestDialog } from "./dialogs";
+import { drafts, edit, type TextField } from "./draft";
+import { Recipients, useList } from "./Recipients";
 
 export default function NewMailingPage() {
-  return <Page title="new-mailing" />;
+  const draft = drafts.useValue();
+  const hasRecipients = Boolean(useList(draft).data?.valid);
+  const form = useRef<HTMLFormElement>(null);
+  const bind = (name: TextField) => ({
+    value: draft[name],
+    onChange: (value: string) => edit({ [name]: value }),
+  });
+  const opens = (dialog: ReactElement) => ({
+    method: Mailings.method.createMailing,
+    disabled: !hasRecipients,
+    title: hasRecipients ? undefined : "Choose the recipients first",
+    onClick: () => form.current?.reportValidity() && openDialog(dialog),
+  });
+  return (
+    <Page
+      parent={{ title: "Mailings", href: href("mailings") }}
+      title="New mailing"
+      actions={
+        <>
+          <Button {...opens(<TestDialog draft={draft} />)}>Send a test</Button>
+          <Button kind="primary" icon={Send} {...opens(<SendDialog draft={draft} />)}>
+            Review and send
+          </Button>
+        </>
+      }
+    >
+      <form className="new-mailing" ref={form}>
+        <Recipients draft={draft} />
+        <Card
+          title="Message"
+          note="A column of the list becomes a variable, such as {{first_name}}."
+          className="new-mailing-message"
+        >
+          <div className="fields">
+            <Field
+              label="From"
+              required
+              half
+              placeholder="Shop <news@shop.example>"
+              {...bind("from")}
+            />
+            <Field label="Reply to" half placeholder="Optional" {...bind("replyTo")} />
+            <Field label="Subject" required {...bind("subject")} />
+            <Field
+              label="HTML"
+              type="textarea"
+              hint="{{unsubscribe_url}} is the recipient's unsubscribe link."
+              {...bind("html")}
+            />
+            <Field label="Plain text" type="textarea" required={!draft.html} {...bind("text")} />
+          </div>
+        </Card>
+        <Card title="Delivery">
+          <div className="fields">
+            <Field label="Name" placeholder="For the list of mailings" {...bind("name")} />
+            <Field
+              label="Sender"
+              half
+              placeholder="None"
+              hint="Its limits and suppressions apply."
+              {...bind("user")}
+            />
+            <Field label="Stream" half placeholder="bulk" {...bind("stream")} />
+            <Field
+              label="Start"
+              type="datetime-local"
+              hint="Leave it empty to start at once."
+              {...bind("startAt")}
+            />
+            <Field label="Give up at" type="datetime-local" {...bind("notAfter")} />
+          </div>
+        </Card>
+      </form>
+    </Page>
+  );
 }

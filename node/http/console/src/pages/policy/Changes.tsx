@@ -1,0 +1,118 @@
+import { Admin, type PolicyProblem } from "@proto/admin_pb";
+import { change, useRead } from "@/api";
+import { holdfast, visible } from "@/lib";
+import { FormDialog, Loaded, Notice, REASON, Text, type Tone } from "@/ui";
+
+const { policyApply, policyDiff } = Admin.method;
+const TONES: Record<string, Tone> = { "+": "well", "-": "trouble", "@": "neutral" };
+
+const linesOf = (problems: PolicyProblem[]) =>
+  problems.map(({ line, text }) => (line ? `Line ${line}: ${text}` : text)).join("\n");
+
+export function Problems({
+  of,
+}: {
+  of?: { problems: PolicyProblem[]; warnings: PolicyProblem[] };
+}) {
+  const notice = (tone: Tone, list: PolicyProblem[] = []) =>
+    list.length > 0 && (
+      <Notice tone={tone}>
+        <span className="lines">
+          <Text>{linesOf(list)}</Text>
+        </span>
+      </Notice>
+    );
+  return (
+    <>
+      {notice("trouble", of?.problems)}
+      {notice("attention", of?.warnings)}
+    </>
+  );
+}
+
+function Diff({ diff }: { diff: string }) {
+  if (!diff) return <p className="soft">No setting differs.</p>;
+  const lines = [...diff.matchAll(/^(?!--- |\+\+\+ ).+/gm)];
+  return (
+    <pre className="policy-diff">
+      {lines.map(({ 0: line, index }) => (
+        <span key={index} data-tone={TONES[line.charAt(0)]}>
+          {visible(line)}
+        </span>
+      ))}
+    </pre>
+  );
+}
+
+export function VersionDiff({ from, to }: { from: bigint; to: bigint }) {
+  // In a request, version 0 means the current one.
+  const query = useRead(
+    policyDiff,
+    { fromVersion: from, toVersion: to },
+    { every: false, enabled: from > 0n },
+  );
+  if (from === 0n) return <p className="soft">There is no earlier version to compare with.</p>;
+  return <Loaded query={query}>{({ diff }) => <Diff diff={diff} />}</Loaded>;
+}
+
+interface ApplyProps {
+  text: string;
+  /** The change is refused unless this version is still current. */
+  base: bigint;
+  /** The version that `text` comes from, in a rollback. */
+  earlier?: bigint;
+  onApplied?: () => void;
+}
+
+export function ApplyDialog({ text, base, earlier, onApplied }: ApplyProps) {
+  // An empty text would select `to_version`.
+  const compared = earlier ? { toVersion: earlier } : { policyText: text || "\n" };
+  const review = useRead(policyDiff, { fromVersion: base, ...compared }, { every: false });
+
+  async function apply({ reason }: { reason: string }) {
+    const applied = await change(policyApply, {
+      policyText: text,
+      expectedVersion: base,
+      comment: reason,
+      earlier: Boolean(earlier),
+    });
+    if (applied.problems.length > 0) throw new Error(linesOf(applied.problems));
+    if (applied.unchanged) throw new Error("No setting differs, so no version was created.");
+    onApplied?.();
+    const done = `Version ${applied.version} is in force.`;
+    if (applied.warnings.length <= (review.data?.warnings.length ?? 0)) return done;
+    return (
+      <>
+        <Notice tone="well">{done}</Notice>
+        <Problems of={applied} />
+      </>
+    );
+  }
+
+  return (
+    <FormDialog
+      wide
+      title={earlier ? `Roll back to version ${earlier}` : "Apply the policy"}
+      submit={earlier ? "Roll back" : "Apply"}
+      method={policyApply}
+      disabled={review.data?.problems.length !== 0}
+      fields={{ reason: { ...REASON, initial: earlier ? `rollback to version ${earlier}` : "" } }}
+      command={({ reason }) =>
+        earlier
+          ? holdfast("policy rollback", [earlier], { reason })
+          : holdfast("policy apply", ["policy.textproto"], { "expected-version": base, reason })
+      }
+      run={apply}
+    >
+      <p>These changes to version {base} take effect on all nodes, also for queued mail.</p>
+      <Loaded query={review}>
+        {(data) => (
+          <>
+            {data.problems.length === 0 && <Diff diff={data.diff} />}
+            <Problems of={data} />
+          </>
+        )}
+      </Loaded>
+    </FormDialog>
+  );
+}

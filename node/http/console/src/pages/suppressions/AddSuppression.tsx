@@ -1,0 +1,42 @@
+import { SuppressionTable } from "@proto/suppression_pb";
+import { Plus } from "lucide-react";
+import { change } from "@/api";
+import { holdfast, navigate, to } from "@/lib";
+import { Action } from "@/ui";
+import { CAUSES } from "./entries";
+
+const { suppressionAdd } = SuppressionTable.method;
+
+export function AddSuppression({ initial }: { initial: string }) {
+  return (
+    <Action
+      label="Add suppression"
+      submit="Suppress"
+      kind="primary"
+      icon={Plus}
+      method={suppressionAdd}
+      fields={{
+        address: { label: "Address", required: true, initial, half: true, inputMode: "email" },
+        cause: { label: "Cause", options: CAUSES, half: true },
+        user: { label: "Sender", placeholder: "Everybody", half: true },
+        stream: { label: "Stream", placeholder: "All; bulk mail for an opt-out", half: true },
+        note: { label: "Note", maxLength: 200 },
+      }}
+      command={({ address, ...options }) =>
+        holdfast("suppression add", [address || "ADDRESS"], options)
+      }
+      run={async ({ address, cause, user, stream, note }) => {
+        const entry = { address, reason: cause, owner: user || "*", stream, note };
+        const { problems, added, removedLater } = await change(suppressionAdd, {
+          entries: [entry],
+        });
+        if (problems[0]) throw new Error(problems[0].text);
+        if (removedLater) throw new Error("This suppression was lifted just now. Try again.");
+        navigate(to.suppressions(address));
+        return added ? `Suppressed ${address}.` : `${address} was already suppressed.`;
+      }}
+    >
+      To add a whole list, use <code>holdfast suppression import</code>.
+    </Action>
+  );
+}

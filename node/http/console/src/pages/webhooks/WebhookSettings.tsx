@@ -1,0 +1,137 @@
+import { create } from "@bufbuild/protobuf";
+import { type Webhook, WebhookSettingsSchema, Webhooks } from "@proto/webhook_pb";
+import { Plus } from "lucide-react";
+import { change } from "@/api";
+import { holdfast, splitList } from "@/lib";
+import { Action, Copyable, Notice, REASON, type Values } from "@/ui";
+
+const { webhookAdd, webhookUpdate } = Webhooks.method;
+
+export const FORMATS: Record<string, string> = {
+  standard: "Standard Webhooks",
+  mailgun: "Mailgun",
+  listmonk: "listmonk",
+};
+
+export const LISTMONK_SECRET = {
+  label: "listmonk API user",
+  type: "password",
+  placeholder: "USER:TOKEN",
+  autoComplete: "new-password",
+  required: true,
+} as const;
+
+export function NewSecret({ secret }: { secret: string }) {
+  return (
+    <>
+      <Notice tone="well" title="Copy the signing secret now.">
+        It cannot be shown again.
+      </Notice>
+      <Copyable label="Copy the secret">{secret}</Copyable>
+    </>
+  );
+}
+
+function fieldsOf(settings = create(WebhookSettingsSchema)) {
+  return {
+    url: {
+      label: "URL",
+      type: "url",
+      required: true,
+      initial: settings.url,
+      hint: "For Basic authentication: https://USER:PASSWORD@HOST/PATH",
+    },
+    allow_http: {
+      label: "Allow unencrypted HTTP to other machines",
+      type: "checkbox",
+      initial: settings.allowHttp ? "on" : "",
+      when: ({ url }: Values<string>) => url?.startsWith("http:"),
+    },
+    types: {
+      label: "Events",
+      initial: settings.types.join(", "),
+      placeholder: "All",
+      hint: "Such as accepted, delivered, deferred, bounced, complained, unsubscribed.",
+    },
+    user: { label: "Sender", initial: settings.user, placeholder: "All", half: true },
+    stream: { label: "Stream", initial: settings.stream, placeholder: "All", half: true },
+  } as const;
+}
+
+/** The keys are the names of the fields in WebhookSettings. */
+type Typed = Values<keyof ReturnType<typeof fieldsOf>>;
+
+function settingsOf({ url, allow_http, types, user, stream }: Typed) {
+  return { url, allowHttp: Boolean(allow_http), types: splitList(types), user, stream };
+}
+
+function optionsOf({ allow_http, types, user, stream }: Typed) {
+  return { "allow-http": Boolean(allow_http), types: splitList(types).join(), user, stream };
+}
+
+export function AddWebhook() {
+  return (
+    <Action
+      label="Add webhook"
+      kind="primary"
+      icon={Plus}
+      method={webhookAdd}
+      fields={{
+        name: { label: "Name", required: true, maxLength: 64, half: true },
+        format: { label: "Format", options: FORMATS, half: true },
+        secret: { ...LISTMONK_SECRET, when: ({ format }) => format === "listmonk" },
+        ...fieldsOf(),
+      }}
+      command={({ name, format, ...typed }) =>
+        holdfast("webhook add", [name || "NAME", typed.url || "URL"], {
+          format,
+          ...optionsOf(typed),
+        })
+      }
+      run={async ({ name, format, secret, ...typed }) => {
+        const added = await change(webhookAdd, {
+          name,
+          secret,
+          settings: { ...settingsOf(typed), format },
+        });
+        return added.secret ? <NewSecret secret={added.secret} /> : `Added ${name}.`;
+      }}
+    />
+  );
+}
+
+export function EditWebhook({ webhook: { name, settings } }: { webhook: Webhook }) {
+  const specs = fieldsOf(settings);
+  const changed = (typed: Typed) =>
+    (Object.keys(specs) as (keyof Typed)[]).filter((key) => typed[key] !== specs[key].initial);
+
+  function command({ reason, ...typed }: Typed & { reason: string }) {
+    // A list passes an empty value on.
+    const option = (key: keyof Typed, value = typed[key]) =>
+      changed(typed).includes(key) && [value];
+    return holdfast("webhook change", [name], {
+      url: option("url"),
+      types: option("types", optionsOf(typed).types || "all"),
+      user: option("user"),
+      stream: option("stream"),
+      [typed.allow_http ? "allow-http" : "require-https"]: Boolean(option("allow_http")),
+      reason,
+    });
+  }
+  return (
+    <Action
+      label="Edit"
+      title={`Edit ${name}`}
+      submit="Save"
+      method={webhookUpdate}
+      fields={{ ...specs, reason: REASON }}
+      command={command}
+      run={async ({ reason, ...typed }) => {
+        const fields = changed(typed);
+        if (fields.length === 0) return "Nothing was changed.";
+        await change(webhookUpdate, { name, fields, settings: settingsOf(typed), reason });
+        return `Changed ${name}.`;
+      }}
+    />
+  );
+}
