@@ -72,6 +72,16 @@ struct Choice {
           filter.set_age_seconds_min(SecondsOf("--older-than", text));
         },
         "accepted at least this long ago: 30m, 4h, 2d");
+    verb->add_option_function<std::string>(
+        "--newer-than",
+        [this](const std::string& text) {
+          filter.set_age_seconds_max(SecondsOf("--newer-than", text));
+          if (filter.age_seconds_max() == 0)
+            throw CLI::ValidationError("--newer-than must be at least 1s");
+        },
+        "accepted less than this long ago");
+    verb->add_flag_callback(
+        "--quarantined", [this] { filter.set_quarantined(true); }, "only messages in quarantine");
   }
 };
 
@@ -89,6 +99,9 @@ bool NodeHasBuild(uint32_t level, std::string_view need, Session& session) {
 }
 
 bool NodeSupports(const admin::QueueFilter& filter, Session& session) {
+  if (filter.age_seconds_max() != 0 || filter.quarantined()) {
+    return NodeHasBuild(4, "--newer-than and --quarantined need version 0.4.0", session);
+  }
   return filter.next_hop().empty() || NodeHasBuild(3, "--next-hop needs version 0.3.0", session);
 }
 

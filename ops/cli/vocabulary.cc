@@ -36,7 +36,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"DATE", "--expires"},
     {"DIR", "--ca --data --directory --hosted --into --maildir --secrets"},
     {"DOMAIN", "--cname --destination --dkim --domain --return-domain --via"},
-    {"DURATION", "--deadline --for --keep-old --older-than --settle --step --timeout --wait"},
+    {"DURATION",
+     "--deadline --for --keep-old --newer-than --older-than --settle --step --timeout --wait"},
     {"FILE",
      "--acme-authority --attach --authority --bundle --certificate --config --daemon --file "
      "--headers --html --key "

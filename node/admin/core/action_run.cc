@@ -104,6 +104,8 @@ std::string ChoiceText(const admin::QueueActionRequest& request) {
   add("--client", filter.client());
   add("--state", std::string(StateName(filter.state())));
   if (filter.age_seconds_min() != 0) add("--older-than", format("{}s", filter.age_seconds_min()));
+  if (filter.age_seconds_max() != 0) add("--newer-than", format("{}s", filter.age_seconds_max()));
+  if (filter.quarantined()) text += text.empty() ? "--quarantined" : " --quarantined";
   add("--to", request.to_destination());
   return request.purge() ? text + " --purge" : text;
 }

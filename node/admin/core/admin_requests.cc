@@ -25,7 +25,7 @@ bool HasCondition(const admin::QueueFilter& filter) {
   return filter.all() || !filter.destination().empty() || !filter.sender().empty() ||
          !filter.recipient().empty() || !filter.user().empty() || !filter.client().empty() ||
          !filter.next_hop().empty() || filter.state() != admin::MESSAGE_STATE_UNSET ||
-         filter.age_seconds_min() != 0;
+         filter.age_seconds_min() != 0 || filter.age_seconds_max() != 0 || filter.quarantined();
 }
 
 absl::Status CheckFilter(admin::QueueFilter* filter) {
@@ -35,7 +35,9 @@ absl::Status CheckFilter(admin::QueueFilter* filter) {
     return Invalid("a filter value is limited to {} bytes", kFilterTextBytesMax);
   }
   if (!admin::MessageState_IsValid(filter->state())) return Invalid("invalid message state");
-  if (filter->age_seconds_min() > kAgeSecondsMax) return Invalid("the age is over 10000 days");
+  if (std::max(filter->age_seconds_min(), filter->age_seconds_max()) > kAgeSecondsMax) {
+    return Invalid("the age is over 10000 days");
+  }
   if (!filter->client().empty() && !Network::Parse(filter->client())) {
     return Invalid("invalid network `{}`: expected 10.1.2.0/24, 2001:db8::/32 or one address{}",
                    std::string_view(filter->client()).substr(0, 100),

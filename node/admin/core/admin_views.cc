@@ -6,6 +6,7 @@
 #include "node/outbound/bounce/expiry.h"
 #include "node/security/auth/users.h"
 #include "queue/dsn/explain.h"
+#include "queue/state/dead_letters.h"
 
 namespace holdfast::node {
 namespace {
@@ -151,6 +152,7 @@ void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMaker
   if (view.next_attempt) SetTimestamp(*view.next_attempt, entry->mutable_next_attempt());
   entry->set_last_status(view.last_status);
   entry->set_held_reason(view.row.held_reason());
+  entry->set_quarantined(queue::IsQuarantined(view.row));
   entry->set_group(group.value());
   entry->set_state_reason(StateReason(view, group, makers));
   entry->set_subject(view.row.envelope().subject());

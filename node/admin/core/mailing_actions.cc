@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "node/admin/core/action_run.h"
 #include "node/admin/core/audit_note.h"
+#include "node/admin/core/queue_selection.h"
 #include "node/bulk/expansion/user_mailings.h"
 #include "node/security/auth/users.h"
 #include "proto/admin.pb.h"
@@ -15,13 +16,15 @@ absl::Status ActOnSelectedMailings(Groups& groups, uint32_t queue_groups, const 
                                    admin::QueueActionResponse* response) {
   if (action == QueueAction::kRetry || action == QueueAction::kReroute) return absl::OkStatus();
   admin::QueueFilter rest = request.filter();
-  UserMailingAction wanted{.verb = command::ChangeMailing::CANCEL,
-                           .user = UserName(rest.user()),
-                           .only_held = rest.state() == admin::HELD,
-                           .age_min = absl::Seconds(rest.age_seconds_min()),
-                           .actor = call.actor,
-                           .reason = request.reason(),
-                           .dry_run = request.dry_run()};
+  const absl::Time now = clock.Now();
+  UserMailingAction wanted{
+      .verb = command::ChangeMailing::CANCEL,
+      .user = UserName(rest.user()),
+      .only_held = rest.state() == admin::HELD,
+      .age_min = absl::Seconds(rest.age_seconds_min()) + (now - SelectionTime(request, now)),
+      .actor = call.actor,
+      .reason = request.reason(),
+      .dry_run = request.dry_run()};
   if (action == QueueAction::kHold) wanted.verb = command::ChangeMailing::PAUSE;
   if (action == QueueAction::kRelease) wanted.verb = command::ChangeMailing::RESUME;
   rest.clear_all();

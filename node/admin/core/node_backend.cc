@@ -9,9 +9,9 @@
 
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
-#include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/core/queue_position.h"
+#include "node/admin/core/queue_selection.h"
 #include "node/admin/core/warnings.h"
 #include "node/common/version.h"
 #include "node/replication/groups/group_tables.h"
@@ -384,7 +384,8 @@ absl::Status NodeBackend::ListOldestFirst(const AdminCall& call,
                                   page_size - static_cast<size_t>(entries.size()), token,
                                   kMergedRowsMax));
     for (uint32_t i = 0; i < page.messages.size(); ++i) {
-      KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages[i]);
+      KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(),
+                   &page.messages[i]);
       AddEntries(call, GroupId{i + 1}, makers, page.messages[i], response);
     }
     token = page.next_page_token;
@@ -410,7 +411,7 @@ absl::Status NodeBackend::ListByGroup(const AdminCall& call, const admin::QueueL
         queue::ListMessages(reader, filter, parts_.clock.Now(),
                             page_size - static_cast<size_t>(response->messages_size()),
                             position.token, kListRowsMax, makers.Runs(group)));
-    KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages);
+    KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(), &page.messages);
     AddEntries(call, group, makers, page.messages, response);
     position.token = page.next_page_token;
     if (position.token.empty()) ++position.group;

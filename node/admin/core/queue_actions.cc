@@ -11,9 +11,9 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/core/mailing_actions.h"
-#include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/node_backend.h"
 #include "node/admin/core/queue_position.h"
+#include "node/admin/core/queue_selection.h"
 #include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/bounce/notice_writer.h"
 #include "node/replication/groups/group_tables.h"
@@ -65,6 +65,8 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
                                          admin::QueueActionResponse* response) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.cursor()));
   const queue::QueueFilter filter = FilterOf(request.filter());
+  const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
+  if (request.dry_run()) SetTimestamp(as_of, response->mutable_as_of());
   // If this page starts inside a group, that group was up to date for the previous page.
   std::vector<LateGroup> late =
       WaitFresh(call, position.token.empty() ? position.group : position.group + 1,
@@ -84,8 +86,9 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
         queue::ListMessages(GroupReader(*state), filter, parts_.clock.Now(),
                             kMessagesPerActionMax - chosen->size(), position.token, kActionRowsMax,
                             makers.Runs(group)));
-    KeepByNextHop(request.filter().next_hop(), *parts_.policy.Current(), &page.messages);
+    KeepSelected(request.filter(), *parts_.policy.Current(), as_of, &page.messages);
     for (queue::MessageView& view : page.messages) {
+      if (request.has_as_of() && view.row.accepted_us() > absl::ToUnixMicros(as_of)) continue;
       if (request.skip_scheduled() && AwaitsRelease(view, parts_.clock.Now())) continue;
       if (Changes(action, view)) chosen->push_back({group, std::move(view)});
     }

@@ -129,6 +129,29 @@ class PauseService final : public admin::Pauses::Service {
                         admin::PauseEndResponse*) override {
     return ToGrpc(Repeated([&] { return End(CallOf(*context), *request); }));
   }
+  grpc::Status PauseList(grpc::ServerContext*, const admin::PauseListRequest*,
+                         admin::PauseListResponse* response) override {
+    const std::shared_ptr<const Pauses> pauses = policy_.Current()->pauses();
+    if (pauses == nullptr) return grpc::Status::OK;
+    for (const Pause& pause : pauses->records()) {
+      if (pause.actor == kPausedByNode || !pause.Holds(clock_.Now())) continue;
+      admin::OperatorPause& one = *response->add_pauses();
+      admin::PausedPlace& place = *one.mutable_place();
+      if (pause.mail.kind == PausedKind::kNextHop) {
+        place.set_next_hop(pause.mail.place);
+      } else {
+        place.set_destination(pause.mail.place);
+      }
+      place.set_sender(pause.mail.sender);
+      place.set_user(pause.mail.user);
+      one.set_subject(pause.mail.Text());
+      SetTimestamp(pause.until, one.mutable_until());
+      one.set_reason(pause.reason);
+      one.set_actor(pause.actor);
+    }
+    return Answer(absl::OkStatus(), response);
+  }
+
   grpc::Status ActionList(grpc::ServerContext*, const admin::ActionListRequest*,
                           admin::ActionListResponse* response) override {
     for (const AutomaticAction& action : actions_.List()) {

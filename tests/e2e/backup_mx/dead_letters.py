@@ -144,6 +144,7 @@ def quarantine_is_reported_and_expires():
         wait_digest(outside, POSTMASTER, queue_id, "milter gone failed")
         wait_output(node, "queue list", "milter gone failed")
         wait_output(node, "status", "is quarantined")
+        expect(queue_id in node.cli("queue", "list", "--quarantined").stdout, "it is listed")
         node.apply_policy(policy_extra=node.options.policy_extra.replace("digest_delay", "quarantine_expiry"))
         expect("milter gone failed" in wait_copies(node, 1, "--quarantined")[0]["reason"], "the reason")
         expect_equal(copies(node, "--failed"), [], "failed mail")

@@ -28,7 +28,7 @@ from fleet import host
 # Not read from the .proto files, so that opening a method to viewers takes a change here too.
 FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList QueueSummary QueueList QueueShow PolicyCheck
 PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
-ExplainReply ActionList KeptList AcmeStatus ScrubStatus TlsList
+ExplainReply PauseList ActionList KeptList AcmeStatus ScrubStatus TlsList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
 Series BlockList RevocationList""".split())
 FOR_HELP_DESK = FOR_VIEWERS | {"QueueRetry", "SuppressionAdd", "SuppressionRemove", "RecipientsCheck", "DomainCheck",

@@ -83,6 +83,20 @@ def unknown_fields_change_nothing(node, anna):
     expect_equal(node.queue()["messages"], before, "messages")
 
 
+def an_action_spares_mail_that_arrived_after_its_count(node, anna):
+    request = {"filter": {"sender": "late@one.test"}, "reason": "ticket 8"}
+    node.send("late@one.test")
+    counted = anna.call("Admin/QueueHold", **request, dry_run=True)[1]
+    node.send("late@one.test")
+    held = anna.call("Admin/QueueHold", **request, as_of=counted["as_of"])[1]
+    expect_equal((held["messages_touched"], held["queue_ids"]), ("1", counted["queue_ids"]), "held")
+
+    def listed(*options):
+        return len(node.cli_json("queue", "list", "--sender", "late@one.test", *options)["messages"])
+    expect_equal((listed("--newer-than", "1h"), listed("--quarantined")), (2, 0), "listed")
+    wait_until(lambda: listed("--newer-than", "1s") == 0, 30, "both are older", poll=0.5)
+
+
 def bad_requests_name_their_cause(node, anna):
     for arguments, status, says in (
             (("Admin/Status", None, None, "GET"), 405, "only POST"),
@@ -147,7 +161,7 @@ def a_help_desk_lifts_one_suppression_at_a_time(node, _anna):
 
 def a_large_message_is_streamed_in_both_http_versions(node, anna):
     node.send("large@one.test", LARGE_BODY)
-    entry, = anna.call("Admin/QueueList", filter={"sender": "large@one.test"})[1]["entries"]
+    entry, = anna.call("Admin/QueueList", filter={"sender": "large@one.test"})[1]["messages"]
     body = connect_client.envelope(json.dumps({"queue_id": entry["queue_id"], "body": True}).encode())
     with socket.create_connection(("127.0.0.1", node.console_port), 60) as connection:
         for version in ("1.1", "1.0"):
@@ -239,6 +253,7 @@ def main():
         node.send()
         anna = node.account("anna", "operator")
         for case in (a_call_answers_like_the_cli_and_is_audited, unknown_fields_change_nothing,
+                     an_action_spares_mail_that_arrived_after_its_count,
                      bad_requests_name_their_cause, a_refusal_does_not_wait_for_the_body,
                      a_cookie_works_only_from_the_consoles_pages, a_help_desk_lifts_one_suppression_at_a_time,
                      a_large_message_is_streamed_in_both_http_versions, a_stream_ends_with_its_deadline_or_its_account,

@@ -1,0 +1,23 @@
+// node/admin/core/queue_selection.h
+// The conditions of an admin request that queue::ListMessages() does not apply.
+// Threads: pure functions.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <vector>
+
+#include "node/replication/control/policy.h"
+#include "proto/admin.pb.h"
+#include "queue/queue_view.h"
+
+namespace holdfast::node {
+
+// The time from which the ages of the request's filter count.
+absl::Time SelectionTime(const admin::QueueActionRequest& request, absl::Time now);
+
+// Keeps the messages that match the filter's next hop, quarantine and ages at the time `at`.
+void KeepSelected(const admin::QueueFilter& filter, const PolicySnapshot& policy, absl::Time at,
+                  std::vector<queue::MessageView>* messages);
+
+}  // namespace holdfast::node
