@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/inbound/checks/access_verdict.h"
+#include "node/replication/control/hosted_domains.h"
 
 namespace holdfast::node {
 namespace {
@@ -52,13 +53,15 @@ class AccessChecks::Session final : public smtp::SessionCheck {
     const PolicySettings& settings = policy->settings();
     if (cancelled_) question.reply = smtp::Reply(421, {4, 3, 2}, "The session has ended");
     if (cancelled_ || settings.inbound_checks == nullptr) return true;
+    const HostedDomain* const hosted = policy->Hosted(question.rcpt.recipient.domain_key);
     AccessFacts facts;
+    facts.sender_delimiters = facts.recipient_delimiters = settings.recipient_delimiter;
+    if (hosted != nullptr) facts.recipient_delimiters = hosted->profile->recipient_delimiter;
     if (question.client.unnamed) facts.client.emplace();  // The address is a load balancer's.
     if (client_ != nullptr) facts.client = client_->value();
     if (helo_ != nullptr) facts.helo = helo_->value();
     if (sender_ != nullptr) facts.sender = sender_->value();
-    const AccessVerdict verdict =
-        EvaluateAccess(*settings.inbound_checks, question, settings.recipient_delimiter, facts);
+    const AccessVerdict verdict = EvaluateAccess(*settings.inbound_checks, question, facts);
     if (verdict.needs != AccessVerdict::Lookup::kNone) {
       Start(verdict.needs, question);
       return false;

@@ -43,10 +43,9 @@ class AccessMatcher {
  public:
   using Cause = std::optional<AccessCause>;
 
-  AccessMatcher(const smtp::CheckQuestion& question, std::string_view delimiters,
-                const AccessFacts& facts)
+  AccessMatcher(const smtp::CheckQuestion& question, const AccessFacts& facts)
       : question_(question),
-        delimiters_(delimiters),
+
         facts_(facts),
         helo_(smtp::NormalName(question.client.ehlo_name)) {
     helo_ = smtp::DomainKey(helo_).value_or(helo_);
@@ -60,8 +59,8 @@ class AccessMatcher {
       return list.empty() || list.Find(what...).value_or(false);
     };
     if (!has(check.helo_names, helo_) ||
-        !has(check.senders, question_.mail.reverse_path, delimiters_) ||
-        !has(check.recipients, question_.rcpt.recipient, delimiters_)) {
+        !has(check.senders, question_.mail.reverse_path, facts_.sender_delimiters) ||
+        !has(check.recipients, question_.rcpt.recipient, facts_.recipient_delimiters)) {
       return std::nullopt;
     }
     Cause listed = MatchClient(check);
@@ -164,7 +163,6 @@ class AccessMatcher {
   }
 
   const smtp::CheckQuestion& question_;
-  const std::string_view delimiters_;
   const AccessFacts& facts_;
   std::string helo_;
   AccessVerdict::Lookup needs_ = AccessVerdict::Lookup::kNone;
@@ -197,10 +195,10 @@ MailDomainStatus FindMailDomain(std::string_view name, smtp::DnsNotes& dns) {
 }
 
 AccessVerdict EvaluateAccess(const AccessSettings& settings, const smtp::CheckQuestion& question,
-                             std::string_view delimiters, const AccessFacts& facts) {
+                             const AccessFacts& facts) {
   using smtp::Exemption;
   AccessVerdict verdict;
-  AccessMatcher matcher(question, delimiters, facts);
+  AccessMatcher matcher(question, facts);
   std::map<std::string_view, Exemption> allowed;  // By group; "" stands for all checks.
   for (const AccessCheck& check : settings.checks) {
     const Exemption exempt = std::max(allowed[""], allowed[check.group]);

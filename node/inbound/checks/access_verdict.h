@@ -21,8 +21,11 @@ enum class MailDomainStatus { kLookupFailed, kExists, kMissing, kNullMx };
 // Whether `name` has an MX, A or AAAA record. Final only if `dns` has no open questions afterwards.
 MailDomainStatus FindMailDomain(std::string_view name, smtp::DnsNotes& dns);
 
-// Absent: not looked up yet.
 struct AccessFacts {
+  // Of address extensions.
+  std::string_view sender_delimiters;
+  std::string_view recipient_delimiters;
+  // Absent: not looked up yet.
   std::optional<ClientName> client;
   std::optional<MailDomainStatus> helo;
   std::optional<MailDomainStatus> sender;
@@ -43,8 +46,8 @@ struct AccessVerdict {
   smtp::Exemption from_blocklists = smtp::Exemption::kNo;
 };
 
-// `delimiters`: the policy's recipient_delimiter. The result points into `settings`.
+// The result points into `settings`.
 AccessVerdict EvaluateAccess(const AccessSettings& settings, const smtp::CheckQuestion& question,
-                             std::string_view delimiters, const AccessFacts& facts);
+                             const AccessFacts& facts);
 
 }  // namespace holdfast::node

@@ -101,6 +101,14 @@ def lists_block_and_allow_but_never_permit_relaying(world):
         ask(node, "550 5.1.1", client, to="nobody@example.com")
 
 
+def a_hosted_domain_has_its_own_delimiter(world):
+    world.set_policy('domain_profiles { name: "default" recipient_delimiter: "-" }\n'
+                     'inbound_checks { name: "internal" recipients: "all@" }')
+    world.node.cli("hosted", "add", "hosted.test", "--primary", f"[127.0.0.1]:{world.sink.port}")
+    ask(world.node, OK, to="anna-x@hosted.test")
+    ask(world.node, f"{DENIED} Access denied", to="all-x@hosted.test")
+
+
 def an_allow_list_can_skip_dns_blocklists(world):
     blocklist = 'blocklists { name: "bl" zone: "bl.test" timeout: "20s" }\n'
     world.set_policy(BASE + blocklist + LISTS)
@@ -137,7 +145,8 @@ def main():
         world.zone.update(ZONE)
         for case in (nothing_is_checked_by_default, recording_refuses_nothing, every_node_enforces_the_requirements,
                      postmaster_and_own_clients_are_exempt, lists_block_and_allow_but_never_permit_relaying,
-                     an_allow_list_can_skip_dns_blocklists, smtputf8_can_be_turned_off, a_dns_failure_gives_451):
+                     a_hosted_domain_has_its_own_delimiter, an_allow_list_can_skip_dns_blocklists,
+                     smtputf8_can_be_turned_off, a_dns_failure_gives_451):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 

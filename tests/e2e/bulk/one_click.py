@@ -12,7 +12,7 @@ import cases
 import dkim_oracles
 import guide
 import harness
-import reports
+import reports_world as reports
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 
@@ -132,7 +132,7 @@ def main():
         for case in (a_dry_run_warns, all_mail_has_one_click_and_both_signatures,
                      a_signature_is_broken_only_if_holdfast_signs, the_page_names_the_sender_and_has_the_streams_text,
                      fraud_and_microsofts_format_are_complaints):
-            counter.run(case.__name__.replace("_", " "), case, world)
+            counter.run(case.__name__.replace("_", " "), case, world, records)
     return counter.finish()
 
 
