@@ -2,8 +2,8 @@
 // Reads hosted domains from a file. The columns are domain, primary, profile and contact: in any
 // order below a CSV header, or else in this order, separated as in CSV or by blanks. A Postfix
 // transport map therefore works too, and so do a relay_domains map and cPanel's userdomains: unless
-// a header calls it the primary, a plain word such as OK is none. Only the domain is validated here;
-// the node checks the rest.
+// a header calls it the primary, a plain word such as OK is none. Only the domain is validated
+// here; the node checks the rest.
 //
 //   domain,primary,profile,contact
 //   customer.example,[mail.customer.example],backup,admin@other.example

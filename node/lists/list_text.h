@@ -99,7 +99,7 @@ struct ListAddress {
 // An unquoted local part in the form for SMTP and for lists: in quotes if it needs them.
 std::string QuotedLocalPart(std::string local_part);
 
-// smtp::ReadAddress() for the lists of hosted domains: with "@domain", and without address literals.
+// smtp::ReadAddress() for the lists of hosted domains: with "@domain", without address literals.
 // A name without "@" belongs to `default_domain`, unless that is empty.
 std::optional<ListAddress> ReadListAddress(std::string_view text,
                                            std::string_view default_domain = "");

@@ -8,7 +8,8 @@
 namespace holdfast::lists {
 namespace {
 
-// "address=cell|cell " for each row, without an invalid address, or else the first problem as "LINE: text".
+// "address=cell|cell " for each row, or else the first problem as "LINE: text". An invalid address
+// is empty.
 std::string MailingRowsIn(std::string_view bytes, const std::string& column = "") {
   std::string rows;
   MailingList list;

@@ -27,21 +27,20 @@ std::string ParsedText(const admin::ParseListRequest& request) {
   return text;
 }
 
+// The first five are from Ghost, Substack, Shopify, Mailchimp and listmonk.
 TEST(MailingRecipientsTest, RowsThatAnExportMarksAsUnsubscribedAreSkippedAndNoted) {
-  for (
-      const char* const
-          file : {
-              "id,email,subscribed_to_emails,complimentary_plan\n1,a@x.test,true,false\n2,b@x.test,"
-              "false,false\n",  // Ghost
-              "email,active_subscription,email_disabled\na@x.test,false,false\nb@x.test,true,"
-              "true\n",  // Substack
-              "Email,Accepts Email Marketing,Accepts SMS "
-              "Marketing\na@x.test,yes,no\nb@x.test,no,yes\n",                        // Shopify
-              "Email Address,UNSUB_TIME\na@x.test,\nb@x.test,2026-03-04 05:06:07\n",  // Mailchimp
-              "email,attributes,status\na@x.test,{},enabled\nb@x.test,{},blocklisted\n",  // listmonk
-              "email;subscribed\na@x.test;WAHR\nb@x.test;FALSCH\n",
-              "email,unsubscribed_at\na@x.test,0000-00-00\nb@x.test,2026-03-04\n",
-          }) {
+  for (const char* const file : {
+           "id,email,subscribed_to_emails,complimentary_plan\n1,a@x.test,true,false\n2,b@x.test,"
+           "false,false\n",
+           "email,active_subscription,email_disabled\na@x.test,false,false\nb@x.test,true,"
+           "true\n",
+           "Email,Accepts Email Marketing,Accepts SMS "
+           "Marketing\na@x.test,yes,no\nb@x.test,no,yes\n",
+           "Email Address,UNSUB_TIME\na@x.test,\nb@x.test,2026-03-04 05:06:07\n",
+           "email,attributes,status\na@x.test,{},enabled\nb@x.test,{},blocklisted\n",
+           "email;subscribed\na@x.test;WAHR\nb@x.test;FALSCH\n",
+           "email,unsubscribed_at\na@x.test,0000-00-00\nb@x.test,2026-03-04\n",
+       }) {
     admin::ParseListRequest request = ListRequest(file);
     EXPECT_EQ(ParsedText(request), "a@x.test ") << file;
     const admin::ParseListResponse list = ReadMailingRecipients(request);

@@ -127,7 +127,7 @@ class HostedLoad {
   lists::DomainPairs Pairs() const {
     using enum lists::DomainPairs;
     if (!options_.format.empty()) return options_.format == "list" ? kDomains : kPrimary;
-    // A file without primaries needs --primary, and --complete would remove a domain that is missed.
+    // A file without primaries needs --primary, and --complete would remove a missed domain.
     return options_.defaults.primary().empty() && !options_.complete ? kAssumePrimary : kAmbiguous;
   }
 
