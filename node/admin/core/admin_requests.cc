@@ -9,6 +9,7 @@
 #include "node/config/written_names.h"
 #include "proto/admin.pb.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -42,6 +43,11 @@ absl::Status CheckFilter(admin::QueueFilter* filter) {
     return Invalid("invalid network `{}`: expected 10.1.2.0/24, 2001:db8::/32 or one address{}",
                    std::string_view(filter->client()).substr(0, 100),
                    NetworkHint(filter->client()));
+  }
+  for (std::string* const text : {filter->mutable_sender(), filter->mutable_recipient()}) {
+    // Mail that came by SMTP may really have an invisible character, and must stay selectable.
+    const auto read = smtp::ReadAddress(*text, {.whole_domain = true});
+    if (read.ok() && !read->had_invisible) *text = read->path.mailbox();
   }
   if (filter->destination().empty()) return absl::OkStatus();
   const bool below = filter->destination()[0] == '.';

@@ -7,7 +7,9 @@
 namespace holdfast::node {
 
 absl::StatusOr<std::string> ReadDestination(const std::string& text) {
-  const std::string domain = text.substr(text.rfind('@') + 1);  // All of it without an '@'.
+  const auto read = smtp::ReadAddress(text);
+  // All of it without an '@'.
+  const std::string domain = read.ok() ? read->path.domain : text.substr(text.rfind('@') + 1);
   if (domain.starts_with('[')) return domain;
   if (std::optional<std::string> key = WrittenDomain(domain)) return *std::move(key);
   return MakeStatus(absl::StatusCode::kInvalidArgument,

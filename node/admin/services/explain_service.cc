@@ -18,6 +18,7 @@
 #include "proto/explain.grpc.pb.h"
 #include "queue/state/subqueue_rows.h"
 #include "smtp/dkim/dkim_header.h"
+#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -129,7 +130,10 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   ExplainQuestion question;
   HOLDFAST_ASSIGN_OR_RETURN(question.destination, ReadDestination(request.recipient()));
   HOLDFAST_ASSIGN_OR_RETURN(question.sender, ReadSender(request.sender()));
-  if (request.recipient().find('@') != std::string::npos) question.recipient = request.recipient();
+  if (request.recipient().find('@') != std::string::npos) {
+    const auto read = smtp::ReadAddress(request.recipient());
+    question.recipient = read.ok() ? read->path.mailbox() : request.recipient();
+  }
   if (question.sender) question.from_domain = DomainOf(*question.sender);
   question.user = request.user();
   question.connect = request.connect();

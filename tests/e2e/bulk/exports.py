@@ -1,8 +1,11 @@
 """Other products' exports as mailing and suppression lists, and one spelling of an address at every entry."""
 
+import base64
+import datetime
 import sys
 
 import cases
+import connect_client
 from bulk_world import SENDER, World
 from cases import expect, expect_equal
 from mailings import copies, send
@@ -30,6 +33,33 @@ def unsubscribed_rows_get_no_mail(world):
 def unused_columns_do_not_matter(world):
     send(world, CONTACTS, "For {{first_name}}", "--no-wait")
     expect(b"Subject: For Cem" in world.wait_for("contact@people.test")[0].content, "the subject")
+
+
+def the_node_parses_an_uploaded_list(world):
+    world.node.cli("admin", "add", "anna", "--role", "operator", "--no-password")
+    token = world.node.cli("admin", "token", "anna").stdout.strip()
+    client = connect_client.Client(f"127.0.0.1:{world.node.http_port}", {"Authorization": f"Bearer {token}"})
+
+    def parse(file):
+        return client.call("Mailings/ParseList", list=base64.b64encode(file).decode(), content={"text": "{{id}}"})
+
+    answer = parse((GHOST + "3,nobody,,,true\n").encode("utf-16"))[1]
+    expect_equal([(one["address"], one["variables"]) for one in answer["batches"][0]["recipients"]],
+                 [("ghost-ann@people.test", '{"id":"1"}')], "recipients")
+    expect_equal((answer["unsubscribed"], answer["problems"][0]["line"]), (1, 4), "omitted rows")
+    expect(parse(b"PK\3\4")[1]["refused"], "a spreadsheet is refused")
+    status, error = parse(b"x" * (8 * 2**20 + 1))
+    expect(status == 400 and "8 MiB" in error["message"], str(error))
+
+
+def options_take_an_address_with_its_name(world):
+    later = f"{datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1):%Y-%m-%dT%H:%M:%SZ}"
+    world.request("POST", "/v1/messages",
+                  {"from": SENDER, "to": "later@people.test", "subject": "Later", "text": "x", "send_at": later})
+    listed = world.node.cli_json("queue", "list", "--recipient", "Bo <later@people.test>")
+    expect_equal(len(listed["messages"]), 1, "messages")
+    run = world.node.cli("explain", "Legal <legal@policy.test>", check=False)
+    expect("court order" in run.stdout, run.stdout + run.stderr)
 
 
 def a_suppression_list_needs_no_header(world):
@@ -66,6 +96,7 @@ def main():
     counter = cases.Cases(sys.argv[2] if sys.argv[1:2] == ["--only"] else None)
     with World(policy=POLICY) as world:
         for function in (unsubscribed_rows_get_no_mail, unused_columns_do_not_matter,
+                         the_node_parses_an_uploaded_list, options_take_an_address_with_its_name,
                          a_suppression_list_needs_no_header, an_invisible_character_hides_nobody_from_a_suppression,
                          show_and_remove_name_the_entry_of_the_policy):
             counter.run(function.__name__.replace("_", " "), function, world)
