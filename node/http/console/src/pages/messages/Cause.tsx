@@ -1,0 +1,107 @@
+import { Explain } from "@proto/explain_pb";
+import type { MailEvent } from "@proto/history_pb";
+import { useRead } from "@/api";
+import { href, label, to } from "@/lib";
+import { Facts, Incomplete, Text } from "@/ui";
+import { hostOf, replyOf } from "./outcomes";
+
+/** By MailEvent.bounce_class. */
+const BOUNCES: Record<string, [cause: string, remedy: string]> = {
+  unknown_user: [
+    "The address does not exist.",
+    "Check its spelling, or ask the recipient for a current address.",
+  ],
+  full: ["The mailbox is full.", "Send the message again after the recipient has made room."],
+  blocked: [
+    "The receiver blocks this relay.",
+    "Check the block lists and reverse DNS of the source address, and ask the receiver to lift the block.",
+  ],
+  policy: [
+    "The receiver refuses this sender or content.",
+    "Check SPF, DKIM and DMARC of the sender's domain, and the message's links and attachments.",
+  ],
+};
+
+/** Why a next hop bounced or deferred the mail, and what to do. */
+export function ReplyCause({ event }: { event: MailEvent }) {
+  const { data } = useRead(
+    Explain.method.explainReply,
+    { reply: replyOf(event), host: hostOf(event.remote) },
+    { every: false, enabled: event.code >= 400 && !event.actor },
+  );
+  const [cause, remedy] = BOUNCES[event.bounceClass] ?? [];
+  const named = data && data.cause !== "unknown" && `${label(data.cause)}.`;
+  const waits = event.type === "deferred" && "Delivery is retried until the message expires.";
+  return <Facts items={{ Cause: cause ?? named, "What to do": data?.advice || remedy || waits }} />;
+}
+
+function rejectionRemedy({
+  type,
+  code,
+  enhanced,
+  text,
+  user,
+  recipients: [first = ""],
+}: MailEvent) {
+  if (type === "login_failed") {
+    return (
+      <>
+        Compare the client's settings with{" "}
+        <a href={user ? to.sender(user) : href("senders")}>the sender's account</a>: its name,
+        password or key, and networks. Unknown names are not recorded.
+      </>
+    );
+  }
+  if (code < 500)
+    return "A mail server tries again by itself. Look for a later attempt by this sender.";
+  if (enhanced === "5.1.1") {
+    return (
+      <>
+        Check the spelling. If the mailbox exists, add it to{" "}
+        <a href={to.hostedDomain(first.replace(/.*@/, ""))}>the domain's recipients</a>. Then the
+        sender must send the message again.
+      </>
+    );
+  }
+  if (code === 530 || /relay/i.test(text)) {
+    return (
+      <>
+        The client must log in as <a href={href("senders")}>a sender</a>, or the recipient's domain
+        must be <a href={href("hosted")}>hosted here</a>.
+      </>
+    );
+  }
+  return "The message was not stored. Correct what the reply names; then the sender must send it again.";
+}
+
+export const RejectionCause = ({ event }: { event: MailEvent }) => (
+  <Facts items={{ "What to do": rejectionRemedy(event) }} />
+);
+
+/** What delays a queued message now. */
+export function WhyWaiting({ id }: { id: string }) {
+  const { data } = useRead(Explain.method.queueWhy, { queueId: id }, { every: 15_000 });
+  return (
+    <>
+      <Incomplete of={data} />
+      {data?.destinations.map(({ destination, lines }) => {
+        const telling = lines.filter(
+          ({ topic, advice }) => advice || ["now", "pause", "suppressed"].includes(topic),
+        );
+        return (
+          <section key={destination} className="message-section stack tight">
+            <h3>
+              Waiting for{" "}
+              <a href={to.destination(destination)}>
+                <Text>{destination}</Text>
+              </a>
+            </h3>
+            {telling.map(({ topic, text, advice }) => (
+              <Facts key={topic + text} items={{ [label(topic)]: text, "What to do": advice }} />
+            ))}
+          </section>
+        );
+      })}
+    </>
+  );
+}

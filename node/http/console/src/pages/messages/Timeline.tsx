@@ -1,0 +1,133 @@
+import type { MailEvent, TracedMessage, TracedRecipient } from "@proto/history_pb";
+import { useState } from "react";
+import { label, plural } from "@/lib";
+import { AddressLink, Badge, Button, StatusIcon, Text, Time } from "@/ui";
+import { AddressSuppressions } from "./AddressSuppressions";
+import { ReplyCause } from "./Cause";
+import {
+  decidingEvent,
+  eventsOf,
+  foldDeferrals,
+  hostOf,
+  outcomeTone,
+  replyOf,
+  type Step,
+  worstFirst,
+} from "./outcomes";
+
+const RECIPIENTS_AT_ONCE = 10;
+
+function circumstances(event: MailEvent): string {
+  return [
+    event.client && `from ${event.clientName || hostOf(event.client)}`,
+    event.nodeId && `node ${event.nodeId}`,
+    event.remote,
+    event.actor && `by ${event.actor}`,
+    (event.tls || event.clientTls).replace(/ .*/, "").replace("TLSv", "TLS "),
+    event.local && `sent from ${event.local}`,
+    event.dkim && `DKIM ${event.dkim.replace(/\..*/, "")}`,
+    event.late && "reported by a DSN",
+    event.dsnWithheld && "the sender was not told",
+  ]
+    .filter(Boolean)
+    .join(" · ");
+}
+
+function StepItem({ event, earlier }: Step) {
+  return (
+    <li>
+      <StatusIcon tone={outcomeTone(event.type)} />
+      <div>
+        <div className="row">
+          <strong>
+            {label(event.type)}
+            {earlier.length > 0 && ` ${earlier.length + 1} times`}
+          </strong>
+          <span className="soft push">
+            <Time at={event.time} />
+          </span>
+        </div>
+        {replyOf(event) && (
+          <p>
+            <Text mono>{replyOf(event)}</Text>
+          </p>
+        )}
+        <small>
+          <Text>{circumstances(event)}</Text>
+        </small>
+        {earlier.length > 0 && (
+          <details>
+            <summary className="soft">{plural(earlier.length, "earlier attempt")}</summary>
+            {earlier.map((one) => (
+              <p key={one.id}>
+                <Time at={one.time} /> <Text mono>{replyOf(one)}</Text>
+              </p>
+            ))}
+          </details>
+        )}
+      </div>
+    </li>
+  );
+}
+
+function RecipientTimeline({
+  message,
+  recipient,
+}: {
+  message: TracedMessage;
+  recipient: TracedRecipient;
+}) {
+  const { address, original, outcome } = recipient;
+  const events = eventsOf(message, address);
+  const failure =
+    ["bounced", "deferred", "expired"].includes(outcome) && decidingEvent(message, recipient);
+  return (
+    <section className="message-section stack tight">
+      <div className="row">
+        <h3>
+          <AddressLink address={address} />
+        </h3>
+        {original && (
+          <span className="soft">
+            sent to <AddressLink address={original} />
+          </span>
+        )}
+        <span className="push">
+          <Badge tone={outcomeTone(outcome)}>{label(outcome)}</Badge>
+        </span>
+      </div>
+      <ol className="message-timeline">
+        {foldDeferrals(events).map((step) => (
+          <StepItem key={(step.earlier[0] ?? step.event).id} {...step} />
+        ))}
+      </ol>
+      {failure && <ReplyCause event={failure} />}
+      {(outcome === "suppressed" || events.some((event) => event.suppresses)) && (
+        <AddressSuppressions address={address} />
+      )}
+    </section>
+  );
+}
+
+/** One for each recipient: `first`, and then those that need attention. */
+export function Timelines({ message, first }: { message: TracedMessage; first?: string }) {
+  const [limit, setLimit] = useState(RECIPIENTS_AT_ONCE);
+  const recipients = worstFirst(message).sort(
+    (a, b) => Number(b.address === first) - Number(a.address === first),
+  );
+  return (
+    <>
+      {recipients.slice(0, limit).map((one) => (
+        <RecipientTimeline key={one.address} message={message} recipient={one} />
+      ))}
+      {recipients.length > limit && (
+        <Button onClick={() => setLimit(limit * 4)}>
+          Show more of {plural(recipients.length, "recipient")}
+        </Button>
+      )}
+      {message.eventsLeftOut > 0 && (
+        <p className="soft">Not shown: {plural(message.eventsLeftOut, "event")}.</p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,86 @@
+import type { MailEvent, TracedMessage, TracedRecipient, TraceResponse } from "@proto/history_pb";
+import type { Tone } from "@/ui";
+
+/** Of outcomes and events, those that need attention first. */
+const TONES: Record<string, Tone> = {
+  rejected: "trouble",
+  login_failed: "trouble",
+  bounced: "trouble",
+  expired: "trouble",
+  complained: "trouble",
+  unreported: "attention",
+  held: "attention",
+  deferred: "attention",
+  suppressed: "neutral",
+  removed: "neutral",
+  queued: "info",
+  accepted: "info",
+  delivered: "well",
+};
+const ORDER = Object.keys(TONES);
+
+export const outcomeTone = (outcome: string): Tone => TONES[outcome] ?? "neutral";
+
+export const isWaiting = ({ outcome }: TracedRecipient) =>
+  ["queued", "deferred", "held"].includes(outcome);
+
+export const isRejection = ({ events: [first] }: TracedMessage) =>
+  first?.type === "rejected" || first?.type === "login_failed";
+
+export function worstFirst({ recipients }: TracedMessage): TracedRecipient[] {
+  return [...recipients].sort((a, b) => ORDER.indexOf(a.outcome) - ORDER.indexOf(b.outcome));
+}
+
+export const outcomeOf = (message: TracedMessage): string =>
+  worstFirst(message)[0]?.outcome ?? message.events[0]?.type ?? "";
+
+/** Accepted and rejected mail in one list, newest first. */
+export function resultsOf({ messages, rejections }: TraceResponse): TracedMessage[] {
+  return [...messages, ...rejections].sort((a, b) => (a.queueId < b.queueId ? 1 : -1));
+}
+
+/** "550 5.1.1 No such user". */
+export function replyOf({ code, enhanced, text }: MailEvent): string {
+  return [code, !text.startsWith(enhanced) && enhanced, text].filter(Boolean).join(" ");
+}
+
+/** The name in "mx1.big.example [192.0.2.1]:25", or the address in "192.0.2.7:50112". */
+export function hostOf(endpoint: string): string {
+  return endpoint.replace(/ .*|:\d+$/, "").replace(/^\[|\]$/g, "");
+}
+
+/** The events of the whole message, and those of one recipient. */
+export function eventsOf(message: TracedMessage, address: string): MailEvent[] {
+  return message.events.filter(
+    ({ queueId, type, recipients: [only] }) =>
+      queueId === message.queueId &&
+      (type === "accepted" || !only || only.toLowerCase() === address.toLowerCase()),
+  );
+}
+
+/** The event that gave a recipient its outcome. */
+export function decidingEvent(message: TracedMessage, { address, outcome }: TracedRecipient) {
+  return eventsOf(message, address)
+    .reverse()
+    .find(({ type }) => type === outcome);
+}
+
+export interface Step {
+  event: MailEvent;
+  earlier: MailEvent[];
+}
+
+/** Consecutive deferrals become one step, which shows the last. */
+export function foldDeferrals(events: MailEvent[]): Step[] {
+  const steps: Step[] = [];
+  for (const event of events) {
+    const last = steps.at(-1);
+    if (event.type === "deferred" && last?.event.type === "deferred") {
+      last.earlier.push(last.event);
+      last.event = event;
+    } else {
+      steps.push({ event, earlier: [] });
+    }
+  }
+  return steps;
+}
