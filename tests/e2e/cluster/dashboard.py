@@ -1,9 +1,8 @@
-"""The dashboard of a real cluster: any node shows all nodes, and only authorized clients see mail addresses.
+"""The console's overview without a session: any node shows all nodes, and only authorized clients see mail addresses.
 
-  ops/dev run tests/e2e/cluster/dashboard.py [--only NAME] [--pictures FOLDER]
+  ops/dev run tests/e2e/cluster/dashboard.py [--only NAME]
 """
 
-import argparse
 import base64
 import pathlib
 import sys
@@ -15,12 +14,10 @@ import browser as browser_module
 import cases
 import cluster as cluster_module
 import harness
-import plain_mail
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
-STUCK = "stuck.test"
 LOGIN = 'page_login { user: "ops" password_secret: "page" }\n'
 
 
@@ -62,51 +59,39 @@ def who_may_look(cluster: cluster_module.Cluster, key_file: pathlib.Path) -> str
     return text.splitlines()[0]
 
 
+def accepting(count: int) -> str:
+    """JavaScript: whether the page lists that many nodes that accept mail."""
+    return f"[...document.querySelectorAll('tr')].filter((row) => /accepts mail/i.test(row.innerText)).length === {count}"
+
+
 def logs_in_by_browser(cluster: cluster_module.Cluster, browser: browser_module.Browser) -> None:
     """Once the policy has its login."""
     url = f"http://127.0.0.1:{cluster.nodes[0].http_port}/"
     remote = {"extraHTTPHeaders": {"X-Forwarded-For": "192.0.2.3"}}
     # Who gives up at the browser's question for a password.
     page = browser.open(url, httpCredentials={"username": "ops", "password": "wrong"}, **remote)
-    page.wait("document.getElementById('headline').textContent === 'Login required'")
-    expect_equal(page.eval("document.querySelector('#notice > button').textContent"), "Log in", "its button")
+    page.wait("document.querySelector('input[type=password]') !== null")
+    expect("accepts mail" not in page.text().lower(), page.text())
     expect_equal(page.check(), [], "what axe-core finds")
     page = browser.open(url, httpCredentials={"username": "ops", "password": "hush"}, **remote)
-    page.wait("!document.getElementById('figures').hidden")
+    page.wait(accepting(3))
 
 
-def says_how_all_are(cluster: cluster_module.Cluster, browser: browser_module.Browser,
-                     pictures: pathlib.Path | None) -> str:
-    first, second, third = cluster.nodes
-    page = browser.open(f"http://127.0.0.1:{second.http_port}/")
-    page.wait("!document.getElementById('figures').hidden")
-    page.wait("document.getElementById('nodes').children.length === 3")
-    wait_until(lambda: "accepts mail" in page.text(), SECONDS, page.text)
-    for number in range(20):
-        plain_mail.send(first, f"user@{STUCK}" if number < 5 else "user@good.test", f"seen{number}")
-    page.wait(f"document.getElementById('destinations').textContent.includes('{STUCK}')")
-    if pictures:
-        page.picture(pictures / "cluster.png")
-    calm = str(page.eval("document.getElementById('headline').textContent"))
-    third.kill()
-    page.wait(f"document.getElementById('headline').textContent !== {calm!r}")
-    page.wait("document.querySelector('#nodes > :nth-child(3) .mark').dataset.mood !== 'well'")
+def says_how_all_are(cluster: cluster_module.Cluster, browser: browser_module.Browser) -> None:
+    page = browser.open(f"http://127.0.0.1:{cluster.nodes[1].http_port}/")
+    page.wait(accepting(3))
+    cluster.nodes[2].kill()
+    page.wait(accepting(2))
     expect_equal(page.check(), [], "what axe-core finds")
     expect_equal(page.problems(), [], "problems in the page")
-    if pictures:
-        page.picture(pictures / "cluster-node-lost.png")
-    return f"{calm} {page.eval('document.getElementById(`headline`).textContent')}"
+    expect_equal({url.rpartition("/")[2] for url in page.requests() if "/rpc/" in url}, {"SessionShow"}, "its calls")
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
-    parser.add_argument("--pictures", type=pathlib.Path)
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
+    counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-key-") as directory, sink_module.Sink() as sink:
         key_file = pathlib.Path(directory) / "secrets.key"
-        routes = {"*": f"[127.0.0.1]:{sink.port}", STUCK: f"[127.0.0.1]:{harness.free_port()}"}
+        routes = {"*": f"[127.0.0.1]:{sink.port}"}
         node_options = harness.NodeOptions(routes=routes, retry_waits=("1s", "5s"),
                                            node_extra=f"secrets_key_file: {harness.text_string(str(key_file))}\n")
         with cluster_module.Cluster(3, node_options) as cluster, browser_module.Browser() as browser:
@@ -114,7 +99,7 @@ def main() -> int:
             wait_until(cluster.all_led, SECONDS, "each group has a leader")
             counter.run("who may look", who_may_look, cluster, key_file)
             counter.run("somebody logs in by browser", logs_in_by_browser, cluster, browser)
-            counter.run("how all nodes and the mail are", says_how_all_are, cluster, browser, options.pictures)
+            counter.run("a local visitor sees how all nodes are", says_how_all_are, cluster, browser)
     return counter.finish()
 
 

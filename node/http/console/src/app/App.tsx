@@ -20,23 +20,35 @@ function Standalone({ children }: { children: ReactNode }) {
   );
 }
 
+/** Only this asks for /overview.json, for which `page_login` makes the browser demand a password. */
+function Visitor({ problem }: { problem: string }) {
+  const { refused, isFetched } = useOverview();
+  if (!isFetched) return <Loading />;
+  return refused ? (
+    <Standalone>
+      <LoginPage token="" problem={problem} />
+    </Standalone>
+  ) : (
+    <Frame path="" />
+  );
+}
+
 function Screen({ session, expired, problem }: LoginState) {
   const [page = "", token = ""] = useRoute().page.split("/");
-  const overview = useOverview();
   if (page === "invitation")
     return (
       <Standalone>
         <InvitationPage key={token} token={token} />
       </Standalone>
     );
-  if (page === "login" || (!session && (page !== "" || overview.refused))) {
+  if (page === "login" || (!session && page !== "")) {
     return (
       <Standalone>
         <LoginPage token={page === "login" ? token : ""} problem={problem} />
       </Standalone>
     );
   }
-  if (!session && !overview.isFetched) return <Loading />;
+  if (!session) return <Visitor problem={problem} />;
   return (
     <>
       <Frame path={page} />

@@ -1,0 +1,130 @@
+// Runs the files of stories/, with the settings that console.py writes to standard input.
+// They share one cluster, and each may export:
+//
+//   stories    functions by title. Each starts on the overview, as the operator olivia.
+//   views      routes, or functions that open a view. They and the sidebar's pages are audited.
+//   afterKill  stories for after kill -9 of the node that has served the console until then.
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { json } from "node:stream/consumers";
+import { Cluster } from "./cluster.mjs";
+import { DESKTOP, launch, PHONE, User } from "./user.mjs";
+
+/** The only rules whose result depends on the theme. */
+const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
+
+const settings = await json(process.stdin);
+const cluster = new Cluster(settings);
+const browser = await launch(settings.chromium);
+const user = await User.create(browser, settings, {
+  deviceScaleFactor: settings.screenshot ? 1.5 : 1,
+});
+const { page } = user;
+const counts = { passed: 0, failed: 0 };
+const isSelected = (name) =>
+  settings.only.length === 0 || settings.only.some((part) => name.includes(part));
+
+async function picture(name, of = page) {
+  if (settings.pictures)
+    await of.screenshot({ path: `${settings.pictures}/${name.replace(/\W+/g, "-")}.png` });
+}
+
+async function runCase(name, body) {
+  if (!isSelected(name)) return;
+  const start = Date.now();
+  Object.assign(user, { clicks: 0, problems: [], others: [] });
+  try {
+    await body();
+    assert.deepEqual(user.problems, []);
+    const clicks = user.clicks ? ` (clicks: ${user.clicks})` : "";
+    console.log(`ok    ${name}${clicks}  ${((Date.now() - start) / 1000).toFixed(1)} s`);
+    counts.passed++;
+  } catch (error) {
+    const last = user.others.at(-1) ?? user;
+    const shown = await last.scope.innerText({ timeout: 2000 }).catch(() => "nothing");
+    const report = [
+      error.stack,
+      ...user.problems,
+      `${last.page.url()} shows: ${shown.replace(/\s+/g, " ").slice(0, 800)}`,
+    ];
+    console.log(`FAIL  ${[name, ...report].join("\n").replaceAll("\n", "\n      ")}`);
+    await picture(`FAIL ${name}`, last.page).catch(() => {});
+    counts.failed++;
+  }
+  for (const other of user.others) await other.page.context().close();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await page.setViewportSize(DESKTOP);
+  await page.emulateMedia({ colorScheme: "light" });
+}
+
+async function tell(story) {
+  await page.goto(settings.url);
+  await user.sidebar.waitFor();
+  await story({ user, page, cluster });
+}
+
+async function auditView(name, view) {
+  await user.open(typeof view === "string" ? view : "");
+  if (typeof view !== "string") await view(user, cluster);
+  for (const size of [DESKTOP, PHONE]) {
+    await page.setViewportSize(size);
+    for (const colorScheme of ["light", "dark"]) {
+      await page.emulateMedia({ colorScheme });
+      await user.settle();
+      await picture(`${name} ${size.width} ${colorScheme}`);
+      await user.audit(colorScheme === "dark" ? COLOUR_RULES : undefined);
+    }
+  }
+  assert.equal(
+    await page.getByRole("button", { name: /^(Try again|Reload)$/ }).count(),
+    0,
+    "a part failed to load",
+  );
+}
+
+async function runAll() {
+  const routes = await user.sidebar
+    .locator("li a")
+    .evaluateAll((links) => links.map(({ hash }) => hash.slice(2)));
+  const files = [["sidebar", { views: routes }]];
+  for (const file of readdirSync(new URL("stories", import.meta.url)).sort()) {
+    files.push([file.replace(".mjs", ""), await import(`./stories/${file}`)]);
+  }
+  const casesOf = (kind) =>
+    files.flatMap(([file, exported]) =>
+      Object.entries(exported[kind] ?? {}).map(([title, body]) => [`${file}: ${title}`, body]),
+    );
+
+  for (const [name, story] of casesOf("stories")) await runCase(name, () => tell(story));
+  await page.goto(settings.url);
+  for (const [number, view] of casesOf("views")) {
+    const name = `view of ${number} ${view.name ?? `#/${view}`}`;
+    await runCase(name, () => auditView(name, view));
+  }
+  process.kill(cluster.nodes[2].pid, "SIGKILL");
+  await cluster.until(
+    () =>
+      fetch(cluster.nodes[2].url).then(
+        () => false,
+        () => true,
+      ),
+    "node 3 has ended",
+  );
+  for (const [name, story] of casesOf("afterKill")) await runCase(name, () => tell(story));
+  console.log(`${counts.passed} passed, ${counts.failed} failed`);
+  process.exitCode = counts.failed || !counts.passed ? 1 : 0;
+}
+
+try {
+  await user.logIn("olivia", await cluster.addAccount("olivia", "operator"));
+  await user.sidebar.waitFor();
+  if (settings.screenshot) {
+    await user.sees("strict.example");
+    await user.settle();
+    await page.screenshot({ path: settings.screenshot });
+  } else {
+    await runAll();
+  }
+} finally {
+  await browser.close();
+}

@@ -1,0 +1,71 @@
+// The policy and secrets.
+import assert from "node:assert/strict";
+
+const limit = (domain) => `\ndestinations { destination: "${domain}" connections_max: 1 }\n`;
+
+/** Returns the policy before the change. */
+async function addLimit(cluster, domain) {
+  const before = await cluster.json("policy", "show");
+  await cluster.cli("policy", "apply", "-", "--reason", `limit ${domain}`, {
+    input: before.policy_text + limit(domain),
+  });
+  return before;
+}
+
+export const stories = {
+  async "roll back the policy"({ user, cluster }) {
+    const before = await addLimit(cluster, "mistake.example");
+    await user.go("Policy and secrets");
+    await user.click("History");
+    await user.click(`Version ${before.version.version}`);
+    await user.click("Roll back to this version");
+    await user.sees(/^-.*mistake\.example/);
+    await user.audit();
+    await user.click("Roll back");
+    await user.sees("is in force");
+    await cluster.until(
+      async () => (await cluster.json("policy", "show")).policy_text === before.policy_text,
+      "the earlier text is back",
+    );
+  },
+
+  async "edit the policy while somebody else changes it"({ user, page, cluster }) {
+    await user.go("Policy and secrets");
+    await page.getByLabel("Policy text").press("Control+End");
+    await page.keyboard.insertText('\ndestinations { destination: "mine.example" connections_m');
+    await page.locator(".cm-lintRange-error").waitFor();
+    await page.keyboard.press("Control+Space");
+    await user.click(page.getByRole("option", { name: /^connections_max/ }));
+    await page.keyboard.insertText("2 }");
+    await user.sees(/^Valid$/);
+
+    await user.click("Review changes");
+    await addLimit(cluster, "theirs.example");
+    await user.tabTo("Apply");
+    await user.sees("version", user.scope.getByRole("alert"));
+    await page.keyboard.press("Escape");
+    await user.sees(/^\+.*theirs\.example/);
+    await user.click("Continue with my draft");
+    await user.click("Review changes");
+    await user.sees(/^-.*theirs\.example/);
+    await user.tabTo("Apply");
+    await cluster.until(
+      async () =>
+        (await cluster.cli("policy", "show")).includes('"mine.example" connections_max: 2'),
+      "the draft is applied",
+    );
+  },
+
+  async "set a secret, which is never shown"({ user, page }) {
+    await user.go("Policy and secrets");
+    await user.click("Secrets");
+    await user.click("Set secret");
+    await user.fill("Name", "ses-eu");
+    await user.fill("Value", "hush-hush");
+    assert.doesNotMatch(await page.innerText("body"), /hush/);
+    await user.click("Set secret");
+    await user.sees("web:olivia", user.row("ses-eu"));
+  },
+};
+
+export const views = ["policy?tab=history&version=2", "policy?tab=secrets"];

@@ -1,0 +1,177 @@
+// A person with a browser.
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { createRequire } from "node:module";
+
+// Unlike import, require() searches NODE_PATH.
+const require = createRequire(import.meta.url);
+const CLICKS_MAX = 5;
+const TABS_MAX = 80;
+export const DESKTOP = { width: 1366, height: 768 };
+export const PHONE = { width: 375, height: 740 };
+
+/** The browser resolves no names, so it stays on this machine. */
+export function launch(executablePath) {
+  const args = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-proxy-server",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
+  ];
+  return require("playwright-core").chromium.launch({ executablePath, args });
+}
+
+export class User {
+  clicks = 0;
+  /** Errors in scripts, and violations of the content security policy. */
+  problems = [];
+  others = [];
+
+  /** `options` are those of Playwright's newContext(). */
+  static async create(browser, settings, options = {}) {
+    const context = await browser.newContext({
+      viewport: DESKTOP,
+      timezoneId: "Europe/Berlin",
+      ...options,
+    });
+    context.setDefaultTimeout(settings.patience * 1000);
+    return new User(await context.newPage(), settings);
+  }
+
+  constructor(page, settings) {
+    this.page = page;
+    this.settings = settings;
+    page.on("pageerror", (error) => this.problems.push(String(error)));
+    page.on("dialog", (dialog) => {
+      if (dialog.type() !== "beforeunload") this.problems.push(`a dialog: ${dialog.message()}`);
+      dialog.accept();
+    });
+    page.on("console", (message) => {
+      const text = message.text();
+      if (message.type() === "error" && !text.startsWith("Failed to load resource"))
+        this.problems.push(text);
+    });
+  }
+
+  /** Somebody who is not logged in, until the end of the story. */
+  async another(options) {
+    const other = await User.create(this.page.context().browser(), this.settings, options);
+    other.problems = this.problems;
+    this.others.push(other);
+    return other;
+  }
+
+  async open(route = "") {
+    await this.page.goto(`${this.settings.url}#/${route}`);
+  }
+
+  async logIn(name, password) {
+    if (this.page.url() === "about:blank") await this.open("login");
+    await this.fill("Name", name);
+    await this.fill("Password", password);
+    await this.page.keyboard.press("Enter");
+    await this.page.getByLabel("Password", { exact: true }).waitFor({ state: "hidden" });
+  }
+
+  /** The open dialog, or else the page's content. */
+  get scope() {
+    return this.page.locator("main, dialog[open]").last();
+  }
+
+  row(text) {
+    return this.page.locator("tbody tr").filter({ hasText: text }).first();
+  }
+
+  /** A link or button by its name. */
+  control(name, within = this.scope) {
+    if (typeof name !== "string" && !(name instanceof RegExp)) return name;
+    const [button, link] = ["button", "link"].map((role) =>
+      within.getByRole(role, { name, exact: true }),
+    );
+    return button.or(link).first();
+  }
+
+  async click(name, within) {
+    assert.ok(++this.clicks <= CLICKS_MAX, `the story needs more than ${CLICKS_MAX} clicks`);
+    await this.control(name, within).click();
+  }
+
+  /** Presses Tab until a control has the focus, and then Enter. */
+  async tabTo(name, within) {
+    const control = await this.control(name, within).elementHandle();
+    for (let tabs = 0; !(await control.evaluate((element) => element.matches(":focus"))); tabs++) {
+      assert.ok(tabs < TABS_MAX, `the keyboard does not reach ${name}`);
+      await this.page.keyboard.press("Tab");
+    }
+    await this.page.keyboard.press("Enter");
+  }
+
+  get sidebar() {
+    return this.page.getByRole("navigation", { name: "Main" });
+  }
+
+  async go(title) {
+    await this.click(title, this.sidebar);
+  }
+
+  async fill(label, text) {
+    await this.scope.getByLabel(label, { exact: true }).fill(text);
+  }
+
+  async search(text) {
+    await this.page.getByLabel("Search mail").fill(text);
+    await this.page.keyboard.press("Enter");
+  }
+
+  async sees(text, within = this.page) {
+    await within.getByText(text).filter({ visible: true }).first().waitFor();
+  }
+
+  /** Clicks, and returns the text of the saved file. */
+  async download(name, within) {
+    const [file] = await Promise.all([
+      this.page.waitForEvent("download"),
+      this.click(name, within),
+    ]);
+    return readFile(await file.path(), "utf8");
+  }
+
+  /** Waits until everything is loaded and drawn. */
+  async settle() {
+    const drawn = () =>
+      this.page.evaluate(
+        () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))),
+      );
+    await drawn();
+    await this.page.locator("body:has(h1):not(:has(.loading))").waitFor();
+    await drawn();
+  }
+
+  /** Fails if axe-core finds a violation, or if something is wider than its place. */
+  async audit(rules) {
+    if (!(await this.page.evaluate(() => "axe" in window)))
+      await this.page.evaluate(require("axe-core").source);
+    const findings = await this.page.evaluate(async (runOnly) => {
+      // No script runs in the frame that shows a message.
+      const { violations } = await window.axe.run({
+        runOnly,
+        iframes: false,
+        preload: false,
+        resultTypes: ["violations"],
+      });
+      const wide = [
+        ...document.querySelectorAll("html, dialog, .panel, :not(.unseen) > .table"),
+      ].filter((box) => box.scrollWidth > box.clientWidth + 1);
+      return [
+        ...violations.map(({ id, nodes: [node] }) => `${id}: ${node.html}: ${node.failureSummary}`),
+        ...wide.map(
+          (box) => `${box.scrollWidth} px in ${box.clientWidth}: ${box.outerHTML.slice(0, 80)}`,
+        ),
+      ];
+    }, rules);
+    assert.ok(
+      findings.length === 0,
+      `at ${this.page.viewportSize().width} px: ${findings.join("\n")}`,
+    );
+  }
+}
