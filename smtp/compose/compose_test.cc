@@ -83,6 +83,16 @@ TEST(TemplateTest, RefusesBadTextsWithTheirLine) {
       {"\n{{#a}}\n", "html: line 2: the section \"a\" is not closed; add {{/a}}"},
       {"{{#a}}\n{{/b}}", "html: line 2: \"b\" is closed here"},
       {"{{/a}}", "html: line 1: the section \"a\" was never opened"},
+      {"{{#if a}}\n{{else if b}}", "html: line 1: the section \"if\" is not closed; add {{/if}}"},
+      {"{{#if a}}{{else}}\n{{else}}{{/if}}", "html: line 2: {{else}} does not follow"},
+      {"{{#if (eq a 1)}}{{/if}}", "html: line 1: if takes one variable"},
+      {"{{#each l as |i|}}{{/each}}", "html: line 1: each takes one variable"},
+      {"{{#equals a 1}}\n{{else}}{{/equals}}", "html: line 1: the helper \"equals\" is not"},
+      {"{{#if a}}{{else and a b}}{{/if}}", "html: line 1: the helper \"and\" is not"},
+      {"{{#each l}}{{email}}{{/each}}", "html: line 1: the variable \"email\" is missing in this"},
+      {Repeated("{{#if a}}", 1) + Repeated("{{else if a}}", 64), "html: line 1: more than 64"},
+      {Repeated("{{#each @root.l}}", 8) + Repeated("{{/each}}", 8),
+       "html: line 1: the message takes"},
       {"{{}}", "html: line 1: \"\" is not a variable name"},
       {"{{{l}}}", "html: line 1: \"l\" would be inserted without escaping"},
       {Repeated("{{#a}}", 9), "html: line 1: sections are nested more than 8 deep"},
@@ -211,6 +221,32 @@ TEST(TemplateTest, Version1HasFixedDigests) {
   EXPECT_EQ(format("{} {:08x}", message.size(), Crc32c(message)), "2409 796bc9b7") << message;
 }
 
+TEST(TemplateTest, MustacheThatResemblesHandlebarsKeepsItsMeaningAndVersion) {
+  const Draft draft = DraftWithText(
+      "{{#with guest}}\\{{this}}{{/with guest}}{{else}}{{^this.length}}3{{/this.length}}\n");
+  EXPECT_EQ(MessageTemplate::Compile(draft, {})->Serialize()[3], 1);
+  EXPECT_PRED2(Contains,
+               Outcome(draft, VariablesOf({{"with guest", "y"}, {"this", "1"}, {"else", "2"}})),
+               "\r\n\\123\r\n");
+}
+
+// As for version 1.
+TEST(TemplateTest, Version2HasFixedInstructions) {
+  const Draft draft = DraftWithText(
+      "{{#each l}}{{#if @last}}{{@root.unsubscribe_url}}{{else with "
+      "../l}}{{length}}{{/if}}{{/each}}");
+  const MessageTemplate compiled = MessageTemplate::Compile(draft, {}).value();
+  EXPECT_TRUE(compiled.uses_handlebars() && compiled.uses_unsubscribe_url());
+  EXPECT_EQ(compiled.Serialize()[3], 2);
+  const Program program = CompileMustache(draft.text, {}).value();
+  std::string listing;
+  for (const Instruction& one : program)
+    listing += format("{},{},{} ", int{one.op}, one.end, one.text);
+  EXPECT_EQ(listing,
+            "7,0, 9,7,l 8,4,@last 1,0,@root.unsubscribe_url 11,7,else 10,7,../l 1,0,length ");
+  EXPECT_PRED2(Contains, Outcome(draft, ListOf(3)), "\r\n33https://u.example/?a&b=\r\n");
+}
+
 TEST(ComposeTest, ASingleMessageIsNotATemplate) {
   Draft draft = DraftWithText("{{name}}");
   draft.to = {{"", "a..b@people.example"}, {"Bo", "bo@bücher.example"}};
@@ -238,6 +274,8 @@ TEST(ComposeTest, ReadsAddressLists) {
   EXPECT_EQ(SplitAfterAddresses(R"(a@a.example; Berg, Bo <b@b.example>, "c@c, d" <c@c.example>)"),
             (std::vector<std::string_view>{"a@a.example", "Berg, Bo <b@b.example>",
                                            R"("c@c, d" <c@c.example>)"}));
+  EXPECT_EQ(ParseNamedAddress("A <\u200ba@a.example.>")->address, "a@a.example");
+  EXPECT_EQ(ParseStoredAddresses("\u200ba@a.example")->front().address, "\u200ba@a.example");
   EXPECT_FALSE(ParseNamedAddresses("a@a.example b@b.example").ok());
 }
 

@@ -1,4 +1,5 @@
-// Fuzzes the readers of Mailgun's forms and SendGrid's JSON, and the conversion of their results.
+// Fuzzes the readers of Mailgun's forms, SendGrid's JSON and providers' control fields, and the
+// conversion of their results.
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -15,6 +16,7 @@ namespace {
 void Convert(ProviderMail mail) {
   HOLDFAST_CHECK(mail.RecipientCount() > 0 && mail.RecipientCount() <= kProviderRecipientsMax);
   HOLDFAST_CHECK(mail.is_mailing || mail.personalizations.size() == 1);
+  if (mail.is_mailing) mail.AppendFooters();
   if (mail.is_mailing) return MailingOf(std::move(mail)).IgnoreError();
   MessageOf(std::move(mail)).IgnoreError();
 }
@@ -30,6 +32,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       auto mail = node::ReadMailgunForm(*form, mime);
       if (mail.ok()) node::Convert(*std::move(mail));
     }
+  }
+  for (const char* name : {"X-SMTPAPI", "X-SES-MESSAGE-TAGS", "X-Mailgun-Deliver-By"}) {
+    node::ProviderOptions options;
+    node::ReadProviderField(name, input, &options).IgnoreError();
   }
   node::JsonValue document;
   node::ProviderMail mail;

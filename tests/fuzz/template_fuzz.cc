@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "smtp/compose/field_values.h"
 #include "smtp/compose/message_template.h"
 #include "smtp/compose/variables.h"
 #include "smtp/mime/decoded_parts.h"
@@ -76,5 +77,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     parsed->Render({"a@people.example", input.substr(size / 2), ""}, {}).IgnoreError();
   }
   smtp::ParseNamedAddresses(input).IgnoreError();
+  for (const char* name : {"Date", "References", "List-Id"}) {
+    smtp::RepairedValue(name, input, "a@shop.example").IgnoreError();
+  }
   return 0;
 }

@@ -5,10 +5,12 @@ These clients default to the real services, so the test runs in a network namesp
 
 import base64
 import email
+import email.header
 import email.policy
 import email.utils
 import json
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
@@ -26,6 +28,7 @@ from bulk_world import DOMAIN, SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 
 CLIENTS = pathlib.Path(__file__).absolute().parent / "clients"
+POLICY = 'streams { name: "linked" kind: BULK unsubscribe_url: "https://mail.shop.example/u" }'
 GHOST_EVENTS = {"event": "delivered OR opened OR failed OR unsubscribed OR complained",
                 "tags": "bulk-email AND ghost-email", "ascending": "yes", "limit": 5}
 
@@ -231,6 +234,50 @@ def sendgrid_library(world):
     expect_equal(world.arrived("unsent@people.test"), [], "mail that is refused, a test, or for later")
 
 
+def sendgrid_footer(world):
+    def batch(name, stream, **settings):
+        return {"from": SENDER, "subject": "a\n b", "text": "x", "html": "<body>x</BODY>",
+                "headers": {"X-Holdfast-Stream": stream},
+                "personalizations": [{"to": f"{name}{number}@people.test"} for number in range(2)],
+                "trackingSettings": {"subscriptionTracking": {"enable": True, **settings}}}
+    answers = sendgrid(world, batch("own", "linked", text="Leave: <% %>", html="<p><% Leave %>.</p>"),
+                       batch("default", "linked"), batch("off", "linked", enable=False), batch("no-url", "bulk"))
+    expect_equal([answer["status"] for answer in answers], [202] * 4, f"{answers}")
+    for name, text, html in (("own", "x\r\n\r\nLeave: URL\r\n", '<p><a href="URL">Leave</a>.</p>'),
+                             ("default", "x\r\n\r\nUnsubscribe: URL\r\n", '<p><a href="URL">Unsubscribe</a></p>'),
+                             ("off", "x", ""), ("no-url", "x", "")):
+        message = received(world, f"{name}1@people.test")
+        link = re.search("<(.*?)>", message.get("List-Unsubscribe", "<URL>"))[1]
+        expect_equal([message["Subject"], *(part.get_content().replace(link, "URL") for part in message.iter_parts())],
+                     ["a b", text, f"<body>x{html}</BODY>"], name)
+
+
+def smtpapi(world):
+    transport = {"host": "127.0.0.1", "port": world.node.smtp_port, "requireTLS": True,
+                 "auth": {"user": bulk_world.USER, "pass": bulk_world.PASSWORD}}
+    note = "Grüße, " * 30 + "Zoë"
+    labels = [["addCategory", "sample"], ["addUniqueArg", "note", note], ["addFilter", "opentrack", "enable", 1]]
+    replies = json.loads(run(world, ["node", str(CLIENTS / "nodemailer_smtpapi.js")], {
+        "transport": transport,
+        "messages": [["smtpapi@people.test", labels], ["unsent@people.test", [["addTo", "a@people.test"]]],
+                     ["unsent@people.test", [["addFilter", "templates", "enable", 1]]]]}))
+    expect(all(map(str.startswith, replies, ("250", "550 5.6.0 X-SMTPAPI: to: ",
+                                             "550 5.6.0 X-SMTPAPI: filters: templates: "))), f"{replies}")
+    event = events(world, 1, event="delivered", recipient="smtpapi@people.test")[0]
+    expect_equal((event["tags"], event["user-variables"], received(world, "smtpapi@people.test")["X-SMTPAPI"]),
+                 (["sample"], {"note": note}, None), "the labels, and the field")
+
+
+def generated_types(world):
+    (world.folder / "api.json").write_bytes(world.request("GET", "/v1/openapi.json").body)
+    (world.folder / "use.ts").write_text((CLIENTS / "openapi_types.ts").read_text())
+    for program, *words in (("openapi-typescript", "api.json", "--output", "api.ts"),
+                            ("tsc", "--strict", "--noEmit", "--skipLibCheck", "--lib", "es5", "use.ts")):
+        done = subprocess.run([str(npm.modules() / ".bin" / program), *words], cwd=world.folder, capture_output=True,
+                              text=True, timeout=3 * SECONDS, check=False)
+        expect_equal(done.returncode, 0, done.stdout + done.stderr)
+
+
 def nodemailer(world):
     identity = json.loads(run(world, ["node", str(CLIENTS / "nodemailer_mailgun.js"), "nodemailer"]))
     expect_equal(expect_sample(world, "nodemailer")["Message-ID"], identity, "the id")
@@ -238,14 +285,21 @@ def nodemailer(world):
 
 def anymail(world, backend):
     name = f"anymail-{backend}"
-    run(world, [sys.executable, str(CLIENTS / "anymail_send.py"), backend, name])
+    ids = json.loads(run(world, [sys.executable, str(CLIENTS / "anymail_send.py"), backend, name]))
     expect_sample(world, name)
     for first in ("ann", "bo"):
         address = f"{name}-{first}@people.test"
         message = received(world, address)
         delivered = events(world, 1, event="delivered", recipient=address)[0]
-        expect_equal((message["To"], message["Subject"], message.get_content(), delivered["user-variables"]["who"]),
-                     (address, f"For {first}", "tea", first), "a message of the batch, and its metadata")
+        expect_equal((message["Subject"], message.get_content(), delivered["user-variables"]["who"]),
+                     (f"For {first}", "tea", first), "a message of the batch, and its metadata")
+        for field, mailbox in (("To", address), ("From", SENDER), ("Reply-To", "help@shop.example")):
+            shown = str(email.header.make_header(email.header.decode_header(dict(message.raw_items())[field])))
+            expect_equal(shown.lower(), f"κωνσταντίνος παπαδόπουλος <{mailbox}>", field)
+        if backend == "mailgun":
+            headers = delivered["message"]["headers"]
+            expect_equal([f"<{headers[one]}>" for one in ("message-id", "x-sent-message-id")],
+                         [ids[address], message["Message-ID"]], "the ids in the event")
 
 
 def symfony(world, scheme):
@@ -276,7 +330,7 @@ def main():
     netns.require()
     tools.run_client(["ip", "link", "set", "lo", "up"])
     expect_equal(tools.run_client(["ip", "route", "show", "default"]), "", "routes out of the namespace")
-    with bulk_world.World(https=True) as world:
+    with bulk_world.World(https=True, policy=POLICY) as world:
         world.other_key = world.add_user("other")
         counter.run("mailgun.js: Ghost's calls", ghost, world)
         counter.run("mailgun.js: test mode, delivery time, repeats, MIME", mailgun_options, world)
@@ -284,6 +338,9 @@ def main():
         counter.run("mailgun.js: bounces, complaints and unsubscribes", mailgun_suppressions, world)
         counter.run("unsubscribes from Mailgun's other clients", other_suppression_clients, world)
         counter.run("@sendgrid/mail", sendgrid_library, world)
+        counter.run("@sendgrid/mail: the unsubscribe footer", sendgrid_footer, world)
+        counter.run("smtpapi with nodemailer, by SMTP", smtpapi, world)
+        counter.run("types from openapi-typescript", generated_types, world)
         counter.run("nodemailer's Mailgun transport", nodemailer, world)
         for backend in ("mailgun", "sendgrid"):
             counter.run(f"Anymail: {backend}", anymail, world, backend)

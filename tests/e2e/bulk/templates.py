@@ -1,5 +1,6 @@
-"""Templates, judged by the Mustache specification, mustache.js, Python's email parser and the DKIM verifiers; also
-follows docs/guides/templates.md. The specification's cases are read from $HOLDFAST_ORACLE/mustache, if it is set."""
+"""Templates, judged by the Mustache specification, mustache.js, Handlebars, Python's email parser and the DKIM
+verifiers; also follows docs/guides/templates.md. The specification's cases are read from $HOLDFAST_ORACLE/mustache, if
+it is set."""
 
 import base64
 import email
@@ -28,6 +29,12 @@ const mustache = require("mustache");
 const all = JSON.parse(require("fs").readFileSync(0, "utf8"));
 const plain = (text) => text.replace(/&#x(2F|60|3D);/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
 console.log(JSON.stringify(all.map(([source, values]) => plain(mustache.render(source, values)))));
+"""
+HANDLEBARS_JS = """
+const handlebars = require("handlebars");
+const all = JSON.parse(require("fs").readFileSync(0, "utf8"));
+const plain = (text) => text.replaceAll("&#x27;", "&#39;").replaceAll("&#x3D;", "=");
+console.log(JSON.stringify(all.map(([source, values]) => plain(handlebars.compile(source)(values)))));
 """
 AWKWARD = ["Zoë", "Berg, Anna", '"<b>" & \\', "=?utf-8?Q?x?=", "{{email}}", "a  b\tc", "名前" * 7, "x" * 1200,
            "a@b.example, <c@d.example>", "word " * 40 + "end", "--=_1_ =3D ."]
@@ -97,11 +104,33 @@ def random_values(choose, depth=0):
     return {name: value for name, value in values.items() if choose.random() < 0.8}
 
 
-def mustache_js():
+def random_block(choose, depth=0):
+    def tag(content):
+        return "{{" + choose.choice(["", "", "", "~"]) + content + choose.choice(["", "", "", "~"]) + "}}"
+
+    def condition():
+        return choose.choice(["if ", "unless "]) + choose.choice([
+            "flag", "text", "number", "list", "object", "absent", "this.flag", "../flag", "@root.text", "@first",
+            "@last", "@index", "list.length", "object.inner", "[text]"])
+
+    def inside():
+        return "".join(random_block(choose, depth + 1) if depth < 2 and choose.random() < 0.2 else choose.choice([
+            "\n", "\n", "\r\n", "  ", "é<", "\\{{x}}y", tag("! c "), tag("!-- }} --"), tag("{text}"),
+            *(tag(choose.choice([" text ", "this.number", "./flag", "../text", "../../text", "@root.number", "@index",
+                                 "@key", "list.length", "list.[0].text", "object.inner"])) for _ in range(4))])
+                       for _ in range(choose.randrange(5)))
+    opening = choose.choice([condition(), condition(), "each list", "each list", "each object", "with object"])
+    # Handlebars keeps the indentation of the tag that closes a chain, so a chain ends within a line.
+    rest = choose.choice(["", tag("else") + inside(), tag("^") + inside(),
+                          "x".join([tag(f"else {condition()}") + inside(), tag("else") + inside(), ""])])
+    return tag(f"#{opening}") + inside() + rest + tag(f"/{opening.split()[0]}")
+
+
+def renders_like(script, template, count):
     choose = random.Random(1)
-    pairs = [(random_template(choose), random_values(choose)) for _ in range(3000)]
-    theirs = json.loads(subprocess.run(["node", "-e", MUSTACHE_JS], input=json.dumps(pairs), env=npm.environment(),
-                                       capture_output=True, text=True, check=True, timeout=SECONDS).stdout)
+    pairs = [(template(choose), random_values(choose)) for _ in range(count)]
+    theirs = json.loads(subprocess.run(["node", "-e", script], input=json.dumps(pairs), env=npm.environment(),
+                                       capture_output=True, text=True, check=True, timeout=3 * SECONDS).stdout)
     for pair, ours, expected in zip(pairs, rendered(pairs), theirs, strict=True):
         expect_equal(ours, expected, f"{pair}")
     return f"{len(pairs)} templates"
@@ -145,6 +174,49 @@ def values_arrive_signed(world):
     return dkim_oracles.verify(keys, {**small, "attachment": records[0].content})
 
 
+def both_ways(world, name, display="", **content):
+    """The same content as a single message and as a mailing."""
+    address = f"{name}@people.test"
+    answer = world.request("POST", "/v1/messages", {"from": SENDER, "to": f"{display} <{address}>", **content})
+    expect_equal(answer.status, 202, f"{answer.body}")
+    world.wait_for(address)
+    content.get("headers", {}).pop("Message-ID", None)
+    send(world, [{"email": address}], **content)
+    return world.wait_for(address, 2)
+
+
+def header_values_are_repaired(world):
+    name = "=?ISO-2022-JP?B?GyRCOzNFRBsoQg==?="
+    records = both_ways(world, "repaired", name, subject="=?UTF-8?Q?J=C3=B6rg?=", text="x",
+                        reply_to=f"{name} <{SENDER}>",
+                        headers={"Message-ID": "order-1042", "Date": "2026-12-27T10:00:00Z", "In-Reply-To": "abc@x",
+                                 "List-Id": "Grüße " * 12 + "<news.shop.example>"})
+    for message in map(parsed, records):
+        expect_equal([message[field] for field in ("Subject", "Reply-To", "Date", "In-Reply-To", "List-Id")],
+                     ["Jörg", f"山田 <{SENDER}>", "Sun, 27 Dec 2026 10:00:00 +0000", "<abc@x>",
+                      "Grüße " * 12 + "<news.shop.example>"], "the header")
+    expect_equal([parsed(records[0])[field] for field in ("Message-ID", "To")],
+                 ["<order-1042@shop.example>", "山田 <repaired@people.test>"], "the single message")
+    for bad, pointer in (({"headers": {"Date": "today"}}, "/headers/Date"),
+                         ({"subject": "=?utf-8?Q?a=0D=0ABcc:_b?="}, "/subject")):
+        answer = world.request("POST", "/v1/messages", {"from": SENDER, "to": "a@people.test", "text": "x", **bad})
+        expect(answer.status == 400 and pointer in answer.body.decode(), f"{answer}")
+
+
+def attached_messages_keep_their_type(world):
+    ours = both_ways(world, "inner", text="Grüße", html="x")[0].content  # It has Holdfast's boundaries.
+    eight_bit = "Subject: x\nContent-Type: text/plain; charset=utf-8\n\nGrüße\n".encode()
+    attachments = [{"filename": "a.eml", "content_type": "message/rfc822", "content": base64.b64encode(one).decode()}
+                   for one in (ours, eight_bit, b"\0")]
+    for record in both_ways(world, "outer", text="x", attachments=attachments):
+        parts = list(parsed(record).iter_attachments())
+        expect_equal([part.get_content_type() for part in parts],
+                     ["message/rfc822", "message/rfc822", "application/octet-stream"], "the types")
+        expect_equal([part.get_content().get_body(("plain",)).get_content().strip() for part in parts[:2]],
+                     ["Grüße"] * 2, "their texts")
+        expect(ours in record.content and record.content.isascii(), "the bytes of the first")
+
+
 def international_address(world):
     send(world, [{"email": "zoë@people.test"}], text="{{email}}")
     record = world.wait_for("zoë@people.test")[0]
@@ -182,10 +254,13 @@ def the_same_bytes_everywhere(world):
 
 
 def the_guide(world):
-    source, values, result, error = (harness.ROOT / "docs/guides/templates.md").read_text().split("```\n")[1::2]
+    page = (harness.ROOT / "docs/guides/templates.md").read_text()
+    source, values, result, blocks, line, error = page.split("```\n")[1::2]
     address = "anna+shop@example.com"
     send(world, [{"email": address, "variables": json.loads(values)}], html=source)
     expect_equal(parsed(world.wait_for(address)[0]).get_content().replace("\r\n", "\n"), result, "the HTML")
+    send(world, [{"email": address, "variables": json.loads(values)}], text=blocks)
+    expect_equal(parsed(world.wait_for(address, 2)[1]).get_content().replace("\r\n", "\n"), line, "Handlebars")
     refusal = world.request("POST", "/v1/mailings", {"from": SENDER, "subject": "x", "html": source,
                                                      "recipients": [{"email": address}]})
     expect(refusal.status == 400 and json.dumps(error.strip())[1:-1] in refusal.body.decode(), f"{refusal.body}")
@@ -198,9 +273,12 @@ def main():
         counter.run("the Mustache specification", specification, folder)
     else:
         counter.skip("the Mustache specification", "it needs `ops/dev test --extended --oracle DIR`")
-    counter.run("mustache.js renders the same", mustache_js)
+    counter.run("mustache.js renders the same", renders_like, MUSTACHE_JS, random_template, 3000)
+    counter.run("Handlebars renders the same", renders_like, HANDLEBARS_JS, random_block, 1000)
     with bulk_world.World(nodes=3, policy=POLICY) as world:
         counter.run("values arrive as they were given, signed", values_arrive_signed, world)
+        counter.run("header values are repaired", header_values_are_repaired, world)
+        counter.run("attached messages keep their type", attached_messages_keep_their_type, world)
         counter.run("an international address", international_address, world)
         counter.run("queue cat, queue export and delivery have the same bytes", the_same_bytes_everywhere, world)
         counter.run("the guide", the_guide, world)

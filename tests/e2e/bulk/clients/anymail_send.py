@@ -27,11 +27,15 @@ def main(backend, name):
     message.send()
 
     people = {f"{name}-{first}@people.test": first for first in ("ann", "bo")}
-    AnymailMessage("For %recipient.first%", "%recipient.offer%", sender, list(people),
-                   merge_data={address: {"first": first} for address, first in people.items()},
-                   merge_global_data={"offer": "tea"},
-                   merge_metadata={address: {"who": first} for address, first in people.items()}).send()
-    print(json.dumps(message.anymail_status.message_id))
+    # Django folds a long name after it has encoded it.
+    long = "Κωνσταντίνος Παπαδόπουλος"
+    batch = AnymailMessage("For %recipient.first%", "%recipient.offer%", f"{long} <news@Shop.Example>",
+                           [f"{long} <{address}>" for address in people], reply_to=[f"{long} <help@shop.example>"],
+                           merge_data={address: {"first": first} for address, first in people.items()},
+                           merge_global_data={"offer": "tea"},
+                           merge_metadata={address: {"who": first} for address, first in people.items()})
+    batch.send()
+    print(json.dumps({address: one.message_id for address, one in batch.anymail_status.recipients.items()}))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,89 @@
+// tests/e2e/bulk/control_fields.py shows the effects on a node.
+#include "node/inbound/streams/provider_fields.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/config/config_reader.h"
+
+namespace holdfast::node {
+namespace {
+
+// The error, or the tags and the metadata, and "kept" if the fields stay.
+std::string EffectOf(std::string_view header,
+                     const std::vector<std::string>& destinations = {"direct.example"}) {
+  const PolicySnapshot policy(1, ReadPolicy(R"(
+      routes { destination: "gun.example" next_hop: "[smtp.eu.mailgun.org]" }
+      routes { destination: "grid.example" sender: "@shop.example" next_hop: "[smtp.sendgrid.net]" }
+      routes { destination: "like.example" next_hop: "[smtp.notmailgun.org]" })")
+                                     .settings);
+  smtp::Envelope envelope;
+  envelope.reverse_path = "news@shop.example";
+  for (const std::string& one : destinations) envelope.recipients.emplace_back().destination = one;
+  const auto fields = TakeProviderFields(
+      format("A: 1\r\n{}\r\nB: 2\r\n\r\nX-SMTPAPI: text\r\n", header), envelope, policy);
+  if (!fields.ok()) return std::string(Message(fields.status()));
+  std::string effect;
+  for (const std::string& tag : fields->options.tags) effect += format("[{}]", tag);
+  effect += JsonObjectOf(fields->options.metadata);
+  if (!fields->content) return effect + "kept";
+  EXPECT_EQ(*fields->content, "A: 1\r\nB: 2\r\n\r\nX-SMTPAPI: text\r\n");
+  return effect;
+}
+
+TEST(ProviderFieldsTest, LabelsAreReadAndTrackingIsIgnored) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"x-mailgun-tag: a\r\nX-Mailgun-Campaign-Id: =?utf-8?Q?=C3=BC?=", "[a][ü]"},
+      {"X-Mailgun-Track-Opens: yes\r\nX-Mailgun-Dkim: no\r\nX-Mailgun-Require-TLS: false", ""},
+      {"X-SMTPAPI: {\"category\": \"a\r\n\tb\", \"unique_args\": {\"n\": 1}}", R"([a b]{"n":"1"})"},
+      {R"(X-SMTPAPI: {"to": [], "sub": {}, "send_at": null, "ip_pool": ""})", ""},
+      {R"(X-SMTPAPI: {"filters": {"clicktrack": {"settings": {"enable": 1}}}})", ""},
+      {R"(X-SMTPAPI: {"filters": {"footer": {"settings": {"enable": "0"}}}})", ""},
+      {R"(X-MSYS-API: {"tags": ["a"], "options": {"open_tracking": true}})", "[a]"},
+      {"X-PM-Metadata-Color: blue\r\nX-PM-Message-Stream: outbound", R"({"Color":"blue"})"},
+      {"X-MC-Tags: a, b\r\nX-MC-PreserveRecipients: true", "[a][b]"},
+      {"X-SES-MESSAGE-TAGS: a=1, b\r\nX-SES-CONFIGURATION-SET: c", R"({"a":"1","b":""})"},
+      {"X-MJ-CustomID: 7", R"({"X-MJ-CustomID":"7"})"},
+      {"X-MC-Unique: a\r\nX-Pm-Origin: b\r\nX-SMTPAPI-Other: c", "kept"},
+  };
+  for (const auto& [header, effect] : cases) EXPECT_EQ(EffectOf(header), effect) << header;
+}
+
+TEST(ProviderFieldsTest, OtherOptionsAreRefusedByName) {
+  const std::pair<std::string, std::string_view> cases[] = {
+      {"X-Mailgun-Require-TLS: true", "X-Mailgun-Require-TLS: this is not"},
+      {"X-Mailgun-Drop-Message: perhaps", "X-Mailgun-Drop-Message: expected yes or no"},
+      {"X-Mailgun-Deliver-By: 1 Mar 1970 00:00 GMT", "X-Mailgun-Deliver-By: the time is more"},
+      {"X-SMTPAPI: {", "X-SMTPAPI: expected a JSON object"},
+      {R"(X-SMTPAPI: {"to": ["a@p.example"]})", "X-SMTPAPI: to: a finished message"},
+      {R"(X-SMTPAPI: {"filters": {"bcc": {"settings": {"enable": 1}}}})",
+       "X-SMTPAPI: filters: bcc"},
+      {R"(X-SMTPAPI: {"category": "a\nb"})", "X-SMTPAPI: a message has at most 16 tags"},
+      {R"(X-MSYS-API: {"options": {"sandbox": true}})", "X-MSYS-API: options: sandbox"},
+      {"X-MC-PreserveRecipients: false", "X-MC-PreserveRecipients: this option"},
+      {"X-MC-Tags: a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q", "X-MC-Tags: a message has at most 16"},
+      {format("X-PM-Metadata-a: {}", std::string(9000, 'x')), "X-PM-Metadata-a: the values are"},
+  };
+  for (const auto& [header, error] : cases)
+    EXPECT_EQ(EffectOf(header).substr(0, error.size()), error);
+}
+
+TEST(ProviderFieldsTest, AProviderGetsItsOwnFields) {
+  EXPECT_EQ(EffectOf("X-Mailgun-Template-Name: a", {"gun.example"}), "kept");
+  EXPECT_EQ(EffectOf(R"(X-SMTPAPI: {"asm_group_id": 1})", {"grid.example"}), "kept");
+  EXPECT_EQ(EffectOf("X-Mailgun-Tag: a", {"grid.example", "like.example"}), "[a]");
+  EXPECT_EQ(EffectOf("X-Mailgun-Tag: a", {"gun.example", "direct.example"}), "[a]kept");
+  EXPECT_TRUE(EffectOf("X-Mailgun-Recipient-Variables: {}", {"gun.example", "direct.example"})
+                  .starts_with("X-Mailgun-Recipient-Variables: "));
+}
+
+TEST(ProviderFieldsTest, SignedFieldsAndForwardedMailAreUnchanged) {
+  EXPECT_EQ(EffectOf("X-PM-Tag: a\r\nDKIM-Signature: h=from:\r\n x-pm-tag; b=1"), "[a]kept");
+  EXPECT_EQ(EffectOf("X-Mailgun-Sending-Ip: 192.0.2.1\r\nX-Mailgun-Sid: 1"), "kept");
+}
+
+}  // namespace
+}  // namespace holdfast::node
