@@ -21,6 +21,7 @@ import time
 import account
 import cases
 import cluster as cluster_module
+import demo_keep
 import demo_mailing
 import harness
 import sink as sink_module
@@ -224,8 +225,12 @@ def main():
     parser.add_argument("--recipients", type=int, default=1000, help="of the mailing")
     parser.add_argument("--parallel", type=int, default=6, help="swaks at the same time")
     parser.add_argument("--deadline", type=float, default=180, metavar="SECONDS")
+    parser.add_argument("--keep", action="store_true",
+                        help="instead, run three nodes with sample mail until Ctrl-C, and print a link to the console")
     options = parser.parse_args()
     try:
+        if options.keep:
+            return demo_keep.run()
         with sink_module.Sink() as sink, sink_module.Sink() as readers:
             routes = {"*": f"[127.0.0.1]:{sink.port}", demo_mailing.DOMAIN: f"[127.0.0.1]:{readers.port}"}
             node_options = harness.NodeOptions(routes=routes, policy_extra=demo_mailing.POLICY)

@@ -1,0 +1,213 @@
+"""Three nodes with sample data for every page of the console, for `ops/dev demo --keep` and the browser tests.
+
+    with sample_cluster.running() as sample:
+        sample.nodes[0].cli("queue", "list")
+        sample.send_one()
+
+The mail is real, and stays on loopback: every route and the resolver lead to sample_servers.py. Only the statistics of
+the time before the start are invented. Clients at 127.0.0.1 may relay.
+"""
+
+import contextlib
+import pathlib
+import random
+import secrets
+import smtplib
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+
+import cases
+import cluster as cluster_module
+import dns_responder
+import harness
+import sample_mail
+import sample_servers
+import sample_statistics
+from sample_mail import SHOP
+
+SECONDS = 60
+UNTRUSTED_ADDRESS = "127.0.9.9"
+THROTTLED = "slowmail.example"  # Defers all mail.
+PAUSED = "oldmail.example"  # By an operator.
+BLOCKING = "strict.example"  # Refuses this relay, which causes an automatic pause.
+HOSTED = ("lawfirm.example", "architects.example", "clinic.example")  # Delivered mail is kept.
+HOSTED_DOWN = "bakery.example"  # Its primary is unreachable.
+MAILBOXES = ("info", "jane", "paul", "accounts", "former.partner")
+
+POLICY = f"""
+mail_name: "relay.{SHOP}"
+postmaster_address: "postmaster@{SHOP}"
+trusted_networks: "127.0.0.1"
+keep_subjects: true
+recipient_delimiter: "+"
+
+domain_profiles {{ name: "partners" keep_delivered: "7d" down_after: "5s" return_guard: "1s" }}
+streams {{ name: "receipts" default_for: "shop" }}
+streams {{ name: "news" kind: BULK return_domain: "bounce.{SHOP}" }}
+# No stream uses this pool: nodes on one machine cannot have addresses of their own.
+pools {{ name: "marketing" addresses {{ ip: "198.51.100.41" ehlo_name: "out1.{SHOP}" warm_up {{}} }} }}
+"""
+
+
+def _make_certificate(folder: pathlib.Path) -> str:
+    """A file with a self-signed certificate and its key. SMTP AUTH needs TLS."""
+    path = folder / "tls.pem"
+    path.touch(mode=0o600)
+    path.write_bytes(subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
+         "-subj", f"/CN=relay.{SHOP}", "-addext", f"subjectAltName=DNS:*.{SHOP}", "-keyout", "-"],
+        check=True, capture_output=True).stdout)
+    return str(path)
+
+
+class SampleCluster:
+    def __init__(self, stack: contextlib.ExitStack, node_extra: str) -> None:
+        self._chance = random.Random(7)
+        self._folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-")))
+        self.password = secrets.token_urlsafe()  # Of all SMTP users.
+        self._pem = _make_certificate(self._folder)
+        self.servers = sample_servers.Servers(stack, self._pem)
+        self.servers.refusals[THROTTLED] = "451 4.7.28 Too many messages from your address; try again later"
+        self.servers.refusals[BLOCKING] = "554 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
+        self.cluster = stack.enter_context(cluster_module.Cluster(3, self._options(node_extra), cluster_id="fernway"))
+        self.nodes: list[harness.Node] = self.cluster.nodes
+        statistics = sample_statistics.saved_figures(time.time())
+        for number, node in enumerate(self.nodes, 1):
+            name = f"relay{number}.{SHOP}"
+            node.config.write_text(node.config.read_text().replace(cluster_module.host_name(number), name))
+            self.servers.publish(name, dns_responder.A, "127.0.0.1")
+            self.servers.publish(f"bounce.{SHOP}", dns_responder.MX, f"10 {name}")
+            node.data.mkdir(mode=0o700)
+            (node.data / "statistics").write_bytes(statistics)
+
+    def _options(self, node_extra: str) -> harness.NodeOptions:
+        key = self._folder / "secrets.key"
+        subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", key],
+                       check=True, capture_output=True)
+        named = (*list(sample_mail.DESTINATIONS)[:3], THROTTLED, BLOCKING)
+        routes = {domain: self.servers.add_host(f"mx1.{domain}") for domain in named}
+        routes["*"] = self.servers.add_host("mx.mailhost.example")
+        milter = f'milters {{ name: "spam" address: "127.0.0.1:{self.servers.milter_port}" for: UNTRUSTED }}\n'
+        resolver = f'resolver {{ forwarders: "127.0.0.1:{self.servers.dns_port}" trust_anchor_file: "off" }}\n'
+        tls = f'tls {{ certificate_file: "{self._pem}" key_file: "{self._pem}" }}\n'
+        return harness.NodeOptions(routes=routes, retry_waits=("3s", "1m", "10m"), expiry="5d",
+                                   policy_extra=POLICY + milter, environment={"SSL_CERT_FILE": self._pem},
+                                   node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}{node_extra}')
+
+    def _cli(self, *arguments: str, text: str | None = None) -> str:
+        return str(self.nodes[0].cli(*arguments, input_text=text).stdout)
+
+    def _connect(self, node: harness.Node) -> smtplib.SMTP:
+        return smtplib.SMTP("127.0.0.1", node.smtp_port, "client.example", SECONDS, (UNTRUSTED_ADDRESS, 0))
+
+    def send(self, user: str, recipient: str, subject: str = "", sender: str = "",
+             node: harness.Node | None = None) -> None:
+        """As an SMTP user, or from outside if that is empty; by default to node 1. Raises smtplib's errors."""
+        with self._connect(node or self.nodes[0]) as client:
+            if user:
+                client.starttls()
+                client.login(user, self.password)
+            client.send_message(sample_mail.compose(self._chance, user, recipient, subject, sender))
+
+    def send_one(self) -> None:
+        """An everyday message to any running node, which may refuse it."""
+        chance = self._chance
+        node = chance.choice(self.cluster.running() or self.nodes)
+        with contextlib.suppress(OSError):
+            if chance.random() < 0.15:
+                self.send("", f"{chance.choice((*MAILBOXES[:4], 'sales'))}@{chance.choice(HOSTED)}", node=node)
+            else:
+                self.send(sample_mail.weighted(chance, sample_mail.USERS), sample_mail.customer(chance), node=node)
+
+    def fill(self) -> None:
+        self._add_senders()
+        self._add_hosted_domains()
+        self._add_settings()
+        self._send_mailings()
+        self._send_problems()
+        for _ in range(40):
+            self.send_one()
+        newsletter = cases.wait_until(lambda: self.servers.last_newsletter, SECONDS, "a newsletter is delivered")
+        with self._connect(self.nodes[0]) as client:
+            client.sendmail("", [f"fbl@bounce.{SHOP}"], sample_mail.complaint(newsletter))
+        cases.wait_until(lambda: "former.partner" in self._cli("kept", "list", "--failed"), SECONDS, "a dead letter", 0.3)
+
+    def _add_senders(self) -> None:
+        for user in (*sample_mail.USERS, "marketing"):
+            self._cli("user", "add", user, "--senders", f"@{SHOP}", "--contact", f"it@{SHOP}", "--rate-limit", "20000/1h",
+                      "--password-stdin", text=self.password)
+        self._cli("user", "key", "add", "shop")
+        for domain in (SHOP, f"bounce.{SHOP}"):
+            self.servers.publish(domain, dns_responder.TXT, "v=spf1 ip4:127.0.0.0/8 -all")
+        self.servers.publish(SHOP, dns_responder.MX, "10 mx.mailhost.example")
+        self.servers.publish(f"_dmarc.{SHOP}", dns_responder.TXT, f"v=DMARC1; p=quarantine; rua=mailto:dmarc@{SHOP}")
+        for record in self.nodes[0].cli_json("dkim", "add", SHOP)["key"]["records"]:
+            self.servers.publish(record["name"], dns_responder.TXT, record["value"])
+        self._cli("dkim", "add", "fernway-outlet.example")  # Its records are not published.
+        cases.wait_until(lambda: self.nodes[0].dkim_check(SHOP)[0]["published"], SECONDS, "the DKIM record is found", 1)
+
+    def _add_hosted_domains(self) -> None:
+        primaries = {domain: self.servers.add_host(f"mail.{domain}") for domain in HOSTED}
+        primaries[HOSTED_DOWN] = f"[mail.{HOSTED_DOWN}]:{harness.free_port()}"
+        self.servers.publish(f"mail.{HOSTED_DOWN}", dns_responder.A, "127.0.0.1")
+        rows = "".join(f"{domain},{primary},partners,it@{SHOP}\n" for domain, primary in primaries.items())
+        self._cli("hosted", "import", "-", "--reason", "backup MX for our partners",
+                  text=f"domain,primary,profile,contact\n{rows}")
+        self._cli("recipients", "add", "--force", *(f"{name}@{domain}" for domain in primaries for name in MAILBOXES))
+
+    def _add_settings(self) -> None:
+        limit = 'destinations { destination: "telco.example" connections_max: 4 message_rate: "600/1m" }\n'
+        self._cli("policy", "apply", "-", "--reason", "limit requested by telco.example",
+                  text=harness.policy_text(self.cluster.options) + limit)
+        self._cli("secret", "set", "fallback-smarthost", text=secrets.token_urlsafe())
+        self._cli("webhook", "add", "crm", f"http://127.0.0.1:{self.servers.webhook_port}/mail-events",
+                  "--types", "bounced,complained,unsubscribed")
+        self._cli("suppression", "add", "rita.moreau@postbox.example", "--note", "asked by phone")
+        self._cli("suppression", "add", "sam.taylor@bigmail.example", "--cause", "unsubscribe")
+        self._cli("destination", "pause", PAUSED, "--for", "12h", "--reason", "their migration, ticket 4182")
+
+    def _send_mailings(self) -> None:
+        page = self._folder / "news.html"
+        page.write_text(sample_mail.NEWSLETTER)
+        # The throttled recipients keep one mailing in progress.
+        delayed = [sample_mail.customer(self._chance, THROTTLED) for _ in range(12)]
+        failing = ["former.reader@inbox.example", "former.member@bigmail.example", "sam.taylor@bigmail.example"]
+        for name, size, more, options in (("Club members' preview", 20, [], ()), ("Winter sale", 50, delayed + failing, ()),
+                                          ("Spring catalogue", 200, [], ("--at", "3d"))):
+            addresses = sorted({*more, *(sample_mail.customer(self._chance) for _ in range(size))})
+            rows = "".join(f"{one},{one.split('.')[0].title()}\n" for one in addresses)
+            self._cli("mailing", "send", "--list", "-", "--html", str(page), "--name", name, "--user", "marketing",
+                      "--subject", name + " for you, {{name}}", "--from", f"Fernway Outdoor <news@{SHOP}>",
+                      "--stream", "news", "--no-wait", *options, text=f"email,name\n{rows}")
+
+    def _send_problems(self) -> None:
+        for domain, count in ((THROTTLED, 14), (PAUSED, 4), (BLOCKING, 6)):
+            for _ in range(count):
+                self.send(sample_mail.weighted(self._chance, sample_mail.USERS), sample_mail.customer(self._chance, domain))
+        for name in ("former.customer@bigmail", "full.inbox@postbox", "new.client@university"):
+            self.send("billing", f"{name}.example")
+        self.send("shop", "rita.moreau@postbox.example")
+        for name in MAILBOXES[:4]:
+            self.send("", f"{name}@{HOSTED[0]}")
+            self.send("", f"{name}@{HOSTED_DOWN}")
+        self.send("", f"former.partner@{HOSTED[0]}", "Signed contract")
+        self.send("", f"accounts@{HOSTED[0]}", "Urgent wire transfer", "ceo@lawf1rm.example")
+        for refused in (f"jnae@{HOSTED[0]}", "anybody@bigmail.example"):
+            with contextlib.suppress(smtplib.SMTPRecipientsRefused):
+                self.send("", refused)
+        with self._connect(self.nodes[0]) as client, contextlib.suppress(smtplib.SMTPAuthenticationError):
+            client.starttls()
+            client.ehlo()
+            client.auth("PLAIN", lambda _=None: "\0scanner\0outdated")
+
+
+@contextlib.contextmanager
+def running(node_extra: str = "") -> Iterator[SampleCluster]:
+    """`node_extra`: more lines for each node file."""
+    with contextlib.ExitStack() as stack:
+        sample = SampleCluster(stack, node_extra)
+        sample.cluster.start()
+        sample.fill()
+        yield sample
