@@ -61,7 +61,7 @@ def who_may_look(cluster: cluster_module.Cluster, key_file: pathlib.Path) -> str
 
 def accepting(count: int) -> str:
     """JavaScript: whether the page lists that many nodes that accept mail."""
-    return f"[...document.querySelectorAll('tr')].filter((row) => /accepts mail/i.test(row.innerText)).length === {count}"
+    return f"[...document.querySelectorAll('tr')].filter((tr) => /accepts mail/i.test(tr.innerText)).length === {count}"
 
 
 def logs_in_by_browser(cluster: cluster_module.Cluster, browser: browser_module.Browser) -> None:

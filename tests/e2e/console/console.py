@@ -1,4 +1,4 @@
-"""The web console in Chromium, on three nodes with sample data behind nginx. run.mjs describes the files of stories/."""
+"""The web console in Chromium, on three nodes with sample data behind nginx. run.mjs describes the stories."""
 
 import argparse
 import contextlib
