@@ -90,6 +90,37 @@ TEST(QueueViewTest, PagesTogetherHaveEachMessageOnce) {
   }
 }
 
+TEST(QueueViewTest, GroupsAreMergedOldestFirstWithAndWithoutAnIndex) {
+  TestQueue first(false);
+  TestQueue second(false);
+  std::vector<QueueId> expected;
+  for (uint32_t i = 1; i <= 300; ++i) {
+    // The due times are in the opposite order.
+    (i % 3 == 0 ? first : second)
+        .Enqueue({.id = i, .to = {i % 5 == 0 ? "r@two.example" : "r@one.test"}, .at = 1000.0 - i});
+    if (i % 5 != 0) expected.push_back(TestId(i));
+  }
+  const std::vector<ListedGroup> groups = {{&first.tables(), {}}, {&second.tables(), {}}};
+  for (const std::string destination : {"one.test", ".test"}) {
+    for (const size_t limit : {7, 100, 1000}) {
+      std::vector<QueueId> seen;
+      MergedPage page;
+      do {
+        page = ListOldestMessages(groups, {.destination = destination}, AtSecond(1000), limit / 2,
+                                  page.next_page_token, limit)
+                   .value();
+        std::multiset<QueueId> ids;
+        for (const auto& views : page.messages) {
+          for (const MessageView& view : views) ids.insert(view.queue_id);
+        }
+        seen.insert(seen.end(), ids.begin(), ids.end());
+      } while (!page.next_page_token.empty());
+      EXPECT_EQ(seen, expected) << destination << " " << limit;
+    }
+  }
+  EXPECT_FALSE(ListOldestMessages(groups, {}, AtSecond(1), 7, "3:4d", 7).ok());
+}
+
 TEST(QueueViewTest, ForeignTokensAreRefused) {
   TestQueue queue;
   queue.Enqueue({});

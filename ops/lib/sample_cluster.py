@@ -132,12 +132,13 @@ class SampleCluster:
         newsletter = cases.wait_until(lambda: self.servers.last_newsletter, SECONDS, "a newsletter is delivered")
         with self._connect(self.nodes[0]) as client:
             client.sendmail("", [f"fbl@bounce.{SHOP}"], sample_mail.complaint(newsletter))
-        cases.wait_until(lambda: "former.partner" in self._cli("kept", "list", "--failed"), SECONDS, "a dead letter", 0.3)
+        cases.wait_until(lambda: "former.partner" in self._cli("kept", "list", "--failed"), SECONDS,
+                         "a dead letter", poll=0.3)
 
     def _add_senders(self) -> None:
         for user in (*sample_mail.USERS, "marketing"):
-            self._cli("user", "add", user, "--senders", f"@{SHOP}", "--contact", f"it@{SHOP}", "--rate-limit", "20000/1h",
-                      "--password-stdin", text=self.password)
+            self._cli("user", "add", user, "--senders", f"@{SHOP}", "--contact", f"it@{SHOP}",
+                      "--rate-limit", "20000/1h", "--password-stdin", text=self.password)
         self._cli("user", "key", "add", "shop")
         for domain in (SHOP, f"bounce.{SHOP}"):
             self.servers.publish(domain, dns_responder.TXT, "v=spf1 ip4:127.0.0.0/8 -all")
@@ -174,7 +175,8 @@ class SampleCluster:
         # The throttled recipients keep one mailing in progress.
         delayed = [sample_mail.customer(self._chance, THROTTLED) for _ in range(12)]
         failing = ["former.reader@inbox.example", "former.member@bigmail.example", "sam.taylor@bigmail.example"]
-        for name, size, more, options in (("Club members' preview", 20, [], ()), ("Winter sale", 50, delayed + failing, ()),
+        for name, size, more, options in (("Club members' preview", 20, [], ()),
+                                          ("Winter sale", 50, delayed + failing, ()),
                                           ("Spring catalogue", 200, [], ("--at", "3d"))):
             addresses = sorted({*more, *(sample_mail.customer(self._chance) for _ in range(size))})
             rows = "".join(f"{one},{one.split('.')[0].title()}\n" for one in addresses)
@@ -185,7 +187,8 @@ class SampleCluster:
     def _send_problems(self) -> None:
         for domain, count in ((THROTTLED, 14), (PAUSED, 4), (BLOCKING, 6)):
             for _ in range(count):
-                self.send(sample_mail.weighted(self._chance, sample_mail.USERS), sample_mail.customer(self._chance, domain))
+                user = sample_mail.weighted(self._chance, sample_mail.USERS)
+                self.send(user, sample_mail.customer(self._chance, domain))
         for name in ("former.customer@bigmail", "full.inbox@postbox", "new.client@university"):
             self.send("billing", f"{name}.example")
         self.send("shop", "rita.moreau@postbox.example")

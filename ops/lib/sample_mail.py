@@ -36,7 +36,8 @@ def weighted(chance: random.Random, shares: dict[str, int]) -> str:
 def customer(chance: random.Random, domain: str = "") -> str:
     """Without `domain`, a few have left or are greylisted: see sample_servers.py."""
     prefix = "" if domain else weighted(chance, {"": 94, "new.": 4, "former.": 2})
-    return f"{prefix}{chance.choice(FIRST_NAMES)}.{chance.choice(LAST_NAMES)}@{domain or weighted(chance, DESTINATIONS)}"
+    domain = domain or weighted(chance, DESTINATIONS)
+    return f"{prefix}{chance.choice(FIRST_NAMES)}.{chance.choice(LAST_NAMES)}@{domain}"
 
 
 def compose(chance: random.Random, user: str, recipient: str, subject: str = "",

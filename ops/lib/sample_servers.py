@@ -26,7 +26,9 @@ from aiosmtpd import smtp
 
 import dns_responder
 
+# Connections break when a node is killed.
 logging.getLogger("mail.log").setLevel(logging.CRITICAL)
+logging.getLogger("asyncio").setLevel(logging.ERROR)
 
 
 class _Webhook(http.server.BaseHTTPRequestHandler):
@@ -82,7 +84,8 @@ class Servers:
         """Starts a receiving server, and returns it as a next hop."""
         session = functools.partial(smtp.SMTP, self, hostname=name, enable_SMTPUTF8=True, tls_context=self._tls,
                                     loop=self._loop)
-        server = asyncio.run_coroutine_threadsafe(self._loop.create_server(session, "127.0.0.1", 0), self._loop).result()
+        start = self._loop.create_server(session, "127.0.0.1", 0)
+        server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
         self.publish(name, dns_responder.A, "127.0.0.1")
         return f"[{name}]:{server.sockets[0].getsockname()[1]}"
 

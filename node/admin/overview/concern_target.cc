@@ -21,6 +21,7 @@ constexpr TargetRule kTargetRules[] = {
     {"holdfast domain check ", admin::ConcernTarget::SENDING_DOMAIN},
     {"holdfast user start ", admin::ConcernTarget::USER},
     {"holdfast secret set ", admin::ConcernTarget::SECRET},
+    {"holdfast hosted list", admin::ConcernTarget::PRIMARY},
     {"holdfast acme", admin::ConcernTarget::CERTIFICATE},
     {"holdfast tls", admin::ConcernTarget::CERTIFICATE},
     {"node ", admin::ConcernTarget::NODE},

@@ -27,6 +27,8 @@ std::string Sentence(std::string_view text) {
   if (text.empty()) return "";
   // A full stop would become part of a URL at the end.
   const bool is_url = text.substr(text.rfind(' ') + 1).starts_with("http");
+  if (text.starts_with("http"))
+    return format("{}{}", text, is_url || text.ends_with('.') ? "" : ".");
   return format("{}{}{}", absl::ascii_toupper(static_cast<unsigned char>(text.front())),
                 text.substr(1), is_url || text.ends_with('.') ? "" : ".");
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <numeric>
 #include <unordered_map>
 #include <utility>
@@ -94,7 +95,17 @@ struct SeriesPeriod {
   int64_t from;
   int64_t to;
   int64_t step;
+  int64_t current_until;
 };
+
+// The queue is sampled only while the node is up to date. Since the last sample, the other nodes may
+// have handled mail that this one has not seen.
+int64_t CurrentUntil(const TrafficSeries::Scale& minutes, int64_t now) {
+  const auto last = std::find_if(minutes.intervals.rbegin(), minutes.intervals.rend(),
+                                 [](const auto& one) { return one.second.queued.has_value(); });
+  const bool lags = last != minutes.intervals.rend() && last->first < now / minutes.seconds - 1;
+  return lags ? last->first * minutes.seconds : std::numeric_limits<int64_t>::max();
+}
 
 absl::Status CheckSeriesRequest(const admin::SeriesRequest& request) {
   if (request.step_seconds() % 60 != 0 || request.step_seconds() > kDaySeconds) {
@@ -130,7 +141,8 @@ absl::StatusOr<SeriesPeriod> PeriodOf(const TrafficSeries& series,
     return (value + unit - 1) / unit * unit;
   };
   const int64_t step = round_up(wanted, scale.seconds);
-  return SeriesPeriod{&scale, from / step * step, std::min(round_up(to, step), now + 1), step};
+  return SeriesPeriod{&scale, from / step * step, std::min(round_up(to, step), now + 1), step,
+                      CurrentUntil(series.minutes(), now)};
 }
 
 void FillPoints(const TrafficSeries& series, const admin::SeriesRequest& request,
@@ -143,8 +155,9 @@ void FillPoints(const TrafficSeries& series, const admin::SeriesRequest& request
     for (int64_t at = begins; at < std::min(begins + period.step, period.to); at += scale.seconds) {
       const int64_t number = at / scale.seconds;
       const auto found = scale.intervals.find(number);
-      const bool incomplete = series.IsIncomplete(scale, number);
+      bool incomplete = series.IsIncomplete(scale, number);
       if (incomplete && found == scale.intervals.end()) continue;  // Before the statistics began.
+      incomplete |= at + scale.seconds > period.current_until;
       const TrafficSeries::Interval& one = found == scale.intervals.end() ? none : found->second;
       point.Add(one, incomplete, request);
       total.Add(one, incomplete, request);

@@ -50,6 +50,7 @@ TEST_F(SeriesQueryTest, ADayIsByMinuteAndALongerPeriodByHour) {
 TEST_F(SeriesQueryTest, UnknownIsAGapAndQuietIsZero) {
   series_ = TrafficSeries(now_ - absl::Minutes(3));
   series_.NoteQueued(now_ - absl::Minutes(3), 0);
+  series_.NoteQueued(now_, 0);
   series_.Miss(now_ - absl::Minutes(1), now_);
   Deliver(absl::ZeroDuration(), "a.test");
   const admin::SeriesResponse response = Last(absl::Minutes(4));
@@ -58,7 +59,13 @@ TEST_F(SeriesQueryTest, UnknownIsAGapAndQuietIsZero) {
     shown += format("{}{}{} ", one.has_counts() ? format("{}", one.counts().delivered()) : "-",
                     one.incomplete() ? "*" : "", one.has_queued() ? "q" : "");
   }
-  EXPECT_EQ(shown, "-* 0q 0 -* 1* ");
+  EXPECT_EQ(shown, "-* 0q 0 -* 1*q ");
+}
+
+TEST_F(SeriesQueryTest, ANodeThatIsCutOffDoesNotReportZeros) {
+  series_.NoteQueued(now_ - absl::Minutes(5), 0);
+  EXPECT_TRUE(Last(absl::Minutes(6)).points(0).has_counts());
+  EXPECT_FALSE(Last(absl::Minutes(4)).total().has_counts());
 }
 
 TEST_F(SeriesQueryTest, TheLargestRowsAreKeptAndTheRestIsOther) {
