@@ -14,8 +14,7 @@ import upgrades
 from bulk_world import DOMAIN, SECONDS, SENDER, TRUSTED, World
 from cases import expect, expect_equal, wait_until
 
-POLICY = """relay_domains { domain: "ours.test" } limits { future_release_max: "1h" }
-streams { name: "news" kind: BULK }"""
+POLICY = 'relay_domains { domain: "ours.test" } streams { name: "news" kind: BULK }'
 BATCH = 'X-Mailgun-Recipient-Variables: {"a@p.example": {"code": "A"},\r\n "b@p.example": {"code": "B"}}'
 UUID = "2e7e4b51-f31b-418a-a120-e41800cb689f"
 
@@ -74,6 +73,9 @@ def a_dropped_message_is_not_delivered(world):
 
 
 def scheduled_mail_waits_and_has_that_date(world):
+    policy = world.folder / "release.textproto"
+    policy.write_text(world.node.cli("policy", "show").stdout.replace("limits {", 'limits { future_release_max: "1h"'))
+    world.node.cli("policy", "apply", str(policy), "--reason", "a test")
     start, release = time.monotonic(), int(time.time()) + 5
     stamp, date = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(release)), email.utils.formatdate(release)
     own = "Thu, 13 Oct 2011 18:02:00 +0000"

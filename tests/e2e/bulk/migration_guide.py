@@ -54,7 +54,7 @@ def prepare(world, reader):
     for name, text in {**FILES, "offer.html": guide.block(PAGE, "{{#if")}.items():
         (world.folder / name).write_text(text)
     said = reader.run("user add")
-    reader.variables.update(PASSWORD=re.search(r"password:\s+(\S+)", said)[1], KEY=re.search(r"hf_\S+", said)[0])
+    reader.variables.update(PASSWORD=re.search(r"password.*: (\S+)", said)[1], KEY=re.search(r"hfk_\S+", said)[0])
     world.set_policy(guide.block(PAGE, "streams {"))
     reader.run("dkim add")
     record = world.node.cli_json("dkim", "list")["keys"][0]["records"][0]
