@@ -1,5 +1,77 @@
-import { Page } from "@/ui";
+import { type AutomaticAction, Pauses } from "@proto/pauses_pb";
+import { CircleCheck } from "lucide-react";
+import { useRead } from "@/api";
+import { href, label, to } from "@/lib";
+import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Text, Time } from "@/ui";
+import { OperatorPauses } from "../destinations/pauses";
+import { parseRemedy } from "./remedy";
+import { UndoButton } from "./UndoButton";
+
+function routeOf({ command }: AutomaticAction): string {
+  const { verb, operand, options } = parseRemedy(command);
+  if (verb === "user resume") return to.sender(operand);
+  if (verb === "mailing resume") return to.mailing(operand);
+  if (options.source) return href("pools");
+  return to.queue({ destination: operand === "*" ? "" : operand, ...options });
+}
+
+const COLUMNS: Column<AutomaticAction>[] = [
+  {
+    title: "Action",
+    cell: ({ kind }) => (
+      <Badge tone={kind.endsWith("_pause") ? "attention" : "trouble"}>{label(kind)}</Badge>
+    ),
+  },
+  {
+    title: "Target and evidence",
+    kind: "wrap",
+    cell: (action) => (
+      <>
+        <a href={routeOf(action)}>
+          <Text>{action.subject}</Text>
+        </a>
+        <p className="soft">
+          <Text>{action.evidence}</Text>
+        </p>
+      </>
+    ),
+  },
+  { title: "Since", kind: "number", cell: (action) => <Time at={action.since} /> },
+  {
+    title: "Next trial",
+    kind: "number",
+    optional: true,
+    cell: (action) => <Age at={action.nextTrial} />,
+  },
+  { title: "Undo", kind: "actions", cell: (action) => <UndoButton action={action} /> },
+];
 
 export default function ActionsPage() {
-  return <Page title="Automatic actions" />;
+  const query = useRead(Pauses.method.actionList, {});
+  return (
+    <Page
+      title="Automatic actions"
+      description="What the cluster has paused or suspended by itself, and why. A pause with a trial ends when a message gets through."
+    >
+      <Card title="In force">
+        <Loaded query={query}>
+          {({ actions }) => (
+            <Table
+              label="Automatic actions"
+              rows={actions}
+              columns={COLUMNS}
+              rowKey={({ kind, subject }) => `${kind} ${subject}`}
+              empty={
+                <Empty icon={CircleCheck} title="No automatic action is in force">
+                  One appears here when a receiver blocks your mail, a route fails, or a sender
+                  exceeds its limits.
+                </Empty>
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+      <OperatorPauses />
+    </Page>
+  );
 }

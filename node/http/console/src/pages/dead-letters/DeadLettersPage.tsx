@@ -1,5 +1,52 @@
-import { Page } from "@/ui";
+import { useState } from "react";
+import { here, navigate, useParams } from "@/lib";
+import { ErrorNotice, Page, Segments, Tabs } from "@/ui";
+import { MessagePanel } from "../messages/MessagePanel";
+import { attempt, FilterBar } from "../queue/FilterBar";
+import { Letters } from "./Letters";
+import { Redeliveries } from "./Redeliveries";
+import { KINDS, selectionOf } from "./selection";
+
+const FIELDS = {
+  domain: { label: "Recipient domain" },
+  recipient: { label: "Recipient" },
+  sender: { label: "Sender", placeholder: "Address, @domain or <>" },
+  user: { label: "User" },
+  since: { label: "Within the last", placeholder: "12h" },
+  cause: { label: "Cause", placeholder: "As in reply_rules" },
+  job: { label: "Failed in job" },
+};
+
+function FilteredLetters() {
+  const params = useParams();
+  const [opened] = useState(Date.now);
+  const { value: selection, error } = attempt(() => selectionOf(params, opened));
+  return (
+    <>
+      <FilterBar fields={FIELDS} conditions={params} check={selectionOf}>
+        <Segments
+          label="Kind"
+          options={KINDS}
+          value={params.kind ?? ""}
+          onChange={(kind) => navigate(here({ kind }))}
+        />
+      </FilterBar>
+      <ErrorNotice error={error} />
+      {selection && <Letters selection={selection} />}
+    </>
+  );
+}
 
 export default function DeadLettersPage() {
-  return <Page title="Dead letters" />;
+  const { id, tab, since } = useParams();
+  return (
+    <Page
+      title="Dead letters"
+      description="Mail that bounced, expired or was removed. It can be delivered again while it is kept."
+      panel={id && <MessagePanel key={id} id={id} close={here({ id: undefined })} />}
+    >
+      <Tabs tabs={{ "": "Kept mail", jobs: "Redeliveries" }} />
+      {tab === "jobs" ? <Redeliveries /> : <FilteredLetters key={since} />}
+    </Page>
+  );
 }

@@ -1,5 +1,50 @@
-import { Page } from "@/ui";
+import { ShieldCheck } from "lucide-react";
+import { href, useParams } from "@/lib";
+import { Empty, ErrorNotice, Page } from "@/ui";
+import { attempt, FilterBar } from "../queue/FilterBar";
+import { QUEUE_FIELDS } from "../queue/fields";
+import { conditionsOf, filterOf } from "../queue/filter";
+import { QueuedMessages } from "../queue/QueuedMessages";
+import { QueuedPanel } from "../queue/QueuedPanel";
 
 export default function QuarantinePage() {
-  return <Page title="Quarantine" />;
+  const params = useParams();
+  const narrowed = conditionsOf(params, QUEUE_FIELDS);
+  const conditions = { ...narrowed, quarantined: "on" };
+  const { error } = attempt(() => filterOf(conditions));
+  return (
+    <Page
+      title="Quarantine"
+      description="Mail that a content filter has held. Read a message before you release it."
+      actions={
+        <a className="button" href={href("dead-letters", { kind: "quarantined" })}>
+          Expired quarantine
+        </a>
+      }
+      panel={params.id && <QueuedPanel key={params.id} id={params.id} />}
+    >
+      <FilterBar fields={QUEUE_FIELDS} conditions={conditions} check={filterOf} />
+      <ErrorNotice error={error} />
+      {!error && (
+        <QueuedMessages
+          key={JSON.stringify(conditions)}
+          conditions={conditions}
+          verbs={["release", "remove"]}
+          empty={
+            <Empty
+              icon={ShieldCheck}
+              title={
+                Object.keys(narrowed).length > 0
+                  ? "No quarantined mail matches"
+                  : "Nothing is in quarantine"
+              }
+            >
+              Content filters are set with <code>milters</code> in the{" "}
+              <a href={href("policy")}>policy</a>.
+            </Empty>
+          }
+        />
+      )}
+    </Page>
+  );
 }

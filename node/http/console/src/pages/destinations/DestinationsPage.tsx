@@ -1,5 +1,24 @@
+import { useParams } from "@/lib";
 import { Page } from "@/ui";
+import { Connections } from "./Connections";
+import { DestinationPanel } from "./DestinationPanel";
+import { DestinationTabs } from "./DestinationTabs";
+import { Domains } from "./Domains";
+import { OperatorPauses, PauseButton } from "./pauses";
 
 export default function DestinationsPage() {
-  return <Page title="Destinations" />;
+  const { name, tab } = useParams();
+  const showsConnections = tab === "connections";
+  return (
+    <Page
+      title="Destinations"
+      description="How each receiving domain treats your mail."
+      actions={<PauseButton />}
+      panel={name && <DestinationPanel key={name} destination={name} />}
+    >
+      <DestinationTabs current={showsConnections ? "Connections" : "Domains"} />
+      <OperatorPauses />
+      {showsConnections ? <Connections /> : <Domains selected={name} />}
+    </Page>
+  );
 }

@@ -1,0 +1,48 @@
+import { ChangeMailingRequest_Action, Mailings } from "@proto/mailing_pb";
+import type { AutomaticAction } from "@proto/pauses_pb";
+import { Users } from "@proto/users_pb";
+import { Play } from "lucide-react";
+import { change } from "@/api";
+import { holdfast } from "@/lib";
+import { Action, CopyButton, REASON } from "@/ui";
+import { ResumeButton } from "../destinations/pauses";
+import { QueueButton } from "../queue/QueueButton";
+import { parseRemedy } from "./remedy";
+
+const { userStart } = Users.method;
+const { changeMailing } = Mailings.method;
+
+export function UndoButton({ action: { command, subject } }: { action: AutomaticAction }) {
+  const { verb, operand, options } = parseRemedy(command);
+  if (verb === "queue retry") return <QueueButton verb="retry" mail={options} />;
+  if (verb === "destination resume") {
+    return <ResumeButton subject={subject} scope={{ destination: operand, ...options }} />;
+  }
+  const isUser = verb === "user resume";
+  if (!isUser && verb !== "mailing resume")
+    return <CopyButton text={command} label="Copy the command" />;
+  return (
+    <Action
+      label="Resume"
+      title={`Resume ${subject}`}
+      icon={Play}
+      method={isUser ? userStart : changeMailing}
+      fields={{ reason: REASON }}
+      command={(values) => holdfast(verb, [operand], values)}
+      run={async ({ reason }) => {
+        if (isUser) await change(userStart, { name: operand, reason });
+        else
+          await change(changeMailing, {
+            id: operand,
+            action: ChangeMailingRequest_Action.RESUME,
+            reason,
+          });
+        return `Resumed ${subject}.`;
+      }}
+    >
+      {isUser
+        ? "The user can send again. If its password or key was stolen, replace that first."
+        : "The mailing continues. Check its failures first: a bad list harms your reputation."}
+    </Action>
+  );
+}

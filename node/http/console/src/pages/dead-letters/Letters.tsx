@@ -1,0 +1,148 @@
+import { Kept, type KeptCopy, type KeptSelection } from "@proto/kept_pb";
+import { Send, Trash2 } from "lucide-react";
+import { usePages, useRead } from "@/api";
+import { bytes, here, label, plural, useParams } from "@/lib";
+import {
+  AddressLink,
+  Age,
+  Badge,
+  Button,
+  Card,
+  type Column,
+  Empty,
+  Loaded,
+  openDialog,
+  Status,
+  Table,
+  TextLink,
+  Time,
+} from "@/ui";
+import { nextPage } from "./calls";
+import { EraseDialog } from "./EraseDialog";
+import { RedeliverDialog } from "./RedeliverDialog";
+import { selectionOfCopy } from "./selection";
+
+const { keptList, keptShow, keptPurge, redeliverBegin } = Kept.method;
+/** A count reads every dead letter. */
+const COUNT_EVERY_MS = 30_000;
+const TOLD: Record<string, string> = {
+  delivered: "Yes",
+  pending: "Pending",
+  declined: "Not wanted",
+  "": "Unknown",
+};
+
+function Recovery({ copy }: { copy: KeptCopy }) {
+  if (copy.redelivery) return <a href={here({ id: copy.redelivery })}>Queued again</a>;
+  return (
+    <Button
+      method={redeliverBegin}
+      onClick={() => openDialog(<RedeliverDialog selection={selectionOfCopy(copy)} />)}
+    >
+      Redeliver
+    </Button>
+  );
+}
+
+const COLUMNS: Column<KeptCopy>[] = [
+  { title: "Ended", optional: true, cell: (copy) => <Time at={copy.ended} /> },
+  {
+    title: "Outcome",
+    cell: ({ outcome }) => (
+      <Badge tone={outcome === "removed" ? "neutral" : "trouble"}>{label(outcome)}</Badge>
+    ),
+  },
+  {
+    title: "Recipient",
+    kind: "grow",
+    cell: (copy) => <TextLink href={here({ id: copy.queueId })}>{copy.recipient}</TextLink>,
+  },
+  {
+    title: "Sender",
+    kind: "grow",
+    optional: true,
+    cell: (copy) => <AddressLink address={copy.sender} from />,
+  },
+  {
+    title: "Reason",
+    kind: "grow",
+    cell: (copy) => (copy.redirectedTo ? `Delivered to ${copy.redirectedTo} instead` : copy.reason),
+  },
+  {
+    title: "Sender told",
+    optional: true,
+    cell: (copy) =>
+      copy.unreported ? <Status tone="attention">No</Status> : (TOLD[copy.dsn] ?? "No"),
+  },
+  {
+    title: "Kept for",
+    kind: "number",
+    optional: true,
+    cell: (copy) => <Age at={copy.keptUntil} bare />,
+  },
+  { title: "Actions", kind: "actions", cell: (copy) => <Recovery copy={copy} /> },
+];
+
+const keyOf = (copy: KeptCopy) => `${copy.queueId} ${copy.recipient}`;
+
+export function Letters({ selection }: { selection: KeptSelection }) {
+  const { id } = useParams();
+  const query = usePages(keptList, { selection }, { rows: (page) => page.copies, next: nextPage });
+  const { data: total } = useRead(
+    keptShow,
+    { selection },
+    { every: COUNT_EVERY_MS, enabled: Boolean(query.more) },
+  );
+  const listed = query.data?.length ?? 0;
+  const shown = query.data?.find((copy) => copy.queueId === id);
+  return (
+    <Card
+      title={
+        query.data
+          ? plural(query.more && total ? total.copies : listed, "dead letter")
+          : "Dead letters"
+      }
+      note={`${query.more && total ? `${bytes(total.bytes)}, ` : ""}oldest first`}
+      actions={
+        listed > 0 && (
+          <>
+            <Button
+              icon={Send}
+              method={redeliverBegin}
+              onClick={() => openDialog(<RedeliverDialog selection={selection} />)}
+            >
+              Redeliver all
+            </Button>
+            <Button
+              icon={Trash2}
+              method={keptPurge}
+              onClick={() => openDialog(<EraseDialog selection={selection} />)}
+            >
+              Erase all
+            </Button>
+          </>
+        )
+      }
+    >
+      <Loaded query={query}>
+        {(rows) => (
+          <Table
+            label="Dead letters"
+            rows={rows}
+            columns={COLUMNS}
+            rowKey={keyOf}
+            rowHref={(copy) => here({ id: copy.queueId })}
+            selected={shown && keyOf(shown)}
+            more={query.more}
+            empty={
+              <Empty title="No dead letters match">
+                The policy's <code>dead_letters</code> sets how long failed and removed mail is
+                kept.
+              </Empty>
+            }
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

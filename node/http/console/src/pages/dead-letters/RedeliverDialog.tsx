@@ -1,0 +1,110 @@
+import { Kept, type KeptSelection, type RedeliverBeginResponse } from "@proto/kept_pb";
+import { useState } from "react";
+import { allPages, change } from "@/api";
+import { count, holdfast, plural } from "@/lib";
+import { ErrorNotice, Field, FormDialog, Incomplete, Loading, Notice, REASON } from "@/ui";
+import { useDryRun } from "../queue/useDryRun";
+import { nextPage, runJob, untilNow } from "./calls";
+import { optionsOf } from "./selection";
+
+/** What a redelivery skips unless it is included: the counter, the option and its text. */
+const OPTIONAL = [
+  ["told", "told", "mail whose sender got a bounce"],
+  ["spam", "spam", "mail that was refused as spam"],
+  ["dsn", "dsn", "the cluster's own bounces and notifications"],
+  ["neverKnown", "never-known", "mail to unknown recipients"],
+  ["inDoubt", "in-doubt", "mail that may have arrived"],
+] as const;
+
+async function countCopies(asked: KeptSelection, signal: AbortSignal) {
+  const selection = await untilNow(asked);
+  const request = { selection, dryRun: true, partial: true };
+  const pages: RedeliverBeginResponse[] = [];
+  for await (const page of allPages(Kept.method.redeliverBegin, request, nextPage, signal)) {
+    pages.push(page);
+  }
+  return { selection, pages };
+}
+
+export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
+  const [include, setInclude] = useState<string[]>([]);
+  const { counted, error } = useDryRun(
+    (signal) => countCopies({ ...selection, include }, signal),
+    include.join(),
+  );
+  const pages = counted?.pages ?? [];
+  const sum = (part: (page: RedeliverBeginResponse) => bigint | undefined) =>
+    pages.reduce((total, page) => total + Number(part(page) ?? 0), 0);
+  const messages = sum((page) => page.messages);
+  const gaps = pages.map((page) => page.incomplete).filter(Boolean);
+  const partial = gaps.length > 0;
+  const notes = {
+    "skipped, because an earlier redelivery is still queued": sum((page) => page.skipped?.waiting),
+    "skipped, because the sending user is suspended or was replaced": sum(
+      (page) => page.skipped?.suspended,
+    ),
+    "may get the mail twice, because the sender got a bounce": sum((page) => page.told),
+  };
+  return (
+    <FormDialog
+      title={`Redeliver ${counted ? plural(messages, "message") : "messages"}`}
+      submit="Redeliver"
+      disabled={messages === 0}
+      fields={{
+        reason: REASON,
+        to: { label: "Deliver to", placeholder: "The original recipients", inputMode: "email" },
+      }}
+      command={({ to, reason }) =>
+        holdfast("redeliver", selection.queueIds, {
+          ...optionsOf(selection),
+          include,
+          partial,
+          "deliver-to": to,
+          reason,
+        })
+      }
+      run={async (values, task) => {
+        const { job } = await change(Kept.method.redeliverBegin, {
+          ...values,
+          selection: counted?.selection,
+          partial,
+        });
+        return runJob(job, task);
+      }}
+    >
+      <div className="stack tight">
+        <p>
+          The mail is queued again under new ids. Fix the cause first; another failure sends no
+          bounce.
+        </p>
+        {OPTIONAL.map(([counter, name, text]) => {
+          const skipped = sum((page) => page.skipped?.[counter]);
+          return (
+            (skipped > 0 || include.includes(name)) && (
+              <Field
+                key={name}
+                type="checkbox"
+                label={`Include ${text}${skipped ? ` (${count(skipped)})` : ""}`}
+                value={include.includes(name) ? "on" : ""}
+                onChange={(on) =>
+                  setInclude(on ? [...include, name] : include.filter((one) => one !== name))
+                }
+              />
+            )
+          );
+        })}
+        {Object.entries(notes).map(
+          ([text, total]) =>
+            total > 0 && (
+              <Notice key={text}>
+                {plural(total, "recipient")} {text}.
+              </Notice>
+            ),
+        )}
+        {!counted && !error && <Loading />}
+        <Incomplete also={gaps} />
+        <ErrorNotice error={error} />
+      </div>
+    </FormDialog>
+  );
+}

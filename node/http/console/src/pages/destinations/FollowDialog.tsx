@@ -1,0 +1,54 @@
+import { Debug, type DialogueLine } from "@proto/debug_pb";
+import { useState } from "react";
+import { stream } from "@/api";
+import { holdfast } from "@/lib";
+import { FormDialog, REASON, Text, Time } from "@/ui";
+import "./destinations.css";
+
+const LINES_MAX = 500;
+const MARKS: Record<string, string> = { command: "→", reply: "←" };
+
+export function FollowDialog({ destination }: { destination: string }) {
+  const [lines, setLines] = useState<(DialogueLine & { key: number })[]>([]);
+  const add = (line: DialogueLine) =>
+    setLines((before) => [
+      ...before.slice(1 - LINES_MAX),
+      { ...line, key: (before.at(-1)?.key ?? 0) + 1 },
+    ]);
+  return (
+    <FormDialog
+      title={`Follow SMTP dialogues with ${destination}`}
+      submit="Follow"
+      wide
+      fields={{ reason: REASON }}
+      command={({ reason }) => holdfast("debug", [], { destination, reason })}
+      run={async ({ reason }, { progress, signal }) => {
+        progress("Delivery attempts appear as they happen.");
+        for await (const line of stream(
+          Debug.method.dialogues,
+          { destination, reason },
+          { signal },
+        ))
+          add(line);
+        throw new Error("The ten minutes are over.");
+      }}
+    >
+      <p>Shows the attempts of all nodes for up to ten minutes, without content and credentials.</p>
+      {lines.length > 0 && (
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls
+        <div className="dialogue mono" role="log" aria-label="SMTP dialogues" tabIndex={0}>
+          <div>
+            {lines.map(({ key, time, nodeId, dialogue, type, text }) => (
+              <p key={key}>
+                <span className="soft">
+                  <Time at={time} /> {dialogue || `node ${nodeId}`} {MARKS[type] ?? "·"}
+                </span>{" "}
+                <Text>{text}</Text>
+              </p>
+            ))}
+          </div>
+        </div>
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,109 @@
+import {
+  Admin,
+  type MessageState,
+  type QueueSummaryResponse,
+  type QueueSummaryRow,
+} from "@proto/admin_pb";
+import { useRead } from "@/api";
+import { count, here, navigate, plural, useParams } from "@/lib";
+import { Card, type Column, CountLink, Incomplete, Loaded, Segments, Table, TextLink } from "@/ui";
+import { ageText, type Conditions } from "./filter";
+import { QueueButton } from "./QueueButton";
+
+const OLD_MINUTES = 60;
+
+function ageColumns(
+  { ageMinutes, rows }: QueueSummaryResponse,
+  mailOf: (row: QueueSummaryRow) => Conditions,
+): Column<QueueSummaryRow>[] {
+  const largest = Math.max(...rows.flatMap(({ counts }) => counts.map(Number)));
+  return [0, ...ageMinutes].map((from, index) => {
+    const ages = { "older-than": ageText(from), "newer-than": ageText(ageMinutes[index]) };
+    return {
+      title: ages["newer-than"] ? `<${ages["newer-than"]}` : "Older",
+      kind: "number",
+      optional: true,
+      cell: (row) => {
+        const value = Number(row.counts[index]);
+        if (!value) return <span className="soft">·</span>;
+        return (
+          <a
+            className="age-cell"
+            data-tone={from >= OLD_MINUTES ? "attention" : "info"}
+            style={{ ["--share" as string]: value / largest }}
+            href={here({ ...mailOf(row), ...ages })}
+          >
+            {count(value)}
+          </a>
+        );
+      },
+    };
+  });
+}
+
+/** Queued recipients by destination or sender, and by age. */
+export function AgeTable({ state }: { state?: MessageState }) {
+  const params = useParams();
+  const bySender = params.by === "sender";
+  const query = useRead(Admin.method.queueSummary, { state, bySender, rowsMax: 200 });
+  const { total, rowsOmitted } = query.data ?? {};
+  const mailOf = ({ destination }: QueueSummaryRow): Conditions => ({
+    state: params.state,
+    ...(bySender
+      ? { sender: destination === "<>" ? destination : `@${destination}` }
+      : { destination }),
+  });
+  if (query.data?.rows.length === 0) return null;
+  return (
+    <Card
+      title="By age"
+      note={
+        total &&
+        plural(total.total, "recipient") +
+          (rowsOmitted ? `; ${plural(rowsOmitted, "smaller domain")} not listed` : "")
+      }
+      actions={
+        <Segments
+          label="Group by"
+          options={{ "": "Destination", sender: "Sender" }}
+          value={params.by ?? ""}
+          onChange={(by) => navigate(here({ by }))}
+        />
+      }
+    >
+      <Loaded query={query}>
+        {(summary) => (
+          <>
+            {/* The list below names the late groups. */}
+            <Incomplete of={{ partial: summary.partial }} />
+            <Table
+              label="Recipients by age"
+              rows={summary.rows}
+              pageRows={8}
+              rowKey={(row) => row.destination}
+              rowHref={(row) => here(mailOf(row))}
+              columns={[
+                {
+                  title: bySender ? "Sender" : "Destination",
+                  kind: "grow",
+                  cell: (row) => <TextLink href={here(mailOf(row))}>{row.destination}</TextLink>,
+                },
+                {
+                  title: "Total",
+                  kind: "number",
+                  cell: (row) => <CountLink value={row.total} href={here(mailOf(row))} />,
+                },
+                ...ageColumns(summary, mailOf),
+                {
+                  title: "Actions",
+                  kind: "actions",
+                  cell: (row) => <QueueButton verb="retry" mail={mailOf(row)} />,
+                },
+              ]}
+            />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

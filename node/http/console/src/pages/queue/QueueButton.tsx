@@ -1,0 +1,147 @@
+import { change, read } from "@/api";
+import { count, duration, holdfast, label, plural } from "@/lib";
+import {
+  Button,
+  type ButtonProps,
+  ErrorNotice,
+  FormDialog,
+  Incomplete,
+  Loading,
+  openDialog,
+  REASON,
+} from "@/ui";
+import { type Conditions, filterOf, optionsOf } from "./filter";
+import { type Tally, tally } from "./tally";
+import { typedCount, useDryRun } from "./useDryRun";
+import { VERBS, type Verb } from "./verbs";
+
+interface QueueActionProps {
+  verb: Verb;
+  /** Queue ids, or a filter. */
+  mail: string[] | Conditions;
+  onDone?: () => void;
+}
+
+/** A dry run of a reroute needs a target, which does not affect the count. */
+const ANY_DOMAIN = "example.com";
+
+function amount({ messages, mailings }: Tally): string {
+  const also = mailings.length > 0 ? ` and ${plural(mailings.length, "mailing")}` : "";
+  return plural(messages, "message") + also;
+}
+
+const Skipped = ({ sum }: { sum: Tally }) => (
+  <Incomplete of={sum} also={sum.refused.map(({ queueId, reason }) => `${queueId}: ${reason}`)} />
+);
+
+function outcome(verb: Verb, sum: Tally) {
+  const kept = sum.keptSeconds ? ` Dead letters are kept for ${duration(sum.keptSeconds)}.` : "";
+  const text = `${VERBS[verb].done} ${amount(sum)}.${kept}`;
+  if (sum.lateGroups.length + sum.refused.length === 0) return text;
+  return (
+    <>
+      <p>{text}</p>
+      <Skipped sum={sum} />
+    </>
+  );
+}
+
+function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
+  const { method, effect, done } = VERBS[verb];
+  const byId = Array.isArray(mail);
+  // Retrying a destination must not send mail before the time that its sender asked for.
+  const skipScheduled = !byId && verb === "retry";
+  const selection = byId ? { queueIds: mail } : { filter: filterOf(mail), skipScheduled };
+  const dryRun = {
+    ...selection,
+    dryRun: true,
+    toDestination: verb === "reroute" ? ANY_DOMAIN : "",
+  };
+  const { counted, error } = useDryRun((signal) =>
+    tally((cursor, { asOf }) => read(method, { ...dryRun, cursor, asOf }, { signal })),
+  );
+  const destroys = verb === "remove" || verb === "bounce";
+  const applies = counted && counted.messages + counted.mailings.length > 0;
+  return (
+    <FormDialog
+      title={`${label(verb)} ${counted ? amount(counted) : "messages"}`}
+      submit={label(verb)}
+      danger={destroys}
+      // With a group missing, the count could be far below what is destroyed.
+      disabled={!applies || (destroys && counted.lateGroups.length > 0)}
+      confirm={destroys ? typedCount(counted?.messages) : undefined}
+      fields={{
+        via: {
+          label: "Use the route of",
+          placeholder: "other.example",
+          required: true,
+          when: () => verb === "reroute",
+        },
+        reason: { ...REASON, required: verb !== "retry" && verb !== "release" },
+        purge: {
+          label: "Erase at once, and keep no dead letters",
+          type: "checkbox",
+          when: () => verb === "remove",
+        },
+      }}
+      command={({ purge, ...values }) =>
+        holdfast(`queue ${skipScheduled ? "flush" : verb}`, byId ? mail : [], {
+          ...(byId ? {} : optionsOf(mail)),
+          ...values,
+          purge: Boolean(purge),
+        })
+      }
+      run={async ({ via, reason, purge }, { progress, signal }) => {
+        const request = {
+          ...selection,
+          reason,
+          toDestination: via,
+          purge: Boolean(purge),
+          asOf: counted?.asOf,
+        };
+        const sum = await tally((cursor, { messages }) => {
+          if (cursor) progress(`${done} ${count(messages)} of ${count(counted?.messages ?? 0)}.`);
+          signal.throwIfAborted();
+          return change(method, { ...request, cursor });
+        });
+        onDone?.();
+        return outcome(verb, sum);
+      }}
+    >
+      <div className="stack tight">
+        <p>{effect}</p>
+        {!counted && !error && <Loading />}
+        {counted && !applies && <strong>This applies to none of the selected messages.</strong>}
+        {applies && (
+          <p className="soft">
+            This affects {plural(counted.recipients, "recipient")}.
+            {!byId && " Mail that arrives from now on is left alone."}
+          </p>
+        )}
+        {counted && <Skipped sum={counted} />}
+        <ErrorNotice error={error} />
+      </div>
+    </FormDialog>
+  );
+}
+
+/** Counts the mail, asks, and then acts on it. */
+export function QueueButton({
+  verb,
+  mail,
+  onDone,
+  children = label(verb),
+  ...button
+}: QueueActionProps & ButtonProps) {
+  const { icon, method } = VERBS[verb];
+  return (
+    <Button
+      icon={icon}
+      method={method}
+      {...button}
+      onClick={() => openDialog(<QueueActionDialog verb={verb} mail={mail} onDone={onDone} />)}
+    >
+      {children}
+    </Button>
+  );
+}

@@ -1,0 +1,143 @@
+import { Admin, MessageState, type QueueEntry } from "@proto/admin_pb";
+import { type ReactNode, useState } from "react";
+import { usePages } from "@/api";
+import { count, here, useParams } from "@/lib";
+import {
+  AddressLink,
+  Age,
+  Badge,
+  Button,
+  Card,
+  type Column,
+  Incomplete,
+  Loaded,
+  None,
+  Table,
+  TextLink,
+} from "@/ui";
+import { type Conditions, filterOf } from "./filter";
+import { QueueButton } from "./QueueButton";
+import type { Verb } from "./verbs";
+
+function StateBadge({ state, quarantined }: QueueEntry) {
+  if (quarantined) return <Badge tone="trouble">Quarantined</Badge>;
+  if (state === MessageState.HELD) return <Badge>Held</Badge>;
+  if (state === MessageState.ACTIVE) return <Badge tone="info">Active</Badge>;
+  return (
+    <Badge tone="attention">{state === MessageState.IN_DOUBT ? "In doubt" : "Deferred"}</Badge>
+  );
+}
+
+const COLUMNS: Column<QueueEntry>[] = [
+  {
+    title: "Recipient",
+    kind: "grow",
+    cell: ({ queueId, recipient, recipientsOpen }) => (
+      <TextLink href={here({ id: queueId })}>
+        {(recipient || queueId) + (recipientsOpen > 1 ? ` +${recipientsOpen - 1}` : "")}
+      </TextLink>
+    ),
+  },
+  {
+    title: "Sender",
+    kind: "grow",
+    optional: true,
+    cell: (row) => <AddressLink address={row.sender} from />,
+  },
+  { title: "Subject", kind: "grow", optional: true, cell: (row) => row.subject },
+  {
+    title: "Reason",
+    kind: "grow",
+    cell: (row) => row.heldReason || row.stateReason || row.lastStatus,
+  },
+  { title: "Age", kind: "number", cell: (row) => <Age at={row.accepted} bare /> },
+  {
+    title: "Next try",
+    kind: "number",
+    optional: true,
+    cell: (row) => (row.state === MessageState.DEFERRED ? <Age at={row.nextAttempt} /> : <None />),
+  },
+];
+
+interface QueuedMessagesProps {
+  conditions: Conditions;
+  verbs: Verb[];
+  empty: ReactNode;
+}
+
+/** The buttons act on the ticked messages, or else on all that match. */
+export function QueuedMessages({ conditions, verbs, empty }: QueuedMessagesProps) {
+  const { id } = useParams();
+  const [ticked, setTicked] = useState<string[]>([]);
+  const query = usePages(
+    Admin.method.queueList,
+    { filter: filterOf(conditions), oldestFirst: true },
+    {
+      rows: (page) => page.messages,
+      next: ({ nextPageToken }) => (nextPageToken ? { pageToken: nextPageToken } : undefined),
+    },
+  );
+  const clear = () => setTicked([]);
+  const choice: Column<QueueEntry> = {
+    title: "State",
+    cell: (row) => (
+      <label className="queue-choice">
+        <input
+          type="checkbox"
+          aria-label={`Select ${row.queueId}`}
+          checked={ticked.includes(row.queueId)}
+          onChange={({ target }) =>
+            setTicked(
+              target.checked
+                ? [...ticked, row.queueId]
+                : ticked.filter((one) => one !== row.queueId),
+            )
+          }
+        />
+        <StateBadge {...row} />
+      </label>
+    ),
+  };
+  const hasSubjects = query.data?.some((row) => row.subject);
+  const columns = [choice, ...COLUMNS.filter(({ title }) => hasSubjects || title !== "Subject")];
+  const actions = (
+    <>
+      {ticked.length > 0 && (
+        <Button kind="quiet" onClick={clear}>
+          Clear selection
+        </Button>
+      )}
+      <span className="soft">
+        {ticked.length > 0 ? `${count(ticked.length)} selected:` : "All that match:"}
+      </span>
+      {verbs.map((verb) => (
+        <QueueButton
+          key={verb}
+          verb={verb}
+          mail={ticked.length > 0 ? ticked : conditions}
+          onDone={clear}
+        />
+      ))}
+    </>
+  );
+  return (
+    <Card title="Messages" note="oldest first" actions={Boolean(query.data?.length) && actions}>
+      <Incomplete of={query.pages} />
+      <Loaded query={query}>
+        {(rows) => (
+          <Table
+            label="Queued messages"
+            rows={rows}
+            columns={columns}
+            rowKey={(row) => row.queueId}
+            rowHref={(row) => here({ id: row.queueId })}
+            selected={id}
+            more={query.more}
+            pageRows={50}
+            empty={empty}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

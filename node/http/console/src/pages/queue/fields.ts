@@ -1,0 +1,12 @@
+import type { FieldSpec } from "@/ui";
+
+export const QUEUE_FIELDS: Record<string, FieldSpec> = {
+  destination: { label: "Destination", placeholder: "big.example or .big.example" },
+  "next-hop": { label: "Next hop", placeholder: "mx1.big.example" },
+  recipient: { label: "Recipient", placeholder: "Address or @domain" },
+  sender: { label: "Sender", placeholder: "Address, @domain or <>" },
+  user: { label: "User" },
+  client: { label: "Client network", placeholder: "10.1.2.0/24" },
+  "older-than": { label: "Older than", placeholder: "30m" },
+  "newer-than": { label: "Newer than", placeholder: "2d" },
+};

@@ -1,0 +1,36 @@
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { QueueActionResponse } from "@proto/admin_pb";
+
+export interface Tally extends Pick<QueueActionResponse, "refused" | "lateGroups" | "mailings"> {
+  messages: number;
+  recipients: number;
+  keptSeconds: number;
+  asOf?: Timestamp;
+}
+
+/** Follows the cursor of a queue action to its end, and adds up the responses. */
+export async function tally(
+  call: (cursor: string, sum: Tally) => Promise<QueueActionResponse>,
+): Promise<Tally> {
+  const sum: Tally = {
+    messages: 0,
+    recipients: 0,
+    keptSeconds: 0,
+    refused: [],
+    lateGroups: [],
+    mailings: [],
+  };
+  let cursor = "";
+  do {
+    const page = await call(cursor, sum);
+    sum.messages += Number(page.messagesTouched);
+    sum.recipients += Number(page.recipientsTouched);
+    sum.keptSeconds ||= page.keptSeconds;
+    sum.asOf ??= page.asOf;
+    sum.refused.push(...page.refused);
+    sum.lateGroups.push(...page.lateGroups);
+    sum.mailings.push(...page.mailings);
+    cursor = page.nextCursor;
+  } while (cursor);
+  return sum;
+}
