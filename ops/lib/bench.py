@@ -27,6 +27,7 @@ import bench_profile
 import bench_queue
 import bench_raft
 import bench_relay
+import bench_search
 import bench_store
 import bench_suppression
 import bench_wear
@@ -55,6 +56,7 @@ OPTIONS = {
     "domains": "hosted domains, or recipient domains",
     "addresses": "recipients of all hosted domains together, or rows of the suppression table",
     "recipients": "of the mailing",
+    "stored": "messages in the history of the second measurement",
     "relayed": "messages before the second measurement",
 }
 
@@ -100,6 +102,9 @@ MEASUREMENTS = {
                            {"nodes": 3, "messages": 3000, "runs": 3}),
     "mailing": Measurement(bench_mailing, "time to accept a mailing and to deliver its first message; disk and memory",
                            {"nodes": 3, "recipients": 1_000_000, "bytes": 51_200}),
+    "search": Measurement(bench_search, "time and completeness of searches in the message history",
+                          {"messages": 50_000, "stored": 1_000_000, "runs": 20},
+                          ("//node:holdfastd", "//ops/cli:holdfast", "//tests/bench:history_rows")),
     "survive": Measurement(survive, "kill -9 of a node: the gap in accepting, the failover time, the duplicates",
                            {"rate": 300, "bytes": 1024, "sessions": 50, "seconds": 10, "runs": 20, "crashes": 5}),
     "links": Measurement(bench_links, "time and traffic of a large message over narrow links between the nodes",

@@ -1,10 +1,8 @@
-// Fills a history as a busy relay would, and searches it, to measure the disk space per message and
-// the query time. Run manually:
-//
-//   build/bin/tests/bench/history_rows DIRECTORY 2000000
+// Fills a history as a busy relay would, for `ops/dev bench search`. It prints each message's id,
+// sender, recipient, subject, Message-ID and outcome.
 #include <google/protobuf/util/time_util.h>
 
-#include <algorithm>
+#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -27,8 +25,9 @@ constexpr uint64_t kSenders = 2'000;
 constexpr absl::Duration kBetweenMessages = absl::Microseconds(51'840);
 constexpr uint64_t kWrittenTogether = 20;
 
+// A third of the addresses are at one provider.
 std::string AddressOf(uint64_t number) {
-  return format("recipient{}@mail{}.example", number, number % 9973);
+  return format("recipient{}@mail{}.example", number, number % 3 == 0 ? 0 : number % 9973);
 }
 
 class Filler {
@@ -58,17 +57,24 @@ class Filler {
     accepted.set_bytes(1000 + rng_.Below(80'000));
     accepted.set_node_id(number % 3 + 1);
     accepted.set_listener("192.0.2.7:587");
-    admin::MailEvent& delivered = NewEvent(group, "delivered", id, sender, message_id, to);
+    accepted.set_subject(format("Order no{}x is on its way", rng_.Below(kAddresses)));
+    const bool bounces = rng_.Below(50) == 0;
+    admin::MailEvent& delivered =
+        NewEvent(group, bounces ? "bounced" : "delivered", id, sender, message_id, to);
     delivered.set_destination(to.substr(to.find('@') + 1));
     delivered.set_remote(
         format("mx1.{} [203.0.113.{}]:25", delivered.destination(), rng_.Below(250)));
-    delivered.set_code(250);
-    delivered.set_enhanced("2.0.0");
-    delivered.set_text(format("2.0.0 Ok: queued as {:X}", rng_.Next() >> 20));
+    delivered.set_code(bounces ? 550 : 250);
+    delivered.set_enhanced(bounces ? "5.1.1" : "2.0.0");
+    delivered.set_text(bounces ? "No such user"
+                               : format("2.0.0 Ok: queued as {:X}", rng_.Next() >> 20));
     delivered.set_tls("TLSv1.3 TLS_AES_256_GCM_SHA384");
     delivered.set_local("192.0.2.11");
     delivered.set_dkim("hf2612._domainkey.sender7.example");
     delivered.set_attempts(1);
+    std::puts(format("{}\t{}\t{}\t{}\t{}\t{}", id, sender, to, accepted.subject(), message_id,
+                     delivered.type())
+                  .c_str());
     if (number % kWrittenTogether == 0) Flush();
   }
 
@@ -85,8 +91,8 @@ class Filler {
     GroupEvents& part = parts_.emplace_back();
     part.group = GroupId(group);
     history::LoggedEvent& logged = part.events.emplace_back();
-    logged.set_previous(index_);
-    logged.set_index(++index_);
+    logged.set_previous(indexes_.at(group));
+    logged.set_index(++indexes_.at(group));
     admin::MailEvent& event = *logged.mutable_event();
     event.set_type(type);
     event.set_queue_id(id);
@@ -101,57 +107,20 @@ class Filler {
   HistoryStore& store_;
   absl::Time at_;
   Random rng_{7};
-  uint64_t index_ = 0;
+  std::array<uint64_t, kGroups + 1> indexes_{};
   uint32_t counter_ = 1;
   std::vector<GroupEvents> parts_;
 };
-
-void Search(const HistoryStore& store, const char* when) {
-  const SystemClock clock;
-  Random rng(11);
-  std::vector<double> ms;
-  size_t found = 0;
-  for (int i = 0; i < 200; ++i) {
-    const absl::Duration begin = clock.SinceBoot();
-    const Term to = *ReadTerm(TermKind::kTo, AddressOf(rng.Below(kAddresses)));
-    const absl::Status status =
-        store.Find(to, "", absl::InfinitePast(), [&](const std::string& id) {
-          const auto message = store.ReadMessage(id, 100);
-          HOLDFAST_CHECK(message.ok() && message->events.size() == 2) << id;
-          ++found;
-          return true;
-        });
-    HOLDFAST_CHECK(status.ok()) << status;
-    ms.push_back(absl::ToDoubleMilliseconds(clock.SinceBoot() - begin));
-  }
-  std::printf("%s: first %.1f ms", when, ms.front());
-  std::sort(ms.begin(), ms.end());
-  std::printf(", median %.1f ms, longest %.1f ms; %zu messages of 200 recipients\n",
-              ms[ms.size() / 2], ms.back(), found);
-}
 
 int Main(const std::string& directory, uint64_t count) {
   const SystemClock clock;
   HistoryStoreOptions options;
   options.directory = directory;
-  {
-    auto store = HistoryStore::Open(options);
-    HOLDFAST_CHECK(store.ok()) << store.status();
-    const absl::Duration begin = clock.SinceBoot();
-    Filler filler(**store, clock.Now() - kBetweenMessages * static_cast<int64_t>(count));
-    for (uint64_t i = 0; i < count; ++i) filler.Add(i);
-    filler.Flush();
-    const double us = absl::ToDoubleMicroseconds(clock.SinceBoot() - begin);
-    HOLDFAST_CHECK((*store)->Flush().ok());
-    std::printf("%llu messages, %.0f bytes on disk each, %.1f us to make and write\n",
-                static_cast<unsigned long long>(count),
-                static_cast<double>((*store)->bytes()) / static_cast<double>(count),
-                us / static_cast<double>(count));
-  }
-  auto store = HistoryStore::Open(options);
+  const auto store = HistoryStore::Open(options);
   HOLDFAST_CHECK(store.ok()) << store.status();
-  Search(**store, "after a start");
-  Search(**store, "again");
+  Filler filler(**store, clock.Now() - kBetweenMessages * static_cast<int64_t>(count));
+  for (uint64_t i = 0; i < count; ++i) filler.Add(i);
+  filler.Flush();
   return 0;
 }
 

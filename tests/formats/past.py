@@ -106,7 +106,16 @@ def records_and_history_are_there(world):
     cases.expect(files, "the sample has no history files")
     for path in files:
         kept = world.cluster.nodes[0].data / "history" / path.name
-        cases.expect(kept.exists() and kept.read_bytes().startswith(path.read_bytes()), f"{path.name} was discarded")
+        # Sealed segments are rewritten with the current index.
+        cases.expect(kept.exists() and (path.suffix == ".sst" or kept.read_bytes().startswith(path.read_bytes())),
+                     f"{path.name} was discarded")
+    node = world.cluster.nodes[0]
+
+    def found(*criteria):
+        return {one["queue_id"] for one in node.cli_json("trace", "--limit", "500", *criteria)["messages"]}
+    by_old_term = found("--client", "127.0.0.1")
+    cases.expect(by_old_term, "the sample's history has no mail")
+    cases.wait_until(lambda: by_old_term <= found(".TEST"), 60, "old mail is found by text", 0.5)
     return f"{len(world.old.answers)} answers of each node"
 
 

@@ -17,6 +17,7 @@ constexpr size_t kEventsOfOneMax = 5'000;  // For a message that is requested by
 constexpr size_t kEventsOfManyMax = 200;   // For each message that a search finds.
 constexpr size_t kPageBytesMax = 2 << 20;
 constexpr size_t kMissesOfAScan = 50;
+constexpr size_t kSkipsAtOnce = 64;
 constexpr absl::Duration kScanPause = absl::Milliseconds(200);
 
 absl::Time ArrivalOf(std::string_view id) {
@@ -99,9 +100,11 @@ absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
     if (has_turn) scanning_ = false;
   };
   std::string examined;
+  size_t skips = 0;  // A page token cannot express the last skip, which the next call repeats.
   HOLDFAST_ASSIGN_OR_RETURN(std::string id, cursors.front().Below(criteria.below()));
   while (!id.empty() && ArrivalOf(id) >= criteria.since()) {
-    if (!examined.empty() && clock_.SinceBoot() >= until) return page.Take(examined);
+    if (!examined.empty() && skips % kSkipsAtOnce == 0 && clock_.SinceBoot() >= until)
+      return page.Take(examined);
     if (page.is_scan() && !has_turn) {
       has_turn = !scanning_.exchange(true);
       if (!has_turn) {
@@ -110,6 +113,7 @@ absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
       }
     }
     HOLDFAST_ASSIGN_OR_RETURN(std::string next, SkipToCommon(cursors, id));
+    skips = next == id ? 0 : skips + 1;
     if (next == id) {
       if (page.full()) return page.Take(examined);
       HOLDFAST_RETURN_IF_ERROR(page.Examine(id, kEventsOfManyMax));

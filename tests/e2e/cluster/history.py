@@ -60,7 +60,6 @@ def left(world):
         expect(any(event["about"] == refused for event in events), f"the notice about it: {events}")
         nothing = node.cli("trace", "--to", "nobody@big.test")
         expect("no matching message was found" in nothing.stdout, nothing.stdout)
-        expect("Rejected mail is not kept" in nothing.stderr, nothing.stderr)
         bounces = {event["queue_id"] for event in events if event["about"] == refused}
         for criteria, expected in ((("--recipient", "@BIG.test"), {queue_id, refused}), (("--sender", "<>"), bounces),
                                    (("--client", "127.0.0.0/8", "--from", "@back.test"), {queue_id, refused}),

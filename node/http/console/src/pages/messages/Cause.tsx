@@ -30,7 +30,7 @@ export function ReplyCause({ event }: { event: MailEvent }) {
     { every: false, enabled: event.code >= 400 && !event.actor },
   );
   const [cause, remedy] = BOUNCES[event.bounceClass] ?? [];
-  const named = data && data.cause !== "unknown" && `${label(data.cause)}.`;
+  const named = data && data.cause !== "other" && `${label(data.cause)}.`;
   const waits = event.type === "deferred" && "Delivery is retried until the message expires.";
   return <Facts items={{ Cause: cause ?? named, "What to do": data?.advice || remedy || waits }} />;
 }
