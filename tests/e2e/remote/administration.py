@@ -30,7 +30,8 @@ FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList Queue
 PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
 ExplainReply PauseList ActionList KeptList AcmeStatus ScrubStatus TlsList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
-Series BlockList RevocationList""".split())
+Series BlockList RevocationList SessionLink SessionShow SessionLogin SessionLogout InvitationShow
+InvitationAccept""".split())
 FOR_HELP_DESK = FOR_VIEWERS | {"QueueRetry", "SuppressionAdd", "SuppressionRemove", "RecipientsCheck", "DomainCheck",
                                "BlockClear"}
 WITHOUT_LOGIN = {"SessionShow", "SessionLogin", "SessionLogout", "InvitationShow", "InvitationAccept"}

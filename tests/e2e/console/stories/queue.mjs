@@ -1,0 +1,135 @@
+// The queue, dead letters, quarantine, automatic actions and destinations.
+import assert from "node:assert/strict";
+
+const queued = async (cluster, ...filter) =>
+  (await cluster.json("queue", "list", ...filter)).messages;
+
+const delivered = (cluster, to) =>
+  cluster.until(
+    async () =>
+      /"delivered"/.test(
+        await cluster.cli("--output", "json", "trace", "--to", to).catch(() => ""),
+      ),
+    `mail to ${to} is delivered`,
+  );
+
+const pause = (cluster, domain) =>
+  cluster.cli("destination", "pause", domain, "--for", "1h", "--reason", "a story");
+
+export const stories = {
+  async "retry a destination"({ user, cluster }) {
+    const { id } = await cluster.send({ to: "full.box@retry.example" });
+    const attempts = async () => (await cluster.json("queue", "show", id)).recipients[0].attempts;
+    const isDeferred = async () =>
+      (await queued(cluster, "--destination", "retry.example", "--state", "deferred")).length;
+    await cluster.until(
+      async () => (await attempts()) >= 2 && isDeferred(),
+      "the next attempt is a minute away",
+    );
+    const before = await attempts();
+    await user.go("Destinations");
+    await user.click("retry.example");
+    await user.click("Retry now");
+    await user.sees("Retry 1 message");
+    await user.fill("Reason", "mailbox emptied");
+    await user.sees("holdfast queue flush --destination retry.example --reason 'mailbox emptied'");
+    await user.click("Retry");
+    await user.sees("Retried 1 message.");
+    await cluster.until(async () => (await attempts()) > before, "another attempt");
+    assert.match(await cluster.cli("audit", "list", "--actor", "web:olivia"), /mailbox emptied/);
+  },
+
+  async "removing much mail takes its count, and spares later mail"({ user, cluster }) {
+    await pause(cluster, "flood.example");
+    const send = () => cluster.send({ to: "user@flood.example" });
+    for (let round = 0; round < 17; round++) await Promise.all(Array.from({ length: 6 }, send));
+    await user.go("Queue");
+    await user.click("flood.example");
+    await user.click("Remove");
+    await user.sees("Remove 102 messages");
+    const late = await send();
+    await user.fill("Reason", "a loop");
+    assert.ok(await user.control("Remove").isDisabled());
+    await user.fill("Type 102 to confirm", "102");
+    await user.click("Remove");
+    await user.sees("Removed 102 messages.");
+    const left = await queued(cluster, "--destination", "flood.example");
+    assert.deepEqual(
+      left.map((message) => message.queue_id),
+      [late.id],
+    );
+    await cluster.cli(
+      "kept",
+      "purge",
+      "--removed",
+      "--domain",
+      "flood.example",
+      "--reason",
+      "a story",
+    );
+    await cluster.cli("destination", "resume", "flood.example");
+  },
+
+  async "release one message from quarantine"({ user, cluster }) {
+    const mail = {
+      from: "bank@bigmail.example",
+      to: "paul+bank@clinic.example",
+      subject: "Your wire transfer",
+    };
+    const { id } = await cluster.send(mail, { localAddress: "127.0.9.9" });
+    await user.go("Quarantine");
+    await user.click(user.scope.getByLabel(`Select ${id}`));
+    await user.click("Release");
+    await user.sees("Release 1 message");
+    await user.click("Release");
+    await delivered(cluster, mail.to);
+    assert.equal((await queued(cluster, "--quarantined")).length, 1);
+  },
+
+  async "undo an automatic action"({ user, cluster }) {
+    await user.go("Automatic actions");
+    await user.click("Resume", user.row("strict.example"));
+    await user.fill("Reason", "we are delisted");
+    await user.click("Resume");
+    await user.sees(/^Resumed .*strict\.example/);
+    assert.match(await cluster.cli("audit", "list", "--actor", "web:olivia"), /we are delisted/);
+  },
+
+  async "pause and resume a sender's mail"({ user, cluster }) {
+    await user.go("Destinations");
+    await user.click("Pause delivery");
+    await user.scope.getByLabel("Mail by").selectOption("Sender");
+    await user.fill("Name", "o'neil@fernway.example");
+    await user.fill("Reason", "wrong template");
+    await user.click("Pause");
+    await user.click("Resume", user.row("wrong template"));
+    await cluster.until(
+      async () => /o'neil/.test(await cluster.cli("destination", "list")),
+      "the pause",
+    );
+    await cluster.send({ from: "o'neil@fernway.example", to: "user@resumed.example" });
+    await user.click("Resume");
+    await delivered(cluster, "user@resumed.example");
+  },
+};
+
+export const views = ["destinations?name=slowmail.example", "pools?ip=198.51.100.41"];
+
+export const afterKill = {
+  async "recover a dead letter"({ user, cluster }) {
+    const to = "user@recover.example";
+    await pause(cluster, "recover.example");
+    const id = await cluster.until(async () => (await cluster.send({ to })).id, "mail is accepted");
+    await cluster.cli("queue", "remove", id, "--reason", "taken for spam");
+    await cluster.cli("destination", "resume", "recover.example");
+    await user.go("Dead letters");
+    await user.click("Redeliver", user.row("taken for spam"));
+    await user.sees("Redeliver 1 message");
+    await user.fill("Reason", "it was an order");
+    await user.click("Redeliver");
+    await user.sees("Queued 1 message for redelivery.");
+    await delivered(cluster, to);
+    await user.click("Redeliveries");
+    await user.sees("Done", user.row("it was an order"));
+  },
+};
