@@ -29,6 +29,8 @@ export interface FieldSpec
   options?: Record<string, string>;
   initial?: string;
   hint?: ReactNode;
+  /** Instructions before the label. */
+  above?: ReactNode;
   /** Shares its line with a neighbour. */
   half?: boolean;
 }
@@ -51,6 +53,7 @@ export function Field({
   options,
   initial: _,
   hint,
+  above,
   half,
   value,
   onChange,
@@ -97,6 +100,7 @@ export function Field({
 
   return (
     <div className={`field ${type === "checkbox" ? "check" : ""} ${half ? "half" : ""}`}>
+      {above}
       <label htmlFor={id}>
         {label}
         {type === "datetime-local" && <span className="soft"> ({zone})</span>}
