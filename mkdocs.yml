@@ -76,6 +76,7 @@ nav:
       - Troubleshooting: troubleshooting.md
       - Clusters: guides/cluster.md
       - Clusters across sites: guides/multiple-sites.md
+      - Web console: guides/console.md
       - Remote administration: guides/remote-administration.md
       - Admin API over HTTP: guides/admin-api.md
       - Load balancer: guides/load-balancer.md
