@@ -1,5 +1,36 @@
-import { Page } from "@/ui";
+import { Accounts } from "@proto/accounts_pb";
+import { useMayCall, useRead } from "@/api";
+import { useParams } from "@/lib";
+import { Loaded, Notice, Page, Tabs } from "@/ui";
+import { AccountTable } from "./AccountTable";
+import { AddAccount } from "./accountActions";
+import { RevokeCertificate, Revoked } from "./Revoked";
+import { AddToken, TokenTable } from "./TokenTable";
 
 export default function AdministratorsPage() {
-  return <Page title="Administrators" />;
+  const { tab } = useParams();
+  const enabled = useMayCall(Accounts.method.accountList);
+  const list = useRead(Accounts.method.accountList, {}, { enabled });
+  const add = tab === "tokens" ? <AddToken accounts={list.data?.accounts ?? []} /> : <AddAccount />;
+  const accounts = enabled ? (
+    <Loaded query={list}>
+      {(data) =>
+        tab === "tokens" ? <TokenTable accounts={data.accounts} /> : <AccountTable list={data} />
+      }
+    </Loaded>
+  ) : (
+    <Notice>Only operators can see accounts and their tokens.</Notice>
+  );
+  return (
+    <Page
+      title="Administrators"
+      description="Who may use this console and the admin API."
+      actions={tab === "revoked" ? <RevokeCertificate /> : add}
+    >
+      <Tabs
+        tabs={{ "": "Accounts", tokens: "Tokens for scripts", revoked: "Revoked certificates" }}
+      />
+      {tab === "revoked" ? <Revoked /> : accounts}
+    </Page>
+  );
 }

@@ -1,0 +1,128 @@
+import { AccessRole } from "@proto/access_pb";
+import { type Account, Accounts, type ConsoleLink } from "@proto/accounts_pb";
+import { Plus } from "lucide-react";
+import { change, roleName } from "@/api";
+import { holdfast } from "@/lib";
+import { invitationRoute } from "@/pages/login/LoginForm";
+import { Action, Copyable, type FieldSpec, REASON, Text, Time } from "@/ui";
+
+const { accountAdd, accountChange, accountReset, accountRemove } = Accounts.method;
+
+const ROLE: FieldSpec = {
+  label: "Role",
+  options: {
+    [AccessRole.VIEWER]: "Viewer: reads status, queue and history",
+    [AccessRole.HELPDESK]: "Help desk: also retries mail and lifts suppressions",
+    [AccessRole.OPERATOR]: "Operator: everything, including message content",
+  },
+};
+
+function Invitation({ name, link }: { name: string; link: ConsoleLink }) {
+  // A node on loopback does not know the tunnel or proxy through which it is reached.
+  const url = link.loopbackAddress
+    ? new URL(invitationRoute(link.token), location.href).href
+    : link.url;
+  return (
+    <>
+      <p>
+        Send this link to <Text>{name}</Text>. It works once, until <Time at={link.expires} />, and
+        is not shown again.
+      </p>
+      <Copyable label="Copy the link">{url}</Copyable>
+    </>
+  );
+}
+
+export function AddAccount() {
+  return (
+    <Action
+      label="Add administrator"
+      submit="Add"
+      kind="primary"
+      icon={Plus}
+      method={accountAdd}
+      fields={{
+        name: { label: "Name", required: true, maxLength: 64 },
+        role: ROLE,
+        noPassword: { label: "No password: only single sign-on or tokens", type: "checkbox" },
+        reason: REASON,
+      }}
+      command={({ name, role, noPassword, reason }) =>
+        holdfast("admin add", [name || "NAME"], {
+          role: roleName(Number(role)),
+          "no-password": !!noPassword,
+          reason,
+        })
+      }
+      run={async ({ name, role, noPassword, reason }) => {
+        const { invitation } = await change(accountAdd, {
+          name,
+          role: Number(role),
+          noPassword: !!noPassword,
+          reason,
+        });
+        return invitation ? <Invitation name={name} link={invitation} /> : `Added ${name}.`;
+      }}
+    />
+  );
+}
+
+export function AccountActions({
+  account: { name, role },
+  own,
+}: {
+  account: Account;
+  own: boolean;
+}) {
+  return (
+    <>
+      <Action
+        label="Change role"
+        title={`Change the role of ${name}`}
+        method={accountChange}
+        fields={{ role: { ...ROLE, initial: String(role) }, reason: REASON }}
+        command={({ role, reason }) =>
+          holdfast("admin change", [name], { role: roleName(Number(role)), reason })
+        }
+        run={async ({ role, reason }) => {
+          await change(accountChange, { name, role: Number(role), reason });
+          return `${name} has the role ${roleName(Number(role))}.`;
+        }}
+      >
+        This also applies to open sessions and to tokens.{" "}
+        {own && "It is your own account: with a lower role, you cannot undo this."}
+      </Action>
+      <Action
+        label="Reset"
+        title={`Reset ${name}`}
+        danger
+        disabled={own}
+        method={accountReset}
+        fields={{ reason: REASON }}
+        command={(values) => holdfast("admin reset", [name], values)}
+        run={async (values) => {
+          const { invitation } = await change(accountReset, { name, ...values });
+          return invitation && <Invitation name={name} link={invitation} />;
+        }}
+      >
+        The password, the authenticator app, all sessions and all tokens stop working. You get a new
+        invitation to pass on.
+      </Action>
+      <Action
+        label="Remove"
+        title={`Remove ${name}`}
+        danger
+        disabled={own}
+        method={accountRemove}
+        fields={{ reason: REASON }}
+        command={(values) => holdfast("admin remove", [name], values)}
+        run={async (values) => {
+          await change(accountRemove, { name, ...values });
+          return `Removed ${name}.`;
+        }}
+      >
+        Its sessions and tokens end on all nodes.
+      </Action>
+    </>
+  );
+}

@@ -1,0 +1,138 @@
+import { Overview, SeriesRequest_By } from "@proto/overview_pb";
+import { type User, Users } from "@proto/users_pb";
+import { useRead } from "@/api";
+import { bytes, count, href, label, to } from "@/lib";
+import { AddressLink, Card, Facts, Figure, Loaded, Notice, Page, Text, Time } from "@/ui";
+import { AddApiKey, ApiKeyTable } from "./ApiKeyTable";
+import { Suspension } from "./Suspension";
+import { RateUsage, UserState } from "./UserState";
+import { EditUser, NewPassword, RemoveUser } from "./userActions";
+
+const OUTCOMES = ["accepted", "delivered", "deferred", "bounced", "complained"] as const;
+
+function Traffic({ name }: { name: string }) {
+  const { data } = useRead(
+    Overview.method.series,
+    { by: SeriesRequest_By.USER, name },
+    { every: 30_000 },
+  );
+  const counts = data?.total?.counts;
+  return (
+    <div className="figures">
+      {OUTCOMES.map((status) => (
+        <Figure
+          key={status}
+          label={label(status)}
+          value={counts ? count(counts[status]) : "–"}
+          note="in 24 hours"
+          href={to.search({ user: name, status, since: "1d" })}
+        />
+      ))}
+    </div>
+  );
+}
+
+function Permissions({ user }: { user: User }) {
+  const { senders = [], networks = [], messageBytesMax, connectionsMax } = user.rights ?? {};
+  return (
+    <Card title="Permissions and limits" actions={<EditUser user={user} />}>
+      <Facts
+        items={{
+          "May send as":
+            senders.length === 0 ? (
+              "Any address"
+            ) : (
+              <div className="row">
+                {senders.map((one) => (
+                  <AddressLink key={one} address={one} from />
+                ))}
+              </div>
+            ),
+          "From networks": networks.join(", ") || "Any network",
+          "Rate limit": <RateUsage user={user} />,
+          "Message size": messageBytesMax ? bytes(messageBytesMax) : "As in the policy",
+          Connections: connectionsMax ? `${user.connectionsOpen} of ${connectionsMax}` : "No limit",
+        }}
+      />
+    </Card>
+  );
+}
+
+function Details({ user }: { user: User }) {
+  const { name } = user;
+  return (
+    <>
+      {user.stopped && (
+        <Notice
+          tone="trouble"
+          actions={
+            <a className="button" href={to.queue({ user: name, state: "held" })}>
+              Held mail
+            </a>
+          }
+        >
+          Suspended since <Time at={user.stoppedAt} />: <Text>{user.stoppedReason}</Text>
+        </Notice>
+      )}
+      {user.problem && (
+        <Notice tone="trouble">
+          <Text>{user.problem}</Text>
+        </Notice>
+      )}
+      <Traffic name={name} />
+      <div className="columns">
+        <Permissions user={user} />
+        <Card title="SMTP login" actions={<NewPassword name={name} />}>
+          <Facts
+            items={{
+              "Password set": <Time at={user.passwordSet} />,
+              "Old password ends": user.oldPasswordEnds && <Time at={user.oldPasswordEnds} />,
+              Contact: user.rights?.contact,
+              Added: <Time at={user.added} />,
+              "Last change": (
+                <>
+                  <Time at={user.changed} /> by <Text>{user.actor.split(" ")[0] ?? ""}</Text>
+                </>
+              ),
+              "Failed logins": (
+                <a href={to.search({ user: name, status: "login_failed" })}>Search</a>
+              ),
+            }}
+          />
+        </Card>
+      </div>
+      <Card title="API keys" actions={<AddApiKey user={name} />}>
+        <ApiKeyTable user={name} />
+      </Card>
+    </>
+  );
+}
+
+export function UserPage({ name }: { name: string }) {
+  const list = useRead(Users.method.userList, { name });
+  const user = list.data?.users[0];
+  return (
+    <Page
+      title={name}
+      parent={{ title: "Senders", href: href("senders") }}
+      status={user && <UserState user={user} />}
+      actions={
+        <>
+          <a className="button" href={to.search({ user: name })}>
+            All mail
+          </a>
+          <a className="button" href={to.queue({ user: name })}>
+            Queued mail
+          </a>
+          <a className="button" href={href("statistics", { by: "user", name })}>
+            Statistics
+          </a>
+          {user && <Suspension user={user} />}
+          {user && <RemoveUser name={user.name} />}
+        </>
+      }
+    >
+      <Loaded query={list}>{() => user && <Details user={user} />}</Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,188 @@
+import { type User, Users } from "@proto/users_pb";
+import { Pencil, Plus } from "lucide-react";
+import { change } from "@/api";
+import { holdfast, href, navigate, parseDuration } from "@/lib";
+import { Action, Copyable, type FieldSpec, Notice, REASON, Text } from "@/ui";
+import { type RightsText, rightsChange, rightsOptions, rightsText } from "./rights";
+
+const { userAdd, userChange, userPassword, userRemove } = Users.method;
+
+/** 160 random bits. */
+function newPassword(): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(32)), (byte) =>
+    (byte % 32).toString(32),
+  ).join("");
+}
+
+export function ShownOnce({
+  what,
+  secret,
+  warnings = [],
+}: {
+  what: string;
+  secret: string;
+  warnings?: string[];
+}) {
+  return (
+    <>
+      <p>Copy the {what} now; it is not shown again.</p>
+      <Copyable label={`Copy the ${what}`}>{secret}</Copyable>
+      {warnings.map((text) => (
+        <Notice key={text} tone="attention">
+          <Text>{text}</Text>
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+function rightsFields(now: RightsText): Record<keyof RightsText, FieldSpec> {
+  const limit = { half: true, placeholder: "No limit" };
+  return {
+    senders: {
+      label: "May send as",
+      initial: now.senders,
+      placeholder: "Any address",
+      hint: "Such as anna@shop.example, @news.example",
+    },
+    networks: {
+      label: "From networks",
+      initial: now.networks,
+      placeholder: "Any network",
+      hint: "Such as 10.1.0.0/16",
+      half: true,
+    },
+    limit: {
+      ...limit,
+      label: "Rate limit",
+      initial: now.limit,
+      hint: "Recipients, such as 2000/1h",
+    },
+    size: {
+      ...limit,
+      label: "Message size (MiB)",
+      initial: now.size,
+      placeholder: "As in the policy",
+      pattern: "\\d{1,4}(\\.\\d+)?",
+    },
+    connections: {
+      ...limit,
+      label: "Connections",
+      initial: now.connections,
+      type: "number",
+      min: 0,
+      max: 1_000_000,
+    },
+    // The API can replace a contact, but not remove it.
+    contact: { label: "Contact", initial: now.contact, required: now.contact !== "", half: true },
+  };
+}
+
+export function AddUser() {
+  const none = rightsText();
+  return (
+    <Action
+      label="Add user"
+      kind="primary"
+      icon={Plus}
+      method={userAdd}
+      fields={{
+        name: { label: "Name", required: true, maxLength: 128 },
+        ...rightsFields(none),
+        reason: { ...REASON, half: true },
+      }}
+      command={({ name, reason, ...text }) =>
+        holdfast("user add", [name || "NAME"], {
+          ...rightsOptions(rightsChange(none, text)),
+          reason,
+        })
+      }
+      run={async ({ name, reason, ...text }) => {
+        const password = newPassword();
+        const { warnings } = await change(userAdd, {
+          name,
+          password,
+          reason,
+          rights: rightsChange(none, text).rights,
+        });
+        return <ShownOnce what="password" secret={password} warnings={warnings} />;
+      }}
+    />
+  );
+}
+
+export function EditUser({ user: { name, rights } }: { user: User }) {
+  const before = rightsText(rights);
+  return (
+    <Action
+      label="Edit"
+      title={`Edit ${name}`}
+      submit="Save"
+      icon={Pencil}
+      method={userChange}
+      fields={{ ...rightsFields(before), reason: { ...REASON, half: true } }}
+      command={({ reason, ...text }) =>
+        holdfast("user change", [name], { ...rightsOptions(rightsChange(before, text)), reason })
+      }
+      run={async ({ reason, ...text }) => {
+        await change(userChange, { name, reason, ...rightsChange(before, text) });
+        return "Saved. It applies from the next message on.";
+      }}
+    />
+  );
+}
+
+export function NewPassword({ name }: { name: string }) {
+  return (
+    <Action
+      label="New password"
+      title={`New password for ${name}`}
+      submit="Generate"
+      method={userPassword}
+      fields={{
+        keep: {
+          label: "The old password",
+          options: {
+            "": "Stops working now",
+            "1d": "Works for another day",
+            "7d": "Works for another week",
+            "30d": "Works for another 30 days",
+          },
+        },
+        reason: REASON,
+      }}
+      command={({ keep, reason }) => holdfast("user passwd", [name], { "keep-old": keep, reason })}
+      run={async ({ keep, reason }) => {
+        const password = newPassword();
+        await change(userPassword, {
+          name,
+          password,
+          reason,
+          keepOldSeconds: BigInt(keep ? parseDuration(keep) : 0),
+        });
+        return <ShownOnce what="password" secret={password} />;
+      }}
+    />
+  );
+}
+
+export function RemoveUser({ name }: { name: string }) {
+  return (
+    <Action
+      label="Remove"
+      title={`Remove ${name}`}
+      danger
+      confirm={name}
+      method={userRemove}
+      fields={{ reason: REASON }}
+      command={(values) => holdfast("user remove", [name], values)}
+      run={async (values) => {
+        await change(userRemove, { name, ...values });
+        navigate(href("senders"));
+        return `Removed ${name}.`;
+      }}
+    >
+      Its password and API keys stop working. Its queued mail is still delivered.
+    </Action>
+  );
+}

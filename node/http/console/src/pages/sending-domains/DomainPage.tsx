@@ -1,0 +1,91 @@
+import { Code } from "@connectrpc/connect";
+import { Dkim } from "@proto/dkim_pb";
+import { Domains } from "@proto/domains_pb";
+import { useMutation } from "@tanstack/react-query";
+import { Download, RefreshCw } from "lucide-react";
+import { hasCode, read, refresh, useMayCall, useRead } from "@/api";
+import { download, href, to } from "@/lib";
+import { Age, Button, Card, ErrorNotice, Loaded, Notice, Page } from "@/ui";
+import { zoneLine } from "./DnsRecords";
+import { Findings, Verdict } from "./Findings";
+import { Keys } from "./Keys";
+import { AddKey, RotateKeys } from "./keyActions";
+
+const { dkimList, dkimCheck } = Dkim.method;
+const { domainCheck } = Domains.method;
+
+/** Checks ask other name servers: they may be slow, and are not polled. */
+export const DNS_CHECK = { every: false, timeoutMs: 60_000 } as const;
+
+export function DomainPage({ domain }: { domain: string }) {
+  const enabled = useMayCall(domainCheck);
+  const mayCheckKeys = useMayCall(dkimCheck);
+  const check = useRead(domainCheck, { domains: [domain] }, { ...DNS_CHECK, enabled });
+  const list = useRead(dkimList, { domain });
+  const hasNoKey = hasCode(list.error, Code.NotFound);
+  const keys = hasNoKey ? [] : (list.data?.keys ?? []);
+  const findings = check.data?.domains[0]?.findings ?? [];
+  const keyRecords = keys.flatMap(({ records }) => records);
+  const zone = new Set(
+    [...keyRecords, ...findings.flatMap(({ publish }) => publish)].map(zoneLine),
+  );
+  const again = useMutation({
+    networkMode: "always",
+    mutationFn: async () =>
+      mayCheckKeys && keys.length > 0 && read(dkimCheck, { domains: [domain] }, DNS_CHECK),
+    onSettled: refresh,
+  });
+  const busy = again.isPending || check.isFetching;
+  return (
+    <Page
+      title={domain}
+      parent={{ title: "Sending domains", href: href("sending-domains") }}
+      status={findings.length > 0 && <Verdict of={findings} />}
+      actions={
+        <>
+          <a className="button" href={to.search({ from: `@${domain}` })}>
+            Show its mail
+          </a>
+          <Button
+            icon={Download}
+            disabled={zone.size === 0}
+            onClick={() => download(`${domain}.zone`, ...zone)}
+          >
+            Download records
+          </Button>
+          <Button
+            kind="primary"
+            icon={RefreshCw}
+            method={domainCheck}
+            aria-disabled={busy}
+            onClick={() => busy || again.mutate()}
+          >
+            {busy ? "Checking…" : "Check DNS"}
+          </Button>
+        </>
+      }
+    >
+      <ErrorNotice error={again.error} />
+      {enabled ? (
+        <Card title="DNS check" note={check.data && <Age at={check.dataUpdatedAt} />}>
+          <Loaded query={check}>
+            {() => <Findings findings={findings} omit={keyRecords.map(({ name }) => name)} />}
+          </Loaded>
+        </Card>
+      ) : (
+        <Notice>DNS checks need the role helpdesk.</Notice>
+      )}
+      <Card
+        title="DKIM keys"
+        actions={
+          <>
+            {keys.length > 0 && <RotateKeys domain={domain} />}
+            <AddKey domain={domain} />
+          </>
+        }
+      >
+        {hasNoKey ? <Keys keys={[]} /> : <Loaded query={list}>{() => <Keys keys={keys} />}</Loaded>}
+      </Card>
+    </Page>
+  );
+}
