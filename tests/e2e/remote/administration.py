@@ -89,9 +89,8 @@ def is_denied_over_http(client, method):
     else:
         status, body = client.call(path, **REQUESTS.get(method.name, {}))
         error = {} if status == 200 else body
-    if error.get("code") == "unauthenticated":
-        return error == client.call("Admin/Status")[1]  # The handler of a failed login has another text.
-    if error.get("code") == "permission_denied":
+    # The handler of a failed login also answers permission_denied, with another text.
+    if error.get("code") == "unauthenticated" or error.get("message", "").startswith("permission denied:"):
         return True
     expect(error.get("code") not in ("internal", "unknown"), f"{path}: {error}")
     expect_equal(error.get("code") == "unimplemented", declared.client_streaming, f"{path} is unimplemented")
