@@ -241,7 +241,14 @@ void AddConsole(CLI::App& app, Session& session) {
     session.err() << format(
         "This link logs you in as {} ({}). It works once, within five minutes:\n", response.name(),
         AccountRoleText(response.role()));
-    PrintConsoleLink(session, response.link());
+    const admin::ConsoleLink& link = response.link();
+    PrintConsoleLink(session, link);
+    if (link.loopback_address().empty() &&
+        link.url().find("//" + link.hostname()) == std::string::npos) {
+      session.err() << format(
+          "If that name also leads to other nodes, replace it with {}, or use --local.\n",
+          link.hostname());
+    }
   });
 }
 

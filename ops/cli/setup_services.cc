@@ -17,7 +17,6 @@
 #include "ops/cli/output/table_print.h"
 #include "proto/acme.grpc.pb.h"
 #include "proto/dkim.grpc.pb.h"
-#include "proto/secrets.grpc.pb.h"
 #include "proto/tls.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -65,8 +64,7 @@ void AddServiceOptions(CLI::App& setup, ServiceOptions& options) {
   setup.add_flag("--submission", options.submission, "open ports 587 and 465 for SMTP AUTH");
   setup.add_flag("--api", options.api, "serve the HTTP API on port 443");
   setup.add_option("--api-address", options.api_address, "serve the HTTP API on this address");
-  setup.add_flag("--console", options.console,
-                 "serve the dashboard over HTTPS on port 7443, and create a login for it");
+  setup.add_flag("--console", options.console, "serve the web console over HTTPS on port 7443");
   setup.add_option("--console-address", options.console_address,
                    "the same as --console, on this address");
   setup.add_option("--dkim", options.dkim_domains, "create a DKIM key for this sender domain")
@@ -236,18 +234,6 @@ bool SetupServices::ExtendPolicy() {
   const absl::StatusOr<std::string> text = PolicyWithServices(current.policy_text(), options_);
   if (!session_.Check(text.status())) return false;
   if (*text == current.policy_text()) return true;
-  // The password is shown before the policy names it: after an interruption there is a new one.
-  if (options_.console &&
-      !node::ReadPolicy(current.policy_text(), {.in_force = true}).settings.page_login) {
-    admin::SecretSetRequest request;
-    request.set_name(std::string(kConsoleSecret));
-    request.set_value(NewPassword());
-    request.set_reason(kSetupReason);
-    admin::SecretSetResponse response;
-    if (!session_.Call(&admin::Secrets::Stub::SecretSet, request, &response)) return false;
-    steps_.Say("Console login", format("for the overview only: user {}; password, shown once: {}",
-                                       kConsoleUser, request.value()));
-  }
   return ApplySetupPolicy(steps_, current, *text, "policy");
 }
 
@@ -306,7 +292,8 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
     const std::string direct =
         node.console->tls ? own : format("http://{}/", node.console->address.ToString());
     steps_.Say("Console", node.console->url.empty() ? direct : node.console->url);
-    steps_.Say("Accounts", "`holdfast admin add NAME --role operator` prints an invitation");
+    steps_.Say("Console login",
+               "`holdfast console` prints a link; `holdfast admin add` creates an account");
   }
   if (options_.return_domain.empty()) return;
   const bool receives =

@@ -131,7 +131,10 @@ absl::StatusOr<std::string> WebServiceLines(const config::NodeConfig& node,
     lines += format("api {{ address: {} }}\n", quoted(options.api_address, web + ":443"));
   }
   if (options.console && !node.has_console()) {
-    lines += format("console {{ address: {} }}\n", quoted(options.console_address, web + ":7443"));
+    // The console refuses calls to a name that is neither the hostname nor that of its URL.
+    const bool is_shared = !options.shared_names.empty() && options.console_address.empty();
+    lines += format("console {{ address: {}{} }}\n", quoted(options.console_address, web + ":7443"),
+                    is_shared ? format(" url: \"https://{}:7443/\"", options.shared_names[0]) : "");
   }
   return lines;
 }
@@ -215,10 +218,6 @@ absl::StatusOr<std::string> PolicyWithServices(std::string_view policy,
   std::string text = complete;
   if (!options.return_domain.empty() || !options.unsubscribe_url.empty()) {
     HOLDFAST_RETURN_IF_ERROR(SetBulkStream(parsed, options, text));
-  }
-  if (options.console && !parsed.has_page_login()) {
-    text += format(R"(page_login {{ user: "{}" password_secret: "{}" }}{})", kConsoleUser,
-                   kConsoleSecret, kServiceMark);
   }
   return text == complete ? std::string(policy) : text;
 }

@@ -56,11 +56,8 @@ inline constexpr std::string_view kServiceHeading = "\n# Added by `holdfast setu
 absl::StatusOr<std::string> ServiceLines(std::string_view node_file, const ServiceOptions& options,
                                          const ServiceEnvironment& environment);
 
-inline constexpr std::string_view kConsoleUser = "admin";
-inline constexpr std::string_view kConsoleSecret = "console-login";
-
-// `policy` with the bulk stream of `options`, and with a login for the console unless it has one.
-// Each is one line, marked by a comment; only such lines are ever changed.
+// `policy` with the bulk stream of `options`.
+// That is one line, marked by a comment; only such lines are ever changed.
 absl::StatusOr<std::string> PolicyWithServices(std::string_view policy,
                                                const ServiceOptions& options);
 

@@ -3,7 +3,6 @@
 """
 
 import contextlib
-import re
 import socket
 import subprocess
 import sys
@@ -34,7 +33,7 @@ class Machine:
         self.tls = ("--tls-file", str(self.certificate), str(key))
         self.services = (*self.tls, "--submission", "--console", "--dkim", "example.com",
                          "--unsubscribe-url", f"https://{NAME}")
-        self.output = self.key = ""
+        self.key = ""
         self.node.config.unlink()
         (folder / "policy.textproto").unlink()
         self.setup("--role", "smarthost", "--hostname", NAME, "--postmaster", "ops@example.org", "--next-hop",
@@ -76,7 +75,6 @@ class Machine:
     def kill_after(self, step: str) -> None:
         with subprocess.Popen([*self.command, *self.services], stdout=subprocess.PIPE, text=True) as process:
             for line in process.stdout:
-                self.output += line
                 if line.startswith(step):
                     process.kill()
 
@@ -85,12 +83,13 @@ class Machine:
         self.setup(*self.services, code=1, says="Restart holdfastd")
         self.node.terminate()
         self.node.start()
-        for step in ("Certificate", "Console login", "Submission"):
+        for step in ("Certificate", "DKIM", "Submission"):
             self.kill_after(step)
-        self.output += self.setup(*self.services, says=f"https://{NAME}:7443/")
+        self.setup(*self.services, says=f"https://{NAME}:7443/")
         expect_equal(len(self.node.cli_json("dkim", "list")["keys"]), 1, "DKIM keys")
-        password = re.findall(r"shown once: (\S+)", self.output)[-1]
-        self.curl("--user", f"admin:{password}", f"https://{NAME}:7443/overview.json")
+        self.node.cli("admin", "add", "anna", "--role", "viewer")
+        self.curl("--oauth2-bearer", self.node.cli_json("admin", "token", "anna")["token"], "--json", "{}",
+                  f"https://{NAME}:7443/rpc/holdfast.admin.Admin/Status")
         self.curl("--user", f"shop:{self.key}", f"https://{NAME}/v1/messages", "--json",
                   '{"from": "a@example.com", "to": ["b@example.org"], "subject": "s", "text": "t", "stream": "bulk"}')
         wait_until(lambda: any(f"<https://{NAME}/".encode() in one.content for one in self.sink.records()), SECONDS,
@@ -115,7 +114,7 @@ class Machine:
         self.setup("--return-domain", "bounce.example.com", says="needs MX and SPF")
         self.setup("--trust", "192.0.2.0/24")
         both = self.node.config.read_text() + self.node.cli("policy", "show").stdout
-        for part in ('"0.0.0.0:25"', '"0.0.0.0:587"', "disk_reserve_bytes", '"192.0.2.0/24"', "page_login",
+        for part in ('"0.0.0.0:25"', '"0.0.0.0:587"', "disk_reserve_bytes", '"192.0.2.0/24"',
                      "return_domain", "unsubscribe_url", "next_hop"):
             expect_equal(both.count(part), 1, f"{part} in {both}")
 

@@ -94,11 +94,13 @@ class Job:
             expect_equal(client.mail("shop@example.com")[0], 530, "MAIL without AUTH")
 
     def check_console(self, name: str, address: str) -> None:
-        login = "admin:" + self.printed(r"^Console login .*: (\S+)$")
-        self.curl(f"https://{name}:7443/overview.json", address, "--user", login)
+        account = uuid.uuid4().hex
+        said = self.site.run("relay1", f"holdfast admin add {account} --role viewer && holdfast admin token {account}")
+        self.curl(f"https://{name}:7443/rpc/holdfast.admin.Admin/Status", address, "--json", "{}", "--retry", "3",
+                  "--retry-all-errors", "--oauth2-bearer", re.findall(r"^hfa_\S+$", said, re.M)[-1])
         code = self.curl(f"https://{name}:7443/overview.json", address, "--no-fail-with-body", "-o", os.devnull,
                          "-w", "%{http_code}")
-        expect_equal(code, "401", "the console without a login")
+        expect_equal(code, "403", "the console without a login")
 
     def check_bulk(self, name: str, address: str) -> None:
         mark = uuid.uuid4().hex
@@ -151,8 +153,7 @@ class Job:
     def a_member_gets_another_port(self) -> None:
         said = self.site.run("relay2", "holdfast setup --api --console --yes")
         expect(re.search(r"only on this node.*relay3\.example\.com", said), said)
-        self.output += said
-        self.check_console(SHARED, NODES["relay2.example.com"])
+        self.check_console("relay2.example.com", NODES["relay2.example.com"])
 
     def setup_is_killed_and_repeated(self) -> str:
         """Each run gets one line further."""
