@@ -4,6 +4,7 @@
 #include <atomic>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <thread>
 #include <utility>
 
 #include "base/byte_budget.h"
@@ -21,6 +22,7 @@ constexpr uint32_t kAnonymousWaitingMax = 16;
 constexpr uint64_t kAnonymousBodyBytesMax = 16 << 10;
 // The memory for the requests of all calls, in multiples of admin.message_bytes_max.
 constexpr uint64_t kHeldMessagesMax = 8;
+constexpr std::chrono::milliseconds kHandlerCheckInterval{20};
 
 // Threads with a bounded queue.
 class CallPool {
@@ -178,6 +180,9 @@ class RpcBridge::Impl {
       return call.codec.streams ? authorize() : CheckRunning();
     };
     Forward(call, channel_, check, pipe);
+    // The handler of a cancelled call may still run. It keeps its place in the pool, or impatient
+    // clients could take all threads of the gRPC server.
+    while (call.web.use_count() > 1 && running_) std::this_thread::sleep_for(kHandlerCheckInterval);
   }
 
   const AdminSettings& settings_;
@@ -209,7 +214,8 @@ class RpcBridge::Service final : public HttpService {
     if (const absl::Status status = Check(head, *request, &call); !status.ok()) {
       return call.codec.Error(status);
     }
-    *route = call.web->caller() ? &route_ : &anonymous_route_;
+    const bool is_open = call.method->options().GetExtension(admin::web) == admin::WITHOUT_LOGIN;
+    *route = is_open ? &anonymous_route_ : &route_;
     if (head.body_bytes.value_or(0) > (*route)->body_bytes_max) return BodyTooLarge(**route);
     return std::nullopt;
   }

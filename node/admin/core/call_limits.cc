@@ -58,7 +58,8 @@ class CallSlots {
 
 class SlotHolder final : public grpc::experimental::Interceptor {
  public:
-  SlotHolder(CallSlots& slots, grpc::ServerContextBase& context, absl::Status refusal)
+  // `slots` is null for a call that needs none.
+  SlotHolder(CallSlots* slots, grpc::ServerContextBase& context, absl::Status refusal)
       : slots_(slots), context_(context), refusal_(std::move(refusal)) {}
   ~SlotHolder() override { Release(); }
 
@@ -71,8 +72,9 @@ class SlotHolder final : public grpc::experimental::Interceptor {
 
  private:
   void Acquire() {
-    if (WebCallOf(context_) != nullptr) return;
-    holds_ = slots_.Acquire(TimeLeft(context_) * kWaitingShare);
+    web_ = WebCallOf(context_);
+    if (web_ != nullptr || slots_ == nullptr) return;
+    holds_ = slots_->Acquire(TimeLeft(context_) * kWaitingShare);
     if (holds_) return;
     // An interceptor cannot skip the handler. It runs, and finds its call cancelled.
     grpc_call_cancel_with_status(context_.c_call(), GRPC_STATUS_RESOURCE_EXHAUSTED,
@@ -80,12 +82,14 @@ class SlotHolder final : public grpc::experimental::Interceptor {
   }
 
   void Release() {
-    if (std::exchange(holds_, false)) slots_.Release();
+    if (std::exchange(holds_, false)) slots_->Release();
+    web_.reset();
   }
 
-  CallSlots& slots_;
+  CallSlots* const slots_;
   grpc::ServerContextBase& context_;
   const absl::Status refusal_;
+  std::shared_ptr<WebCall> web_;  // Tells the bridge that the handler is running.
   bool holds_ = false;
 };
 
@@ -104,13 +108,16 @@ class CallLimits final : public grpc::experimental::ServerInterceptorFactoryInte
     const google::protobuf::MethodDescriptor* const method = FindAdminMethod(call->method());
     if (method == nullptr) return nullptr;
     const CallKind kind = KindOfCall(*method);
-    if (kind == CallKind::kChange) return nullptr;
-    CallSlots& unary = kind == CallKind::kSearch ? searches_ : reads_;
-    return new SlotHolder(kind == CallKind::kStream ? streams_ : unary, *call->server_context(),
-                          TooManyCalls(kind, threads_max_));
+    return new SlotHolder(SlotsOf(kind), *call->server_context(), TooManyCalls(kind, threads_max_));
   }
 
  private:
+  CallSlots* SlotsOf(CallKind kind) {
+    if (kind == CallKind::kRead) return &reads_;
+    if (kind == CallKind::kSearch) return &searches_;
+    return kind == CallKind::kStream ? &streams_ : nullptr;
+  }
+
   const uint32_t threads_max_;
   CallSlots reads_;
   CallSlots searches_;

@@ -49,8 +49,9 @@ class CallLimitsTest : public ::testing::Test {
     channel_ = grpc::CreateChannel("unix:" + settings.socket, grpc::InsecureChannelCredentials());
   }
 
-  grpc::Status Search(int seconds) {
+  grpc::Status Search(int seconds, const std::shared_ptr<WebCall>& web = nullptr) {
     grpc::ClientContext context;
+    if (web != nullptr) AttachWebCall(web, context);
     context.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(seconds));
     admin::TraceResponse response;
     return admin::History::NewStub(channel_)->Trace(&context, {}, &response);
@@ -89,6 +90,18 @@ TEST_F(CallLimitsTest, AWebCallKeepsItsRoleAfterTheBridgeHasDroppedIt) {
   AttachWebCall(std::make_shared<WebCall>(WebRequest(), WebCaller{"web:anna", admin::HELPDESK}),
                 context);
   EXPECT_EQ(SeenCaller(context), "web:anna helpdesk");
+}
+
+TEST_F(CallLimitsTest, RunningHandlersOwnTheirWebCall) {
+  const auto web = std::make_shared<WebCall>(WebRequest(), std::nullopt);
+  const auto search = [&] { return Search(120, web); };
+  auto first = std::async(std::launch::async, search);
+  auto second = std::async(std::launch::async, search);
+  history_.full.get_future().wait();
+  EXPECT_EQ(web.use_count(), 3);
+  history_.unblock.set_value();
+  EXPECT_TRUE(first.get().ok() && second.get().ok());
+  EXPECT_EQ(web.use_count(), 1);
 }
 
 TEST_F(CallLimitsTest, AClientCannotStateAWebActor) {
