@@ -280,8 +280,8 @@ void AdminServices::AddAccounts() {
     return sessions->Authenticate(request);
   };
   const ConsoleAddresses addresses{settings_.hostname, console_url_, http_address_};
-  services_.push_back(
-      MakeSessionService({sessions, node_->records, node_->logins.guard(), clock_, addresses}));
+  services_.push_back(MakeSessionService(
+      {sessions, node_->records, node_->logins.guard(), clock_, addresses, MakeAuthorizer()}));
   services_.push_back(MakeAccountService(
       {node_->records, state_.level, node_->peers, clock_, addresses, requires_totp}));
 }
@@ -331,18 +331,21 @@ void AdminServices::AddServices() {
        node_->process.config_file, node_->process.restart, *scrubber_, node_->peers}));
 }
 
-absl::Status AdminServices::ServeGrpc() {
-  std::vector<grpc::Service*> services;
-  for (const auto& service : services_) services.push_back(service.get());
-  const auto authorize = [this](const AdminCaller& caller, std::string_view path) {
+CallAuthorizer AdminServices::MakeAuthorizer() const {
+  return [this](const AdminCaller& caller, std::string_view path) {
     std::set<NodeId> removed;
     for (const NodeRow& row : node_->relay.cluster().nodes()) {
       if (row.removed) removed.insert(row.node);
     }
     return Authorize(caller, path, *state_.records.Current(), removed);
   };
-  HOLDFAST_ASSIGN_OR_RETURN(admin_,
-                            AdminService::Start(settings_.admin, *backend_, services, authorize));
+}
+
+absl::Status AdminServices::ServeGrpc() {
+  std::vector<grpc::Service*> services;
+  for (const auto& service : services_) services.push_back(service.get());
+  HOLDFAST_ASSIGN_OR_RETURN(
+      admin_, AdminService::Start(settings_.admin, *backend_, services, MakeAuthorizer()));
   bridge_.Start(admin_->InProcessChannel(), authenticate_web_);
   admin_->SetServing(true);
   admin_started_.store(true);

@@ -72,6 +72,7 @@ class AdminServices {
   void AddBackups();
   void AddDoctor();
   FreshRows MakeFreshRows() const;
+  CallAuthorizer MakeAuthorizer() const;
 
   const NodeSettings& settings_;
   RelayState& state_;

@@ -50,5 +50,19 @@ TEST(NodeReaderTest, TheConsoleNeedsTlsBeyondLoopbackAndAnHttpsUrl) {
   EXPECT_TRUE(is_valid("address: '0.0.0.0:7443' tls { certificate_file: 'c' key_file: 'k' }"));
 }
 
+TEST(NodeReaderTest, SingleSignOnNeedsProxiesAndASecret) {
+  const auto is_valid = [](std::string_view fields) {
+    return ReadNodeConfig(format("console {{ address: '127.0.0.1:7443' sso {{ {} }} }}", fields),
+                          {.check_files = false})
+        .ok();
+  };
+  EXPECT_TRUE(is_valid("proxies: '10.0.0.5' secret_file: 's' default_role: 'helpdesk'"));
+  EXPECT_FALSE(is_valid("proxies: '10.0.0.5' secret_file: 's' default_role: 'member'"));
+  EXPECT_FALSE(is_valid("proxies: '10.0.0.5' secret_file: 's' user_header: 'User:'"));
+  EXPECT_FALSE(is_valid("proxies: '0.0.0.0/0' secret_file: 's'"));
+  EXPECT_FALSE(is_valid("proxies: '10.0.0.5'"));
+  EXPECT_FALSE(is_valid("secret_file: 's'"));
+}
+
 }  // namespace
 }  // namespace holdfast::node

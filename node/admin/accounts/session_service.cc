@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/byte_budget.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "node/admin/accounts/password_login.h"
@@ -19,6 +20,8 @@ namespace {
 constexpr absl::Duration kOwnInvitationLifetime = absl::Minutes(15);
 // Short, because these calls share few threads with logins, which must work without a quorum.
 constexpr absl::Duration kSessionWriteTimeout = absl::Seconds(5);
+// A login that waits for the hashing keeps its thread of the gRPC server, even if its client has left.
+constexpr int kConcurrentLoginsMax = 8;
 
 AuthThrottle::Try ClientOf(const WebRequest& request) {
   return {request.client.value_or(request.peer), /*unnamed=*/!request.client, "", 0};
@@ -33,7 +36,7 @@ class SessionService final : public admin::Sessions::Service {
 
   grpc::Status SessionLink(grpc::ServerContext* context, const admin::SessionLinkRequest* request,
                            admin::SessionLinkResponse* response) override {
-    return Answer(Link(CallOf(*context), RoleOf(*context), *request, response), response);
+    return Answer(Link(*context, *request, response), response);
   }
   grpc::Status SessionShow(grpc::ServerContext* context, const admin::SessionShowRequest*,
                            admin::SessionShowResponse* response) override {
@@ -66,9 +69,15 @@ class SessionService final : public admin::Sessions::Service {
   static grpc::Status OverHttp(const grpc::ServerContext& context,
                                google::protobuf::Message* response,
                                const std::function<absl::Status(WebCall&)>& serve) {
+    if (context.IsCancelled()) return grpc::Status::CANCELLED;
     if (const std::shared_ptr<WebCall> web = WebCallOf(context))
       return Answer(serve(*web), response);
     return ToGrpc(absl::FailedPreconditionError("this method is served only over HTTP"));
+  }
+
+  absl::StatusOr<ByteBudget::Reservation> TakeLoginSlot() {
+    if (auto slot = login_slots_.TryReserve(1)) return *std::move(slot);
+    return absl::ResourceExhaustedError("too many logins are in progress; try again");
   }
 
   absl::Time WriteDeadline() const { return parts_.clock.Now() + kSessionWriteTimeout; }
@@ -83,15 +92,25 @@ class SessionService final : public admin::Sessions::Service {
          {"mechanism", mechanism}});
   }
 
-  absl::Status Link(const AdminCall& call, admin::AccessRole role,
-                    const admin::SessionLinkRequest& request,
+  // A link lasts only while its caller's certificate is neither revoked nor a removed node's.
+  std::function<bool()> AdmissionOf(const grpc::ServerContext& context) const {
+    const auto auth = context.auth_context();
+    if (auth == nullptr || !auth->IsPeerAuthenticated()) return nullptr;
+    return [authorize = parts_.authorize, caller = CallerOf(*auth)] {
+      return authorize(caller, "/holdfast.admin.Sessions/SessionLink").ok();
+    };
+  }
+
+  absl::Status Link(const grpc::ServerContext& context, const admin::SessionLinkRequest& request,
                     admin::SessionLinkResponse* response) {
+    const AdminCall call = CallOf(context);
+    const admin::AccessRole role = RoleOf(context);
     ConsoleAddresses addresses = parts_.addresses;
     if (request.local()) addresses.console_url.clear();
     response->set_name(call.actor.substr(call.actor.find(':') + 1));
     response->set_role(role == admin::MEMBER ? admin::OPERATOR : role);
     const std::string token =
-        sessions_.NewLink(response->name(), response->role(), call.actor.starts_with("tls:"));
+        sessions_.NewLink(response->name(), response->role(), AdmissionOf(context));
     *response->mutable_link() =
         MakeConsoleLink(addresses, "login", token, parts_.clock.Now() + kLoginLinkLifetime);
     if (response->link().url().empty()) {
@@ -128,6 +147,7 @@ class SessionService final : public admin::Sessions::Service {
 
   absl::Status Login(WebCall& web, const admin::SessionLoginRequest& request,
                      admin::SessionLoginResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto slot, TakeLoginSlot());
     HOLDFAST_ASSIGN_OR_RETURN(Account account, passwords_.Check(request, ClientOf(web.request())));
     if (request.change_credentials() || (!account.open.has_totp() && sessions_.requires_totp())) {
       response->set_invitation_token(account.Invite(parts_.clock.Now() + kOwnInvitationLifetime));
@@ -170,6 +190,7 @@ class SessionService final : public admin::Sessions::Service {
 
   absl::Status Accept(WebCall& web, const admin::InvitationAcceptRequest& request,
                       admin::InvitationAcceptResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto slot, TakeLoginSlot());
     // The deadline also covers the hashing.
     HOLDFAST_ASSIGN_OR_RETURN(
         const Account account,
@@ -182,6 +203,7 @@ class SessionService final : public admin::Sessions::Service {
   const SessionServiceParts parts_;
   ConsoleSessions& sessions_;
   PasswordLogin passwords_;
+  ByteBudget login_slots_{kConcurrentLoginsMax};
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 
 #include "node/admin/accounts/console_links.h"
 #include "node/admin/accounts/sessions.h"
+#include "node/admin/core/admin_tcp.h"
 #include "node/security/auth/auth_throttle.h"
 
 namespace holdfast::node {
@@ -20,6 +21,7 @@ struct SessionServiceParts {
   AuthThrottle& throttle;
   const Clock& clock;
   ConsoleAddresses addresses;
+  CallAuthorizer authorize;  // That of the TCP port.
 };
 
 std::unique_ptr<grpc::Service> MakeSessionService(SessionServiceParts parts);

@@ -160,7 +160,11 @@ std::string ConsoleSessions::AddLink(Link link, absl::Duration lifetime, Links* 
   std::string token = NewAccountToken("");
   link.hash = AccountTokenHash(token);
   link.ends = parts_.clock.SinceBoot() + lifetime;
-  if (links->size() >= kLoginLinksMax) links->pop_front();
+  std::erase_if(*links, [this](const Link& one) { return one.ends <= parts_.clock.SinceBoot(); });
+  const auto is_own = [&link](const Link& one) { return one.name == link.name; };
+  if (std::count_if(links->begin(), links->end(), is_own) >= kLoginLinksMax) {
+    links->erase(std::find_if(links->begin(), links->end(), is_own));
+  }
   links->push_back(std::move(link));
   return token;
 }
@@ -170,15 +174,14 @@ ConsoleSessions::Links::const_iterator ConsoleSessions::FindLink(const Links& li
   const std::string hash = AccountTokenHash(token);
   return std::find_if(links.begin(), links.end(), [&](const Link& link) {
     return link.hash == hash && parts_.clock.SinceBoot() < link.ends &&
-           (!link.of_certificate ||
-            parts_.records.Current()->Find(kRevocationKind, RevocationName(link.name)) == nullptr);
+           (!link.is_admitted || link.is_admitted());
   });
 }
 
 std::string ConsoleSessions::NewLink(const std::string& name, admin::AccessRole role,
-                                     bool of_certificate) {
+                                     std::function<bool()> is_admitted) {
   const MutexLock lock(mutex_);
-  return AddLink({"", name, role, of_certificate, {}}, kLoginLinkLifetime, &links_);
+  return AddLink({"", name, role, std::move(is_admitted), {}}, kLoginLinkLifetime, &links_);
 }
 
 // Cookies ignore ports, and several clusters or nodes may be reached through one host name.

@@ -8,7 +8,8 @@
 //
 // Threads:  thread-safe; only End() waits.
 // Lifetime: everything in Parts outlives it.
-// Limits:   kLoginLinksMax unused links, and as many link sessions. A further one ends the oldest.
+// Limits:   kLoginLinksMax unused links for each name, and as many link sessions. A further one
+//           ends the oldest.
 #pragma once
 
 #include <absl/time/time.h>
@@ -29,7 +30,7 @@
 
 namespace holdfast::node {
 
-inline constexpr size_t kLoginLinksMax = 1000;
+inline constexpr int kLoginLinksMax = 100;
 inline constexpr absl::Duration kLoginLinkLifetime = absl::Minutes(5);
 inline constexpr absl::Duration kSessionLifetime = absl::Hours(12);
 
@@ -51,8 +52,9 @@ class ConsoleSessions {
   // A WebAuthenticator.
   absl::StatusOr<WebCaller> Authenticate(const WebRequest& request);
 
-  // Returns the token. If `name` is a certificate's, its revocation ends the link and the session.
-  std::string NewLink(const std::string& name, admin::AccessRole role, bool of_certificate);
+  // Returns the token. The link and its session work only while `is_admitted`, if set, holds.
+  std::string NewLink(const std::string& name, admin::AccessRole role,
+                      std::function<bool()> is_admitted = nullptr);
 
   // These set or clear the cookies of `call`. kPermissionDenied: the link is not valid.
   absl::StatusOr<admin::ConsoleSession> BeginWithLink(const std::string& token, WebCall& call);
@@ -69,7 +71,7 @@ class ConsoleSessions {
     std::string hash;  // Of its token or cookie.
     std::string name;
     admin::AccessRole role = admin::ACCESS_ROLE_UNSET;
-    bool of_certificate = false;
+    std::function<bool()> is_admitted;
     absl::Duration ends;  // Since boot.
   };
   using Links = std::deque<Link>;  // The oldest first.

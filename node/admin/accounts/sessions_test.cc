@@ -7,7 +7,6 @@
 
 #include "node/admin/accounts/password_login.h"
 #include "node/admin/accounts/totp.h"
-#include "node/admin/core/access_rules.h"
 #include "node/replication/records/applying_groups.h"
 
 namespace holdfast::node {
@@ -89,8 +88,8 @@ class ConsoleSessionsTest : public ::testing::Test {
 };
 
 TEST_F(ConsoleSessionsTest, ALinkLastsFiveMinutesAndAnInvitationADay) {
-  const std::string first = sessions_.NewLink("root", admin::OPERATOR, false);
-  const std::string second = sessions_.NewLink("root", admin::OPERATOR, false);
+  const std::string first = sessions_.NewLink("root", admin::OPERATOR);
+  const std::string second = sessions_.NewLink("root", admin::OPERATOR);
   clock_.Advance(absl::Seconds(299));
   EXPECT_TRUE(sessions_.BeginWithLink(first, call_).ok());
   clock_.Advance(absl::Seconds(1));
@@ -101,7 +100,7 @@ TEST_F(ConsoleSessionsTest, ALinkLastsFiveMinutesAndAnInvitationADay) {
 }
 
 TEST_F(ConsoleSessionsTest, SessionsAndTokensExpire) {
-  ASSERT_TRUE(sessions_.BeginWithLink(sessions_.NewLink("root", admin::VIEWER, false), call_).ok());
+  ASSERT_TRUE(sessions_.BeginWithLink(sessions_.NewLink("root", admin::VIEWER), call_).ok());
   const WebRequest link = WithCookieOf(call_);
   ASSERT_TRUE(sessions_.Begin(anna_, call_).ok());
   const WebRequest account = WithCookieOf(call_);
@@ -117,14 +116,12 @@ TEST_F(ConsoleSessionsTest, SessionsAndTokensExpire) {
   for (const WebRequest& one : {link, account, script}) EXPECT_FALSE(sessions_.Identify(one).ok());
 }
 
-TEST_F(ConsoleSessionsTest, RevokingACertificateEndsTheSessionOfItsLink) {
-  ASSERT_TRUE(sessions_.BeginWithLink(sessions_.NewLink("Bob", admin::VIEWER, true), call_).ok());
-  const WebRequest request = WithCookieOf(call_);
-  EXPECT_EQ(sessions_.Authenticate(request).value().role, admin::VIEWER);
-  RecordEdit revocation = store_.EditOf(kRevocationKind, "bob");
-  revocation.open = "revoked";
-  ASSERT_TRUE(store_.Change({revocation}, {}, Soon()).ok());
-  EXPECT_FALSE(sessions_.Authenticate(request).ok());
+TEST_F(ConsoleSessionsTest, ManyLinksDisplaceOnlyThoseOfTheSameName) {
+  const std::string other = sessions_.NewLink("root", admin::OPERATOR);
+  const std::string own = sessions_.NewLink("bob", admin::VIEWER);
+  for (int i = 0; i < kLoginLinksMax; ++i) sessions_.NewLink("bob", admin::VIEWER);
+  EXPECT_FALSE(sessions_.BeginWithLink(own, call_).ok());
+  EXPECT_TRUE(sessions_.BeginWithLink(other, call_).ok());
 }
 
 TEST_F(ConsoleSessionsTest, AnEarlierLoginDoesNotExemptAnAddressFromThrottling) {

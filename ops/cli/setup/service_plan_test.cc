@@ -29,6 +29,13 @@ TEST(ServicePlanTest, ASecondRunAddsNothing) {
   EXPECT_THAT(ServiceResult(ServiceLines("", AllServicePorts(), {})), Not(HasSubstr("[::]")));
 }
 
+TEST(ServicePlanTest, TheConsoleGetsTheSharedName) {
+  ServiceOptions options = AllServicePorts();
+  options.shared_names = {"relay.example"};
+  EXPECT_THAT(ServiceResult(ServiceLines("", options, {})),
+              HasSubstr("url: \"https://relay.example:7443/\""));
+}
+
 TEST(ServicePlanTest, ANodeOnOneAddressStaysOnIt) {
   const std::string lines = ServiceResult(
       ServiceLines("listeners { address: '192.0.2.1:25' }", AllServicePorts(), {.ipv6 = true}));
