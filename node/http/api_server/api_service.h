@@ -25,6 +25,7 @@
 #include "node/replication/control/records.h"
 #include "node/security/auth/auth_throttle.h"
 #include "smtp/server/session_limits.h"
+#include "smtp/server/session_observer.h"
 
 namespace holdfast::smtp {
 class AdmissionPolicy;
