@@ -1,5 +1,120 @@
-import { Page } from "@/ui";
+import { Admin, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
+import { useOverview, useRead } from "@/api";
+import { count, to, useParams } from "@/lib";
+import { Card, Copyable, Facts, Figure, Loaded, Notice, Page, Text } from "@/ui";
+import { Headline } from "../overview/Headline";
+import { NodeTable } from "../overview/NodeTable";
+import { Groups } from "./Groups";
+import { NodePanel } from "./NodePanel";
+import "./cluster.css";
+
+function Figures({ cluster: { nodes, groups } }: { cluster: ClusterStatusResponse }) {
+  const live = nodes.filter(({ state }) => state !== NodeState.SILENT);
+  const led = groups.filter(({ leaderNodeId }) =>
+    live.some(({ nodeId }) => nodeId === leaderNodeId),
+  );
+  const whole = led.filter(
+    ({ members }) =>
+      members.length > 0 && members.every((one) => one.active && !one.stalled && !one.storeDamaged),
+  );
+  const share = (label: string, part: unknown[], all: unknown[], tone: "attention" | "trouble") => (
+    <Figure
+      label={label}
+      value={`${part.length} of ${all.length}`}
+      tone={part.length < all.length ? tone : undefined}
+    />
+  );
+  return (
+    <div className="figures">
+      {share("Reachable nodes", live, nodes, "attention")}
+      {share("Groups with a leader", led, groups, "trouble")}
+      {share("Fully replicated", whole, groups, "attention")}
+      <Figure
+        label="Queued messages"
+        value={count(groups.reduce((sum, { messages }) => sum + messages, 0n))}
+        href={to.queue()}
+      />
+    </div>
+  );
+}
+
+function Maintenance({ cluster: { nodes, nextNodeId } }: { cluster: ClusterStatusResponse }) {
+  const commands = {
+    ...(nodes.length === 1
+      ? {
+          "Grow to three nodes":
+            "holdfast cluster grow --new-node 2=HOST --new-node 3=HOST --ssh --package FILE",
+        }
+      : {
+          "Add a node": `holdfast cluster join --node ${nextNodeId} --address HOST:PORT`,
+          "Replace a node":
+            "holdfast --context NAME cluster replace --node NODE_ID --new-node HOST --ca DIR --ssh --package FILE",
+          "Remove a node": "holdfast cluster remove --node NODE_ID",
+        }),
+    Upgrade: "holdfast --context NAME cluster upgrade --package FILE",
+    "Back up the settings": "holdfast backup FILE",
+  };
+  return (
+    <Card title="Maintenance" note="On the command line">
+      <Facts
+        items={Object.fromEntries(
+          Object.entries(commands).map(([task, command]) => [
+            task,
+            <Copyable key={task}>{command}</Copyable>,
+          ]),
+        )}
+      />
+    </Card>
+  );
+}
 
 export default function ClusterPage() {
-  return <Page title="Cluster" />;
+  const { node } = useParams();
+  const { data: overview } = useOverview();
+  const query = useRead(Admin.method.clusterStatus, {}, { every: 2000 });
+  const { data } = query;
+  return (
+    <Page
+      title="Cluster"
+      description={
+        data && (
+          <Text>
+            {[data.clusterId && `ID ${data.clusterId}`, `Feature level ${data.featureLevel}`]
+              .filter(Boolean)
+              .join(" · ")}
+          </Text>
+        )
+      }
+      panel={node && data && <NodePanel id={node} nodes={data.nodes} />}
+    >
+      <Loaded query={query}>
+        {(cluster) => (
+          <>
+            {overview &&
+              cluster.nodes.some(
+                ({ state, storeOnly }) =>
+                  state === NodeState.SILENT || (state !== NodeState.UP && !storeOnly),
+              ) && <Headline overview={overview} />}
+            {cluster.featureLevelPossible > cluster.featureLevel && (
+              <Notice title={`All nodes support feature level ${cluster.featureLevelPossible}.`}>
+                To finish the upgrade, run <code>holdfast cluster raise-level</code>. That cannot be
+                undone.
+              </Notice>
+            )}
+            <Figures cluster={cluster} />
+            {overview && <NodeTable nodes={overview.nodes} selected={node} />}
+            <div style={{ ["--nodes" as string]: cluster.nodes.length }}>
+              <Card
+                title="Replication"
+                note="Each group's leader delivers its mail. Lag is counted in log entries."
+              >
+                <Groups cluster={cluster} />
+              </Card>
+            </div>
+            <Maintenance cluster={cluster} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
 }

@@ -1,5 +1,100 @@
-import { Page } from "@/ui";
+import type { OverviewResponse, SeriesResponse, WaitingMail } from "@proto/overview_pb";
+import { Check } from "lucide-react";
+import { useMemo } from "react";
+import { useOverview, useSession } from "@/api";
+import { Chart } from "@/charts/Chart";
+import { OutcomeFigure, Sparkline } from "@/charts/figures";
+import { DELIVERIES, MEASURES, seriesOfDay } from "@/charts/series";
+import { PeriodSwitch, useSeries } from "@/charts/useSeries";
+import { count, href, to } from "@/lib";
+import { Age, Badge, Card, Empty, Figure, Loaded, Page } from "@/ui";
+import { Concerns } from "./Concerns";
+import { Headline } from "./Headline";
+import { NodeTable } from "./NodeTable";
+import { Destinations, Mailings, Primaries } from "./summaries";
+import "./overview.css";
+
+function QueueFigure({ waiting, series }: { waiting?: WaitingMail; series?: SeriesResponse }) {
+  const note = waiting?.oldest ? (
+    <>
+      the oldest for <Age at={waiting.oldest} bare />
+    </>
+  ) : (
+    "messages"
+  );
+  return (
+    <Figure label="Queued now" value={count(waiting?.messages ?? 0)} note={note} href={to.queue()}>
+      <Sparkline series={series} measure={MEASURES.queued} />
+    </Figure>
+  );
+}
+
+function Attention({ overview: { concerns, at } }: { overview: OverviewResponse }) {
+  return (
+    <Card
+      className="overview-attention"
+      title="Needs attention"
+      note={concerns.length > 0 && <Badge>{concerns.length}</Badge>}
+    >
+      {concerns.length > 0 ? (
+        <Concerns concerns={concerns} at={at} />
+      ) : (
+        <Empty title="Nothing needs attention" icon={Check}>
+          <a href={href("doctor")}>Doctor</a> also checks DNS, certificates and ports.
+        </Empty>
+      )}
+    </Card>
+  );
+}
+
+function Details({ overview }: { overview: OverviewResponse }) {
+  const { day, hosted, mailings } = overview;
+  const session = useSession();
+  const query = useSeries();
+  const ofDay = useMemo(() => day && seriesOfDay(day), [day]);
+  const series = session ? query.data : ofDay;
+  return (
+    <>
+      <div className="figures">
+        <OutcomeFigure outcome="accepted" series={series} />
+        <OutcomeFigure outcome="delivered" series={series} />
+        <OutcomeFigure outcome="bounced" series={series} />
+        <QueueFigure waiting={overview.waiting} series={series} />
+      </div>
+      <div className="overview-middle" style={{ ["--node-rows" as string]: overview.nodes.length }}>
+        <Card
+          title="Traffic"
+          note={!session && "Last 24 hours"}
+          actions={session && <PeriodSwitch />}
+        >
+          <Loaded query={{ ...query, data: series }}>
+            {(data) => <Chart label="Traffic" series={data} measures={DELIVERIES} />}
+          </Loaded>
+        </Card>
+        <Attention overview={overview} />
+      </div>
+      <NodeTable nodes={overview.nodes} />
+      <Destinations overview={overview} />
+      <div className="columns">
+        {mailings.length > 0 && <Mailings mailings={mailings} />}
+        {hosted && <Primaries hosted={hosted} />}
+      </div>
+    </>
+  );
+}
 
 export default function OverviewPage() {
-  return <Page title="Overview" />;
+  return (
+    <Page title="Overview" bare>
+      <Loaded query={useOverview()}>
+        {(overview) => (
+          <>
+            <Headline overview={overview} />
+            {/* A node that is starting, or was removed, has only a headline. */}
+            {overview.nodes.length > 0 && <Details overview={overview} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
 }

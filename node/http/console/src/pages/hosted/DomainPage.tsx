@@ -1,0 +1,126 @@
+import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hosted_pb";
+import { useOverview, useRead } from "@/api";
+import { bytes, href, label, plural, to } from "@/lib";
+import { Age, Card, Facts, Loaded, Notice, Page, Text, TextLink, Time } from "@/ui";
+import { localTimes } from "../overview/localTimes";
+import { QueueButton } from "../queue/QueueButton";
+import { EditDomain, RemoveDomain } from "./domainActions";
+import { KeptCopies } from "./KeptCopies";
+import { Recipients } from "./Recipients";
+import { StateBadge } from "./StateBadge";
+
+function Delivery({ domain, state }: { domain: string; state: HostedDomainState }) {
+  const { primary = "" } = state.settings ?? {};
+  const reason = useOverview().data?.hosted?.primaries.find(
+    (one) => one.primary === primary,
+  )?.reason;
+  return (
+    <Card
+      title="Delivery"
+      actions={
+        <QueueButton
+          verb="retry"
+          mail={{ destination: domain }}
+          disabled={!state.waitingMessages}
+        />
+      }
+    >
+      <Facts
+        items={{
+          Primary: <TextLink href={href("hosted", { primary })}>{primary}</TextLink>,
+          "Down since": state.downSince && (
+            <>
+              <Time at={state.downSince} /> (<Age at={state.downSince} bare />)
+            </>
+          ),
+          "Last error": !state.pausedReason && reason && <Text mono>{reason}</Text>,
+          Paused: state.pausedReason && (
+            <a href={to.destination(domain)}>
+              <Text>{state.pausedReason}</Text>
+            </a>
+          ),
+          Queued: (
+            <a href={to.queue({ destination: domain })}>
+              {plural(state.waitingMessages, "message")} ({bytes(state.waitingBytes)})
+            </a>
+          ),
+          "First expiry": state.firstExpiry && <Age at={state.firstExpiry} />,
+        }}
+      />
+      <div className="row">
+        <a className="button small" href={to.search({ to: `@${domain}` })}>
+          Messages
+        </a>
+        <a className="button small" href={href("dead-letters", { domain })}>
+          Dead letters
+        </a>
+        <a className="button small" href={href("statistics", { by: "destination", name: domain })}>
+          Statistics
+        </a>
+      </div>
+    </Card>
+  );
+}
+
+function Settings({ profile, contact }: { profile: HostedProfile; contact?: string }) {
+  return (
+    <Card title="Settings">
+      <Facts
+        items={{
+          Profile: profile.builtIn ? (
+            `${profile.name} (built in)`
+          ) : (
+            <TextLink href={href("policy")}>{profile.name}</TextLink>
+          ),
+          Contact: contact || "None",
+          "Recipient verification": label(profile.verify),
+          "Bounces to senders": label(profile.dsn),
+          "Queue lifetime": profile.expiry,
+          Quota: bytes(profile.queueBytesMax),
+        }}
+      />
+    </Card>
+  );
+}
+
+export function DomainPage({ name }: { name: string }) {
+  const query = useRead(Hosted.method.hostedShow, { domain: name });
+  const state = query.data?.state;
+  const domain = state?.settings?.domain ?? name;
+  return (
+    <Page
+      title={domain}
+      parent={{ title: "Hosted domains", href: href("hosted") }}
+      status={state && <StateBadge of={state} />}
+      actions={
+        state && (
+          <>
+            <EditDomain settings={state.settings} />
+            <RemoveDomain domain={domain} state={state} />
+          </>
+        )
+      }
+    >
+      <Loaded query={query}>
+        {({ profile, notes }) =>
+          state &&
+          profile && (
+            <>
+              {notes.map((note) => (
+                <Notice key={note}>
+                  <Text>{localTimes(note)}</Text>
+                </Notice>
+              ))}
+              <div className="columns">
+                <Delivery domain={domain} state={state} />
+                <Settings profile={profile} contact={state.settings?.contact} />
+                <Recipients domain={domain} state={state} />
+                <KeptCopies domain={domain} keptFor={profile.keepDelivered} />
+              </div>
+            </>
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,122 @@
+// The overview, statistics, doctor, cluster and hosted domains.
+import assert from "node:assert/strict";
+
+const concern = (page, hasText) => page.locator(".concerns > li").filter({ hasText }).first();
+
+export const stories = {
+  async "the first screen has all nodes, and a chart leads to its mail"({ user, page }) {
+    const chart = await page.locator(".u-over").boundingBox();
+    const last = await user.row("relay3").boundingBox();
+    assert.ok(last.y + last.height <= page.viewportSize().height, `node 3 is at ${last.y}`);
+    await page.mouse.move(chart.x + chart.width * 0.75, chart.y + 50);
+    await page.mouse.down();
+    await page.mouse.move(chart.x + chart.width - 1, chart.y + 50, { steps: 3 });
+    await page.mouse.up();
+    await page.waitForURL(/messages/);
+    const [, since, until] = /since:(\S+) until:(\S+)/.exec(
+      new URLSearchParams(page.url().split("?")[1]).get("q"),
+    );
+    const hours = (Date.parse(until) - Date.parse(since)) / 3_600_000;
+    assert.ok(hours >= 6 && hours <= 7, `a quarter of the day is ${hours} hours`);
+    await user.row("fernway.example").waitFor();
+  },
+
+  async "end a pause from the overview"({ user, page, cluster }) {
+    await cluster.cli("destination", "pause", "moved.example", "--for", "1h");
+    const item = concern(page, "moved.example");
+    assert.doesNotMatch(await item.innerText(), /UTC/);
+    await user.click("Resume", item);
+    await user.click("Resume");
+    await item.waitFor({ state: "detached" });
+  },
+
+  async "a visitor sees the chart, also as a table"({ user, cluster }) {
+    const visitor = await user.another();
+    await visitor.page.goto(cluster.nodes[0].url);
+    await visitor.page.getByText("Traffic as a table").press("Enter");
+    await visitor.page
+      .getByRole("table", { name: "Traffic" })
+      .locator("tbody tr")
+      .nth(143)
+      .waitFor();
+    assert.equal(await visitor.page.locator(".concern-head button").count(), 0);
+  },
+
+  async "export a user's statistics"({ user, cluster }) {
+    await user.go("Statistics");
+    await user.click("By user");
+    await user.click("billing");
+    await user.sees("Accepted messages");
+    const { points } = await cluster.json("stats", "--by", "user", "--name", "billing");
+    const { begins, counts } = points[12];
+    assert.ok(
+      (await user.download("Export CSV")).includes(
+        `${begins},${counts.accepted},${counts.delivered},`,
+      ),
+    );
+  },
+
+  async "doctor names a missing record"({ user }) {
+    await user.go("Doctor");
+    await user.click("Run checks");
+    await user.sees(/^_dmarc\.fernway-outlet\.example$/);
+  },
+
+  async "transfer a group"({ user }) {
+    await user.go("Cluster");
+    await user.click("Transfer", user.row("Queue 12"));
+    await user.click("Transfer");
+    await user.sees(/Node \d leads group 12/);
+  },
+
+  async "host a domain, and remove it"({ user, cluster }) {
+    await user.open("hosted");
+    await user.click("Add domain");
+    await user.fill("Domain", "florist.example");
+    await user.fill(
+      "Primary",
+      (await cluster.json("hosted", "show", "clinic.example")).state.settings.primary,
+    );
+    await user.click("Add");
+    await user.sees("Added florist.example.");
+    await user.open("hosted?domain=florist.example");
+    await user.click("Remove");
+    await user.fill("Type florist.example to confirm", "florist.example");
+    await user.click("Remove");
+    await user.sees("Removed florist.example.");
+    assert.doesNotMatch(await cluster.cli("hosted", "list"), /florist/);
+  },
+
+  async "add a recipient, and redeliver what the primary has lost"({ user, cluster }) {
+    await user.open("hosted?domain=clinic.example&check=nurse");
+    await user.sees("Rejected:");
+    await user.click("Add addresses");
+    await user.fill("Addresses", "nurse");
+    await user.click("Add");
+    await user.sees("Accepted:");
+    const to = "nurse@clinic.example";
+    await cluster.send({ to });
+    const deliveries = async () =>
+      (await cluster.cli("events", "--since", "1h", "--types", "delivered")).split(to).length - 1;
+    await cluster.until(deliveries, "the message is delivered");
+    await user.fill("Recipient", to);
+    await user.click("Redeliver");
+    await user.sees("Redeliver 1 message");
+    await user.click("Redeliver");
+    await cluster.until(async () => (await deliveries()) === 2, "it is delivered again");
+  },
+};
+
+export const views = [
+  "statistics?by=destination",
+  "cluster?node=2",
+  "hosted?domain=bakery.example",
+];
+
+export const afterKill = {
+  async "a dead node leads to its groups"({ user, page }) {
+    await user.click("Show node", concern(page, "no heartbeat"));
+    await user.sees("2 of 3");
+    await user.sees("Unreachable", user.row("Control"));
+  },
+};
