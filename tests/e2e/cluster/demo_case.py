@@ -1,7 +1,12 @@
 """`ops/dev demo` in a short form, as a test: what the README promises must work."""
 
+import os
+import pathlib
+import re
+import signal
 import subprocess
 import sys
+import tempfile
 
 import cases
 import harness
@@ -17,9 +22,33 @@ def demo():
     return last
 
 
+def keep():
+    with tempfile.NamedTemporaryFile() as output, subprocess.Popen(
+            [sys.executable, harness.ROOT / "ops/lib/demo.py", "--keep"], stdin=subprocess.PIPE, stdout=output,
+            bufsize=0) as process:
+        def said(pattern):
+            text = pathlib.Path(output.name).read_text
+            cases.wait_until(lambda: re.search(pattern, text()) or process.poll() is not None, 120, text)
+            cases.expect(process.poll() is None, text())
+            return re.search(pattern, text())[1]
+
+        try:
+            said(r"(http://127.0.0.1:\d+/#/login/\S+)")
+            socket = said(r"--socket (\S+)")
+            os.kill(int(said(r"kill -9 (\d+)")), signal.SIGKILL)
+            said("(node 3 is down)")
+            process.stdin.write(b"\n")
+            pid = said(r"node 3 was restarted with pid (\d+)")
+        finally:
+            process.send_signal(signal.SIGINT)
+    cases.expect_equal(process.returncode, 0, "exit code")
+    cases.expect(not os.path.exists(f"/proc/{pid}") and not os.path.exists(socket), "a node was left behind")
+
+
 def main():
     counter = cases.Cases()
     counter.run("demo", demo)
+    counter.run("demo --keep restarts a killed node, and cleans up", keep)
     return counter.finish()
 
 
