@@ -18,7 +18,7 @@ std::string OriginOf(std::string_view url) {
   std::string origin =
       smtp::ToLowerAscii(format("{}://{}", url.substr(0, url.find(':')), AuthorityOfUrl(url)));
   const std::string_view port = origin.starts_with("https:") ? ":443" : ":80";
-  if (origin.ends_with(port)) origin.resize(origin.size() - port.size());
+  if (origin.ends_with(port)) origin.erase(origin.size() - port.size());
   return origin;
 }
 
