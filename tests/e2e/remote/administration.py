@@ -201,8 +201,20 @@ def a_node_certificate_still_administers(fleet):
     fleet.operate("audit", "list", says="tls:node_2")
 
 
+def with_login_link(fleet, context):
+    """A client of node 2's console."""
+    address = f"{host(2)}:7443"
+    client = connect_client.Client(address, {"Origin": f"https://{address}", "Connect-Protocol-Version": "1"},
+                                   fleet.home / "ops1/ca.pem")
+    token = re.search(r"#/login/(\S+)", fleet.run("--context", context, "--address", host(2), "console"))[1]
+    with client.post("Sessions/SessionLogin", json.dumps({"link_token": token})) as response:
+        return client.with_headers(Cookie=response.headers["Set-Cookie"].split(";")[0])
+
+
 def a_revocation_holds_on_all_nodes_and_ends_streams(fleet):
     fleet.add_administrator("Laptop", "operator")
+    browsers = [with_login_link(fleet, context) for context in ("Laptop", "guest")]
+    expect_equal([one.call("Accounts/AccountList")[0] for one in browsers], [200, 403], "the roles of login links")
     expect(fleet_module.offer(1, "before"), "mail is accepted")
     stream = fleet.spawn("--context", "Laptop", "events", "--follow", "--since", "1h")
     stream.stdout.readline()
@@ -214,6 +226,7 @@ def a_revocation_holds_on_all_nodes_and_ends_streams(fleet):
     expect(fleet_module.offer(1, "after", "confidential@one.test"), "mail is accepted")
     rest = stream.communicate(timeout=30)[0]
     expect(stream.returncode == 1 and "confidential" not in rest, rest)
+    expect_equal([one.call("Admin/Status")[0] for one in browsers], [401, 200], "the sessions of login links")
     fleet.operate("cert", "revoke", "laptop", "--undo")
     fleet.run("--context", "Laptop", "status")
 
