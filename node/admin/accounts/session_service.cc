@@ -20,7 +20,7 @@ namespace {
 constexpr absl::Duration kOwnInvitationLifetime = absl::Minutes(15);
 // Short, because these calls share few threads with logins, which must work without a quorum.
 constexpr absl::Duration kSessionWriteTimeout = absl::Seconds(5);
-// A login that waits for the hashing keeps its thread of the gRPC server, even if its client has left.
+// A login that waits for the hashing keeps its gRPC thread, even if its client has left.
 constexpr int kConcurrentLoginsMax = 8;
 
 AuthThrottle::Try ClientOf(const WebRequest& request) {
