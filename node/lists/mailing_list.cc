@@ -70,6 +70,12 @@ bool MarksOptOut(OptOutMark mark, std::string_view cell) {
                          "oui"}));
 }
 
+// These may as well describe an order or an account.
+bool IsDoubtfulStatus(std::string_view cell) {
+  return IsAmong(CsvColumnKey(cell), {"unconfirmed", "pending", "cancelled", "canceled", "disabled",
+                                      "inactive", "unreachable", "deleted", "archived"});
+}
+
 // It need not be valid: a mistyped address in the first row must not make that row a title.
 bool ResemblesAddress(const std::string& cell) {
   const std::string_view address = smtp::SplitDisplayName(cell).address;
@@ -100,6 +106,8 @@ class MailingListReader {
     ReadCsvRows(text_, layout_, read, &problems_);
     layout_.NoteTitles(&list_.notes);
     comments_.Note("lines that begin with # were skipped", &list_.notes);
+    doubtful_.Note("rows with a status such as `pending` or `cancelled` were not skipped",
+                   &list_.notes);
     invisible_.Note(kInvisibleNote, &list_.notes);
     return std::move(problems_);
   }
@@ -218,6 +226,7 @@ class MailingListReader {
     for (const auto& [column, mark] : marks_) {
       if (column < cells.size()) {
         if (MarksOptOut(mark, cells[column])) row.unsubscribed_by = column;
+        if (mark == OptOutMark::kStatus && IsDoubtfulStatus(cells[column])) doubtful_.Add(line);
       } else if (row.address.ok() && !options_.only_addresses) {
         row.address = absl::InvalidArgumentError(
             format("the row ends before {}, which may mark it as unsubscribed",
@@ -234,6 +243,7 @@ class MailingListReader {
   std::vector<std::pair<size_t, OptOutMark>> marks_;
   bool has_guards_ = false;
   LineCount comments_;
+  LineCount doubtful_;
   LineCount invisible_;
   ListProblems problems_;
 };

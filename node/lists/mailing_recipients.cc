@@ -35,13 +35,16 @@ std::string MailingVariableName(std::string_view column) {
 std::unordered_set<std::string_view> NamesInTags(std::string_view text) {
   std::unordered_set<std::string_view> names;
   for (size_t open = 0; (open = text.find("{{")) != std::string_view::npos;) {
-    text.remove_prefix(std::min(text.size(), text.find_first_not_of("{#^& ", open)));
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of("{~#^& ", open)));
     std::string_view tag = text.substr(0, text.find("}}"));
     text.remove_prefix(tag.size());
-    for (const std::string_view keyword : {"else ", "if ", "unless ", "each "}) {
-      if (tag.starts_with(keyword)) tag.remove_prefix(keyword.size());
+    for (const std::string_view keyword :
+         {"else ", "if ", "unless ", "each ", "with ", "@root.", "this."}) {
+      if (tag.starts_with(keyword)) tag = Trimmed(tag.substr(keyword.size()));
     }
-    names.insert(Trimmed(tag));
+    while (tag.starts_with("../")) tag.remove_prefix(3);
+    tag = tag.substr(0, tag.find_last_not_of("~ \t\r\n") + 1);
+    names.insert(tag.starts_with('[') && tag.ends_with(']') ? tag.substr(1, tag.size() - 2) : tag);
   }
   return names;
 }
@@ -69,7 +72,7 @@ class MailingColumns {
           problems->Add(list.header_line,
                         format("two columns are named {}; rename one", ListExcerpt(column)));
         }
-        // The whole text counts, because a template may change its delimiters.
+        // The whole text counts, as in earlier releases: other variables make it another mailing.
         if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
       }
     }

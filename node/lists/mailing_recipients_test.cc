@@ -59,11 +59,17 @@ TEST(MailingRecipientsTest, OneUnsubscribedRowCountsForTheAddress) {
       ParsedText(ListRequest("email,subscribed\na@x.test\n")).starts_with("2: the row ends"));
 }
 
+TEST(MailingRecipientsTest, AStatusThatMayMeanSomethingElseIsOnlyNoted) {
+  const auto list = ReadMailingRecipients(ListRequest("email,status\na@x.test,Pending\n"));
+  EXPECT_EQ(list.valid(), 1u);
+  EXPECT_EQ(list.notes_size(), 1);
+}
+
 TEST(MailingRecipientsTest, OnlyColumnsInUseMustBeCompleteAndUnique) {
   const std::string file = "email,\"First\nname\",Phone,Phone,City\na@x.test,Ann\n";
   EXPECT_EQ(ParsedText(ListRequest(file, "{{first_name}}, our City Phone")),
             R"(a@x.test{"first_name":"Ann"} )");
-  EXPECT_EQ(ParsedText(ListRequest(file, "{{#if city}}x{{/if}}")),
+  EXPECT_EQ(ParsedText(ListRequest(file, "{{~#if @root.[City] ~}}x{{/if}}")),
             "3: the row ends before column `City`, which the template uses");
   EXPECT_EQ(ParsedText(ListRequest(file, "{{ phone }}")),
             "refused 1: two columns are named `Phone`; rename one");
