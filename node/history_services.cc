@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <functional>
-#include "node/admin/overview/figure_copier.h"
 
+#include "node/admin/overview/figure_copier.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/memory_budgets.h"
 #include "node/runtime/store/node_store.h"

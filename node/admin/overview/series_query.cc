@@ -98,7 +98,7 @@ struct SeriesPeriod {
   int64_t current_until;
 };
 
-// The queue is sampled only while the node is up to date. Since the last sample, the other nodes may
+// The queue is sampled only while the node is up to date. Since the last sample, the others may
 // have handled mail that this one has not seen.
 int64_t CurrentUntil(const TrafficSeries::Scale& minutes, int64_t now) {
   const auto last = std::find_if(minutes.intervals.rbegin(), minutes.intervals.rend(),
