@@ -25,6 +25,10 @@ constexpr uint64_t kRejectionBytesMin = 8 << 20;
 constexpr std::chrono::seconds kRejectionWriteInterval(1);
 constexpr absl::Duration kRejectionTidyInterval = absl::Seconds(10);
 constexpr absl::Duration kRejectionSearchTime = absl::Milliseconds(700);
+// Enough for an exact search that has waited behind a scan.
+constexpr absl::Duration kRejectionSearchTimeMin = absl::Milliseconds(10);
+// Each page of a search would wait for a peer that has been silent for this long.
+constexpr absl::Duration kUnaskedAfterSilence = absl::Seconds(5);
 constexpr absl::Duration kRejectionAnswerTimeout = absl::Seconds(2);
 
 bool RefusesMailOrLogin(const smtp::Rejection& rejection, const smtp::Reply& reply) {
@@ -201,6 +205,7 @@ absl::StatusOr<peer_call::Answer> RejectionLog::Search(const peer_call::Rejectio
   HOLDFAST_ASSIGN_OR_RETURN(const auto criteria,
                             SearchCriteria::Read(request, question.delimiters()));
   HOLDFAST_ASSIGN_OR_RETURN(const auto store, Flush());
+  until = std::max(until, parts_.clock.SinceBoot() + kRejectionSearchTimeMin);
   HOLDFAST_ASSIGN_OR_RETURN(admin::TraceResponse page, search_.Run(*store, criteria, until));
   // Positions in the store are not unique in the cluster.
   for (admin::TracedMessage& one : *page.mutable_rejections())
@@ -238,7 +243,12 @@ RejectionLog::AwaitPages RejectionLog::AskAll(const admin::TraceRequest& criteri
   };
   Answer(request.rejections(), callback(parts_.node));
   for (const NodeId peer : parts_.peers.peers()) {
-    parts_.peers.Call(peer, request, kRejectionAnswerTimeout, callback(peer));
+    const std::optional<HeardBeat> last = parts_.peers.beats().Of(peer);
+    if (last && parts_.clock.SinceBoot() - last->heard > kUnaskedAfterSilence) {
+      callback(peer)(absl::UnavailableError(""));
+    } else {
+      parts_.peers.Call(peer, request, kRejectionAnswerTimeout, callback(peer));
+    }
   }
   const auto until =
       std::chrono::steady_clock::now() + absl::ToChronoSeconds(kRejectionAnswerTimeout);

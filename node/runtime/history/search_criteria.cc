@@ -15,6 +15,7 @@
 #include "node/runtime/history/search_query.h"
 #include "node/runtime/history/traced_message.h"
 #include "queue/state/queue_types.h"
+#include "smtp/protocol/address.h"
 #include "smtp/protocol/reply.h"
 
 namespace holdfast::node {
@@ -159,6 +160,7 @@ std::vector<std::vector<Term>> SearchCriteria::IndexTerms() const {
   for (const Term& term : terms_) lists.push_back({term});
   if (!outcome_.empty() && outcome_ != "accepted" && outcome_ != "queued") {
     lists.push_back({Term{TermKind::kEventType, outcome_}});
+    if (outcome_ == "bounced") lists.back().push_back({TermKind::kEventType, "expired"});
   }
   if (lists.empty()) lists.push_back({Term{TermKind::kAny, ""}});
   return lists;
@@ -208,12 +210,15 @@ bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) c
 
 bool SearchCriteria::HasOutcome(const admin::TracedRecipient& recipient,
                                 const Events& events) const {
-  if (outcome_ != "complained" && outcome_ != "unsubscribed")
-    return recipient.outcome() == outcome_;
+  if (outcome_ == "queued") return !IsFinal(recipient.outcome());
+  // As in the statistics, whose figures lead to these searches.
+  if (outcome_ == "bounced" && recipient.outcome() == "expired") return true;
+  if (IsFinal(outcome_) || outcome_ == "held") return recipient.outcome() == outcome_;
+  if (recipient.outcome() == outcome_) return true;
+  const std::string& address = recipient.address();
   return std::ranges::any_of(events, [&](const admin::MailEvent& event) {
     return event.type() == outcome_ &&
-           (event.recipients().empty() ||
-            AddressText(event.recipients(0)) == AddressText(recipient.address()));
+           (event.recipients().empty() || smtp::EqualsIgnoreCase(event.recipients(0), address));
   });
 }
 

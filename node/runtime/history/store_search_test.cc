@@ -125,11 +125,12 @@ TEST_F(StoreSearchTest, TheStatusIsTheCurrentOneOfTheRecipient) {
   EXPECT_EQ(Find("status:queued"), "1 ");
   Write(1, "deferred", "A@b.test");
   Write(1, "held", "");
-  EXPECT_EQ(Find("status:held") + Find("status:deferred"), "1 ");
+  EXPECT_EQ(Find("status:held") + Find("status:queued"), "1 1 ");
   Write(1, "released", "");
   Write(1, "delivered", "A@b.test");
-  Write(1, "bounced", "b@b.test");
-  EXPECT_EQ(Find("status:deferred") + Find("status:held") + Find("status:bounced to:a@b.test"), "");
+  Write(1, "expired", "b@b.test");
+  EXPECT_EQ(Find("status:deferred") + Find("status:bounced"), "1 1 ");
+  EXPECT_EQ(Find("status:queued") + Find("status:held") + Find("status:bounced to:a@b.test"), "");
   ASSERT_TRUE(store_->Flush().ok());
   Write(1, "bounced", "a@b.test", "late: true");
   Write(1, "complained", "a@b.test");
