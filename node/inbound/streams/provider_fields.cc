@@ -144,10 +144,12 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
 
 bool LeadsToProvider(const RouteSettings& route, MailProvider provider) {
   const std::string host = smtp::ToLowerAscii(route.host);
-  return route.keep_provider_fields ||
-         std::ranges::any_of(kProviderTraits, [&](const ProviderTraits& traits) {
-           return traits.provider == provider && host.ends_with(traits.hosts);
-         });
+  if (route.keep_provider_fields) return true;
+  // Amazon's customers have hosts in the same domains.
+  if (provider == MailProvider::kSes && host.find("email-smtp") == std::string::npos) return false;
+  return std::ranges::any_of(kProviderTraits, [&](const ProviderTraits& traits) {
+    return traits.provider == provider && host.ends_with(traits.hosts);
+  });
 }
 
 }  // namespace holdfast::node

@@ -18,6 +18,8 @@ std::string EffectOf(std::string_view header,
   const PolicySnapshot policy(1, ReadPolicy(R"(
       routes { destination: "gun.example" next_hop: "[smtp.eu.mailgun.org]" }
       routes { destination: "grid.example" sender: "@shop.example" next_hop: "[smtp.sendgrid.net]" }
+      routes { destination: "ses.example" next_hop: "[email-smtp.eu-west-1.amazonaws.com]" }
+      routes { destination: "ec2.example" next_hop: "[a.compute.amazonaws.com]" }
       routes { destination: "like.example" next_hop: "[smtp.notmailgun.org]" })")
                                      .settings);
   smtp::Envelope envelope;
@@ -47,6 +49,7 @@ TEST(ProviderFieldsTest, LabelsAreReadAndTrackingIsIgnored) {
       {"X-MC-Tags: a, b\r\nX-MC-PreserveRecipients: true", "[a][b]"},
       {"X-SES-MESSAGE-TAGS: a=1, b\r\nX-SES-CONFIGURATION-SET: c", R"({"a":"1","b":""})"},
       {"X-MJ-CustomID: 7", R"({"X-MJ-CustomID":"7"})"},
+      {"X-Mailgun-Incoming: Yes\r\nX-Mailgun-Spf: Pass", "kept"},
       {"X-MC-Unique: a\r\nX-Pm-Origin: b\r\nX-SMTPAPI-Other: c", "kept"},
   };
   for (const auto& [header, effect] : cases) EXPECT_EQ(EffectOf(header), effect) << header;
@@ -72,6 +75,8 @@ TEST(ProviderFieldsTest, OtherOptionsAreRefusedByName) {
 }
 
 TEST(ProviderFieldsTest, AProviderGetsItsOwnFields) {
+  EXPECT_EQ(EffectOf("X-SES-CONFIGURATION-SET: a", {"ses.example"}), "kept");
+  EXPECT_EQ(EffectOf("X-SES-CONFIGURATION-SET: a", {"ec2.example"}), "");
   EXPECT_EQ(EffectOf("X-Mailgun-Template-Name: a", {"gun.example"}), "kept");
   EXPECT_EQ(EffectOf(R"(X-SMTPAPI: {"asm_group_id": 1})", {"grid.example"}), "kept");
   EXPECT_EQ(EffectOf("X-Mailgun-Tag: a", {"grid.example", "like.example"}), "[a]");

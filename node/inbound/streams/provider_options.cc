@@ -82,6 +82,12 @@ constexpr std::string_view kUnsupportedBatch =
 
 const ControlField* FindControlField(std::string_view name) {
   if (!smtp::EqualsIgnoreCase(name.substr(0, 2), "x-")) return nullptr;
+  // Mailgun adds these to the mail that it receives.
+  for (const char* result :
+       {"X-Mailgun-Incoming", "X-Mailgun-Sflag", "X-Mailgun-Sscore", "X-Mailgun-Spam-Rules",
+        "X-Mailgun-Spf", "X-Mailgun-Dkim-Check-Result"}) {
+    if (smtp::EqualsIgnoreCase(name, result)) return nullptr;
+  }
   for (const ControlField& known : kControlFields) {
     const size_t size = known.name.find('*');
     if (smtp::EqualsIgnoreCase(name.substr(0, size), known.name.substr(0, size))) return &known;

@@ -57,7 +57,7 @@ def prepare(world, reader):
     reader.variables.update(PASSWORD=re.search(r"password.*: (\S+)", said)[1], KEY=re.search(r"hfk_\S+", said)[0])
     world.set_policy(guide.block(PAGE, "streams {"))
     reader.run("dkim add")
-    record = world.node.cli_json("dkim", "list")["keys"][0]["records"][0]
+    record = world.node.dkim_check("shop.example")[0]["records"][0]
     world.zone[record["name"]] = dns_responder.Answer(records=((dns_responder.TXT, record["value"]),))
     wait_until(lambda: world.node.dkim_check("shop.example")[0]["state"] == "signing", SECONDS, "it signs", poll=0.3)
     for words in ("dkim check", "suppression import", "webhook add"):
