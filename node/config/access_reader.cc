@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "node/config/access_settings.h"
 #include "node/config/config_values.h"
+#include "node/config/written_names.h"
 #include "proto/config.pb.h"
-#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -42,10 +42,9 @@ AccessKey RecipientAccessKey(std::string_view text) {
   if (text.starts_with("*@")) text.remove_prefix(1);
   if (text.find('@') == std::string_view::npos) return HostAccessKey(text);
   const bool any_domain = text.size() > 1 && text.ends_with('@');
-  const absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(
-      format("{}{}", text, any_domain ? "any.example" : ""), {.whole_domain = true});
-  if (!address.ok()) return std::nullopt;
-  const std::string key = address->Key();
+  const std::string key =
+      PolicySender(format("{}{}", text, any_domain ? "any.example" : "")).value_or("");
+  if (key.empty()) return std::nullopt;
   if (key.starts_with('@')) return key.substr(1);
   return any_domain ? key.substr(0, key.rfind('@') + 1) : key;
 }

@@ -13,7 +13,7 @@ namespace {
 TEST(AccessReaderTest, TheMostSpecificEntryDecides) {
   const auto read = ReadPolicy(R"(inbound_checks { name: "a"
     clients: ["2001:db8::/32", "!2001:db8:1::/48"]
-    senders: ["Anna@", "!*@x.test", "Ben <ben@x.test>", ".bücher.test"] })");
+    senders: ["Anna@", "!*@x.test", "Ben@x.test", ".bücher.test"] })");
   ASSERT_TRUE(read.ok()) << read.ProblemText("policy");
   const AccessCheck& check = read.settings.inbound_checks->checks.at(0);
   const auto find = [&check](std::string_view text) {

@@ -176,6 +176,10 @@ class ImportRun {
     if (!result_.hosted.recipients.empty()) {
       commands.push_back(format("holdfast recipients import {}", HostedPath(kRecipientsFile)));
     }
+    if (!result_.hosted.to_verify.empty()) {
+      std::string& command = commands.emplace_back("holdfast hosted convert --profile backup");
+      for (const std::string& domain : result_.hosted.to_verify) command += " " + domain;
+    }
     const std::string policy = request_.out.empty() ? "FILE" : request_.out;
     if (request_.out.empty() && !request_.hosted.empty()) {
       commands.emplace_back("no policy was written: use --out FILE");
@@ -297,10 +301,9 @@ void AddImport(CLI::App& app, Session& session) {
   verb->add_option("--secrets", request->secrets,
                    "write the passwords for other servers and the keys of blocklists into this "
                    "directory, one file each");
-  verb->add_option(
-      "--hosted", request->hosted,
-      "make the relay domains hosted domains, and write their lists into this "
-      "directory; default: only if they are verified or too large for the policy, next to it");
+  verb->add_option("--hosted", request->hosted,
+                   "make the relay domains hosted domains, and write their lists into this "
+                   "directory; default: only if they are too large for the policy, next to it");
   verb->add_option("--postmaster", request->postmaster,
                    "address that receives postmaster mail; default: from the Postfix aliases");
   verb->add_option("--master", request->master,

@@ -59,7 +59,7 @@ class CheckConverter {
   void ConvertList(const PostfixRestrictions::List& list) {
     at_ = list.at;
     group_ = at_.name.substr(0, at_.name.rfind('_')).substr(at_.name.find('_') + 1);
-    allows_by_name_ = false;
+    allows_by_name_ = lacks_permit_ = false;
     const size_t first = checks_.size();
     Scope scope;
     scope.has_users = server_.accepts_users;
@@ -90,6 +90,7 @@ class CheckConverter {
   bool Convert(const PostfixRule& rule, Scope scope) {
     using Type = PostfixRule::Kind;
     scope.warn_only |= rule.warn_only;
+    lacks_permit_ |= rule.hides_permit;
     if (!rule.field.empty()) {
       ConvertTable(rule, scope);
     } else if (rule.kind == Type::kList) {
@@ -184,18 +185,25 @@ class CheckConverter {
   void Add(std::string_view name, std::string_view more, const Scope& scope) {
     if (!server_.accepts_untrusted) return;
     std::string fields = format("  group: {}\n{}", PostfixQuoted(group_), more);
+    const bool allows = name == "allow";
+    if (lacks_permit_ && !allows && !scope.warn_only) {
+      fields += "  record_only: true\n";
+      context_.notes.NotPossible(at_,
+                                 "the checks after an allow list that is not imported only record: "
+                                 "add its entries, then remove record_only");
+    }
     for (const auto& [field, list] : scope.lists) {
       for (const auto& [key, is_entry] : list->entries) {
         fields += format("  {}: {}\n", field, PostfixQuoted(is_entry ? key : "!" + key));
       }
     }
     if (scope.table != nullptr && bytes_ + fields.size() > kChecksBytesMax) {
+      lacks_permit_ |= allows;
       return context_.notes.NotPossible(
           at_, format("{} is too large for a policy and is not fully checked: use a milter",
                       scope.table->text));
     }
     bytes_ += fields.size();
-    const bool allows = name == "allow";
     const bool is_list = scope.table != nullptr && (allows || name == "block");
     checks_.push_back({is_list ? format("{}_{}", name, scope.table->field) : std::string(name),
                        std::move(fields), at_, allows, scope.by_name, blocklists_});
@@ -213,6 +221,7 @@ class CheckConverter {
   PostfixEntry at_;
   std::string group_;
   bool allows_by_name_ = false;
+  bool lacks_permit_ = false;  // So a refusal could hit mail that Postfix accepted.
 };
 
 int RankAsMx(const PostfixServer& server) {

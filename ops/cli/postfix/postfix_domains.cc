@@ -72,9 +72,13 @@ class DomainWriter {
     const bool as_hosted = options_.prefer_hosted || !FitsPolicy();
     std::vector<std::string> unverified;
     for (const std::string& pattern : order_) {
-      if ((as_hosted || IsVerified(pattern)) && WriteHostedDomain(pattern)) continue;
-      if (IsVerified(pattern)) unverified.push_back(pattern);
+      if (as_hosted && WriteHostedDomain(pattern)) continue;
       WriteDomain(pattern);
+      if (!IsVerified(pattern)) continue;
+      const bool is_convertible = lists::ReadListDomain(pattern) == pattern &&
+                                  pattern.find('.') != std::string::npos && !IsCovered(pattern) &&
+                                  !routing_.PrimaryFor(pattern).empty();
+      (is_convertible ? hosted_.to_verify : unverified).push_back(pattern);
     }
     if (!unverified.empty()) {
       context_.notes.NotPossible(

@@ -1,10 +1,11 @@
 // ops/cli/postfix/postfix_domains.h
 // Converts the domains and recipients that Postfix accepts from untrusted clients to relay_domains,
-// or to hosted domains if they are too many for a policy, or if their recipients are verified.
+// or to hosted domains if they are too many for a policy.
 // Threads: pure functions.
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "ops/cli/postfix/postfix_checks.h"
 #include "ops/cli/postfix/postfix_classes.h"
@@ -17,6 +18,7 @@ namespace holdfast::cli {
 struct PostfixHostedLists {
   std::string domains;
   std::string recipients;
+  std::vector<std::string> to_verify;  // Relay domains for `holdfast hosted convert`.
 };
 
 struct PostfixDomainOptions {

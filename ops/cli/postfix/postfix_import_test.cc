@@ -190,12 +190,25 @@ TEST(PostfixChecksTest, WhatATableNoLongerDoesIsReported) {
   }
 }
 
-TEST(PostfixChecksTest, VerifiedDomainsAreHostedWithTheProfileBackup) {
+TEST(PostfixChecksTest, ChecksAfterALostAllowListOnlyRecord) {
+  for (const char* const list : {"mysql:/x", "pcre:/names", "permit_dnswl_client wl.example"}) {
+    const Imported imported =
+        WithNetworks(format("smtpd_client_restrictions = {} reject_non_fqdn_hostname\n"
+                            "smtpd_sender_restrictions = reject_non_fqdn_sender",
+                            list),
+                     "", {{"/names", "/^mx[0-9]/ OK\n"}});
+    EXPECT_TRUE(Has(imported.policy(), "FQDN_HELO\n  record_only: true"));
+    EXPECT_TRUE(Has(imported.policy(), "FQDN_SENDER\n}"));
+    EXPECT_TRUE(Has(imported.Lost("smtpd_client_restrictions"), "only record"));
+  }
+}
+
+TEST(PostfixChecksTest, VerifiedDomainsStayInThePolicyUntilTheyAreConverted) {
   const Imported imported = WithNetworks(
       "relay_domains = a.example b.example\nrelay_transport = lmtp:inet:store.example\n"
       "smtpd_recipient_restrictions = inline:{a.example=reject_unverified_recipient}");
-  EXPECT_TRUE(Has(imported.result().hosted.domains, "a.example,lmtp:[store.example]:24,backup"));
-  EXPECT_EQ(imported.Relayed(), ".a.example .b.example b.example");
+  EXPECT_EQ(imported.result().hosted.to_verify, std::vector<std::string>{"a.example"});
+  EXPECT_EQ(imported.Relayed(), ".a.example .b.example a.example b.example");
   EXPECT_TRUE(Has(imported.policy(), "\"b.example\" next_hop: \"lmtp:[store.example]:24\" }"));
   EXPECT_TRUE(Has(imported.Lost("smtpd_recipient_restrictions"), "at .a.example is accepted"));
 }

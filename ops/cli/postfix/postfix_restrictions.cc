@@ -120,6 +120,17 @@ PostfixRule RejectionOf(const std::string& action) {
   return rule;
 }
 
+// `field` is empty for a kind of table that is not imported.
+bool HidesPermit(const PostfixTables& tables, std::string_view field) {
+  const auto permits = [](const PostfixEntry& entry) {
+    return StartsWithAny(LowerAscii(entry.value), {"ok", "permit"});
+  };
+  return !tables.problems.empty() || std::any_of(tables.lost.begin(), tables.lost.end(), permits) ||
+         std::any_of(tables.entries.begin(), tables.entries.end(), [&](const PostfixEntry& entry) {
+           return permits(entry) && (field.empty() || (entry.name == "*" && field != "clients"));
+         });
+}
+
 // Turns the text of restriction lists into rules.
 class RuleCompiler {
  public:
@@ -207,7 +218,11 @@ class RuleCompiler {
       return Blocklists(context_.settings.Value("maps_rbl_domains"));
     }
     // The zone of a paid list contains an access key, which the report must not show.
-    if (StartsWithAny(word, {"reject_rhsbl", "permit_dnswl", "permit_rhswl"})) return Missing(name);
+    if (StartsWithAny(word, {"reject_rhsbl", "permit_dnswl", "permit_rhswl"})) {
+      PostfixRule rule = Missing(name);
+      rule.hides_permit = word.starts_with("permit");
+      return rule;
+    }
     const std::string text = argument.empty() ? name : format("{} {}", name, argument);
     if (word.starts_with("check_") && word.ends_with("_access")) return Table(word, argument);
     if (IsFilter(word)) return Missing(text);
@@ -276,7 +291,11 @@ class RuleCompiler {
     if (rule.field != "clients" && RejectsByDefault(tables)) {
       return Missing(format("{} (assumed to refuse all mail)", text), RuleKind::kReject);
     }
-    if (rule.field.empty() || !tables.problems.empty()) return Missing(text);
+    rule.hides_permit = HidesPermit(tables, rule.field);
+    if (rule.field.empty() || !tables.problems.empty()) {
+      Missing(text);
+      return rule;
+    }
     if (!Sees(rule.field)) return RuleOf(RuleKind::kSkip);
     if (!tables.lost.empty()) Missing(format("the complex patterns of {}", text));
     rule.text = text;

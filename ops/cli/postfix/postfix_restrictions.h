@@ -55,7 +55,8 @@ struct PostfixRule {
   PostfixEntry at;  // The setting that names it. For kBlocklist, "zone=filter" is the value.
   // For kReject the reply, for kRequirement its name in the policy, for a table the restriction.
   std::string text;
-  bool defers = false;  // It rejects with 4xx.
+  bool defers = false;        // It rejects with 4xx.
+  bool hides_permit = false;  // A part that is not imported may permit mail.
 
   // An access table of any kind.
   std::string field;  // The list of an inbound check that it corresponds to.

@@ -53,8 +53,8 @@ def a_dry_run_warns(world, _records):
         (world.folder / "list.csv").write_text("email\na@people.test\n")
         (world.folder / "text").write_text("Hello.\n")
         return str(world.node.cli_json(
-            "mailing", "send", "--to", str(world.folder / "list.csv"), "--text", str(world.folder / "text"),
-            "--from", SENDER, "--subject", "x", "--header", f"List-Unsubscribe: {MAILTO}", "--stream", stream,
+            "mailing", "send", "--list", str(world.folder / "list.csv"), "--text", str(world.folder / "text"),
+            "--sender", SENDER, "--subject", "x", "--header", f"List-Unsubscribe: {MAILTO}", "--stream", stream,
             "--dry-run")["warnings"])
 
     world.set_policy(STREAM % "" + 'streams { name: "other" kind: BULK return_domain: "keyless.example" }')

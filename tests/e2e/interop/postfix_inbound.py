@@ -11,6 +11,7 @@ import collections
 import contextlib
 import ipaddress
 import random
+import re
 import smtplib
 import sys
 
@@ -80,17 +81,19 @@ def generate(dice):
 
 
 @contextlib.contextmanager
-def configured(world, node, main, tables):
-    """Runs Postfix with these settings, and gives the node their import."""
+def configured(world, node, main, tables, *options):
+    """Runs Postfix with these settings, imports them into the node, and runs the commands for hosted domains."""
     configuration = Configuration({**MAIN, **main}, {}, {}, tables, [])
     files = {"main.cf": configuration.main_text(world.settings), **tables,
              "master.cf": postfix.MASTER.replace("127.0.0.1:{port}", str(PORT)) + "lmtp unix - - n - - lmtp\n"}
     with world.old.running_with(files):
         policy = node.directory / "imported"
         policy.unlink(missing_ok=True)
-        node.cli("import", "postfix", str(world.old.directory / "config"), "--out", str(policy),
-                 "--postmaster", "ops@client.test")
+        report = node.cli("import", "postfix", str(world.old.directory / "config"), "--out", str(policy),
+                          "--postmaster", "ops@client.test", *options)
         node.cli("policy", "apply", str(policy))
+        for command in re.findall(r"^ *holdfast (hosted (?:convert|import) .*)", report.stdout, re.M):
+            node.cli(*command.split())
         yield policy.read_text()
 
 
@@ -142,20 +145,19 @@ def all_replies_occur(totals: collections.Counter[str]) -> str:
     return figures
 
 
-def verification_lmtp_and_smtputf8(world, node):
+def verification_lmtp_and_smtputf8(world, node, domain, *options):
     answers = {"RCPT": lambda session: None if "<user@" in session.last["RCPT"] else "550 5.1.1 User unknown"}
-    main = {"relay_transport": "lmtp:inet:hop.plain.test:24", "smtputf8_enable": "no",
+    main = {"relay_transport": "lmtp:inet:hop.plain.test:24", "smtputf8_enable": "no", "relay_domains": domain,
             "smtpd_recipient_restrictions": "reject_unverified_recipient", "unverified_recipient_reject_code": "550",
             "address_verify_poll_delay": "1s", "address_verify_poll_count": "30"}
-    with scripted_smtp.Host("0.0.0.0", 24, answers) as store, configured(world, node, main, {}):
-        node.cli("hosted", "import", str(node.directory / "hosted-domains.csv"))
+    with scripted_smtp.Host("0.0.0.0", 24, answers) as store, configured(world, node, main, {}, *options):
         for port in (PORT, node.smtp_port):
             with connect(port, NAMELESS) as session:
-                refused = session.sendmail("anna@one.test", ["user@corp.test", "nobody@corp.test"], "\r\nHello.\r\n")
-                expect_equal({to: code for to, (code, _) in refused.items()}, {"nobody@corp.test": 550}, f"port {port}")
+                refused = session.sendmail("anna@one.test", [f"user@{domain}", f"nobody@{domain}"], "\r\nHello.\r\n")
+                expect_equal({to: code for to, (code, _) in refused.items()}, {f"nobody@{domain}": 550}, f"port {port}")
                 expect(not session.has_extn("smtputf8"), f"port {port} offers SMTPUTF8")
                 expect_equal(session.docmd("MAIL FROM:<> SMTPUTF8")[0], 555, f"port {port}")
-        wait_until(lambda: store.delivered() == ["user@corp.test"] * 2, 60, node.log_tail)
+        wait_until(lambda: store.delivered() == [f"user@{domain}"] * 2, 60, node.log_tail)
         expect(store.said("LHLO") and not store.said("EHLO"), store.heard)
 
 
@@ -173,7 +175,9 @@ def main():
             counter.run(f"configuration {seed}", compare, world, node, seed)
         if options.count >= 20:
             counter.run("mail is accepted, deferred and refused", all_replies_occur, world.totals)
-        counter.run("verification, LMTP and SMTPUTF8", verification_lmtp_and_smtputf8, world, node)
+        counter.run("verification, LMTP and SMTPUTF8", verification_lmtp_and_smtputf8, world, node, "corp.test")
+        counter.run("the same with --hosted", verification_lmtp_and_smtputf8, world, node, "partner.test",
+                    "--hosted", str(node.directory / "hosted"))
     return counter.finish()
 
 
