@@ -1,5 +1,7 @@
 #include "node/admin/services/webhook_service.h"
 
+#include <absl/strings/match.h>
+
 #include <string>
 #include <utility>
 
@@ -141,6 +143,7 @@ class WebhookService final : public admin::Webhooks::Service {
     if (webhook.basic_auth()) HOLDFAST_RETURN_IF_ERROR(CheckBasicAuth(secrets.basic_auth));
     HOLDFAST_RETURN_IF_ERROR(CheckWebhookSecret(kind, secrets.signing));
     if (secrets.Encode() != secrets.signing || settings.allow_http() ||
+        absl::StartsWithIgnoreCase(settings.url(), "http://localhost") ||
         !settings.authority().empty() || settings.connections_max() != 0) {
       HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kWebhookOptionsLevel));
     }
