@@ -175,9 +175,11 @@ class SampleCluster:
         # The throttled recipients keep one mailing in progress.
         delayed = [sample_mail.customer(self._chance, THROTTLED) for _ in range(12)]
         failing = ["former.reader@inbox.example", "former.member@bigmail.example", "sam.taylor@bigmail.example"]
-        for name, size, more, options in (("Club members' preview", 20, [], []),
-                                          ("Winter sale", 50, delayed + failing, []),
-                                          ("Spring catalogue", 200, [], ["--at", "3d"])):
+        mailings: list[tuple[str, int, list[str], list[str]]] = [
+            ("Club members' preview", 20, [], []),
+            ("Winter sale", 50, delayed + failing, []),
+            ("Spring catalogue", 200, [], ["--at", "3d"])]
+        for name, size, more, options in mailings:
             addresses = sorted({*more, *(sample_mail.customer(self._chance) for _ in range(size))})
             rows = "".join(f"{one},{one.split('.')[0].title()}\n" for one in addresses)
             self._cli("mailing", "send", "--list", "-", "--html", str(page), "--name", name, "--user", "marketing",

@@ -52,9 +52,7 @@ class PointSum {
       const TrafficSeries::Rows& rows = RowsBy(request.by(), one);
       const auto row = rows.find(request.name());
       if (row != rows.end()) AddElements(row->second, &counts_);
-      const bool cut =
-          rows.size() == TrafficSeries::kRowsMax || rows.size() >= TrafficSeries::kOpenRowsMax / 2;
-      incomplete |= cut && row == rows.end();
+      incomplete |= rows.size() >= TrafficSeries::kRowsMax && row == rows.end();
     } else {
       AddElements(one.counts, &counts_);
       AddElements(one.delays, &delays_);

@@ -115,6 +115,9 @@ void TrafficStats::Save() {
   figures::SavedFigures saved;
   {
     MutexLock lock(mutex_);
+    // A start that fails early must leave the uncounted entries to the next Recall().
+    const auto is_uncounted = [](const auto& one) { return one.second.saved < one.second.applied; };
+    if (!recalled_ && std::ranges::any_of(before_, is_uncounted)) return;
     SaveTo(&saved);
   }
   const absl::Status written = WriteDurably(path_, saved.SerializeAsString());

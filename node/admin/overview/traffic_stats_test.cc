@@ -83,6 +83,7 @@ TEST_F(TrafficStatsTest, WhatNobodySawIsMissing) {
     book.Look(kGroup, Batch(6, 9));  // The node crashes after this.
   }
   clock_.Advance(absl::Minutes(20));
+  TrafficStats(path_, {{kGroup, 9}}, clock_).Save();  // A start that fails.
   TrafficStats book(path_, {{kGroup, 9}}, clock_);
   book.Recall(nullptr);
   EXPECT_EQ(Step(book, then).counts.accepted, 5U);
