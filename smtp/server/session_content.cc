@@ -114,7 +114,7 @@ std::string SessionCore::TraceHeader() const {
   facts.tls_cipher = client_.tls.cipher;
   facts.queue_id = queue_id_;
   if (envelope_->recipients.size() == 1) facts.only_recipient = envelope_->recipients[0].mailbox;
-  facts.received = std::max(envelope_->received, envelope_->release_at.value_or(absl::Time()));
+  facts.received = envelope_->received;
   return ReceivedField(facts);
 }
 
@@ -155,7 +155,7 @@ void SessionCore::SettleHeaders() {
     facts.sender = transaction_->mail.reverse_path;
     facts.host = options_.hostname;
     facts.queue_id = queue_id_;
-    facts.received = envelope_->received;
+    facts.received = std::max(envelope_->received, envelope_->release_at.value_or(absl::Time()));
     const std::string_view content = std::string_view(gathered_).substr(begin);
     const AddedFields added = MissingFields(headers_, content, facts);
     gathered_.insert(begin + added.at, added.text);
