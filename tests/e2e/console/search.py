@@ -1,6 +1,6 @@
 """`holdfast trace` finds mail by what a caller remembers, including rejections and failed logins on other nodes.
 
-  ops/dev run tests/e2e/cluster/search.py [--only NAME]
+  ops/dev run tests/e2e/console/search.py [--only NAME]
 """
 
 import contextlib
