@@ -129,13 +129,19 @@ class MailingListReader {
     ListLines first(text_);
     while (first.NextEntry() && !IsMailingEntry(first.line())) continue;
     const std::optional<char> separator = FindCsvSeparator(first.line(), ResemblesAddress);
-    if (!layout && (separator || !IsMailingEntry(first.line()))) {
-      layout = FindCsvHeader(text_, IsMailingEntry, [](const std::string&) { return 1; });
-      if (layout && separator && layout->header.size() == 1) layout.reset();  // A title.
+    const bool has_entry = IsMailingEntry(first.line());
+    if (!layout) {
+      // In a file without any address, the rows begin at the second line.
+      int seen = 0;
+      const auto is_row = [&](std::string_view line) {
+        return has_entry ? IsMailingEntry(line) : seen++ > 0;
+      };
+      layout = FindCsvHeader(text_, is_row, [](const std::string&) { return 1; });
+      if (layout && has_entry && layout->header.size() == 1) layout.reset();  // It may be a row.
     }
     layout_ = layout.value_or(CsvLayout{separator.value_or(','), 0, {}});
     layout_.has_comments = false;
-    if (!layout && !IsMailingEntry(first.line())) return Refuse("the file is empty");
+    if (!layout && !has_entry) return Refuse("the file is empty");
     list_.header_line = layout ? layout->header_line : first.number();
     std::vector<std::string> cells =
         layout ? layout->header : SplitCsvLine(first.line(), layout_.separator);

@@ -31,7 +31,8 @@ TEST(RelayConversionTest, OtherEntriesInTheSameBracketsStay) {
 TEST(RelayConversionTest, WhatAnInheritedRouteWouldLoseIsNamed) {
   const auto plan = PlanRelayConversion(
       "relay_domains { domain: 'a.example' }\n"
-      "routes { destination: '.example' next_hop: '[gw.test]' tls: VERIFY ehlo_name: 'x.test' }\n"
+      "routes { destination: '.example' next_hop: '[gw.test]' tls: TLS_VERIFY ehlo_name: 'x.test' "
+      "}\n"
       "routes { destination: '*' sender: '<>' next_hop: 'mx' }\n",
       {"a.example"}, "default");
   ASSERT_TRUE(plan.ok()) << plan.status();
