@@ -1,7 +1,7 @@
 import { Explain } from "@proto/explain_pb";
 import type { MailEvent } from "@proto/history_pb";
 import { useRead } from "@/api";
-import { href, label, to } from "@/lib";
+import { href, label, shortTime, to, useZone } from "@/lib";
 import { Facts, Incomplete, Text } from "@/ui";
 import { hostOf, replyOf } from "./outcomes";
 
@@ -32,7 +32,11 @@ export function ReplyCause({ event }: { event: MailEvent }) {
   const [cause, remedy] = BOUNCES[event.bounceClass] ?? [];
   const named = data && data.cause !== "other" && `${label(data.cause)}.`;
   const waits = event.type === "deferred" && "Delivery is retried until the message expires.";
-  return <Facts items={{ Cause: cause ?? named, "What to do": data?.advice || remedy || waits }} />;
+  return (
+    <Facts
+      items={{ Cause: cause ?? named, "What to do": prose(data?.advice ?? "") || remedy || waits }}
+    />
+  );
 }
 
 function rejectionRemedy({
@@ -78,8 +82,24 @@ export const RejectionCause = ({ event }: { event: MailEvent }) => (
   <Facts items={{ "What to do": rejectionRemedy(event) }} />
 );
 
+/** The node writes times in UTC, and commands between backticks. */
+function prose(text: string) {
+  const local = text.replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/g, (time) =>
+    Date.parse(time) ? shortTime(Date.parse(time)) : time,
+  );
+  return (
+    local &&
+    [...local.matchAll(/`([^`]+)`|`?[^`]+/g)].map(({ 0: plain, 1: command, index }) => (
+      <Text key={index} mono={Boolean(command)}>
+        {command ?? plain}
+      </Text>
+    ))
+  );
+}
+
 /** What delays a queued message now. */
 export function WhyWaiting({ id }: { id: string }) {
+  useZone();
   const { data } = useRead(Explain.method.queueWhy, { queueId: id }, { every: 15_000 });
   return (
     <>
@@ -97,7 +117,13 @@ export function WhyWaiting({ id }: { id: string }) {
               </a>
             </h3>
             {telling.map(({ topic, text, advice }) => (
-              <Facts key={topic + text} items={{ [label(topic)]: text, "What to do": advice }} />
+              <Facts
+                key={topic + text}
+                items={{
+                  [label(topic)]: prose(text),
+                  "What to do": !advice.includes("holdfast queue retry") && prose(advice),
+                }}
+              />
             ))}
           </section>
         );

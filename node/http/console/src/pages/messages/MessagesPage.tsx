@@ -56,7 +56,7 @@ export default function MessagesPage() {
   return (
     <Page
       title="Messages"
-      description="Accepted and rejected mail of all nodes, newest first."
+      description="Accepted and rejected mail of all nodes."
       actions={
         <>
           <Button icon={RefreshCw} onClick={() => search.refetch()}>

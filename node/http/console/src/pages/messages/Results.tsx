@@ -131,7 +131,7 @@ interface ResultsProps {
 
 export function Results({ rows, search, selected, filtered }: ResultsProps) {
   return (
-    <div>
+    <div className="message-results">
       <Table
         label="Messages"
         columns={columnsFor(rows)}
