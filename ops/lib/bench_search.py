@@ -12,6 +12,7 @@ import argparse
 import collections
 import concurrent.futures
 import json
+import os
 import pathlib
 import random
 import smtplib
@@ -84,7 +85,8 @@ def measure(node: harness.Node, mails: list[Mail], kinds: dict[str, Callable[[Ma
             if len(ids) >= 50:
                 cases.expect_equal(found(node, query, COMPARED_MAX), ids[:COMPARED_MAX], query)
         print(f"  {title}: {len(times)} queries, none missed; median {statistics.median(times):,.0f} ms, "
-              f"longest {max(times):,.0f} ms; {cpu:,.0f} ms of the node's CPU time each", flush=True)
+              f"longest {max(times):,.0f} ms; {cpu:,.0f} ms of the node's CPU time each; "
+              f"load {os.getloadavg()[0]:.0f}", flush=True)
 
 
 def send(node: harness.Node, numbers: range) -> list[Mail]:

@@ -5,7 +5,7 @@
 // Threads:  thread-safe. Add() never waits for the disk.
 // Lifetime: what Parts refers to outlives Stop().
 // Errors:   what cannot be written is dropped; a search of that period has a warning.
-// Limits:   it writes once a second, at most kWaitingMax rejections and kWaitingBytesMax. After half
+// Limits:   each second it writes at most kWaitingMax rejections and kWaitingBytesMax. After half
 //           of either, only clients with few waiting rejections are recorded.
 #pragma once
 

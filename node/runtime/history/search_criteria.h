@@ -1,5 +1,5 @@
 // node/runtime/history/search_criteria.h
-// SearchCriteria is a checked TraceRequest. It says which index terms narrow the search, and whether
+// SearchCriteria is a checked TraceRequest. It says which terms narrow the search, and whether
 // a message matches.
 // Threads: immutable. Pure.
 #pragma once

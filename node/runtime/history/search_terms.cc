@@ -71,7 +71,7 @@ void Add(TermKind kind, std::string_view text, std::vector<Term>& terms) {
   if (std::find(terms.begin(), terms.end(), term) == terms.end()) terms.push_back(std::move(term));
 }
 
-// Adds "@domain" and the forms without an extension for the address terms. The index must not depend
+// Adds "@domain" and the forms without an extension for each address. The index must not depend
 // on the policy, so any punctuation except a dot may be the delimiter.
 void AddWiderTerms(std::vector<Term>& terms) {
   std::set<Term> wider;
