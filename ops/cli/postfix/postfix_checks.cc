@@ -59,7 +59,7 @@ class CheckConverter {
   void ConvertList(const PostfixRestrictions::List& list) {
     at_ = list.at;
     group_ = at_.name.substr(0, at_.name.rfind('_')).substr(at_.name.find('_') + 1);
-    allows_by_name_ = lacks_permit_ = false;
+    allows_by_name_ = lacks_permit_ = only_relaying_ = false;
     const size_t first = checks_.size();
     Scope scope;
     scope.has_users = server_.accepts_users;
@@ -102,18 +102,28 @@ class CheckConverter {
     } else if (rule.kind == Type::kPermit || rule.kind == Type::kPermitRelayDomain) {
       allows_by_name_ |= scope.by_name && rule.kind == Type::kPermit;
       if (scope.table != nullptr) Add("allow", "  action: ALLOW\n", scope);
-      return true;
+      only_relaying_ = true;
+      return rule.kind == Type::kPermit;
     } else if (rule.kind == Type::kReject || rule.kind == Type::kError ||
                (rule.kind == Type::kRejectPlaintext && !server_.implicit_tls)) {
       AddBlock(rule, scope);
+      CloseRelay(scope);
       return !scope.warn_only;
     } else if (rule.kind == Type::kRequirement) {
       Add(LowerAscii(rule.text), format("  require: {}\n{}", rule.text, ActionOf(rule, scope)),
           scope);
-    } else if (!scope.warn_only) {
+    } else if (rule.kind == Type::kRejectOtherDomain) {
+      CloseRelay(scope);
+    } else if (!scope.warn_only && !only_relaying_) {
       Observe(rule, scope);
     }
     return false;
+  }
+
+  void CloseRelay(const Scope& scope) {
+    if (scope.warn_only) return;
+    is_closed_ |= !allows_by_name_ && scope.table == nullptr;
+    if (allows_by_name_) opened_by_ = at_;
   }
 
   // Restrictions that do not become checks.
@@ -123,9 +133,6 @@ class CheckConverter {
       if (!scope.by_name) return;
       context_.notes.NotPossible(
           at_, format("a DNS blocklist cannot depend on the names in {}", scope.table->text));
-    } else if (rule.kind == PostfixRule::Kind::kRejectOtherDomain && scope.table == nullptr) {
-      is_closed_ |= !allows_by_name_;
-      if (allows_by_name_) opened_by_ = at_;
     } else if (rule.kind == PostfixRule::Kind::kVerifyRecipient) {
       verification_.from = at_;
       const auto recipients = scope.lists.find("recipients");
@@ -158,7 +165,9 @@ class CheckConverter {
             table.at, format("{} is not checked for service {}, which accepts no untrusted clients",
                              table.text, server_.at.name));
       } else {
+        const bool before = only_relaying_;
         Convert(table.actions[action], scope);
+        only_relaying_ = before;
       }
     }
   }
@@ -183,7 +192,7 @@ class CheckConverter {
   }
 
   void Add(std::string_view name, std::string_view more, const Scope& scope) {
-    if (!server_.accepts_untrusted) return;
+    if (!server_.accepts_untrusted || only_relaying_) return;
     std::string fields = format("  group: {}\n{}", PostfixQuoted(group_), more);
     const bool allows = name == "allow";
     if (lacks_permit_ && !allows && !scope.warn_only) {
@@ -221,7 +230,8 @@ class CheckConverter {
   PostfixEntry at_;
   std::string group_;
   bool allows_by_name_ = false;
-  bool lacks_permit_ = false;  // So a refusal could hit mail that Postfix accepted.
+  bool only_relaying_ = false;  // After permit_auth_destination, where rules yield only notes.
+  bool lacks_permit_ = false;   // So a refusal could hit mail that Postfix accepted.
 };
 
 int RankAsMx(const PostfixServer& server) {

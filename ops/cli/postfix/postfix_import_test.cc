@@ -190,6 +190,14 @@ TEST(PostfixChecksTest, WhatATableNoLongerDoesIsReported) {
   }
 }
 
+TEST(PostfixChecksTest, ATableThatConcernsOnlyRelayingIsReported) {
+  const Imported imported = WithNetworks(
+      "smtpd_relay_restrictions = permit_auth_destination, permit_mynetworks,\n"
+      "  check_sender_access inline:{a@x.example=OK, b@x.example=REJECT}, reject");
+  EXPECT_FALSE(Has(imported.policy(), "inbound_checks"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_relay_restrictions"), "does not permit relaying"));
+}
+
 TEST(PostfixChecksTest, ChecksAfterALostAllowListOnlyRecord) {
   for (const char* const list : {"mysql:/x", "pcre:/names", "permit_dnswl_client wl.example"}) {
     const Imported imported =

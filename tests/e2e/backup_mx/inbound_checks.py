@@ -61,7 +61,7 @@ def recording_refuses_nothing(world):
     for check in ("networks", "senders", "internal", "helo", "sender", "rdns"):
         expect_equal(matches(world.node, check, "recorded"), 1, check)
     expect_equal(matches(world.node, "sender", "dns_failure"), 1, "failed lookups")
-    line = "event=inbound_check_recorded check=rdns client=203.0.113.9 helo=pc from=a@spam.example"
+    line = "event=inbound_check_recorded node=1 check=rdns client=203.0.113.9 helo=pc from=a@spam.example"
     wait_until(lambda: line in world.node.said(), 30, world.node.log_tail)
 
 

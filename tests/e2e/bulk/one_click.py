@@ -18,7 +18,7 @@ from cases import expect, expect_equal, wait_until
 
 GUIDE = harness.ROOT / "docs/guides/suppression.md"
 URL = "https://mail.shop.example"
-RETURNS = "bounce.esp.example"
+RETURNS = "esp.example"  # Short, so that its key fits into a DNS reply of 512 bytes.
 STREAM = f'streams {{ name: "news" kind: BULK unsubscribe_url: "{URL}" return_domain: "{RETURNS}" %s }}'
 POST = "List-Unsubscribe=One-Click"
 FOREIGN = "<https://app.example/leave>"

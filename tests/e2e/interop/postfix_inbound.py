@@ -117,6 +117,8 @@ def judge(client, offer, old, new):
         return "a check before relay control"
     if "nullMX" in old and new.startswith("450 4.7.27"):
         return "null MX deferred"
+    if "invalid ip address" in old and new.startswith("450") and "resolvable_helo" in new:
+        return "malformed literal deferred"
     name_fails = client == BROKEN or NAMES.get(client) == "broken.test"
     if new.startswith("451 4.4.3") and (name_fails and "client's name" in new or
                                         old[0] == "5" and "broken.test" in str(offer)):
