@@ -4,7 +4,6 @@
 #include <google/protobuf/util/time_util.h>
 
 #include <algorithm>
-#include <atomic>
 #include <map>
 #include <optional>
 #include <utility>
@@ -25,7 +24,6 @@ namespace {
 using google::protobuf::util::TimeUtil;
 
 constexpr absl::Duration kSearchTime = absl::Milliseconds(900);
-constexpr int kFollowersMax = 4;
 constexpr absl::Duration kFreshTimeout = absl::Seconds(2);
 constexpr absl::Duration kCatchUpTimeout = absl::Seconds(1);
 constexpr absl::Duration kLookInterval = absl::Milliseconds(500);
@@ -54,15 +52,7 @@ class HistoryService final : public admin::History::Service {
 
   grpc::Status Events(grpc::ServerContext* context, const admin::EventsRequest* request,
                       grpc::ServerWriter<admin::MailEvent>* writer) override {
-    if (followers_.fetch_add(1) >= kFollowersMax) {
-      --followers_;
-      return ToGrpc(MakeStatus(
-          absl::StatusCode::kResourceExhausted,
-          "{} clients are already reading this node's events; use another node", kFollowersMax));
-    }
-    const absl::Status status = Follow(*context, *request, *writer);
-    --followers_;
-    return ToGrpc(status);
+    return ToGrpc(Follow(*context, *request, *writer));
   }
 
  private:
@@ -184,7 +174,6 @@ class HistoryService final : public admin::History::Service {
 
   const HistoryServiceParts parts_;
   StoreSearch search_{parts_.clock};
-  std::atomic<int> followers_{0};
 };
 
 }  // namespace

@@ -1,8 +1,7 @@
 // node/admin/services/history_service.h
 // The admin service for message history and events (proto/history.proto).
 // Threads:  called on gRPC's threads, which wait here. Lifetime: everything given outlives it.
-// Limits:   kFollowersMax concurrent event streams, because each occupies a thread. A trace
-//           searches for kSearchTime and then returns a page token.
+// Limits:   a trace searches for kSearchTime and then returns a page token.
 #pragma once
 
 #include <memory>

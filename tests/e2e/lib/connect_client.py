@@ -2,10 +2,13 @@
 
 import contextlib
 import dataclasses
+import functools
 import http.client
 import json
 import ssl
 import struct
+
+tls_context = functools.cache(ssl.create_default_context)
 
 
 def envelope(message):
@@ -32,7 +35,7 @@ class Client:
     def post(self, method, body, content_type="application/json", verb="POST"):
         """The response to `method`, such as "Admin/Status", with its body unread."""
         if self.authority_file:
-            context = ssl.create_default_context(cafile=self.authority_file)
+            context = tls_context(cafile=self.authority_file)
             connection = http.client.HTTPSConnection(self.address, timeout=60, context=context)
         else:
             connection = http.client.HTTPConnection(self.address, timeout=60)
