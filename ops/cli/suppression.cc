@@ -483,8 +483,12 @@ class SuppressionImport {
     ++rows_;
     admin::SuppressionEntry entry;
     if (!IsExport()) {
-      if (!row.address.ok()) return problems_.Add(line, std::string(Message(row.address.status())));
-      entry.set_address(row.address->path.mailbox());
+      const size_t column = list_.address_column;
+      // The node explains where a whole domain belongs.
+      const bool is_domain = column < row.cells.size() && row.cells[column].starts_with('@');
+      if (!row.address.ok() && !is_domain)
+        return problems_.Add(line, std::string(Message(row.address.status())));
+      entry.set_address(is_domain ? row.cells[column] : row.address->path.mailbox());
       entry.set_owner("*");
     } else if (row.cells.size() < list_.columns.size() ||
                lists::ExcessCellsProblem(row.cells, list_.columns.size())) {
