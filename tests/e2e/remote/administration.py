@@ -151,7 +151,7 @@ def each_role_against_each_method_while_a_node_is_down(fleet):
         if name == "guest":
             expect_equal(fleet.operate("audit", "list"), audit, "the audit log after all calls of a viewer")
     fleet.run("--context", "guest", "queue", "retry", "--all", code=1, says="requires the role helpdesk")
-    fleet.run("--context", "desk", "suppression", "remove", "--domain", "b.test", "--reason", "x", code=1,
+    fleet.run("--context", "desk", "suppression", "remove", "--domain", "b.test", "--cause", "manual", code=1,
               says="role operator")
     fleet.nodes[1].start()
     fleet.wait_healthy()

@@ -95,6 +95,22 @@ export const stories = {
     assert.match(await cluster.cli("audit", "list", "--actor", "web:olivia"), /we are delisted/);
   },
 
+  async "test a route and follow its dialogue"({ user, cluster }) {
+    await user.open("destinations?name=followed.example");
+    await user.click("Test route");
+    await user.click("Test");
+    await user.sees("The route works");
+    await user.click("Done");
+    await user.click("Follow SMTP");
+    await user.click("Follow");
+    await user.scope.getByText("following this node").nth(2).waitFor();
+    await cluster.send({ to: "user@followed.example" });
+    await user.sees("RCPT TO:<user@followed.example>");
+    await user.tabTo("Stop");
+    await user.sees("Stopped.");
+    await user.tabTo("Cancel");
+  },
+
   async "pause and resume a sender's mail"({ user, cluster }) {
     await user.go("Destinations");
     await user.click("Pause delivery");

@@ -66,7 +66,10 @@ const COLUMNS: Column<KeptCopy>[] = [
   {
     title: "Reason",
     kind: "grow",
-    cell: (copy) => (copy.redirectedTo ? `Delivered to ${copy.redirectedTo} instead` : copy.reason),
+    cell: (copy) =>
+      copy.redirectedTo
+        ? `Delivered to ${copy.redirectedTo} instead`
+        : copy.reason.replace(`<${copy.recipient}>: `, ""),
   },
   {
     title: "Sender told",
@@ -94,6 +97,10 @@ export function Letters({ selection }: { selection: KeptSelection }) {
     { every: COUNT_EVERY_MS, enabled: Boolean(query.more) },
   );
   const listed = query.data?.length ?? 0;
+  // Removed and quarantined mail was stopped on purpose, so it is redelivered only from its own list.
+  const recoverable = selection.failed
+    ? { ...selection, removed: false, quarantined: false }
+    : selection;
   const shown = query.data?.find((copy) => copy.queueId === id);
   return (
     <Card
@@ -109,9 +116,9 @@ export function Letters({ selection }: { selection: KeptSelection }) {
             <Button
               icon={Send}
               method={redeliverBegin}
-              onClick={() => openDialog(<RedeliverDialog selection={selection} />)}
+              onClick={() => openDialog(<RedeliverDialog selection={recoverable} />)}
             >
-              Redeliver all
+              {selection.failed ? "Redeliver all failed" : "Redeliver all"}
             </Button>
             <Button
               icon={Trash2}

@@ -21,6 +21,7 @@ import {
 } from "@/ui";
 import { QueueButton } from "../queue/QueueButton";
 import { lastHour, useDestinations } from "./Domains";
+import { Explanation } from "./Explanation";
 import { FollowDialog } from "./FollowDialog";
 import { PauseButton, ResumeButton } from "./pauses";
 
@@ -62,10 +63,10 @@ function RouteFacts({ destination }: { destination: string }) {
             .filter((line) => line.topic === topic)
             .map(({ text, advice }) => (
               <div key={text}>
-                <Text>{text}</Text>
+                <Explanation>{text}</Explanation>
                 {advice && (
                   <p className="soft">
-                    <Text>{advice}</Text>
+                    <Explanation>{advice}</Explanation>
                   </p>
                 )}
               </div>

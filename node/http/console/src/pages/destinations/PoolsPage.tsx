@@ -51,7 +51,7 @@ const COLUMNS: Column<PoolAddressState>[] = [
     cell: (row) =>
       row.problem ? <Badge tone="trouble">Not used</Badge> : <StateBadge at={row.receivers} />,
   },
-  { title: "EHLO name", kind: "grow", cell: (row) => row.ehloName },
+  { title: "EHLO name", cell: (row) => row.ehloName },
   {
     title: "Nodes",
     optional: true,
@@ -65,7 +65,7 @@ const COLUMNS: Column<PoolAddressState>[] = [
   },
   { title: "Sent", kind: "number", cell: (row) => row.sentToday },
   { title: "Deferred", kind: "number", cell: (row) => row.deferredToday },
-  { title: "Problem", kind: "grow", optional: true, cell: problemOf },
+  { title: "Problem", kind: "wrap", optional: true, cell: problemOf },
 ];
 
 function AddressPanel({ ip, ehloName, problem, receivers }: PoolAddressState) {

@@ -4,20 +4,22 @@ import {
   type QueueSummaryResponse,
   type QueueSummaryRow,
 } from "@proto/admin_pb";
-import { useRead } from "@/api";
+import { useOverview, useRead } from "@/api";
 import { count, here, navigate, plural, useParams } from "@/lib";
 import { Card, type Column, CountLink, Incomplete, Loaded, Segments, Table, TextLink } from "@/ui";
 import { ageText, type Conditions } from "./filter";
 import { QueueButton } from "./QueueButton";
 
 const OLD_MINUTES = 60;
+const AGE_COLUMNS_MIN = 4;
 
 function ageColumns(
   { ageMinutes, rows }: QueueSummaryResponse,
   mailOf: (row: QueueSummaryRow) => Conditions,
 ): Column<QueueSummaryRow>[] {
   const largest = Math.max(...rows.flatMap(({ counts }) => counts.map(Number)));
-  return [0, ...ageMinutes].map((from, index) => {
+  const used = rows.map(({ counts }) => counts.map(Boolean).lastIndexOf(true) + 1);
+  return [0, ...ageMinutes].slice(0, Math.max(AGE_COLUMNS_MIN, ...used)).map((from, index) => {
     const ages = { "older-than": ageText(from), "newer-than": ageText(ageMinutes[index]) };
     return {
       title: ages["newer-than"] ? `<${ages["newer-than"]}` : "Older",
@@ -53,6 +55,12 @@ export function AgeTable({ state }: { state?: MessageState }) {
       ? { sender: destination === "<>" ? destination : `@${destination}` }
       : { destination }),
   });
+  const looks = useOverview().data?.destinations;
+  function reasonOf({ destination, waitsFor }: QueueSummaryRow): string {
+    const look = looks?.find((one) => one.destination === destination);
+    if (look?.pauseReason) return `Paused: ${look.pauseReason}`;
+    return (look?.oldest && look.lastAnswer) || waitsFor;
+  }
   if (query.data?.rows.length === 0) return null;
   return (
     <Card
@@ -85,7 +93,7 @@ export function AgeTable({ state }: { state?: MessageState }) {
               columns={[
                 {
                   title: bySender ? "Sender" : "Destination",
-                  kind: "grow",
+                  kind: bySender ? "grow" : undefined,
                   cell: (row) => <TextLink href={here(mailOf(row))}>{row.destination}</TextLink>,
                 },
                 {
@@ -94,6 +102,7 @@ export function AgeTable({ state }: { state?: MessageState }) {
                   cell: (row) => <CountLink value={row.total} href={here(mailOf(row))} />,
                 },
                 ...ageColumns(summary, mailOf),
+                !bySender && { title: "Last problem", kind: "grow", cell: reasonOf },
                 {
                   title: "Actions",
                   kind: "actions",

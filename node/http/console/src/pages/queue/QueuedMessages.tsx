@@ -1,7 +1,7 @@
 import { Admin, MessageState, type QueueEntry } from "@proto/admin_pb";
 import { type ReactNode, useState } from "react";
 import { usePages } from "@/api";
-import { count, here, useParams } from "@/lib";
+import { count, here, toMs, useParams } from "@/lib";
 import {
   AddressLink,
   Age,
@@ -28,6 +28,11 @@ function StateBadge({ state, quarantined }: QueueEntry) {
   );
 }
 
+function NextAttempt({ state, nextAttempt }: QueueEntry) {
+  if (state === MessageState.HELD || !nextAttempt) return <None />;
+  return toMs(nextAttempt) > Date.now() ? <Age at={nextAttempt} /> : "due";
+}
+
 const COLUMNS: Column<QueueEntry>[] = [
   {
     title: "Recipient",
@@ -48,14 +53,17 @@ const COLUMNS: Column<QueueEntry>[] = [
   {
     title: "Reason",
     kind: "grow",
-    cell: (row) => row.heldReason || row.stateReason || row.lastStatus,
+    cell: (row) =>
+      row.heldReason ||
+      row.stateReason ||
+      row.lastStatus || <span className="soft">No attempt yet</span>,
   },
   { title: "Age", kind: "number", cell: (row) => <Age at={row.accepted} bare /> },
   {
     title: "Next try",
     kind: "number",
     optional: true,
-    cell: (row) => (row.state === MessageState.DEFERRED ? <Age at={row.nextAttempt} /> : <None />),
+    cell: (row) => <NextAttempt {...row} />,
   },
 ];
 
