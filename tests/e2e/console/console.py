@@ -68,7 +68,7 @@ def main():
     parser.add_argument("--screenshot", metavar="FILE", help="only save a picture of the overview")
     parser.add_argument("--patience", metavar="SECONDS", type=int, default=45, help="the limit of each wait")
     options = parser.parse_args()
-    chromium = shutil.which("chromium") or sys.exit("there is no chromium: run ops/dev setup test")
+    chromium = shutil.which("chromium-headless-shell") or sys.exit("there is no chromium: run ops/dev setup test")
     with sample_cluster.running() as sample, contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-browser-", dir="/tmp")))
         settings = vars(options) | {

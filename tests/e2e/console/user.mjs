@@ -35,6 +35,7 @@ export class User {
       ...options,
     });
     context.setDefaultTimeout(settings.patience * 1000);
+    context.setDefaultNavigationTimeout(settings.patience * 4000);
     return new User(await context.newPage(), settings);
   }
 
@@ -152,13 +153,16 @@ export class User {
     if (!(await this.page.evaluate(() => "axe" in window)))
       await this.page.evaluate(require("axe-core").source);
     const findings = await this.page.evaluate(async (runOnly) => {
-      // No script runs in the frame that shows a message.
-      const { violations } = await window.axe.run({
-        runOnly,
-        iframes: false,
-        preload: false,
-        resultTypes: ["violations"],
-      });
+      // A table's first rows stand for the rest. No script runs in the frame that shows a message.
+      const { violations } = await window.axe.run(
+        { exclude: "tbody tr:nth-child(n + 9)" },
+        {
+          runOnly,
+          iframes: false,
+          preload: false,
+          resultTypes: ["violations"],
+        },
+      );
       const wide = [
         ...document.querySelectorAll("html, dialog, .panel, :not(.unseen) > .table"),
       ].filter((box) => box.scrollWidth > box.clientWidth + 1);

@@ -70,7 +70,7 @@ class Page:
 
 class Browser:
     def __init__(self) -> None:
-        chromium = shutil.which("chromium")
+        chromium = shutil.which("chromium-headless-shell")
         if chromium is None or shutil.which("node") is None:
             raise FileNotFoundError("there is no chromium or no Node.js: run ops/dev setup test")
         self._home = tempfile.mkdtemp(prefix="holdfast-browser-", dir="/tmp")

@@ -1,5 +1,6 @@
 // Usage: watch.mjs NODE-URL [PORT]. Serves the console from its sources on 127.0.0.1, and forwards
 // calls to a node's `http_address`. Each load of the page rebuilds what has changed.
+import { readdirSync, statSync } from "node:fs";
 import { createServer, request as forward } from "node:http";
 import { extname } from "node:path";
 import { pipeline } from "node:stream";
@@ -15,15 +16,25 @@ if (!node.startsWith("http://")) {
 /** @type {Record<string, string>} */
 const TYPES = { ".html": "text/html", ".js": "text/javascript", ".css": "text/css" };
 const POLICY = "content-security-policy";
-const builder = await context(options);
+const builder = await context({ ...options, define: { "process.env.NODE_ENV": '"production"' } });
 /** Earlier builds stay, for tabs that are still open. @type {Map<string, Uint8Array>} */
 const files = new Map();
+
+let built = 0;
+
+async function rebuild() {
+  const start = Date.now();
+  const sources = readdirSync("src", { recursive: true, encoding: "utf8" });
+  if (sources.every((path) => statSync(`src/${path}`).ctimeMs < built)) return;
+  for (const file of siteOf(await builder.rebuild()).files) files.set(...file);
+  built = start;
+}
 
 const server = createServer(async (request, response) => {
   const path = request.url?.slice(1) || "index.html";
   if (path === "index.html") {
     try {
-      for (const file of siteOf(await builder.rebuild()).files) files.set(...file);
+      await rebuild();
       response.setHeader(POLICY, (await fetch(node)).headers.get(POLICY) ?? "");
     } catch (error) {
       response.writeHead(500, { "content-type": "text/plain" }).end(String(error));
@@ -31,6 +42,7 @@ const server = createServer(async (request, response) => {
     }
   }
   if (files.has(path)) {
+    if (path !== "index.html") response.setHeader("cache-control", "max-age=86400, immutable");
     response.writeHead(200, { "content-type": TYPES[extname(path)] }).end(files.get(path));
     return;
   }

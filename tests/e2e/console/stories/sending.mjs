@@ -40,17 +40,15 @@ export const stories = {
     await user.click("Lift");
     await user.row(address).waitFor({ state: "hidden" });
     assert.ok(!(await isSuppressed(cluster, address)));
-    assert.match(await cluster.cli("audit"), /web:olivia.*ticket 77/);
+    assert.match(await cluster.cli("audit", "list"), /web:olivia.*ticket 77/);
   },
 
   async "lift the suppressions of a domain"({ user, page, cluster }) {
-    const rows = Array.from(
-      { length: 120 },
-      (_, number) => `u${number}@outage.example,unknown_recipient\n`,
-    );
-    await cluster.cli("suppression", "import", "-", {
-      input: `address,reason\n${rows.join("")}left@outage.example,unsubscribe\n`,
+    const rows = Array.from({ length: 120 }, (_, number) => `u${number}@outage.example\n`);
+    await cluster.cli("suppression", "import", "-", "--cause", "unknown_recipient", {
+      input: rows.join(""),
     });
+    await cluster.cli("suppression", "add", "left@outage.example", "--cause", "unsubscribe");
     await user.go("Suppressions");
     await user.fill("Address or domain", "outage.example");
     await page.keyboard.press("Enter");

@@ -1,5 +1,5 @@
 import { ArrowDown, ArrowUp } from "lucide-react";
-import { type MouseEvent, type ReactNode, useState } from "react";
+import { type CSSProperties, type MouseEvent, type ReactNode, useState } from "react";
 import { count, navigate } from "@/lib";
 import { Button } from "./Button";
 import { Empty } from "./layout";
@@ -95,7 +95,11 @@ export function Table<Row>(props: TableProps<Row>) {
   }
 
   const columns = props.columns.filter((column) => column !== false);
-  const flexible = columns.filter(({ kind }) => kind === "grow" || kind === "wrap").length;
+  const flexible = columns.filter(({ kind }) => kind === "grow" || kind === "wrap");
+  const shares = {
+    "--flexible": flexible.length,
+    "--flexible-narrow": flexible.filter(({ optional }) => !optional).length,
+  };
   const sort = columns.find(({ title }) => title === sorting?.title)?.sort;
   const sorted = sort && sorting ? sortBy(props.rows, sort, sorting.descending) : props.rows;
   const rows = (held ? keepOrder(sorted, rowKey, held) : sorted).slice(0, limit);
@@ -110,7 +114,7 @@ export function Table<Row>(props: TableProps<Row>) {
 
   return (
     <div className="table">
-      <table aria-label={label} style={{ ["--flexible" as string]: flexible }}>
+      <table aria-label={label} style={shares as CSSProperties}>
         <thead>
           <tr>
             {columns.map((column) => (

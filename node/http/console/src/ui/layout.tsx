@@ -35,23 +35,21 @@ export function Page({
     <div className="page">
       <div className="page-body stack">
         <div className={bare ? "unseen" : "page-head"}>
-          <div>
-            <div className="row">
-              {parent && (
-                <>
-                  <a className="parent" href={parent.href}>
-                    {parent.title}
-                  </a>
-                  <ChevronRight className="soft" aria-hidden />
-                </>
-              )}
-              <h1>
-                <Text>{title}</Text>
-              </h1>
-              {status}
-            </div>
-            {description && <p className="soft">{description}</p>}
+          <div className="row">
+            {parent && (
+              <>
+                <a className="parent" href={parent.href}>
+                  {parent.title}
+                </a>
+                <ChevronRight className="soft" aria-hidden />
+              </>
+            )}
+            <h1>
+              <Text>{title}</Text>
+            </h1>
+            {status}
           </div>
+          {description && <p className="soft">{description}</p>}
           {actions && <div className="row">{actions}</div>}
         </div>
         {children}

@@ -27,16 +27,35 @@ import { ExportFailures, Failures } from "./Failures";
 import { MailingActions } from "./MailingActions";
 import { countsOf, nameOf, ProgressBar, StateBadge } from "./progress";
 
-const RECEIVERS: Column<MailingReceiver>[] = [
+/** A destination can also be a provider or a next hop, so only a domain leads to its mail. */
+function mailCount(
+  value: number,
+  mailing: string,
+  status: string,
+  { destination }: MailingReceiver,
+) {
+  if (!/^[\w-]+(\.[\w-]+)+$/.test(destination)) return value;
+  return <CountLink value={value} href={to.search({ mailing, status, to: `@${destination}` })} />;
+}
+
+const receiverColumns = (id: string): Column<MailingReceiver>[] => [
   {
     title: "Destination",
     cell: ({ destination }) =>
       destination ? <DestinationLink name={destination} /> : "All others",
   },
   { title: "Progress", optional: true, cell: (row) => <ProgressBar of={row} /> },
-  { title: "Delivered", kind: "number", cell: (row) => row.delivered },
-  { title: "Failed", kind: "number", cell: (row) => row.failed },
-  { title: "Waiting", kind: "number", cell: (row) => row.waiting },
+  {
+    title: "Delivered",
+    kind: "number",
+    cell: (row) => mailCount(row.delivered, id, "delivered", row),
+  },
+  {
+    title: "Failed",
+    kind: "number",
+    cell: (row) => <CountLink value={row.failed} href={here({ tab: "failures" })} />,
+  },
+  { title: "Waiting", kind: "number", cell: (row) => mailCount(row.waiting, id, "queued", row) },
   {
     title: "Last deferral",
     kind: "grow",
@@ -100,7 +119,7 @@ function Summary({ mailing }: { mailing: Mailing }) {
     <>
       <Table
         label="Destinations"
-        columns={RECEIVERS}
+        columns={receiverColumns(id)}
         rows={mailing.receivers}
         rowKey={(row) => row.destination}
         pageRows={10}

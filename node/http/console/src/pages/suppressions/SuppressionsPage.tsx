@@ -43,11 +43,10 @@ function action(entry: SuppressionEntry) {
 const COLUMNS: Column<SuppressionEntry>[] = [
   {
     title: "Address",
-    kind: "grow",
     cell: ({ address, hash }) => (address ? <AddressLink address={address} /> : `Hash ${hash}`),
   },
   { title: "Cause", cell: causeBadge },
-  { title: "Stops", cell: scopeText },
+  { title: "Stops", kind: "grow", cell: scopeText },
   {
     title: "Note",
     kind: "grow",
@@ -58,6 +57,10 @@ const COLUMNS: Column<SuppressionEntry>[] = [
   { title: "Until", optional: true, cell: ({ removed, until }) => <Time at={removed ?? until} /> },
   { title: "Actions", kind: "actions", cell: action },
 ];
+
+/** The server's order is that of the hashes, so only a complete list can be sorted. */
+const newestFirst = (a: SuppressionEntry, b: SuppressionEntry) =>
+  toMs(b.since ?? 0) - toMs(a.since ?? 0);
 
 function Export({ request }: { request: { selection: Selection; inactive: boolean } }) {
   async function* pages(signal: AbortSignal) {
@@ -154,7 +157,7 @@ export default function SuppressionsPage() {
           <Table
             label="Suppressions"
             columns={COLUMNS}
-            rows={rows}
+            rows={list.more ? rows : [...rows].sort(newestFirst)}
             rowKey={(row) => [row.hash, row.owner, row.stream, row.reason].join()}
             more={list.more}
             empty={empty}
