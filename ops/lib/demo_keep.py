@@ -23,18 +23,19 @@ def _instructions(sample: sample_cluster.SampleCluster) -> str:
 {nodes}
 
 About one message is sent each second, and none leaves this machine. Some receivers fail on purpose.
-The charts begin with 30 days of invented statistics. In another terminal, you can:
+The charts begin with 30 days of invented statistics, whose mail a search does not find.
+In another terminal, you can:
 
   kill a node      kill -9 {last.process.pid}
   restart it       press Enter here, or wait {RESTART_SECONDS} seconds
   send a message   swaks --server 127.0.0.1:{first.smtp_port} --to you@bigmail.example
   get a new link   {command} console
 
-Log in to the console:
+Log in to the console with this link, which works once, within five minutes:
 
   {link.stdout.strip()}
 
-{link.stderr.strip()}
+From another machine, first run: ssh -N -L {first.http_port}:127.0.0.1:{first.http_port} THIS_MACHINE
 Press Ctrl-C to stop the nodes and delete their data."""
 
 

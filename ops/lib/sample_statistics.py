@@ -3,6 +3,7 @@
 The result is a SavedFigures of proto/figures.proto. It is encoded here, because the demo has no protobuf for Python.
 """
 
+import itertools
 import math
 import random
 
@@ -44,19 +45,25 @@ def _counts(chance: random.Random, age_hours: float, minutes: int) -> list[int]:
 
 def _interval(number: int, age_hours: float, counts: list[int]) -> bytes:
     slow = _throttling(age_hours + 0.5)
-    spread = [0] * 15 + [10, 25, 12 + number * 7 % 20, 25, 10] + [0] * round(slow * 6) + [7]
+    spread = [0] * round(13 + messages_per_minute(age_hours) / 30) + [10, 25, 23, 25, 10] + [0] * round(slow * 6) + [7]
     delays = [counts[1] * share // 100 for share in spread]
     queued = round(messages_per_minute(age_hours) * (0.5 + 4 * slow)) + counts[0] % 7
     return _field(1, number) + _field(2, counts) + _field(4, queued) + _field(5, delays)
 
 
+def _split(count: int, weights: list[int]) -> list[int]:
+    ends = [0, *(round(count * end / sum(weights)) for end in itertools.accumulate(weights))]
+    return [end - start for start, end in itertools.pairwise(ends)]
+
+
 def _rows(counts: list[int]) -> list[int]:
     rows = []
     for dimension, shares in enumerate(DIMENSIONS):
-        parts = [random.Random(sum(counts) + outcome).choices(list(shares), list(shares.values()), k=count % 100)
+        # Some names have more than their share of the failures.
+        failures = [share * (1 + len(name) % 4) for name, share in shares.items()]
+        parts = [_split(count, failures if outcome > 1 else list(shares.values()))
                  for outcome, count in enumerate(counts)]
-        for name, share in shares.items():
-            own = [count // 100 * share + rest.count(name) for count, rest in zip(counts, parts)]
+        for name, *own in zip(shares, *parts):
             rows += [dimension, NAMES.index(name), own[0] if dimension else 0, *own[1:]]
     return rows
 

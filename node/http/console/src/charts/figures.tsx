@@ -1,5 +1,5 @@
 import type { SeriesResponse } from "@proto/overview_pb";
-import { isoTime, type Params, percent, to } from "@/lib";
+import { duration, isoTime, type Params, percent, to } from "@/lib";
 import { Figure } from "@/ui";
 import { fitted, MEASURES, type Measure, type Outcome, valueText } from "./series";
 import "./charts.css";
@@ -44,7 +44,9 @@ export function OutcomeFigure({
   const share = (part: bigint, whole: bigint) =>
     whole ? `${percent(part, whole)} of recipients` : "recipients";
   const notes = {
-    accepted: "messages",
+    accepted: series
+      ? `messages in ${duration((series.points.length - 1) * series.stepSeconds)}`
+      : "messages",
     delivered: share(delivered, delivered + bounced),
     deferred: "delivery attempts",
     bounced: share(bounced, delivered + bounced),

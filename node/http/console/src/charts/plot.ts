@@ -21,6 +21,11 @@ export interface Look {
 }
 
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
+const dayName = new Intl.DateTimeFormat("en-US", {
+  month: "short",
+  day: "numeric",
+  timeZone: "UTC",
+});
 const WHOLE_STEPS = Array.from({ length: 11 }, (_, power) =>
   [1, 2, 5].map((digit) => digit * 10 ** power),
 ).flat();
@@ -116,7 +121,9 @@ function valueAxis(text: Measure["text"]): [uPlot.Scale, uPlot.Axis] {
 
 function tickText(seconds: number): string {
   const text = fullTime(seconds * 1000);
-  return text.endsWith("00:00:00") ? text.slice(5, 10) : text.slice(11, 16);
+  return text.endsWith("00:00:00")
+    ? dayName.format(new Date(text.slice(0, 10)))
+    : text.slice(11, 16);
 }
 
 export function createPlot(parent: HTMLElement, look: Look, scene: () => Scene): uPlot {
@@ -158,7 +165,7 @@ export function createPlot(parent: HTMLElement, look: Look, scene: () => Scene):
       {
         ...axis,
         ...yAxis,
-        size: 46,
+        size: 50,
         space: 32,
         grid: { stroke: () => token("faint-line"), width: 1 },
       },

@@ -1,6 +1,6 @@
 import { Admin, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
 import { useOverview, useRead } from "@/api";
-import { count, to, useParams } from "@/lib";
+import { useParams } from "@/lib";
 import { Card, Copyable, Facts, Figure, Loaded, Notice, Page, Text } from "@/ui";
 import { Headline } from "../overview/Headline";
 import { NodeTable } from "../overview/NodeTable";
@@ -29,11 +29,6 @@ function Figures({ cluster: { nodes, groups } }: { cluster: ClusterStatusRespons
       {share("Reachable nodes", live, nodes, "attention")}
       {share("Groups with a leader", led, groups, "trouble")}
       {share("Fully replicated", whole, groups, "attention")}
-      <Figure
-        label="Queued messages"
-        value={count(groups.reduce((sum, { messages }) => sum + messages, 0n))}
-        href={to.queue()}
-      />
     </div>
   );
 }
@@ -55,7 +50,7 @@ function Maintenance({ cluster: { nodes, nextNodeId } }: { cluster: ClusterStatu
     "Back up the settings": "holdfast backup FILE",
   };
   return (
-    <Card title="Maintenance" note="On the command line">
+    <Card className="cluster-commands" title="Maintenance" note="On the command line">
       <Facts
         items={Object.fromEntries(
           Object.entries(commands).map(([task, command]) => [

@@ -12,7 +12,7 @@ function reportedFacts(node: ClusterNode) {
     Started: <Age at={node.started} />,
     Leads: `${plural(node.groupsLed, "queue group")}${node.leadsControl ? " and the control group" : ""}`,
     "Since its start": `${plural(node.messagesAccepted, "message")} accepted, ${plural(node.recipientsDelivered, "recipient")} delivered`,
-    Load: `${Math.round(node.loadPermille / 10)}%${node.loadReason && `: ${node.loadReason}`}`,
+    Load: `${Math.round(node.loadPermille / 10)}%${node.loadReason && ` (${node.loadReason})`}`,
     Disk: `${bytes(node.diskFreeBytes)} free; mail is refused below ${bytes(node.diskReserveBytes)}`,
     "Clock offset": `${count(node.clockAheadMs)} ms`,
     Policy: <a href={to.policyVersion(node.policyVersion)}>Version {node.policyVersion}</a>,

@@ -1,8 +1,10 @@
 import type { DoctorFinding } from "@proto/doctor_pb";
 import { Check } from "lucide-react";
+import { useOverview } from "@/api";
 import { here, href, navigate, useParams } from "@/lib";
 import { Card, Copyable, Empty, Figure, Segments, Status, Text, TextLink, type Tone } from "@/ui";
 import { localTimes } from "../overview/localTimes";
+import { remedyOf } from "../overview/targets";
 import { DnsRecords } from "../sending-domains/DnsRecords";
 import "../sending-domains/domains.css";
 import "./doctor.css";
@@ -24,6 +26,19 @@ function routeOf(subject: string): string {
   return subject.includes(".") ? href("sending-domains", { name: subject }) : href("cluster");
 }
 
+/** A link if the overview has the same problem, and otherwise the command. */
+function Remedy({ command }: { command: string }) {
+  const concern = useOverview().data?.concerns.find((one) => one.command === command);
+  const [label, route] = concern ? remedyOf(concern) : [];
+  if (route && route !== href("doctor"))
+    return (
+      <a className="button small" href={route}>
+        {label}
+      </a>
+    );
+  return <Copyable label="Copy the command">{command}</Copyable>;
+}
+
 function Finding({ finding }: { finding: DoctorFinding }) {
   const { tone = "neutral", word = finding.verdict } = VERDICTS[rankOf(finding)] ?? {};
   const { check, text, command, publish } = finding;
@@ -35,7 +50,7 @@ function Finding({ finding }: { finding: DoctorFinding }) {
         <Text>{localTimes(text)}</Text>
         <DnsRecords records={publish} />
         {command && command !== "holdfast doctor" && publish.length === 0 && (
-          <Copyable label="Copy the command">{command}</Copyable>
+          <Remedy command={command} />
         )}
       </div>
     </li>

@@ -1,5 +1,5 @@
 import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hosted_pb";
-import { useOverview, useRead } from "@/api";
+import { useRead } from "@/api";
 import { bytes, href, label, plural, to } from "@/lib";
 import { Age, Card, Facts, Loaded, Notice, Page, Text, TextLink, Time } from "@/ui";
 import { localTimes } from "../overview/localTimes";
@@ -11,9 +11,6 @@ import { StateBadge } from "./StateBadge";
 
 function Delivery({ domain, state }: { domain: string; state: HostedDomainState }) {
   const { primary = "" } = state.settings ?? {};
-  const reason = useOverview().data?.hosted?.primaries.find(
-    (one) => one.primary === primary,
-  )?.reason;
   return (
     <Card
       title="Delivery"
@@ -33,7 +30,6 @@ function Delivery({ domain, state }: { domain: string; state: HostedDomainState 
               <Time at={state.downSince} /> (<Age at={state.downSince} bare />)
             </>
           ),
-          "Last error": !state.pausedReason && reason && <Text mono>{reason}</Text>,
           Paused: state.pausedReason && (
             <a href={to.destination(domain)}>
               <Text>{state.pausedReason}</Text>
@@ -107,7 +103,7 @@ export function DomainPage({ name }: { name: string }) {
           profile && (
             <>
               {notes.map((note) => (
-                <Notice key={note}>
+                <Notice tone={state.primaryState === "up" ? "info" : "attention"} key={note}>
                   <Text>{localTimes(note)}</Text>
                 </Notice>
               ))}

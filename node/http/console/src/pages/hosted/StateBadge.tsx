@@ -2,7 +2,7 @@ import type { HostedDomainState } from "@proto/hosted_pb";
 import { label } from "@/lib";
 import { Badge, type Tone } from "@/ui";
 
-const TONES: Record<string, Tone> = { up: "well", returning: "info", down: "trouble" };
+const TONES: Record<string, Tone> = { up: "well", returning: "info" };
 
 export function StateBadge({
   of: { primaryState, overQuota, pausedReason },
