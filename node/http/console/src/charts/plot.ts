@@ -123,7 +123,7 @@ function tickText(seconds: number): string {
   const text = fullTime(seconds * 1000);
   return text.endsWith("00:00:00")
     ? dayName.format(new Date(text.slice(0, 10)))
-    : text.slice(11, 16);
+    : text.slice(11, seconds % 60 ? 19 : 16);
 }
 
 export function createPlot(parent: HTMLElement, look: Look, scene: () => Scene): uPlot {

@@ -5,6 +5,8 @@ import {
   Mailings,
 } from "@proto/mailing_pb";
 import { useRead } from "@/api";
+import { Chart } from "@/charts/Chart";
+import { MEASURES } from "@/charts/series";
 import { count, here, href, label, percent, plural, to, useParams } from "@/lib";
 import {
   Card,
@@ -26,6 +28,7 @@ import {
 import { ExportFailures, Failures } from "./Failures";
 import { MailingActions } from "./MailingActions";
 import { countsOf, nameOf, ProgressBar, StateBadge } from "./progress";
+import { progressSeries } from "./progressSeries";
 
 /** A destination can also be a provider or a next hop, so only a domain leads to its mail. */
 function mailCount(
@@ -67,6 +70,8 @@ const receiverColumns = (id: string): Column<MailingReceiver>[] => [
       ),
   },
 ];
+
+const ENDED = [MEASURES.delivered, { ...MEASURES.bounced, label: "Failed" }];
 
 const REASONS: Column<MailingFailureReason>[] = [
   { title: "Reason", cell: ({ reason }) => label(reason) },
@@ -117,15 +122,17 @@ function Summary({ mailing }: { mailing: Mailing }) {
   const { lateBounces, inDoubt } = countsOf(mailing);
   return (
     <>
-      <Table
-        label="Destinations"
-        columns={receiverColumns(id)}
-        rows={mailing.receivers}
-        rowKey={(row) => row.destination}
-        pageRows={10}
-        empty="No mail has been sent yet"
-      />
       <div className="columns">
+        {mailing.progress.length > 0 && (
+          <Card title="Progress">
+            <Chart
+              label="Progress"
+              series={progressSeries(mailing.progress)}
+              measures={ENDED}
+              criteria={{ mailing: id }}
+            />
+          </Card>
+        )}
         <Card
           title="Failure reasons"
           actions={<a href={href("suppressions", { mailing: id })}>Resulting suppressions</a>}
@@ -138,21 +145,29 @@ function Summary({ mailing }: { mailing: Mailing }) {
             empty="No recipient has failed"
           />
         </Card>
-        <Card title="Details">
-          <Facts
-            items={{
-              ID: <Text mono>{id}</Text>,
-              Sender: user && <SenderLink name={user} />,
-              Stream: mailing.stream,
-              Start: <Time at={mailing.startAt ?? mailing.created} full />,
-              Expires: notAfter && <Time at={notAfter} full />,
-              Ended: ended && <Time at={ended} full />,
-              "Bounced after delivery": lateBounces > 0 && plural(lateBounces, "recipient"),
-              "Possibly delivered twice": inDoubt > 0 && plural(inDoubt, "recipient"),
-            }}
-          />
-        </Card>
-      </div>
+      </div>{" "}
+      <Table
+        label="Destinations"
+        columns={receiverColumns(id)}
+        rows={mailing.receivers}
+        rowKey={(row) => row.destination}
+        pageRows={10}
+        empty="No mail has been sent yet"
+      />
+      <Card title="Details">
+        <Facts
+          items={{
+            ID: <Text mono>{id}</Text>,
+            Sender: user && <SenderLink name={user} />,
+            Stream: mailing.stream,
+            Start: <Time at={mailing.startAt ?? mailing.created} full />,
+            Expires: notAfter && <Time at={notAfter} full />,
+            Ended: ended && <Time at={ended} full />,
+            "Bounced after delivery": lateBounces > 0 && plural(lateBounces, "recipient"),
+            "Possibly delivered twice": inDoubt > 0 && plural(inDoubt, "recipient"),
+          }}
+        />
+      </Card>
     </>
   );
 }
