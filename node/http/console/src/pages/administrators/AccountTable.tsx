@@ -54,7 +54,7 @@ export function AccountTable({ list }: { list: AccountListResponse }) {
             sort: ({ role }) => roleName(role),
             cell: ({ role }) => <Badge>{roleName(role)}</Badge>,
           },
-          { title: "Login", cell: (one) => <LoginState account={one} /> },
+          { title: "Login", kind: "wrap", cell: (one) => <LoginState account={one} /> },
           {
             title: "Tokens",
             kind: "number",

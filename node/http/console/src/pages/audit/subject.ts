@@ -7,6 +7,8 @@ export function subjectOf(verb: string, detail: string): string | undefined {
   if (group === "queue" && /^[0-9A-Z]{16}$/.test(first)) return to.message(first);
   if (verb === `${group} remove`) return undefined;
   if (group === "policy" && first === "version") return to.policyVersion(Number(second));
+  if (group === "mailing" && /^[0-9A-Z]{16}$/.test(first)) return to.mailing(first);
+  if (first === "destination" && second !== "*") return to.destination(second);
   if (group === "user") return to.sender(first);
   if (group === "webhook") return to.webhook(first);
   if (group === "dkim" && first.includes(".")) return to.sendingDomain(first);

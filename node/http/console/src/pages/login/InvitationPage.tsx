@@ -9,15 +9,17 @@ import { QrCode } from "./QrCode";
 function Enrolment({ token, invitation }: { token: string; invitation: InvitationShowResponse }) {
   const { name, role, totpSecret, totpUri, totpRequired, hasTotp } = invitation;
   const mustEnrol = totpRequired && !hasTotp;
-  const password = { ...PASSWORD, autoComplete: "new-password" };
+  const password = { ...PASSWORD, autoComplete: "new-password", half: true };
   const scan = (
-    <div className="stack tight">
-      <p>
-        {mustEnrol && "A second factor is required. "}Scan this with an authenticator app, or enter
-        the key there.
-      </p>
+    <div className="login-scan">
       <QrCode text={totpUri} label="The key as a QR image" />
-      <Copyable label="Copy the key">{totpSecret}</Copyable>
+      <div className="stack tight">
+        <p>
+          {mustEnrol && "A second factor is required. "}Scan the image with an authenticator app, or
+          enter this key there:
+        </p>
+        <Copyable label="Copy the key">{totpSecret}</Copyable>
+      </div>
     </div>
   );
   return (

@@ -1,36 +1,18 @@
-import { Overview, SeriesRequest_By } from "@proto/overview_pb";
+import { SeriesRequest_By } from "@proto/overview_pb";
 import { type User, Users } from "@proto/users_pb";
 import { useRead } from "@/api";
-import { bytes, count, href, label, to } from "@/lib";
-import { AddressLink, Card, Facts, Figure, Loaded, Notice, Page, Text, Time } from "@/ui";
+import { Chart } from "@/charts/Chart";
+import { OutcomeFigure } from "@/charts/figures";
+import { DELIVERIES } from "@/charts/series";
+import { PeriodSwitch, useSeries } from "@/charts/useSeries";
+import { bytes, href, to } from "@/lib";
+import { AddressLink, Card, Facts, Loaded, Notice, Page, Text, Time } from "@/ui";
 import { AddApiKey, ApiKeyTable } from "./ApiKeyTable";
 import { Suspension } from "./Suspension";
 import { RateUsage, UserState } from "./UserState";
 import { EditUser, NewPassword, RemoveUser } from "./userActions";
 
 const OUTCOMES = ["accepted", "delivered", "deferred", "bounced", "complained"] as const;
-
-function Traffic({ name }: { name: string }) {
-  const { data } = useRead(
-    Overview.method.series,
-    { by: SeriesRequest_By.USER, name },
-    { every: 30_000 },
-  );
-  const counts = data?.total?.counts;
-  return (
-    <div className="figures">
-      {OUTCOMES.map((status) => (
-        <Figure
-          key={status}
-          label={label(status)}
-          value={counts ? count(counts[status]) : "–"}
-          note="in 24 hours"
-          href={to.search({ user: name, status, since: "1d" })}
-        />
-      ))}
-    </div>
-  );
-}
 
 function Permissions({ user }: { user: User }) {
   const { senders = [], networks = [], messageBytesMax, connectionsMax } = user.rights ?? {};
@@ -60,6 +42,8 @@ function Permissions({ user }: { user: User }) {
 
 function Details({ user }: { user: User }) {
   const { name } = user;
+  const traffic = useSeries({ by: SeriesRequest_By.USER, name });
+  const criteria = { user: name };
   return (
     <>
       {user.stopped && (
@@ -79,7 +63,18 @@ function Details({ user }: { user: User }) {
           <Text>{user.problem}</Text>
         </Notice>
       )}
-      <Traffic name={name} />
+      <div className="figures">
+        {OUTCOMES.map((one) => (
+          <OutcomeFigure key={one} outcome={one} series={traffic.data} criteria={criteria} />
+        ))}
+      </div>
+      <Card title="Deliveries" actions={<PeriodSwitch />}>
+        <Loaded query={traffic}>
+          {(series) => (
+            <Chart label="Deliveries" series={series} measures={DELIVERIES} criteria={criteria} />
+          )}
+        </Loaded>
+      </Card>
       <div className="columns">
         <Permissions user={user} />
         <Card title="SMTP login" actions={<NewPassword name={name} />}>

@@ -1,17 +1,16 @@
 import { Code } from "@connectrpc/connect";
 import { Dkim } from "@proto/dkim_pb";
 import { Domains } from "@proto/domains_pb";
-import { useMutation } from "@tanstack/react-query";
 import { Download, RefreshCw } from "lucide-react";
-import { hasCode, read, refresh, useMayCall, useRead } from "@/api";
+import { hasCode, useMayCall, useRead } from "@/api";
 import { download, href, to } from "@/lib";
-import { Age, Button, Card, ErrorNotice, Loaded, Notice, Page } from "@/ui";
+import { Age, Button, Card, Loaded, Notice, Page } from "@/ui";
 import { zoneLine } from "./DnsRecords";
 import { Findings, Verdict } from "./Findings";
 import { Keys } from "./Keys";
 import { AddKey, RotateKeys } from "./keyActions";
 
-const { dkimList, dkimCheck } = Dkim.method;
+const { dkimList } = Dkim.method;
 const { domainCheck } = Domains.method;
 
 /** Checks ask other name servers: they may be slow, and are not polled. */
@@ -19,7 +18,6 @@ export const DNS_CHECK = { every: false, timeoutMs: 60_000 } as const;
 
 export function DomainPage({ domain }: { domain: string }) {
   const enabled = useMayCall(domainCheck);
-  const mayCheckKeys = useMayCall(dkimCheck);
   const check = useRead(domainCheck, { domains: [domain] }, { ...DNS_CHECK, enabled });
   const list = useRead(dkimList, { domain });
   const hasNoKey = hasCode(list.error, Code.NotFound);
@@ -29,13 +27,7 @@ export function DomainPage({ domain }: { domain: string }) {
   const zone = new Set(
     [...keyRecords, ...findings.flatMap(({ publish }) => publish)].map(zoneLine),
   );
-  const again = useMutation({
-    networkMode: "always",
-    mutationFn: async () =>
-      mayCheckKeys && keys.length > 0 && read(dkimCheck, { domains: [domain] }, DNS_CHECK),
-    onSettled: refresh,
-  });
-  const busy = again.isPending || check.isFetching;
+  const busy = check.isFetching;
   return (
     <Page
       title={domain}
@@ -58,14 +50,13 @@ export function DomainPage({ domain }: { domain: string }) {
             icon={RefreshCw}
             method={domainCheck}
             aria-disabled={busy}
-            onClick={() => busy || again.mutate()}
+            onClick={() => busy || check.refetch()}
           >
             {busy ? "Checking…" : "Check DNS"}
           </Button>
         </>
       }
     >
-      <ErrorNotice error={again.error} />
       {enabled ? (
         <Card title="DNS check" note={check.data && <Age at={check.dataUpdatedAt} />}>
           <Loaded query={check}>

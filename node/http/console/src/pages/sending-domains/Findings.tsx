@@ -10,10 +10,19 @@ const VERDICTS: { verdict: string; tone: Tone; word: string }[] = [
   { verdict: "ok", tone: "well", word: "Passes" },
 ];
 
-/** The worst of some findings. */
-export function Verdict({ of = [] }: { of?: DomainFinding[] }) {
+/** The worst of some findings; if `named`, with the subjects that have the problem. */
+export function Verdict({ of, named }: { of: DomainFinding[]; named?: boolean }) {
   const worst = VERDICTS.find(({ verdict }) => of.some((one) => one.verdict === verdict));
-  return worst ? <Status tone={worst.tone}>{worst.word}</Status> : <None />;
+  if (!worst) return <None />;
+  const subjects = new Set(
+    of.filter(({ verdict }) => verdict === worst.verdict).map(({ subject }) => subject),
+  );
+  return (
+    <Status tone={worst.tone}>
+      {worst.word}
+      {named && worst.verdict !== "ok" && `: ${[...subjects].join(", ")}`}
+    </Status>
+  );
 }
 
 /** Records with a name in `omit` are shown elsewhere. */

@@ -72,7 +72,7 @@ const CHECKS: Column<Row>[] = [
       <Verdict of={findings.filter(({ subject }) => subject === title)} />
     ),
   })),
-  { title: "Overall", cell: ({ findings }) => <Verdict of={findings} /> },
+  { title: "Overall", cell: ({ findings }) => <Verdict of={findings} named /> },
 ];
 
 function DomainList() {
