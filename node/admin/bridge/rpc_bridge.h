@@ -1,6 +1,6 @@
 // node/admin/bridge/rpc_bridge.h
-// RpcBridge serves the methods of holdfast.admin at /rpc/, with the Connect protocol. It is the only
-// authorization of these calls, because the in-process channel has every right.
+// RpcBridge serves the methods of holdfast.admin at /rpc/, with the Connect protocol. Nothing else
+// authorizes these calls, because the in-process channel has every right.
 //
 // Threads:  its methods from the thread that starts the node. Calls run on threads of its own,
 //           which start with the first call.

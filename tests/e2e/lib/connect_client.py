@@ -2,13 +2,10 @@
 
 import contextlib
 import dataclasses
-import functools
 import http.client
 import json
 import ssl
 import struct
-
-tls_context = functools.cache(ssl.create_default_context)
 
 
 def envelope(message):
@@ -26,6 +23,13 @@ class Client:
     address: str
     headers: dict  # A value of None leaves the field out.
     authority_file: str = None  # For HTTPS.
+    connection: http.client.HTTPConnection = None  # By default, each call has its own.
+
+    def connect(self):
+        if not self.authority_file:
+            return http.client.HTTPConnection(self.address, timeout=60)
+        context = ssl.create_default_context(cafile=self.authority_file)
+        return http.client.HTTPSConnection(self.address, timeout=60, context=context)
 
     def with_headers(self, **headers):
         changed = {name.replace("_", "-"): value for name, value in headers.items()}
@@ -34,13 +38,9 @@ class Client:
     @contextlib.contextmanager
     def post(self, method, body, content_type="application/json", verb="POST"):
         """The response to `method`, such as "Admin/Status", with its body unread."""
-        if self.authority_file:
-            context = tls_context(cafile=self.authority_file)
-            connection = http.client.HTTPSConnection(self.address, timeout=60, context=context)
-        else:
-            connection = http.client.HTTPConnection(self.address, timeout=60)
+        connection = self.connection or self.connect()
         headers = {name: value for name, value in {"Content-Type": content_type, **self.headers}.items() if value}
-        with contextlib.closing(connection):
+        with contextlib.nullcontext() if self.connection else contextlib.closing(connection):
             connection.request(verb, f"/rpc/holdfast.admin.{method}", body, headers)
             with connection.getresponse() as response:
                 yield response

@@ -108,8 +108,10 @@ def each_role_against_each_method_over_https(fleet):
             fleet.nodes[2].cli("admin", "add", role, "--role", role, "--no-password")
             token = fleet.nodes[2].cli("admin", "token", role).stdout.strip()
             client = nobody.with_headers(Origin=None, Authorization=f"Bearer {token}")
+        client.connection = client.connect()
         expect_equal({one.name for _, one in fleet.methods if not is_denied_over_http(client, one)}
                      ^ (allowed - {"NodeFiles", "SessionLink"}), set(), f"wrong decisions for {role}")
+        client.connection.close()
     status, error = connect_client.Client(f"{host(2)}:7080", client.headers).call("Admin/Status")
     expect(status == 401 and "no TLS" in error["message"], f"plain HTTP from another machine: {error}")
 
