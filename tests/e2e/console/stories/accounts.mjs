@@ -25,7 +25,7 @@ export const stories = {
     await user.go("Administrators");
     await user.click("Add administrator");
     await user.fill("Name", "hanna");
-    await user.scope.getByLabel("Role").selectOption({ index: 1 });
+    await user.scope.getByLabel("Role").selectOption("helpdesk");
     await user.click("Add");
     const hanna = await user.another();
     await hanna.page.goto(await copied(user, "link"));

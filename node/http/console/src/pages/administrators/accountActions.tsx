@@ -11,11 +11,13 @@ const { accountAdd, accountChange, accountReset, accountRemove } = Accounts.meth
 const ROLE: FieldSpec = {
   label: "Role",
   options: {
-    [AccessRole.VIEWER]: "Viewer: reads status, queue and history",
-    [AccessRole.HELPDESK]: "Help desk: also retries mail and lifts suppressions",
-    [AccessRole.OPERATOR]: "Operator: everything, including message content",
+    viewer: "Viewer: reads status, queue and history",
+    helpdesk: "Help desk: also retries mail and lifts suppressions",
+    operator: "Operator: everything, including message content",
   },
 };
+
+const roleOf = (name: string) => AccessRole[name.toUpperCase() as keyof typeof AccessRole];
 
 function Invitation({ name, link }: { name: string; link: ConsoleLink }) {
   // A node on loopback does not know the tunnel or proxy through which it is reached.
@@ -49,7 +51,7 @@ export function AddAccount() {
       }}
       command={({ name, role, noPassword, reason }) =>
         holdfast("admin add", [name || "NAME"], {
-          role: roleName(Number(role)),
+          role,
           "no-password": !!noPassword,
           reason,
         })
@@ -57,7 +59,7 @@ export function AddAccount() {
       run={async ({ name, role, noPassword, reason }) => {
         const { invitation } = await change(accountAdd, {
           name,
-          role: Number(role),
+          role: roleOf(role),
           noPassword: !!noPassword,
           reason,
         });
@@ -80,13 +82,11 @@ export function AccountActions({
         label="Change role"
         title={`Change the role of ${name}`}
         method={accountChange}
-        fields={{ role: { ...ROLE, initial: String(role) }, reason: REASON }}
-        command={({ role, reason }) =>
-          holdfast("admin change", [name], { role: roleName(Number(role)), reason })
-        }
+        fields={{ role: { ...ROLE, initial: roleName(role) }, reason: REASON }}
+        command={({ role, reason }) => holdfast("admin change", [name], { role, reason })}
         run={async ({ role, reason }) => {
-          await change(accountChange, { name, role: Number(role), reason });
-          return `${name} has the role ${roleName(Number(role))}.`;
+          await change(accountChange, { name, role: roleOf(role), reason });
+          return `${name} has the role ${role}.`;
         }}
       >
         This also applies to open sessions and to tokens.{" "}
