@@ -222,8 +222,9 @@ def the_guides_commands_work(world):
 def bad_input_is_named(world):
     done = world.node.cli("suppression", "import", "-", check=False,
                           input_text="email,name\ngood@bad.test,A\nnonsense,B\n@bad.test,C\nshort@bad.test\n")
-    expect(done.returncode == 1 and done.stdout.startswith("1 added"), done.stdout + done.stderr)
-    expect_equal(sorted(re.findall(r"standard input:(\d+)", done.stderr)), ["3", "4", "5"], done.stderr)
+    expect(done.returncode == 1 and done.stdout.startswith("2 added"), done.stdout + done.stderr)
+    expect_equal(sorted(re.findall(r"standard input:(\d+)", done.stderr)), ["3", "4"], done.stderr)
+    expect("policy's suppressions" in done.stderr, done.stderr)
     for arguments, words in ((("add", "x@bad.test", "--user", "nobody"), "no user"),
                              (("add", "x@bad.test", "--stream", "none"), "no stream"),
                              (("add", "x@bad.test", "--note", "x" * 201), "the limit is 200"),
