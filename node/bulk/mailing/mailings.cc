@@ -14,9 +14,13 @@
 #include "node/bulk/mailing/mailing_views.h"
 #include "node/bulk/mailing/mailing_warnings.h"
 #include "node/common/campaign_id.h"
+#include "node/inbound/api/json.h"
+#include "node/inbound/api/json_writer.h"
+#include "node/inbound/streams/provider_fields.h"
 #include "node/inbound/streams/streams.h"
 #include "node/replication/groups/waiter.h"
 #include "node/security/auth/users.h"
+#include "smtp/compose/draft.h"
 
 namespace holdfast::node {
 namespace {
@@ -75,6 +79,74 @@ absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view u
   return drafts;
 }
 
+// Reads and removes the control fields that are not meant for the route's next hop.
+absl::StatusOr<ProviderOptions> TakeControlHeaders(
+    const RouteSettings& route, bool allows_tags,
+    google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers) {
+  ProviderOptions options;
+  for (auto header = headers.begin(); header != headers.end();) {
+    const std::optional<MailProvider> provider = ProviderOfField(header->name());
+    if (!provider || LeadsToProvider(route, *provider)) {
+      ++header;
+      continue;
+    }
+    if (!ReadProviderField(header->name(), header->value(), &options).ok() || options.send_at ||
+        options.test_mode || options.ignores_opt_outs || (!allows_tags && !options.tags.empty())) {
+      return BadParameter(format("headers/{}", header->name()),
+                          "a mailing cannot honour this provider's field; remove it");
+    }
+    header = headers.erase(header);
+  }
+  return options;
+}
+
+// The members of `metadata` take precedence. Invalid JSON is left for the check of the request.
+std::string WithControlValues(const std::string& metadata, const TextByName& values) {
+  if (values.empty()) return metadata;
+  absl::StatusOr<JsonValue> object =
+      ReadObjectField("metadata", metadata.empty() ? "{}" : metadata);
+  if (!object.ok()) return metadata;
+  for (const auto& [name, value] : values) {
+    if (object->Find(name) == nullptr)
+      object->items.push_back({JsonValue::Kind::kString, name, value, {}});
+  }
+  return JsonWriter().Value(*object).Take();
+}
+
+// `metadata`: the mailing's.
+absl::Status TakeRecipientControls(const MailingParts& parts, const std::string& from,
+                                   const std::string& metadata, RequestRecipients& recipients) {
+  if (!parts.level.Speaks(kProviderFieldsLevel)) return absl::OkStatus();
+  const RouteSettings route = parts.policy.Current()->RouteFor("*", from);
+  for (admin::MailingRecipient& one : recipients) {
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const ProviderOptions options,
+        TakeControlHeaders(route, /*allows_tags=*/false, *one.mutable_headers()));
+    if (options.metadata.empty()) continue;
+    one.set_metadata(
+        WithControlValues(one.metadata().empty() ? metadata : one.metadata(), options.metadata));
+  }
+  return absl::OkStatus();
+}
+
+// Turns the providers' control fields into the request's own tags and metadata.
+absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
+    const MailingParts& parts, admin::CreateMailingRequest request) {
+  const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(request.content().from());
+  if (!from.ok() || !parts.level.Speaks(kProviderFieldsLevel)) return request;
+  const RouteSettings route = parts.policy.Current()->RouteFor("*", from->address);
+  HOLDFAST_ASSIGN_OR_RETURN(const ProviderOptions options,
+                            TakeControlHeaders(route, /*allows_tags=*/true,
+                                               *request.mutable_content()->mutable_headers()));
+  for (const std::string& tag : options.tags) {
+    if (std::count(request.tags().begin(), request.tags().end(), tag) == 0) request.add_tags(tag);
+  }
+  request.set_metadata(WithControlValues(request.metadata(), options.metadata));
+  HOLDFAST_RETURN_IF_ERROR(TakeRecipientControls(parts, from->address, request.metadata(),
+                                                 *request.mutable_recipients()));
+  return request;
+}
+
 // One call that changes a mailing.
 class MailingWrite {
  public:
@@ -82,7 +154,7 @@ class MailingWrite {
                admin::MailingResponse* response)
       : parts_(parts), store_(store), caller_(caller), response_(*response) {}
 
-  absl::Status Create(const admin::CreateMailingRequest& request, MailingWarnings& warnings);
+  absl::Status Create(const admin::CreateMailingRequest& given, MailingWarnings& warnings);
   absl::Status AddBatch(const admin::AddMailingBatchRequest& request,
                         const MailingWarnings& warnings);
   absl::Status Start(const admin::StartMailingRequest& request);
@@ -357,24 +429,26 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
   return absl::OkStatus();
 }
 
-absl::Status MailingWrite::Create(const admin::CreateMailingRequest& request,
+absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
                                   MailingWarnings& warnings) {
   HOLDFAST_RETURN_IF_ERROR(CheckLevel());
-  const std::string user = caller_.user.value_or(UserName(request.user()));
-  if (user.empty() && (caller_.user || !request.user().empty())) {
+  const std::string user = caller_.user.value_or(UserName(given.user()));
+  if (user.empty() && (caller_.user || !given.user().empty())) {
     return absl::InvalidArgumentError("user: the name is not valid");
   }
-  const bool has_key = !request.idempotency_key().empty() && !request.dry_run();
-  const std::string digest = MailingDigest(request);
+  const bool has_key = !given.idempotency_key().empty() && !given.dry_run();
+  const std::string digest = MailingDigest(given);
   const std::string scope = UserIdScope(*parts_.records.Current(), user);
-  HOLDFAST_ASSIGN_OR_RETURN(
-      id_, ParseMailingId(has_key ? HashedMailingId(scope, request.idempotency_key())
-                                  : parts_.next_queue_id()));
+  HOLDFAST_ASSIGN_OR_RETURN(id_,
+                            ParseMailingId(has_key ? HashedMailingId(scope, given.idempotency_key())
+                                                   : parts_.next_queue_id()));
   if (has_key) {
     // A repeat gets its answer even if the limits or the time would refuse the request by now.
     HOLDFAST_ASSIGN_OR_RETURN(const bool is_repeat, AdoptEarlier(digest));
     if (is_repeat && response_.mailing().state() != "draft") return absl::OkStatus();
   }
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::CreateMailingRequest request,
+                            WithoutControlHeaders(parts_, given));
   admin::StartMailingRequest start;
   if (request.has_start_at()) *start.mutable_start_at() = request.start_at();
   if (request.has_not_after()) *start.mutable_not_after() = request.not_after();
@@ -490,10 +564,12 @@ absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request
   HOLDFAST_ASSIGN_OR_RETURN(template_, store_.ReadTemplate(home, row));
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
                             smtp::MessageTemplate::Parse(template_));
+  RequestRecipients rows = request.recipients();
+  HOLDFAST_RETURN_IF_ERROR(TakeRecipientControls(parts_, definition_.envelope().from_address(),
+                                                 definition_.envelope().metadata(), rows));
   const RecipientRules rules = RulesFor(request.skip_invalid(), /*keep_duplicates=*/false);
-  HOLDFAST_ASSIGN_OR_RETURN(
-      const StoredRecipients recipients,
-      CheckMailingRecipients(compiled, request.recipients(), rules, &response_));
+  HOLDFAST_ASSIGN_OR_RETURN(const StoredRecipients recipients,
+                            CheckMailingRecipients(compiled, rows, rules, &response_));
   if (!caller_.user) {
     HOLDFAST_RETURN_IF_ERROR(
         warnings.FindSuppressed(owner_.user, owner_.stream, recipients, &response_));

@@ -12,6 +12,7 @@
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/streams/stream_fields.h"
 #include "smtp/mime/header_fields.h"
+#include "smtp/mime/trace_header.h"
 #include "smtp/protocol/reply.h"
 
 namespace holdfast::node {
@@ -64,7 +65,8 @@ ScannedHeader ScanForControls(std::string_view content) {
     }
     if (const std::optional<MailProvider> provider = ProviderOfField(field->name)) {
       header.controls.push_back({*provider, *field, begin, content.size() - rest.size()});
-    } else if (smtp::EqualsIgnoreCase(field->name, "DKIM-Signature")) {
+    } else if (smtp::EqualsIgnoreCase(field->name, "DKIM-Signature") ||
+               smtp::EqualsIgnoreCase(field->name, "ARC-Message-Signature")) {
       header.signatures.push_back(field->text);
     } else if (smtp::EqualsIgnoreCase(field->name, "X-Listmonk-Campaign")) {
       header.listmonk_campaign = Trimmed(field->text);
@@ -110,6 +112,18 @@ absl::Status CheckFieldOptions(std::string_view name, const ProviderOptions& opt
   return absl::OkStatus();
 }
 
+void ReplaceDateField(absl::Time date, std::string& content) {
+  for (std::string_view rest = content; StartsWithField(rest);) {
+    const size_t begin = content.size() - rest.size();
+    const std::optional<smtp::HeaderField> field = smtp::TakeField(rest);
+    if (!field) return;
+    if (!smtp::EqualsIgnoreCase(field->name, "Date")) continue;
+    content.replace(begin, content.size() - rest.size() - begin,
+                    format("Date: {}\r\n", smtp::Rfc5322Date(date)));
+    return;
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
@@ -139,6 +153,12 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
     copied = end;
   }
   if (fields.content) fields.content->append(content.substr(copied));
+  const absl::Time send_at = fields.options.send_at.value_or(envelope.received);
+  if (send_at > envelope.received && !signed_names.contains("date")) {
+    // Mail programs sort by this field, and SMTP libraries set it to the time of submission.
+    if (!fields.content) fields.content.emplace(content);
+    ReplaceDateField(std::max(send_at, envelope.release_at.value_or(send_at)), *fields.content);
+  }
   return fields;
 }
 

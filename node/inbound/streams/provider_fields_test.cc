@@ -90,5 +90,24 @@ TEST(ProviderFieldsTest, SignedFieldsAndForwardedMailAreUnchanged) {
   EXPECT_EQ(EffectOf("X-Mailgun-Sending-Ip: 192.0.2.1\r\nX-Mailgun-Sid: 1"), "kept");
 }
 
+TEST(ProviderFieldsTest, SchedulingReplacesAnUnsignedDate) {
+  const PolicySnapshot policy(1, ReadPolicy("").settings);
+  smtp::Envelope envelope;
+  envelope.recipients.emplace_back().destination = "direct.example";
+  const auto scheduled = [&](const std::string& rest) {
+    return TakeProviderFields("X-SMTPAPI: {\"send_at\": 60}\r\n" + rest, envelope, policy)
+        .value()
+        .content.value_or("");
+  };
+  const std::string plain = "date: a\r\n b\r\n\r\nDate: text\r\n";
+  EXPECT_EQ(scheduled(plain), "Date: Thu, 01 Jan 1970 00:01:00 +0000\r\n\r\nDate: text\r\n");
+  for (const std::string_view name : {"DKIM-Signature", "ARC-Message-Signature"}) {
+    const std::string covered = format("{}: h=From:Date; b=1\r\n{}", name, plain);
+    EXPECT_EQ(scheduled(covered), covered);
+  }
+  envelope.received = absl::FromUnixSeconds(61);
+  EXPECT_EQ(scheduled(plain), plain);
+}
+
 }  // namespace
 }  // namespace holdfast::node

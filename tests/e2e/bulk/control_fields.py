@@ -48,6 +48,16 @@ def labels_reach_events_and_not_recipients(world):
         expect_equal((event["tags"], json.loads(event["metadata"])), (["one", "two"], {"order": "7"}), address)
 
 
+def a_mailing_takes_its_labels(world):
+    address = "mailing@people.test"
+    answer = mailing(world, address, tags=["one"], metadata={"a": "1"}, headers={
+        "X-PM-Tag": "two", "X-Mailgun-Track": "yes", "X-Mailgun-Variables": '{"a": 2, "b": 3}'})
+    expect_equal(answer.status, 202, answer.body)
+    content, event = world.wait_for(address)[0].content, reports.wait_event(world, "delivered", address)
+    expect(b"X-PM-" not in content and b"X-Mailgun-" not in content, content)
+    expect_equal((event["tags"], json.loads(event["metadata"])), (["one", "two"], {"a": "1", "b": "3"}), "the labels")
+
+
 def refusals_name_the_field(world):
     for field in (BATCH, "X-Mailgun-Template-Name: a", 'X-SMTPAPI: {"asm_group_id": 1}', 'X-MC-MergeVars: {"a": 1}'):
         name, value = field.replace("\r\n", "").split(": ", 1)
@@ -93,7 +103,7 @@ def scheduled_mail_waits_and_has_that_date(world):
         expect(record.at - start > 3.9, f"{name} came early")
         dates[name], = email.message_from_bytes(record.content).get_all("Date")
     expect_equal(dates["own"], own, "the client's own date")
-    for name in ("hold", "json", "mime"):
+    for name in ("hold", "mailgun", "sendgrid", "json", "mime"):
         expect(email.utils.parsedate_to_datetime(dates[name]).timestamp() >= release, f"{name}: {dates[name]}")
 
 
@@ -165,7 +175,7 @@ def an_upgrade():
 def main():
     counter = cases.from_arguments(__doc__)
     with World(policy=POLICY) as world:
-        for case in (labels_reach_events_and_not_recipients, refusals_name_the_field,
+        for case in (labels_reach_events_and_not_recipients, a_mailing_takes_its_labels, refusals_name_the_field,
                      a_dropped_message_is_not_delivered, scheduled_mail_waits_and_has_that_date,
                      a_password_reset_passes_an_unsubscribe, fields_for_others_are_left_alone,
                      listmonk_learns_its_campaign):
