@@ -120,6 +120,7 @@ function valueAxis(text: Measure["text"]): [uPlot.Scale, uPlot.Axis] {
 }
 
 function tickText(seconds: number): string {
+  if (seconds % 60) return "";
   const text = fullTime(seconds * 1000);
   return text.endsWith("00:00:00")
     ? dayName.format(new Date(text.slice(0, 10)))

@@ -65,7 +65,7 @@ export function valueText({ of, text = count }: Measure, point: SeriesPoint | un
 /** In seconds since 1970. */
 export const startOf = (point: SeriesPoint | undefined) => Number(point?.begins?.seconds ?? 0);
 
-export const POINTS_MIN = 20;
+export const POINTS_MIN = 5;
 
 /** Drops the time before the statistics began, so that a young cluster fills its chart. */
 export function fitted(points: SeriesPoint[]): SeriesPoint[] {
