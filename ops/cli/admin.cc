@@ -1,5 +1,6 @@
 // `holdfast console` and `holdfast admin ...`: access to the web console.
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <absl/time/clock.h>
 
 #include <CLI/CLI.hpp>
@@ -32,10 +33,13 @@ void PrintConsoleLink(Session& session, const admin::ConsoleLink& link) {
   if (colon == std::string::npos) return;
   // Printed in any case, because sudo hides SSH_CONNECTION.
   const std::string host = address.substr(0, colon);
+  // The node's hostname may be an address literal, which ssh takes only without its brackets.
+  const std::string server =
+      absl::StrReplaceAll(link.hostname(), {{"[IPv6:", ""}, {"[", ""}, {"]", ""}});
   session.err() << format(
       "From another machine, open a tunnel first{}:\n  ssh -N -L {} {}\n",
       host == "127.0.0.1" ? "" : format(", and replace {} in the link with localhost", host),
-      ShellWord(format("{}:{}", address.substr(colon + 1), address)), ShellWord(link.hostname()));
+      ShellWord(format("{}:{}", address.substr(colon + 1), address)), ShellWord(server));
 }
 
 void PrintInvitation(Session& session, const std::string& name, const admin::ConsoleLink& link) {
