@@ -3,6 +3,7 @@ import { here, navigate, useParams } from "@/lib";
 import { ErrorNotice, Page, Segments, Tabs } from "@/ui";
 import { MessagePanel } from "../messages/MessagePanel";
 import { attempt, FilterBar } from "../queue/FilterBar";
+import { checkNames } from "../queue/filter";
 import { Letters } from "./Letters";
 import { Redeliveries } from "./Redeliveries";
 import { KINDS, selectionOf } from "./selection";
@@ -20,7 +21,10 @@ const FIELDS = {
 function FilteredLetters() {
   const params = useParams();
   const [opened] = useState(Date.now);
-  const { value: selection, error } = attempt(() => selectionOf(params, opened));
+  const { value: selection, error } = attempt(() => {
+    checkNames(params, FIELDS, ["id", "kind", "tab"]);
+    return selectionOf(params, opened);
+  });
   return (
     <>
       <FilterBar fields={FIELDS} conditions={params} check={selectionOf}>

@@ -3,7 +3,7 @@ import { href, useParams } from "@/lib";
 import { Empty, ErrorNotice, Page } from "@/ui";
 import { attempt, FilterBar } from "../queue/FilterBar";
 import { QUEUE_FIELDS } from "../queue/fields";
-import { conditionsOf, filterOf } from "../queue/filter";
+import { checkNames, conditionsOf, filterOf } from "../queue/filter";
 import { QueuedMessages } from "../queue/QueuedMessages";
 import { QueuedPanel } from "../queue/QueuedPanel";
 
@@ -11,7 +11,10 @@ export default function QuarantinePage() {
   const params = useParams();
   const narrowed = conditionsOf(params, QUEUE_FIELDS);
   const conditions = { ...narrowed, quarantined: "on" };
-  const { error } = attempt(() => filterOf(conditions));
+  const { error } = attempt(() => {
+    checkNames(params, QUEUE_FIELDS, ["id"]);
+    return filterOf(conditions);
+  });
   return (
     <Page
       title="Quarantine"

@@ -28,6 +28,8 @@ async function countCopies(asked: KeptSelection, signal: AbortSignal) {
 
 export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
   const [include, setInclude] = useState<string[]>([]);
+  // After Stop or an error, a second job would send the same mail again.
+  const [begun, setBegun] = useState("");
   const { counted, error } = useDryRun(
     (signal) => countCopies({ ...selection, include }, signal),
     include.join(),
@@ -48,11 +50,16 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
   return (
     <FormDialog
       title={`Redeliver ${counted ? plural(messages, "message") : "messages"}`}
-      submit="Redeliver"
+      submit={begun ? "Continue" : "Redeliver"}
       disabled={messages === 0}
       fields={{
-        reason: REASON,
-        to: { label: "Deliver to", placeholder: "The original recipients", inputMode: "email" },
+        reason: { ...REASON, readOnly: Boolean(begun) },
+        to: {
+          label: "Deliver to",
+          placeholder: "The original recipients",
+          inputMode: "email",
+          readOnly: Boolean(begun),
+        },
       }}
       command={({ to, reason }) =>
         holdfast("redeliver", selection.queueIds, {
@@ -64,11 +71,13 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
         })
       }
       run={async (values, task) => {
+        if (begun) return runJob(begun, task);
         const { job } = await change(Kept.method.redeliverBegin, {
           ...values,
           selection: counted?.selection,
           partial,
         });
+        setBegun(job);
         return runJob(job, task);
       }}
     >
@@ -80,6 +89,7 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
         {OPTIONAL.map(([counter, name, text]) => {
           const skipped = sum((page) => page.skipped?.[counter]);
           return (
+            !begun &&
             (skipped > 0 || include.includes(name)) && (
               <Field
                 key={name}

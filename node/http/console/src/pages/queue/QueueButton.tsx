@@ -7,11 +7,13 @@ import {
   FormDialog,
   Incomplete,
   Loading,
+  MailingLink,
+  Notice,
   openDialog,
   REASON,
 } from "@/ui";
 import { type Conditions, filterOf, optionsOf } from "./filter";
-import { type Tally, tally } from "./tally";
+import { exceeds, type Tally, tally } from "./tally";
 import { typedCount, useDryRun } from "./useDryRun";
 import { VERBS, type Verb } from "./verbs";
 
@@ -29,6 +31,21 @@ function amount({ messages, mailings }: Tally): string {
   const also = mailings.length > 0 ? ` and ${plural(mailings.length, "mailing")}` : "";
   return plural(messages, "message") + also;
 }
+
+/** A mailing can have any number of recipients, which the count does not include. */
+const confirmation = ({ messages, mailings }: Tally) =>
+  typedCount(messages) ?? (mailings.length > 0 ? plural(mailings.length, "mailing") : undefined);
+
+const Cancellations = ({ sum }: { sum: Tally }) =>
+  sum.mailings.length > 0 && (
+    <Notice tone="attention" title="These mailings are also cancelled, which cannot be undone:">
+      <div className="row">
+        {sum.mailings.map((id) => (
+          <MailingLink key={id} id={id} />
+        ))}
+      </div>
+    </Notice>
+  );
 
 const Skipped = ({ sum }: { sum: Tally }) => (
   <Incomplete of={sum} also={sum.refused.map(({ queueId, reason }) => `${queueId}: ${reason}`)} />
@@ -57,9 +74,11 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
     dryRun: true,
     toDestination: verb === "reroute" ? ANY_DOMAIN : "",
   };
-  const { counted, error } = useDryRun((signal) =>
-    tally((cursor, { asOf }) => read(method, { ...dryRun, cursor, asOf }, { signal })),
-  );
+  const countMail = (signal: AbortSignal, earlier?: Tally) =>
+    tally((cursor, sum) =>
+      read(method, { ...dryRun, cursor, asOf: (earlier ?? sum).asOf }, { signal }),
+    );
+  const { counted, error } = useDryRun(countMail);
   const destroys = verb === "remove" || verb === "bounce";
   const applies = counted && counted.messages + counted.mailings.length > 0;
   return (
@@ -69,7 +88,7 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
       danger={destroys}
       // With a group missing, the count could be far below what is destroyed.
       disabled={!applies || (destroys && counted.lateGroups.length > 0)}
-      confirm={destroys ? typedCount(counted?.messages) : undefined}
+      confirm={destroys && counted ? confirmation(counted) : undefined}
       fields={{
         via: {
           label: "Use the route of",
@@ -92,6 +111,15 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
         })
       }
       run={async ({ via, reason, purge }, { progress, signal }) => {
+        // `asOf` excludes new mail, but not older mail that was held or deferred since the count.
+        if (destroys && !byId && counted) {
+          const now = await countMail(signal, counted);
+          if (exceeds(now, counted)) {
+            throw new Error(
+              `The filter now matches ${amount(now)}. Open this dialog again to confirm that.`,
+            );
+          }
+        }
         const request = {
           ...selection,
           reason,
@@ -115,9 +143,13 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
         {applies && (
           <p className="soft">
             This affects {plural(counted.recipients, "recipient")}.
+            {counted.recipients > counted.messages &&
+              verb !== "retry" &&
+              " All waiting recipients of a message are included, even if only one matches."}
             {!byId && " Mail that arrives from now on is left alone."}
           </p>
         )}
+        {counted && destroys && <Cancellations sum={counted} />}
         {counted && <Skipped sum={counted} />}
         <ErrorNotice error={error} />
       </div>

@@ -3,7 +3,7 @@ import { Empty, ErrorNotice, Page, Segments } from "@/ui";
 import { AgeTable } from "./AgeTable";
 import { attempt, FilterBar } from "./FilterBar";
 import { QUEUE_FIELDS } from "./fields";
-import { conditionsOf, filterOf } from "./filter";
+import { checkNames, conditionsOf, filterOf } from "./filter";
 import { QueuedMessages } from "./QueuedMessages";
 import { QueuedPanel } from "./QueuedPanel";
 import { VERBS, type Verb } from "./verbs";
@@ -20,7 +20,10 @@ export default function QueuePage() {
   const params = useParams();
   const { id, state = "", destination } = params;
   const conditions = conditionsOf(params, { ...QUEUE_FIELDS, state });
-  const { value: filter, error } = attempt(() => filterOf(conditions));
+  const { value: filter, error } = attempt(() => {
+    checkNames(params, QUEUE_FIELDS, ["id", "state", "by"]);
+    return filterOf(conditions);
+  });
   const isNarrowed = Object.keys(conditions).some((name) => name !== "state");
   return (
     <Page

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ageText, conditionsOf, filterOf } from "./filter";
+import { ageText, checkNames, conditionsOf, filterOf } from "./filter";
 
 test("only a filter without conditions selects everything", () => {
   assert.equal(filterOf(conditionsOf({ id: "X", user: "" }, { user: 1 })).all, true);
@@ -8,6 +8,8 @@ test("only a filter without conditions selects everything", () => {
 });
 
 test("a wrong condition is an error, not a wider filter", () => {
+  checkNames({ sender: "<>", id: "X" }, { sender: 1 }, ["id"]);
+  assert.throws(() => checkNames({ sendr: "<>" }, { sender: 1 }, ["id"]), /sendr/);
   assert.throws(() => filterOf({ state: "hled" }), /hled/);
   assert.throws(() => filterOf({ "older-than": "4" }), /not a duration/);
   assert.throws(() => filterOf({ "newer-than": "0s" }), /out of range/);

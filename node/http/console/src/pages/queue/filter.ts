@@ -21,6 +21,13 @@ export function conditionsOf(params: Conditions, known: object): Conditions {
   );
 }
 
+/** Throws for a misspelled parameter of the route, which would otherwise select more mail. */
+export function checkNames(params: Conditions, fields: object, others: string[]): void {
+  const known = [...Object.keys(fields), ...others];
+  const unknown = Object.keys(params).find((name) => !known.includes(name));
+  if (unknown) throw new Error(`This page's URL has the unknown condition "${unknown}".`);
+}
+
 function age(text: string | undefined): bigint {
   const seconds = text ? parseDuration(text) : 0;
   if (text && (seconds === 0 || !Number.isSafeInteger(seconds))) {

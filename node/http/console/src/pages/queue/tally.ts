@@ -34,3 +34,14 @@ export async function tally(
   } while (cursor);
   return sum;
 }
+
+/** In a busy queue, messages change their state all the time. */
+const GROWTH_MAX = 1.1;
+
+/** Whether a second count is clearly more than the user has agreed to. */
+export function exceeds<T extends Pick<Tally, "messages" | "mailings">>(now: T, agreed: T) {
+  return (
+    now.messages > agreed.messages * GROWTH_MAX ||
+    now.mailings.some((id) => !agreed.mailings.includes(id))
+  );
+}
