@@ -8,7 +8,6 @@
 
 #include "base/text.h"
 #include "node/bulk/mailing/mailing_input.h"
-#include "node/inbound/streams/provider_fields.h"
 #include "smtp/compose/header_writer.h"
 
 namespace holdfast::node {
@@ -62,28 +61,6 @@ void FindForeignTags(std::string_view part, std::string_view text,
   }
 }
 
-absl::Status CheckProviderFields(const admin::CreateMailingRequest& request,
-                                 const RouteSettings& route) {
-  const auto check = [&route](const auto& headers) {
-    for (const admin::MailingHeader& header : headers) {
-      const std::optional<MailProvider> provider = ProviderOfField(header.name());
-      if (!provider || LeadsToProvider(route, *provider)) continue;
-      ProviderOptions options;
-      if (ReadProviderField(header.name(), header.value(), &options).ok() && !options.send_at &&
-          !options.test_mode && !options.ignores_opt_outs) {
-        continue;
-      }
-      return BadParameter(format("headers/{}", header.name()),
-                          "a mailing cannot honour this provider's field; remove it");
-    }
-    return absl::OkStatus();
-  };
-  for (const admin::MailingRecipient& recipient : request.recipients()) {
-    HOLDFAST_RETURN_IF_ERROR(check(recipient.headers()));
-  }
-  return check(request.content().headers());
-}
-
 }  // namespace
 
 std::string ForeignTagsWarning(const admin::MailingContent& content) {
@@ -115,11 +92,6 @@ absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMaili
                       "if, unless, each, with and else need feature level {}; until then, write "
                       "{{{{#name}}}}...{{{{/name}}}}, or {{{{^name}}}} for the opposite",
                       kHandlebarsLevel);
-  }
-  if (parts.level.Speaks(kProviderFieldsLevel)) {
-    const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
-    HOLDFAST_RETURN_IF_ERROR(
-        CheckProviderFields(request, policy->RouteFor("*", compiled.from_address())));
   }
   return compiled;
 }

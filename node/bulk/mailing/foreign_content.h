@@ -1,6 +1,5 @@
 // node/bulk/mailing/foreign_content.h
-// Checks a mailing's content for what was written for another product: merge tags, Handlebars and
-// providers' control fields.
+// Checks a mailing's content for what was written for another product: merge tags and Handlebars.
 // Threads: thread-safe.
 #pragma once
 
@@ -16,9 +15,7 @@ namespace holdfast::node {
 // A warning that names the first merge tags of other products, such as *|FNAME|*. Empty: none.
 std::string ForeignTagsWarning(const admin::MailingContent& content);
 
-// CompileMailing(), and two more checks. Handlebars needs feature level 4. From that level on, a
-// provider's control field that asks for more than labels or tracking is refused, unless the
-// sender's default route leads to that provider.
+// As CompileMailing(), but refuses Handlebars below feature level 4.
 absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMailingRequest& request,
                                                         const MailingParts& parts);
 
