@@ -4,6 +4,7 @@
 #include <atomic>
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <deque>
 #include <thread>
 #include <utility>
 
@@ -23,6 +24,7 @@ constexpr uint64_t kAnonymousBodyBytesMax = 16 << 10;
 // The memory for the requests of all calls, in multiples of admin.message_bytes_max.
 constexpr uint64_t kHeldMessagesMax = 8;
 constexpr std::chrono::milliseconds kHandlerCheckInterval{20};
+constexpr size_t kChangeIdsMax = 4096;
 
 // Threads with a bounded queue.
 class CallPool {
@@ -137,6 +139,18 @@ class RpcBridge::Impl {
     return std::optional(*caller);
   }
 
+  // A browser sends a POST again by itself if a reused connection breaks before the answer.
+  absl::Status CheckFirstAttempt(std::string_view change_id) {
+    const size_t hash = std::hash<std::string_view>()(change_id);
+    MutexLock lock(mutex_);
+    if (std::ranges::count(change_ids_, hash) > 0) {
+      return absl::UnknownError("the connection broke after this node had received the change");
+    }
+    if (change_ids_.size() >= kChangeIdsMax) change_ids_.pop_front();
+    change_ids_.push_back(hash);
+    return absl::OkStatus();
+  }
+
   absl::Status Enqueue(ForwardedCall call, std::shared_ptr<ResponsePipe> pipe) {
     const absl::Status busy = Busy(call);
     // A call stays in the queue when its connection, which has accounted for the body, is closed.
@@ -191,6 +205,8 @@ class RpcBridge::Impl {
   std::shared_ptr<grpc::Channel> channel_;
   WebAuthenticator authenticate_;
   std::atomic<bool> running_{false};
+  Mutex mutex_;
+  std::deque<size_t> change_ids_ ABSL_GUARDED_BY(mutex_);  // Their hashes, oldest first.
   ByteBudget memory_;
   CallPool calls_;
   CallPool searches_;
@@ -228,6 +244,10 @@ class RpcBridge::Service final : public HttpService {
     const ConnectCodec codec = call.codec;
     call.body = std::move(request.body);
     absl::Status status = Check(head, request, &call);
+    const std::optional<std::string_view> change_id = request.Header("holdfast-change-id");
+    if (status.ok() && change_id && call.web->caller()) {
+      status = bridge_.CheckFirstAttempt(*change_id);
+    }
     if (status.ok()) status = bridge_.Enqueue(std::move(call), pipe);
     if (!status.ok()) pipe->Send(codec.Error(status));
   }

@@ -25,6 +25,18 @@ export const stories = {
     assert.equal(calls, 1);
   },
 
+  async "a change that the browser sends again is refused"({ user, page }) {
+    await page.route("**/SuppressionAdd", async (route) => {
+      await route.fetch();
+      await route.continue();
+    });
+    await user.go("Suppressions");
+    await user.click("Add suppression");
+    await user.fill("Address", "twice@inbox.example");
+    await user.click("Suppress");
+    await user.sees("The outcome is unknown");
+  },
+
   async "stale data stays, with links to the other nodes"({ user, page, cluster }) {
     await user.go("Mailings");
     await user.row("Spring catalogue").waitFor();

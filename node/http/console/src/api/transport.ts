@@ -54,8 +54,11 @@ export async function change<I extends DescMessage, O extends DescMessage>(
   input: MessageInitShape<I>,
   { timeoutMs = CHANGE_TIMEOUT_MS } = {},
 ): Promise<MessageShape<O>> {
+  // The node refuses a repeated id, because the browser itself may send the request again.
+  const headers = { "Holdfast-Change-Id": `${Date.now()}-${Math.random()}` };
   try {
-    return await read(method, input, { timeoutMs });
+    const call = transport.unary(method, undefined, timeoutMs, headers, input);
+    return (await call.catch(checkSession)).message;
   } catch (error) {
     throw isRefusal(error) ? error : new OutcomeUnknown(errorText(error), { cause: error });
   }
