@@ -29,7 +29,7 @@ export function AddressSuppressions({ address }: { address: string }) {
       <Text>
         {[
           label(entry.reason),
-          entry.owner && `user ${entry.owner}`,
+          entry.owner === "*" ? "for all senders" : entry.owner && `user ${entry.owner}`,
           entry.stream && `stream ${entry.stream}`,
         ]
           .filter(Boolean)
