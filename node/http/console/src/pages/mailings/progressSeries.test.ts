@@ -9,10 +9,10 @@ const point = (seconds: bigint, delivered: number) =>
 
 test("a mailing's chart shows each interval, and the pause between them", () => {
   const { points, total } = progressSeries([
-    point(80n, 0),
-    point(88n, 5),
-    point(96n, 5),
-    point(99n, 7),
+    point(640n, 0),
+    point(704n, 5),
+    point(768n, 5),
+    point(771n, 7),
   ]);
   assert.deepEqual(
     points.slice(0, 4).map(({ counts }) => counts?.delivered),

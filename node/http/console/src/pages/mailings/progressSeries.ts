@@ -4,6 +4,7 @@ import { SeriesResponseSchema } from "@proto/overview_pb";
 import { POINTS_MIN } from "@/charts/series";
 
 const BARS_MAX = 64;
+const STEP_SECONDS_MIN = 64;
 
 /** Turns running totals into equal steps. The node's intervals are powers of two, and stay whole. */
 export function progressSeries(progress: MailingProgress[]) {
@@ -11,7 +12,8 @@ export function progressSeries(progress: MailingProgress[]) {
   const first = totals[0]?.at ?? 0;
   const last = totals.at(-1)?.at ?? 0;
   const interval = (totals[1]?.at ?? first) - first;
-  const step = 2 ** Math.ceil(Math.log2(Math.max(1, interval, (last - first) / BARS_MAX)));
+  const step =
+    2 ** Math.ceil(Math.log2(Math.max(STEP_SECONDS_MIN, interval, (last - first) / BARS_MAX)));
   const start = first - (first % step);
 
   const by = (time: number) =>
