@@ -135,7 +135,7 @@ def by_refresh_tokens(directory: str, back: sink_module.Sink) -> str:
         cases.wait_until(go_on, 60, "refresh tokens that were replaced")
         sent = sum(sender.sent for sender in senders)
         cases.wait_until(lambda: len(behind.records()) >= sent and nodes.queue_empty(), 60,
-                         lambda: f"{len(behind.records())} of {sent}; {out_login.warnings(nodes.nodes[0])}")
+                         lambda: f"{len(behind.records())} of {sent}; {list(map(out_login.warnings, nodes.nodes))}")
         expect_equal([record for record in back.records() if not record.sender], [], "notices")
         listed = json.loads(nodes.nodes[2].cli("secret", "list", "--output", "json").stdout)
         actors = {one["name"]: one["actor"] for one in listed["secrets"]}
