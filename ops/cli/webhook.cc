@@ -63,8 +63,13 @@ struct WebhookOptions {
     AddText(verb, "format", settings.mutable_format(),
             "standard (default), mailgun, or listmonk, which reads USER:TOKEN of its API user from "
             "standard input");
-    AddText(verb, "authority", &authority_file,
-            "PEM certificate of the private CA that verifies the receiver");
+    verb->add_option_function<std::string>(
+        "--receiver-authority",
+        [this](const std::string& file) {
+          request.add_fields("authority");
+          authority_file = file;
+        },
+        "PEM certificate of the private CA that verifies the receiver");
     verb->add_option("--basic-auth", basic_user,
                      "user for Basic authentication; the password is read from standard input")
         ->excludes("--secret-stdin");
@@ -84,7 +89,7 @@ struct WebhookOptions {
     const char* problem = nullptr;
     const bool is_listmonk = request.settings().format() == "listmonk";
     if (!authority_file.empty() && authority->empty()) {
-      problem = "the file of --authority is empty";
+      problem = "the file of --receiver-authority is empty";
     } else if (basic_user.find(':') != std::string::npos) {
       problem = "--basic-auth takes only the user; the password is read from standard input";
     } else if (!basic_user.empty()) {
@@ -162,7 +167,7 @@ void AddWebhookUpdate(CLI::App* webhook, Session& session) {
           "undo --allow-http")
       ->excludes("--allow-http");
   verb->footer(
-      "An empty value removes --user, --stream or --authority.\n\n"
+      "An empty value removes --user, --stream or --receiver-authority.\n\n"
       "Examples:\n"
       "  holdfast webhook change crm --url https://crm.example/events --types all");
   session.OnChange(verb,

@@ -93,7 +93,7 @@ def bad_input(world):
                              (["add", "a b", url], "name"), (["add", "a", url, "--types", "opened"], "event type"),
                              (["add", "a", url, "--user", "nobody"], "no user"),
                              (["add", "a", url, "--connections-max", "101"], "at most 100"),
-                             (["add", "a", url, "--authority", str(GUIDE)], "PEM"),
+                             (["add", "a", url, "--receiver-authority", str(GUIDE)], "PEM"),
                              (["add", "a", url, "--basic-auth", "a:b"], "only the user"),
                              (["change", "a", "--url", url], "no webhook"),
                              (["add", "a", url, "--format", "xml"], "format"), (["resume", "a"], "no webhook")):
@@ -297,7 +297,7 @@ def https():
             cases.wait_until(lambda: "delivered" in {event["type"] for event in crm.events()}, SECONDS, "the event")
             wait_state(world, "other", "failing", "certificate")
             expect_equal(other.posts, [], "posts to the untrusted receiver")
-            world.node.cli("webhook", "change", "other", "--authority", str(untrusted[0]))
+            world.node.cli("webhook", "change", "other", "--receiver-authority", str(untrusted[0]))
             cases.wait_until(other.events, SECONDS, "events, with the private CA")
             world.node.cli("webhook", "add", "many", f"{crm.url}/many", "--format", "mailgun")
             send(world, "shared", 20)
