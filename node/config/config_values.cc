@@ -121,7 +121,9 @@ std::optional<std::string> NearestName(std::string_view word,
   for (const std::string& candidate : candidates) {
     const size_t edits = EditDistance(word, candidate);
     const bool contains = word.size() >= 3 && candidate.find(word) != std::string::npos;
-    const size_t score = contains ? std::min<size_t>(edits, 2) : edits;
+    // Two swapped letters are the likeliest mistake: `stauts` means `status`, not `stats`.
+    const bool swapped = edits == 2 && std::ranges::is_permutation(word, candidate);
+    const size_t score = swapped ? 0 : contains ? std::min<size_t>(edits, 2) : edits;
     if (score < nearest_edits && score < candidate.size()) {
       nearest = candidate;
       nearest_edits = score;
