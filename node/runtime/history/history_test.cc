@@ -339,10 +339,11 @@ TEST_F(HistoryTest, AConsumerHearsWhatIsMissing) {
   EventFeed feed(*history, EventFeed::Positions{{kMailGroup, {2, 0}}});
   const auto missing = feed.Next();
   ASSERT_TRUE(missing.ok());
-  ASSERT_EQ(missing->size(), 1u);
+  ASSERT_EQ(missing->size(), 2u);
   EXPECT_EQ(missing->front().type(), "missing");
   EXPECT_THAT(missing->front().text(), HasSubstr("available"));
-  EXPECT_THAT(Drain(feed), ElementsAre("3-6-0"));
+  EXPECT_EQ(missing->back().id(), "3-6-0");
+  EXPECT_THAT(Drain(feed), IsEmpty());
 }
 
 TEST_F(HistoryTest, ResumesAfterAFailedWriteAndRecordsTheGap) {
