@@ -125,6 +125,7 @@ nav:
       - queue: source/queue/README.md
       - node/common: source/node/common/README.md
       - node/config: source/node/config/README.md
+      - node/lists: source/node/lists/README.md
       - node/replication: source/node/replication/README.md
       - node/security: source/node/security/README.md
       - node/inbound: source/node/inbound/README.md
@@ -133,6 +134,7 @@ nav:
       - node/bulk: source/node/bulk/README.md
       - node/runtime: source/node/runtime/README.md
       - node/http: source/node/http/README.md
+      - node/http/console: source/node/http/console/README.md
       - node/admin: source/node/admin/README.md
       - tests: source/tests/README.md
       - tests/raft/core: source/tests/raft/core/README.md
