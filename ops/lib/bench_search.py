@@ -142,7 +142,7 @@ def search_stored(count: int, runs: int) -> None:
         cases.expect_equal((filler.returncode, len(mails)), (0, count), "exit code and messages of history_rows")
         node.start()
         cases.wait_until(lambda: len(list(folder.glob("*.journal"))) == 1, SECONDS, "full journals are sealed")
-        found(node, "", 1)  # The node sorts the journal's index in the second after its start.
+        found(node, "since:30d", 1)  # The node sorts the journal's index in the second after its start.
         size = sum(path.stat().st_size for path in folder.iterdir())
         print(f"{count:,} stored, in {len(list(folder.glob('*.sst')))} segments and a journal, {size >> 20} MiB:")
         measure(node, mails, EXACT, runs)
