@@ -208,7 +208,7 @@ absl::StatusOr<ConsoleSession> ConsoleSessions::BeginWithLink(const std::string&
                       "`holdfast console` for a new one",
                       parts_.node.value());
   }
-  const Link link = *found;
+  const Link link = *found;  // NOLINT(performance-*): the original is erased.
   links_.erase(found);
   SetCookie(call, Cookie::kLink, AddLink(link, kSessionLifetime, &link_sessions_));
   return SessionOf(link.name, link.role, ConsoleSession::LINK,
