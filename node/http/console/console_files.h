@@ -1,5 +1,6 @@
 // node/http/console/console_files.h
 // The files of the web console, which the build embeds in holdfastd.
+// Threads: thread-safe; the files are constants.
 #pragma once
 
 #include <span>
