@@ -247,8 +247,11 @@ std::optional<uint64_t> CorrectTableBlock(std::string& table, uint64_t from, uin
   return std::nullopt;
 }
 
-// db/version_edit.cc. False: the edit cannot be parsed.
-bool ApplyVersionEdit(std::string_view edit, RawManifest* manifest) {
+// db/version_edit.cc. False: the edit cannot be parsed. `needed_logs` has the first log
+// that each column family needs.
+bool ApplyVersionEdit(std::string_view edit, RawManifest* manifest,
+                      std::map<uint64_t, uint64_t>* needed_logs) {
+  constexpr uint64_t kLogNumber = 2, kColumnFamily = 200;
   constexpr uint64_t kDeletedFile = 6, kMinLogToKeep = 10, kNewFile = 103, kEndOfNewFile = 1;
   constexpr uint64_t kIgnorable = 1 << 13, kWalAddition = 8199, kWalDeletion = 8200;
   // The fields after each tag: 'n' is a number, and 's' a string. An ignorable tag has one string.
@@ -257,6 +260,8 @@ bool ApplyVersionEdit(std::string_view edit, RawManifest* manifest) {
       {9, "n"},   {10, "n"},  {200, "n"},      {103, "nnnssnn"}, {201, "s"}, {202, ""},
       {203, "n"}, {300, "n"}, {400, "nnnssn"}, {401, "nnnn"}};
   ByteReader in(edit);
+  uint64_t family = 0;
+  uint64_t log = 0;
   while (!in.AtEnd()) {
     const uint64_t tag = in.Varint();
     std::vector<uint64_t> numbers;
@@ -277,7 +282,11 @@ bool ApplyVersionEdit(std::string_view edit, RawManifest* manifest) {
     if (tag == kWalDeletion || tag == kMinLogToKeep) {
       manifest->first_log = std::max(manifest->first_log, numbers[0]);
     }
+    if (tag == kLogNumber) log = numbers[0];
+    if (tag == kColumnFamily) family = numbers[0];
   }
+  uint64_t& needed = (*needed_logs)[family];
+  needed = std::max(needed, log);
   return true;
 }
 
@@ -391,11 +400,16 @@ void ScanBlobFile(const RawFile& file, const RawVisitor& visit) {
 
 absl::StatusOr<RawManifest> ReadRawManifest(const RawFile& file) {
   RawManifest manifest;
+  std::map<uint64_t, uint64_t> needed_logs;
   bool parsed = file.size > 0;
   HOLDFAST_RETURN_IF_ERROR(ScanWalRecords(file, [&](const WalRecord& edit) {
-    parsed = parsed && edit.verified && ApplyVersionEdit(edit.bytes, &manifest);
+    parsed = parsed && edit.verified && ApplyVersionEdit(edit.bytes, &manifest, &needed_logs);
   }));
   if (!parsed) return absl::DataLossError("empty, or of an unknown format");
+  // RocksDB 7.8 does not raise kMinLogToKeep if a start finds no complete write in the logs.
+  uint64_t oldest = needed_logs[0];
+  for (const auto& [family, log] : needed_logs) oldest = std::min(oldest, log);
+  manifest.first_log = std::max(manifest.first_log, oldest);
   return manifest;
 }
 

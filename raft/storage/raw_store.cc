@@ -25,6 +25,18 @@ bool ParseBodyOfAnyReplica(std::string_view disk_key, BodyKey& key) {
   return ParseBodyDiskKey(disk_key, in.BigEndian(8), key);
 }
 
+// A crash during a start leaves a newer, incomplete manifest, which CURRENT does not name yet.
+const RawFile* ManifestInUse(const std::string& directory,
+                             const std::map<uint64_t, RawFile>& manifests) {
+  std::string named;
+  // If it is unreadable, it names none.
+  (void)rocksdb::ReadFileToString(rocksdb::Env::Default(), directory + "/CURRENT", &named);
+  for (const auto& [number, file] : manifests) {
+    if (named == format("MANIFEST-{:06}\n", number)) return &file;
+  }
+  return manifests.empty() ? nullptr : &manifests.rbegin()->second;
+}
+
 }  // namespace
 
 struct RawStore::Version {
@@ -62,7 +74,7 @@ absl::StatusOr<std::unique_ptr<RawStore>> RawStore::Open(const std::string& dire
   if (store->files_.empty()) {
     return absl::NotFoundError(format("{} has no readable files of a store", directory));
   }
-  store->Scan(manifests.empty() ? nullptr : &manifests.rbegin()->second);
+  store->Scan(ManifestInUse(directory, manifests));
 
   const auto identity = DecodeIdentity(store->Meta(MetaKey(MetaKind::kIdentity)));
   if (absl::IsUnimplemented(identity.status())) return identity.status();

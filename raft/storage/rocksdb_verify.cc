@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstdlib>
 #include <memory>
 #include <numeric>
 #include <utility>
@@ -15,7 +16,11 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "raft/storage/byte_codec.h"
+#include "raft/storage/raw_files.h"
 #include "raft/storage/rocksdb_status.h"
+#include "raft/storage/store_keys.h"
+#include "raft/storage/store_records.h"
+#include "raft/storage/witness.h"
 
 namespace holdfast::raft {
 namespace {
@@ -78,8 +83,9 @@ RecordDamage VerifyRecordBlock(std::string_view block) {
   return is_cut ? RecordDamage::kMayBeCut : RecordDamage::kNone;
 }
 
-// The first damage in a file of records, which may grow meanwhile.
-absl::StatusOr<RecordDamage> VerifyRecordFile(rocksdb::Env& env, const std::string& path) {
+// The first damage in a file of records, which may grow meanwhile, and the end of its block.
+absl::StatusOr<RecordDamage> VerifyRecordFile(rocksdb::Env& env, const std::string& path,
+                                              uint64_t* block_end = nullptr) {
   std::unique_ptr<rocksdb::RandomAccessFile> file;
   const rocksdb::Status opened = env.NewRandomAccessFile(path, &file, rocksdb::EnvOptions());
   if (!opened.ok() && env.FileExists(path).IsNotFound()) return RecordDamage::kNone;
@@ -90,6 +96,7 @@ absl::StatusOr<RecordDamage> VerifyRecordFile(rocksdb::Env& env, const std::stri
     HOLDFAST_RETURN_IF_ERROR(
         FromRocksDb(file->Read(offset, buffer.size(), &block, buffer.data()), path));
     const RecordDamage damage = VerifyRecordBlock(FromSlice(block));
+    if (block_end != nullptr) *block_end = offset + kRecordBlockBytes;
     if (damage != RecordDamage::kNone || block.size() < kRecordBlockBytes) return damage;
   }
 }
@@ -101,6 +108,58 @@ absl::Status DamagedRecordIn(const std::string& path) {
 absl::Status VerifyWholeRecords(rocksdb::Env& env, const std::string& path) {
   HOLDFAST_ASSIGN_OR_RETURN(const RecordDamage damage, VerifyRecordFile(env, path));
   return damage <= RecordDamage::kMayBeCut ? absl::OkStatus() : DamagedRecordIn(path);
+}
+
+// A manifest that was truncated has only valid records.
+absl::Status VerifyOpenManifest(const Engine& engine, rocksdb::Env& env, const std::string& path) {
+  std::vector<std::string> names;
+  uint64_t written = 0;
+  uint64_t found = 0;
+  rocksdb::Status status = engine.db->GetLiveFiles(names, &written, /*flush_memtable=*/false);
+  if (status.ok()) status = env.GetFileSize(path, &found);
+  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, path));
+  return found < written ? DamagedRecordIn(path) : VerifyWholeRecords(env, path);
+}
+
+RawFile RawFileAt(rocksdb::Env& env, const std::string& path) {
+  RawFile file{path};
+  if (!env.GetFileSize(path, &file.size).ok()) file.size = 0;
+  return file;
+}
+
+uint64_t NumberOfLogFile(const std::string& path) {
+  return std::strtoull(&path[path.rfind('/') + 1], nullptr, 10);
+}
+
+// RocksDB takes a record header of zeros for preallocated space, and silently continues with the
+// next block or log (db/log_reader.cc). So recovery can reach the write number `synced` although it
+// has skipped earlier ones. `paths` has the manifest, and then the logs.
+bool PrecedesSyncedWrite(rocksdb::Env& env, const std::vector<std::string>& paths,
+                         const std::string& damaged_log, uint64_t block_end, uint64_t synced) {
+  const std::pair<uint64_t, uint64_t> damage(NumberOfLogFile(damaged_log), block_end);
+  const absl::StatusOr<RawManifest> manifest = ReadRawManifest(RawFileAt(env, paths[0]));
+  if (!manifest.ok() || damage.first < manifest->first_log) return false;
+  const std::string key = MetaKey(MetaKind::kDurableWrite);
+  uint64_t last_before = 0;
+  bool follows = false;
+  for (size_t i = 1; i < paths.size(); ++i) {
+    const uint64_t log = NumberOfLogFile(paths[i]);
+    if (log < manifest->first_log) continue;
+    const RawVisitor visit = [&](const RawRecord& record) {
+      if (record.kind != RawRecord::Kind::kValue || record.key != key) return;
+      const absl::StatusOr<uint64_t> number = DecodeNumber(record.value);
+      if (!number.ok()) return;
+      if (std::pair(log, record.offset) < damage) {
+        last_before = *number;
+      } else if (*number <= synced) {
+        follows = true;
+      }
+    };
+    uint64_t next_sequence = 0;
+    // The caller knows of the damage.
+    ScanWriteAheadLog(RawFileAt(env, paths[i]), &next_sequence, visit).IgnoreError();
+  }
+  return last_before > 0 ? last_before < synced : follows;
 }
 
 absl::Status VerifyTableFile(rocksdb::Env& env, const std::string& path) {
@@ -223,10 +282,15 @@ absl::Status VerifyBeforeOpen(rocksdb::Env& env, const std::string& directory,
   HOLDFAST_ASSIGN_OR_RETURN(auto paths, StoreFilesWith(env, directory, ".log"));
   paths.insert(paths.begin(), manifest);
   for (const std::string& path : paths) {
-    HOLDFAST_ASSIGN_OR_RETURN(const RecordDamage damage, VerifyRecordFile(env, path));
+    uint64_t block_end = 0;
+    HOLDFAST_ASSIGN_OR_RETURN(const RecordDamage damage, VerifyRecordFile(env, path, &block_end));
     // Opening deletes nothing because of a short log. The witness detects that loss afterwards.
     if (damage <= (path == manifest ? RecordDamage::kNone : RecordDamage::kMayBeCut)) continue;
     if (damage == RecordDamage::kAltered || !replays_synced_writes()) return DamagedRecordIn(path);
+    const uint64_t synced = ReadWitness(env, directory).value_or(0);
+    if (path != manifest && PrecedesSyncedWrite(env, paths, path, block_end, synced)) {
+      return DamagedRecordIn(path);
+    }
   }
   return absl::OkStatus();
 }
@@ -249,7 +313,8 @@ absl::StatusOr<FileCheck> VerifyOpenFiles(Engine& engine, const ReadPace& pace) 
   }
   const absl::StatusOr<std::string> manifest = FindManifest(*env, engine.directory, check.repaired);
   HOLDFAST_RETURN_IF_ERROR(NoteFileResult(
-      manifest.ok() ? VerifyWholeRecords(*env, *manifest) : manifest.status(), pace, check));
+      manifest.ok() ? VerifyOpenManifest(engine, *env, *manifest) : manifest.status(), pace,
+      check));
   for (const std::string& path : LiveTablesOf(engine)) {
     if (env->FileExists(path).IsNotFound() && std::ranges::count(LiveTablesOf(engine), path) > 0) {
       check.damaged.push_back(path + ": the file is missing");

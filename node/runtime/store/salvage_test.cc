@@ -188,6 +188,18 @@ TEST_F(SalvageTest, TheLogReplacesLostRows) {
   EXPECT_EQ(mail_[1].envelope().recipients_size(), 1);
 }
 
+TEST_F(SalvageTest, TheManifestOfAnInterruptedStartHidesNoMissingTable) {
+  Fill(kApplied);
+  Restart(/*truncate_log=*/true);
+  const std::string current = Bytes(root_ / "store/CURRENT");
+  const std::string manifest = Bytes(root_ / "store" / current.substr(0, current.size() - 1));
+  const size_t first_record_bytes = 7 + static_cast<unsigned char>(manifest[4]);
+  std::ofstream(root_ / "store/MANIFEST-999999") << manifest.substr(0, first_record_bytes);
+  EXPECT_EQ(Export(), 0) << output_;
+  EXPECT_EQ(ExportWithoutRows(), 3);
+  EXPECT_NE(output_.find(".sst: the file is missing"), std::string::npos) << output_;
+}
+
 TEST_F(SalvageTest, RandomDamageNeverLosesMailSilently) {
   for (uint32_t id = 1; id <= kMessages; ++id) {
     Enqueue(id, id <= 25 ? kApplied : kCommitted);

@@ -78,6 +78,14 @@ class FileDamageTest : public testing::Test {
   FileCheck Verify() {
     return store_->VerifyFiles([](uint64_t) { return true; }).value();
   }
+  void VoteAndCrash() {
+    LogWrite write;
+    write.group = kOnly;
+    write.hard_state = HardState{2, NodeId(1), 4};
+    EXPECT_TRUE(store_->Write({write}).ok());
+    EXPECT_TRUE(store_->Witness().ok());
+    store_.reset();
+  }
   void DeleteAndMove() {
     std::unique_ptr<StateBatch> batch = store_->NewStateBatch(kOnly);
     batch->DeleteBody(Key(4));
@@ -176,6 +184,40 @@ TEST_F(FileDamageTest, ALogThatLostSyncedWritesIsKeptForSalvage) {
   const std::string path = Damage(".log", Content(2), 0xff);
   ExpectNames(world_.Open().status(), path);
   EXPECT_EQ(Find(".log", Content(3)), path);
+}
+
+TEST_F(FileDamageTest, ZerosThatRecoveryWouldSkipAreRefusedBeforeASyncedWrite) {
+  Stop();
+  Start();
+  std::unique_ptr<StateBatch> batch = store_->NewStateBatch(kOnly);
+  batch->Put("row", "a value that is lost");
+  EXPECT_TRUE(store_->CommitState(std::move(batch), {4, 1, std::nullopt}).ok());
+  const std::string path = Find(".log", "a value that is lost");
+  const size_t lost_bytes = Bytes(path).size();
+  VoteAndCrash();
+  // As if the lost writes had filled the first block.
+  const std::string damaged = std::string(32768, '\0') + Bytes(path).substr(lost_bytes);
+  std::ofstream(path) << damaged;
+  ExpectNames(world_.Open().status(), path);
+}
+
+TEST_F(FileDamageTest, ZerosInALogThatAnEarlierStartHasRecoveredAreHarmless) {
+  Stop();
+  std::ofstream(Find(".log")) << std::string(100, '\0');
+  Start();
+  VoteAndCrash();
+  EXPECT_EQ(world_.Open().status(), absl::OkStatus());
+}
+
+TEST_F(FileDamageTest, VerificationFindsATruncatedManifest) {
+  Stop();
+  Start();
+  EXPECT_TRUE(Verify().damaged.empty());
+  const std::string path = Find("MANIFEST");
+  std::filesystem::resize_file(path, Bytes(path).size() - 1);
+  const FileCheck check = Verify();
+  ASSERT_EQ(check.damaged.size(), 1u);
+  EXPECT_TRUE(check.damaged[0].starts_with(path));
 }
 
 TEST_F(FileDamageTest, ADamagedManifestIsRefusedAndNoFileIsDeleted) {
