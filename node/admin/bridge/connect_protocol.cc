@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "node/common/json_string.h"
 #include "node/http/monitor/admin_json.h"
+#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
@@ -90,11 +91,8 @@ absl::Status CheckAllKnown(const protobuf::Message& message) {
 }  // namespace
 
 std::optional<ConnectCodec> ConnectCodec::OfMediaType(std::string_view type) {
-  for (const bool streams : {false, true}) {
-    for (const bool is_json : {false, true}) {
-      const ConnectCodec codec{streams, is_json};
-      if (codec.MediaType() == type) return codec;
-    }
+  for (const ConnectCodec& codec : kConnectCodecs) {
+    if (codec.MediaType() == type) return codec;
   }
   return std::nullopt;
 }
@@ -156,19 +154,25 @@ std::string EndOfConnectStream(const absl::Status& status) {
   return EnvelopeOf(kEndStreamFlag, json.size()) + json;
 }
 
-ApiResponse ConnectProblem(const ApiProblem& problem) {
+absl::Status ConnectStatusOf(const ApiProblem& problem) {
   absl::StatusCode code = absl::StatusCode::kInvalidArgument;
   if (problem.status == 404 || problem.status == 405) code = absl::StatusCode::kUnimplemented;
   if (problem.status == 413 || problem.status == 503) code = absl::StatusCode::kResourceExhausted;
-  return ApiResponse::Json(problem.status, ErrorJson(absl::Status(code, problem.detail)));
+  if (problem.status == 408) code = absl::StatusCode::kAborted;
+  return {code, problem.detail};
+}
+
+ApiResponse ConnectProblem(const ApiProblem& problem) {
+  return ApiResponse::Json(problem.status, ErrorJson(ConnectStatusOf(problem)));
 }
 
 absl::StatusOr<absl::Duration> ReadConnectHeaders(const ApiRequest& request) {
   if (request.Header("connect-protocol-version").value_or("1") != "1") {
     return absl::InvalidArgumentError("Connect-Protocol-Version must be 1");
   }
-  if (request.Header("connect-content-encoding").value_or("identity") != "identity") {
-    return absl::UnimplementedError("the only supported Connect-Content-Encoding is identity");
+  for (const char* const field : {"content-encoding", "connect-content-encoding"}) {
+    if (smtp::EqualsIgnoreCase(request.Header(field).value_or("identity"), "identity")) continue;
+    return MakeStatus(absl::StatusCode::kUnimplemented, "the only supported {} is identity", field);
   }
   const std::optional<std::string_view> text = request.Header("connect-timeout-ms");
   if (!text) return absl::InfiniteDuration();

@@ -38,13 +38,18 @@ struct ConnectCodec {
   ApiResponse Error(const absl::Status& status) const;
 };
 
+inline constexpr ConnectCodec kConnectCodecs[] = {
+    {false, false}, {false, true}, {true, false}, {true, true}};
+
 // The last piece of a stream.
 std::string EndOfConnectStream(const absl::Status& status);
 
-// An error of HTTP itself, such as 405 or 413, which keeps its status.
+// The error of a call that the HTTP server refuses. Its code shows that the call was not run.
+absl::Status ConnectStatusOf(const ApiProblem& problem);
+// The response to a request that is no call: 404, 405 or 415. It keeps its HTTP status.
 ApiResponse ConnectProblem(const ApiProblem& problem);
 
-// Checks the Connect-* header fields, and returns the timeout, which may be infinite.
+// Checks the protocol's header fields, and returns the timeout, which may be infinite.
 absl::StatusOr<absl::Duration> ReadConnectHeaders(const ApiRequest& request);
 
 }  // namespace holdfast::node

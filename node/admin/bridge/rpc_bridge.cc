@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <atomic>
-#include <boost/asio/post.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <deque>
+#include <map>
 #include <thread>
 #include <utility>
 
 #include "base/byte_budget.h"
+#include "node/admin/bridge/call_pool.h"
 #include "node/admin/bridge/forwarded_call.h"
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_call.h"
@@ -25,50 +25,24 @@ constexpr uint64_t kAnonymousBodyBytesMax = 16 << 10;
 constexpr uint64_t kHeldMessagesMax = 8;
 constexpr std::chrono::milliseconds kHandlerCheckInterval{20};
 constexpr size_t kChangeIdsMax = 4096;
+// A call waits for this part of its time, so that its client learns that it was not run.
+constexpr double kQueuedShare = 0.8;
 
-// Threads with a bounded queue.
-class CallPool {
- public:
-  CallPool(uint32_t threads, uint32_t waiting_max)
-      : threads_(threads), calls_max_(threads + waiting_max) {}
+// By media type, which decides the format of errors.
+using RpcRoutes = std::map<std::string, ApiRoute>;
 
-  // False if it is full or stopped.
-  template <typename Task>
-  bool Post(Task task) {
-    MutexLock lock(mutex_);
-    if (calls_ >= calls_max_) return false;
-    if (pool_ == nullptr) pool_ = std::make_unique<boost::asio::thread_pool>(threads_);
-    ++calls_;
-    boost::asio::post(*pool_, [this, task = std::move(task)]() mutable {
-      task();
-      --calls_;
-    });
-    return true;
+RpcRoutes MakeRpcRoutes(uint64_t body_bytes_max) {
+  RpcRoutes routes;
+  for (const ConnectCodec& codec : kConnectCodecs) {
+    ApiRoute& route = routes[codec.MediaType()];
+    route.method = "POST";
+    route.path = kRpcPrefix;
+    route.body_bytes_max = body_bytes_max;
+    route.format_problem = [codec](const ApiProblem& problem) {
+      return codec.Error(ConnectStatusOf(problem));
+    };
   }
-
-  void Stop() {
-    std::unique_ptr<boost::asio::thread_pool> pool;
-    {
-      MutexLock lock(mutex_);
-      calls_max_ = 0;
-      pool.swap(pool_);
-    }
-    if (pool != nullptr) pool->join();
-  }
-
- private:
-  const uint32_t threads_;
-  std::atomic<uint32_t> calls_{0};
-  Mutex mutex_;
-  uint32_t calls_max_ ABSL_GUARDED_BY(mutex_);
-  std::unique_ptr<boost::asio::thread_pool> pool_ ABSL_GUARDED_BY(mutex_);
-};
-
-ApiRoute RpcRoute(uint64_t body_bytes_max) {
-  return {.method = "POST",
-          .path = std::string(kRpcPrefix),
-          .body_bytes_max = body_bytes_max,
-          .format_problem = ConnectProblem};
+  return routes;
 }
 
 // Sets the method and the codec, or returns the refusal.
@@ -104,9 +78,9 @@ class RpcBridge::Impl {
       : settings_(settings),
         clock_(clock),
         memory_(kHeldMessagesMax * settings.message_bytes_max),
-        calls_(settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
-        searches_(settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
-        streams_(settings.threads_max, 0) {}
+        calls_(clock, settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
+        searches_(clock, settings.threads_max, settings.threads_max * kWaitingCallsPerThread),
+        streams_(clock, settings.threads_max, 0) {}
 
   uint64_t message_bytes_max() const { return settings_.message_bytes_max; }
 
@@ -157,11 +131,14 @@ class RpcBridge::Impl {
     std::optional<ByteBudget::Reservation> memory = memory_.TryReserve(call.body.size());
     if (!memory) return absl::ResourceExhaustedError("too many large calls are waiting; try again");
     CallPool& pool = PoolOf(call);
-    auto task = [this, call = std::move(call), pipe = std::move(pipe), memory = std::move(memory),
-                 since = clock_.SinceBoot()]() mutable {
+    const absl::Duration wait_max = std::min(call.timeout * kQueuedShare, kAdminCallTimeoutDefault);
+    auto refuse = [pipe, busy, codec = call.codec] { pipe->Send(codec.Error(busy)); };
+    auto run = [this, call = std::move(call), pipe = std::move(pipe),
+                memory = std::make_shared<ByteBudget::Reservation>(*std::move(memory)),
+                since = clock_.SinceBoot()]() mutable {
       Run(call, clock_.SinceBoot() - since, *pipe);
     };
-    return pool.Post(std::move(task)) ? absl::OkStatus() : busy;
+    return pool.Post(std::move(run), wait_max, std::move(refuse)) ? absl::OkStatus() : busy;
   }
 
  private:
@@ -184,8 +161,10 @@ class RpcBridge::Impl {
   void Run(ForwardedCall& call, absl::Duration waited, ResponsePipe& pipe) const {
     if (pipe.abandoned()) return;
     const auto authorize = [&] { return Authorize(*call.method, call.web->request()).status(); };
-    const bool is_late = waited >= std::min(call.timeout, kAdminCallTimeoutDefault);
-    const absl::Status admitted = is_late ? Busy(call) : authorize();
+    const absl::Status admitted =
+        waited < call.timeout
+            ? authorize()
+            : absl::DeadlineExceededError("Connect-Timeout-Ms passed before the call could start");
     if (!admitted.ok()) return pipe.Send(call.codec.Error(admitted));
     call.timeout -= waited;
     const auto check = [&] {
@@ -211,7 +190,7 @@ class RpcBridge::Impl {
   CallPool calls_;
   CallPool searches_;
   CallPool streams_;
-  CallPool anonymous_{kAnonymousThreads, kAnonymousWaitingMax};
+  CallPool anonymous_{clock_, kAnonymousThreads, kAnonymousWaitingMax};
 };
 
 class RpcBridge::Service final : public HttpService {
@@ -220,7 +199,7 @@ class RpcBridge::Service final : public HttpService {
       : bridge_(bridge),
         pages_(std::move(pages)),
         site_(std::move(site)),
-        route_(RpcRoute(bridge.message_bytes_max())) {}
+        routes_(MakeRpcRoutes(bridge.message_bytes_max())) {}
 
   std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
                                    const ApiRoute** route) const override {
@@ -231,7 +210,7 @@ class RpcBridge::Service final : public HttpService {
       return call.codec.Error(status);
     }
     const bool is_open = call.method->options().GetExtension(admin::web) == admin::WITHOUT_LOGIN;
-    *route = is_open ? &anonymous_route_ : &route_;
+    *route = &(is_open ? anonymous_routes_ : routes_).at(call.codec.MediaType());
     if (head.body_bytes.value_or(0) > (*route)->body_bytes_max) return BodyTooLarge(**route);
     return std::nullopt;
   }
@@ -270,8 +249,8 @@ class RpcBridge::Service final : public HttpService {
   Impl& bridge_;
   const std::unique_ptr<HttpService> pages_;
   const WebSite site_;
-  const ApiRoute route_;
-  const ApiRoute anonymous_route_ = RpcRoute(kAnonymousBodyBytesMax);
+  const RpcRoutes routes_;
+  const RpcRoutes anonymous_routes_ = MakeRpcRoutes(kAnonymousBodyBytesMax);
 };
 
 RpcBridge::RpcBridge(const AdminSettings& settings, const Clock& clock)

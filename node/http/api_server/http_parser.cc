@@ -109,8 +109,9 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
         return MalformedHttp("the only supported Transfer-Encoding is chunked, in HTTP/1.1");
       }
     }
-    if (!smtp::EqualsIgnoreCase(request_.Header("content-encoding").value_or("identity"),
-                                "identity")) {
+    // On lenient listeners only the admin API takes a body, and Connect prescribes another error.
+    if (is_strict_ && !smtp::EqualsIgnoreCase(
+                          request_.Header("content-encoding").value_or("identity"), "identity")) {
       return ApiProblem{415, "unsupported_media_type", "The body must not be compressed."};
     }
     head.expects_continue =

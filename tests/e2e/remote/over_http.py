@@ -6,6 +6,7 @@ administration.py tries every method with every role.
 import base64
 import concurrent.futures
 import contextlib
+import gzip
 import http.client
 import json
 import smtplib
@@ -27,12 +28,14 @@ LARGE_BODY = b"".join(b"%076d\r\n" % line for line in range(70_000))
 
 
 class Node(harness.Node):
-    """Its next hop refuses connections, so mail stays in the queue."""
+    """Its next hop refuses connections, so mail stays in the queue. That of silent.test never greets."""
 
-    def __init__(self):
+    def __init__(self, silent):
+        self.silent = silent
         self.console_port, self.api_port = harness.free_port(), harness.free_port()
         super().__init__(harness.NodeOptions(
-            routes={"*": f"[127.0.0.1]:{harness.free_port()}"}, retry_waits=("5m",),
+            routes={"*": f"[127.0.0.1]:{harness.free_port()}", "silent.test": f"[127.0.0.1]:{silent.getsockname()[1]}"},
+            retry_waits=("5m",),
             node_extra=f'hostname: "relay.test" secrets_key_file: "secrets.key" admin {{ threads_max: {THREADS} }}\n'
                        f'console {{ address: "127.0.0.1:{self.console_port}" url: "{URL_ORIGIN}:443/mail/" }}\n'
                        f'api {{ address: "127.0.0.1:{self.api_port}" }}'))
@@ -60,6 +63,12 @@ def expect_refusal(answer, status, says):
 def raw(client, *arguments, **more):
     with client.post(*arguments, **more) as response:
         return response.status, json.load(response)
+
+
+def expect_stream_error(client, body, code):
+    with client.post("History/Events", body, "application/connect+json") as response:
+        expect_equal(response.status, 200, "the status of a stream")
+        expect_equal(next(connect_client.read_stream(response))["error"]["code"], code, body)
 
 
 def a_call_answers_like_the_cli_and_is_audited(node, anna):
@@ -113,17 +122,25 @@ def bad_requests_name_their_cause(node, anna):
     expect_refusal(anna.with_headers(Connect_Timeout_Ms="soon").call("Admin/Status"), 400, "Connect-Timeout-Ms")
     expect_equal(anna.with_headers(Connect_Timeout_Ms="9" * 10).call("Admin/Status")[0], 200, "the longest timeout")
     for body in (b"", b"{}", connect_client.envelope(b"{}") * 2):
-        with anna.post("History/Events", body, "application/connect+json") as response:
-            expect_equal(next(connect_client.read_stream(response))["error"]["code"], "invalid_argument", body)
+        expect_stream_error(anna, body, "invalid_argument")
     api = connect_client.Client(f"127.0.0.1:{node.api_port}", anna.headers)
     expect_equal(api.call("Admin/Status")[0], 404, "the port of the sending API")
 
 
 def a_refusal_does_not_wait_for_the_body(node, anna):
     for client, method, size, status in ((node.browser(), "Admin/Status", 1 << 20, 401),
-                                         (node.browser(), "Sessions/SessionLogin", 1 << 20, 413),
-                                         (anna, "Admin/Status", 17 << 20, 413)):
+                                         (node.browser(), "Sessions/SessionLogin", 1 << 20, 429),
+                                         (anna, "Admin/Status", 17 << 20, 429)):
         expect_equal(raw(client.with_headers(Content_Length=str(size)), method, None)[0], status, method)
+    expect_stream_error(anna.with_headers(Content_Length=str(17 << 20)), None, "resource_exhausted")
+
+
+def compression_is_unimplemented(_node, anna):
+    body = gzip.compress(b"{}")
+    expect_refusal(raw(anna.with_headers(Content_Encoding="gzip"), "Admin/Status", body), 501, "identity")
+    expect_stream_error(anna.with_headers(Connect_Content_Encoding="gzip"),
+                        b"\1" + connect_client.envelope(body)[1:], "unimplemented")
+    expect_equal(anna.with_headers(Content_Encoding="Identity").call("Admin/Status")[0], 200, "no compression")
 
 
 def a_cookie_works_only_from_the_consoles_pages(node, anna):
@@ -215,6 +232,19 @@ def streams_cannot_take_all_threads(node, anna):
             open_stream(stack, anna)
 
 
+def an_overdue_call_is_refused_while_all_threads_are_busy(node, anna):
+    node.silent.settimeout(60)
+    with concurrent.futures.ThreadPoolExecutor(THREADS) as pool, contextlib.ExitStack() as connections:
+        busy = [pool.submit(anna.call, "Routes/RouteTest", destination="silent.test") for _ in range(THREADS)]
+        for _ in busy:
+            connections.enter_context(node.silent.accept()[0])
+        hurried = anna.with_headers(Connect_Timeout_Ms="300")
+        expect_refusal(hurried.call("Admin/QueueHold", filter={"all": True}, reason="overdue"), 429, "threads_max")
+    expect_equal([call.result()[0] for call in busy], [200] * THREADS, "the calls that had the threads")
+    expect_equal(anna.call("Admin/Status")[0], 200, "the next call")
+    expect("overdue" not in node.cli("audit", "list").stdout, "the refused call was run")
+
+
 def status_and_mail_work_while_30_clients_search(node, anna):
     started, done = threading.Barrier(31), threading.Event()
 
@@ -248,17 +278,17 @@ def an_open_stream_does_not_prevent_a_stop(node, anna):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with Node() as node:
+    with socket.create_server(("127.0.0.1", 0)) as silent, Node(silent) as node:
         node.start()
         node.send()
         anna = node.account("anna", "operator")
         for case in (a_call_answers_like_the_cli_and_is_audited, unknown_fields_change_nothing,
                      an_action_spares_mail_that_arrived_after_its_count,
-                     bad_requests_name_their_cause, a_refusal_does_not_wait_for_the_body,
+                     bad_requests_name_their_cause, a_refusal_does_not_wait_for_the_body, compression_is_unimplemented,
                      a_cookie_works_only_from_the_consoles_pages, a_help_desk_lifts_one_suppression_at_a_time,
                      a_large_message_is_streamed_in_both_http_versions, a_stream_ends_with_its_deadline_or_its_account,
                      streams_cannot_take_all_threads, status_and_mail_work_while_30_clients_search,
-                     an_open_stream_does_not_prevent_a_stop):
+                     an_overdue_call_is_refused_while_all_threads_are_busy, an_open_stream_does_not_prevent_a_stop):
             counter.run(case.__name__.replace("_", " "), case, node, anna)
     return counter.finish()
 
