@@ -168,7 +168,11 @@ class AcmeService final : public admin::Acme::Service {
     HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
                               AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
     if (edit.expected_version == 0) HOLDFAST_RETURN_IF_ERROR(parts_.certificates.CheckSecretsKey());
-    if (edit.secret.empty() || request.new_key()) edit.secret = AcmeAccountKey::Generate().pem();
+    // RFC 8555 11.1: each account has its own key.
+    const bool other_ca = account.directory() != AcmeAccountOf(*records).directory();
+    if (edit.secret.empty() || request.new_key() || other_ca) {
+      edit.secret = AcmeAccountKey::Generate().pem();
+    }
     HOLDFAST_ASSIGN_OR_RETURN(const AcmeAccountKey key, AcmeAccountKey::Read(edit.secret));
     account.set_thumbprint(key.Thumbprint());
     HOLDFAST_RETURN_IF_ERROR(Register(account, key, call, response));

@@ -3,6 +3,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/utf8.h"
@@ -16,6 +17,7 @@ using JsonValue = google::protobuf::Value;
 using StepKind = AcmeStep::Kind;
 
 constexpr int kNonceTriesMax = 12;
+constexpr size_t kAuthorizationsMax = 10;
 constexpr size_t kProblemBytesMax = 500;
 constexpr size_t kUrlBytesMax = 2048;
 
@@ -52,20 +54,35 @@ std::string ErrorTypeOf(const JsonValue& problem) {
 // RFC 8555 6.7.
 std::string ProblemText(const JsonValue& problem) {
   if (!problem.has_struct_value()) return "no reason given";
-  std::string text = format("{}: {}", ErrorTypeOf(problem), TextOf(problem, "detail"));
+  std::string text = ErrorTypeOf(problem);
+  // RFC 8555 7.3.3. The URL comes first, because a long text is cut.
+  const std::string instance = TextOf(problem, "instance");
+  if (text == "userActionRequired" && !instance.empty()) text += format(" (visit {})", instance);
+  text += format(": {}", TextOf(problem, "detail"));
   for (const JsonValue& part : ListOf(problem, "subproblems")) {
     text += format("; {}", TextOf(part, "detail"));
   }
   return text;
 }
 
-AcmeStep Failure(StepKind kind, std::string_view reason) {
+std::string ReasonLine(std::string_view reason) {
   std::string text(CutUtf8(MendUtf8(reason), kProblemBytesMax));
   for (size_t at = 0; at < text.size(); ++at) {
     const size_t control = ControlCharacterBytes(std::string_view(text).substr(at));
     if (control != 0) text.replace(at, control, " ");
   }
-  return {kind, std::move(text)};
+  return text;
+}
+
+AcmeStep Failure(StepKind kind, std::string_view reason) { return {kind, ReasonLine(reason)}; }
+
+// RFC 8555 11.4.
+bool HasOnlyCertificates(std::string_view pem) {
+  constexpr std::string_view kBegin = "-----BEGIN";
+  for (size_t at = pem.find(kBegin); at != std::string_view::npos; at = pem.find(kBegin, at + 1)) {
+    if (!pem.substr(at).starts_with("-----BEGIN CERTIFICATE-----")) return false;
+  }
+  return true;
 }
 
 StepKind KindOfError(int code, const std::string& error) {
@@ -195,10 +212,18 @@ AcmeStep AcmeClient::Continue(const std::string& name, const std::string& url,
 }
 
 AcmeStep AcmeClient::Authorize(const std::string& name, const Reply& order) {
-  // An order for one name has one authorization.
-  const auto urls = ListOf(order.json, "authorizations");
-  const Reply authorization = urls.empty() ? Reply() : Post(urls[0].string_value());
-  if (authorization.failure) return *authorization.failure;
+  // Even one name may need several authorizations (RFC 8555 7.1.3). They are completed in turn.
+  std::set<std::string> urls;
+  for (const JsonValue& one : ListOf(order.json, "authorizations")) urls.insert(one.string_value());
+  if (urls.size() > kAuthorizationsMax) {
+    return Failure(StepKind::kRefused, format("the CA demands {} authorizations", urls.size()));
+  }
+  Reply authorization;
+  for (const std::string& one : urls) {
+    authorization = Post(one);
+    if (authorization.failure) return *authorization.failure;
+    if (TextOf(authorization.json, "status") != "valid") break;
+  }
   JsonValue challenge;
   for (const JsonValue& one : ListOf(authorization.json, "challenges")) {
     if (TextOf(one, "type") == "http-01") challenge = one;
@@ -214,6 +239,10 @@ AcmeStep AcmeClient::Authorize(const std::string& name, const Reply& order) {
   }
   AcmeStep waiting{StepKind::kWaiting, "", std::max(order.retry_after, authorization.retry_after)};
   if (status != "pending") return waiting;
+  // The CA may go on trying after an error (RFC 8555 8.2).
+  if (MemberOf(challenge, "error").has_struct_value()) {
+    waiting.text = ReasonLine(ProblemText(MemberOf(challenge, "error")));
+  }
   const std::string url = TextOf(challenge, "url");
   if (url.empty()) return Failure(StepKind::kRefused, "the CA offers no HTTP-01 challenge");
   if (TextOf(challenge, "status") != "pending" || requested_[name] == url) return waiting;
@@ -247,8 +276,8 @@ AcmeStep AcmeClient::Download(const Reply& order) {
     if (chain.failure->kind == StepKind::kRefused) chain.failure->kind = StepKind::kDeferred;
     return *chain.failure;
   }
-  if (chain.http.body.find("PRIVATE KEY") != std::string::npos) {  // RFC 8555 11.4.
-    return Failure(StepKind::kRefused, "the CA sent a private key with the certificate");
+  if (!HasOnlyCertificates(chain.http.body)) {
+    return Failure(StepKind::kRefused, "the CA's chain contains something other than certificates");
   }
   return {StepKind::kIssued, std::move(chain.http.body)};
 }

@@ -89,6 +89,44 @@ TEST_F(AcmeClientTest, AChallengeThatStaysPendingIsRequestedOnce) {
   EXPECT_EQ(asked_["http"], 1);
 }
 
+TEST_F(AcmeClientTest, EveryAuthorizationOfAnOrderIsCompleted) {
+  answers_["a"] = answers_["c"] = {200, "", R"({"status":"valid"})"};
+  answers_["b"] = {200, "", R"({"status":"pending","challenges":[
+      {"type":"http-01","status":"pending","url":"http"}]})"};
+  answers_["http"] = {200, "", "{}"};
+  const std::string order = R"({"status":"pending","authorizations":["a","b","c"]})";
+  EXPECT_EQ(Continue(200, order).kind, Kind::kWaiting);
+  EXPECT_EQ(asked_["http"], 1);
+  answers_["b"].body = R"({"status":"invalid"})";
+  EXPECT_EQ(Continue(200, order).kind, Kind::kInvalid);
+}
+
+TEST_F(AcmeClientTest, TheErrorOfAValidationThatTheCaRetriesIsPassedOn) {
+  answers_["a"] = {200, "", R"({"status":"pending","challenges":[{"type":"http-01","url":"http",
+      "status":"processing","error":{"type":"x:connection","detail":"no\nroute"}}]})"};
+  const AcmeStep step = Continue(200, R"({"status":"pending","authorizations":["a"]})");
+  EXPECT_EQ(step.kind, Kind::kWaiting);
+  EXPECT_EQ(step.text, "connection: no route");
+}
+
+TEST_F(AcmeClientTest, ChangedTermsNameThePageToVisit) {
+  const std::string problem =
+      R"({"type":"x:userActionRequired","detail":"New terms","instance":"https://ca.test/t"})";
+  EXPECT_EQ(Continue(403, problem).text,
+            "the CA answered 403: userActionRequired (visit https://ca.test/t): New terms");
+}
+
+TEST_F(AcmeClientTest, AChainMayContainOnlyCertificates) {
+  const auto download = [this](const std::string& label) {
+    answers_["c"] = {200, "", "-----BEGIN CERTIFICATE-----\n-----BEGIN " + label + "-----\n"};
+    return Continue(200, R"({"status":"valid","certificate":"c"})").kind;
+  };
+  EXPECT_EQ(download("CERTIFICATE"), Kind::kIssued);
+  for (const char* label : {"PRIVATE KEY", "DH PARAMETERS", "CERTIFICATE REQUEST"}) {
+    EXPECT_EQ(download(label), Kind::kRefused) << label;
+  }
+}
+
 TEST_F(AcmeClientTest, AnOrderThatAnotherNodeHasFinalizedContinues) {
   answers_["f"] = {403, "", R"({"type":"urn:ietf:params:acme:error:orderNotReady"})"};
   EXPECT_EQ(Continue(200, R"({"status":"ready","finalize":"f"})").kind, Kind::kWaiting);

@@ -219,7 +219,8 @@ record::AcmeOrder AfterStep(record::AcmeOrder order, AcmeStep step, const AcmeCl
       if (age > kOrderQuick) order.set_retry_us(absl::ToUnixMicros(cluster.now + age / 4));
       return order;
     }
-    step.text = "the CA is slow to complete the order";
+    step.text = format("the CA is slow to complete the order{}{}", step.text.empty() ? "" : ": ",
+                       step.text);
   }
   const bool refused = step.kind == Kind::kRefused || step.kind == Kind::kInvalid;
   absl::Duration backoff = refused ? kFirstBackoffAfterRefusal : kFirstBackoff;

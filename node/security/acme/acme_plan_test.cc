@@ -143,6 +143,7 @@ TEST_F(AcmePlanTest, ASlowOrderIsReportedButKeptForAWeek) {
   cluster_.now += kDay;
   Step(Kind::kWaiting);
   EXPECT_EQ(Order().failures(), 1u);
+  EXPECT_EQ(Order().problem(), "the CA is slow to complete the order: text");
   EXPECT_EQ(Order().url(), "text");
   cluster_.now += 7 * kDay;
   Step(Kind::kWaiting);
