@@ -15,6 +15,7 @@ import time
 from types import ModuleType
 from typing import Any
 
+import bench_backlog
 import bench_body_hash
 import bench_campaign
 import bench_hosted
@@ -27,6 +28,7 @@ import bench_profile
 import bench_queue
 import bench_raft
 import bench_relay
+import bench_rows
 import bench_search
 import bench_store
 import bench_suppression
@@ -35,6 +37,7 @@ import bench_webhook
 import cases
 import harness
 import netns
+import released
 import survive
 
 BAZEL = os.environ.get("HOLDFAST_BAZEL", "bazel")
@@ -68,6 +71,8 @@ class Measurement:
     defaults: dict[str, int | tuple[int, ...]]  # By name of the option.
     targets: tuple[str, ...] = PROGRAMS
     switches: tuple[tuple[str, str], ...] = ()  # Name, help.
+    rows: tuple[str, ...] = ()  # Their names, if it selects them with bench_rows.py.
+    release: bool = False  # The default of --release.
 
 
 MAIL = {"messages": 10_000, "bytes": 1024, "sessions": 50, "connections-out": 50}
@@ -76,11 +81,19 @@ MEASUREMENTS = {
                             {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
                             switches=(("profile", "one run without Postfix, with CPU time by part"),
                                       ("peer-tls", "also three nodes with TLS between them"),
-                                      ("uncompressed", "also nodes that do not compress bodies"),
-                                      ("no-postfix", "leave Postfix out"))),
+                                      ("uncompressed", "also nodes that do not compress bodies")),
+                            rows=("one", "three", "mailing", "peer-tls", "one-uncompressed", "three-uncompressed",
+                                  "postfix")),
+    "backlog": Measurement(bench_backlog, "rate and CPU time of draining a deep queue, beside Postfix and a release",
+                           {"queued": 100_000, "domains": 500, "bytes": 4096, "sessions": 50, "connections-out": 50,
+                            "runs": 3},
+                           switches=(("profile", "print the busiest threads' top functions, and keep perf's file"),
+                                     ("stacks", "like --profile, with call stacks in the file: 8 MB a CPU second")),
+                           rows=("one", "three", "mailing", "postfix"), release=True),
     "relay": Measurement(bench_relay, "one node and three nodes beside Postfix: rates, ratios and CPU time",
                          {"nodes": 3, **MAIL, "bytes": (1024, 10240), "runs": 3},
-                         switches=(("features", "what history and DKIM signatures cost, without Postfix"),)),
+                         switches=(("features", "what history and DKIM signatures cost, without Postfix"),),
+                         rows=("one", "three", "no-history", "signing", "postfix")),
     "body-hash": Measurement(bench_body_hash, "the DKIM body hash beside plain SHA-256", {"bytes": 2_000_000},
                              ("//tests/bench:body_hash",)),
     "profile": Measurement(bench_profile, "CPU time a message by part, system calls, entries, syncs and frames",
@@ -167,6 +180,13 @@ def make_parser() -> argparse.ArgumentParser:
                              help=f"{OPTIONS[option]} ({shown})", **more)
         for switch, text in measurement.switches:
             one.add_argument(f"--{switch}", action="store_true", help=text)
+        if measurement.rows:
+            one.add_argument("--only", nargs="+", choices=measurement.rows, default=(), metavar="ROW",
+                             help=f"measure only these rows: {', '.join(measurement.rows)}")
+            one.add_argument("--no-postfix", action="store_true", help="leave Postfix out")
+            one.add_argument("--release", action=argparse.BooleanOptionalAction, default=measurement.release,
+                             help=f"also run each row with release {bench_rows.RELEASE}, which is built on first use, "
+                                  f"and compare CPU time ({'on' if measurement.release else 'off'})")
     return parser
 
 
@@ -177,7 +197,7 @@ def run(name: str, options: argparse.Namespace) -> int:
         if not os.environ.get("HOLDFAST_BIN") and not netns.inside():
             subprocess.run([BAZEL, "build", "--config=opt", *measurement.targets], cwd=harness.ROOT, check=True)
         return int(measurement.module.run(options, machine()))
-    except (cases.CaseFailed, FileNotFoundError, subprocess.SubprocessError) as error:
+    except (cases.CaseFailed, released.NotThere, FileNotFoundError, subprocess.SubprocessError) as error:
         print(f"bench: {error}", file=sys.stderr)
         return 1
 

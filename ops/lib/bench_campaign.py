@@ -21,9 +21,10 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import bench_profile
+import bench_rows
 import campaign_workload
 import cases
 import cpu
@@ -33,25 +34,18 @@ import holdfast_bench
 import mail_run
 import netns
 import perf
-import postfix
-from campaign_relays import POSTFIX, Nodes, SigningPostfix, proc_numbers
-from relays import DNS_TTL_SECONDS
+from bench_rows import Row
+from campaign_relays import POSTFIX, Nodes, SigningPostfix
+from relays import DNS_TTL_SECONDS, proc_numbers
 
 BODIES = 64
 WARM_UP_MESSAGES = 100
 REASONS_SHOWN = 5
-WIDTH = 28
+WIDTH = 32
 HEADER = (f"{'':{WIDTH}}  messages/s  CPU us/message  memory MiB  peer KiB/message  disk KiB/message  handshakes  "
           "resumed  deferred")
 
 Relay = Nodes | SigningPostfix
-
-
-@dataclasses.dataclass(frozen=True)
-class Candidate:
-    title: str
-    make: Callable[[], Relay]
-    mailing: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
@@ -102,8 +96,8 @@ class Campaign:
         return holdfast_bench.Sink("--listen", "0.0.0.0:25", "--certificate", str(self._folder / "mx.pem"), "--latency",
                                    "20", "--delay", "30", "--connections-max", "10000", enter=self._receivers.enter)
 
-    def _submit(self, candidate: Candidate, relay: Relay, record: pathlib.Path) -> None:
-        if candidate.mailing and isinstance(relay, Nodes):
+    def _submit(self, candidate: Row[Relay], relay: Relay, record: pathlib.Path) -> None:
+        if candidate.name == bench_rows.MAILING and isinstance(relay, Nodes):
             relay.send_mailing(self._template, self._addresses)
         else:
             mail_run.offer(relay, self._mail, record, "--domain-file", str(self._folder / "domains"),
@@ -115,7 +109,7 @@ class Campaign:
                            "--domain", campaign_workload.WARM_UP_DOMAIN)
             cases.wait_until(relay.drained, 120, "the warm-up mail is delivered")
 
-    def measure(self, candidate: Candidate, profile: bool = False) -> Result:
+    def measure(self, candidate: Row[Relay], profile: bool = False) -> Result:
         count = self._mail.messages
         with candidate.make() as relay:
             self._warm_up(relay)
@@ -169,24 +163,30 @@ def network(options: argparse.Namespace) -> Iterator[Campaign]:
             yield campaign
 
 
-def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer]) -> list[Candidate]:
-    chosen = [Candidate("one node", lambda: Nodes(1, zone)), Candidate("three nodes", lambda: Nodes(3, zone)),
-              Candidate("three nodes, mailing", lambda: Nodes(3, zone), mailing=True)]
+def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer]) -> list[Row[Relay]]:
+    rows: list[Row[Relay]] = [Row("one", "one node", lambda: Nodes(1, zone)),
+                              Row("three", "three nodes", lambda: Nodes(3, zone)),
+                              Row(bench_rows.MAILING, "three nodes, mailing", lambda: Nodes(3, zone))]
     if options.peer_tls:
-        chosen.append(Candidate("three nodes, peer TLS", lambda: Nodes(3, zone, peer_tls=True)))
+        rows.append(Row("peer-tls", "three nodes, peer TLS", lambda: Nodes(3, zone, peer_tls=True)))
     if options.uncompressed:
-        chosen += [Candidate("one node, uncompressed", lambda: Nodes(1, zone, compress=False)),
-                   Candidate("three nodes, uncompressed", lambda: Nodes(3, zone, compress=False))]
-    return chosen if options.no_postfix or options.profile else [*chosen, Candidate("Postfix", SigningPostfix)]
+        rows += [Row("one-uncompressed", "one node, uncompressed", lambda: Nodes(1, zone, compress=False)),
+                 Row("three-uncompressed", "three nodes, uncompressed", lambda: Nodes(3, zone, compress=False))]
+    if not options.profile:
+        rows.append(Row(bench_rows.POSTFIX, "Postfix", SigningPostfix))
+    return bench_rows.select(rows, options)
 
 
-def print_medians(counted: dict[str, list[Figures]]) -> None:
-    medians = {title: Figures(*[statistics.median(column) for column in zip(*map(dataclasses.astuple, runs))])
+def print_medians(counted: dict[str, list[Result]]) -> None:
+    medians = {title: Figures(*map(statistics.median, zip(*(dataclasses.astuple(run.figures) for run in runs))))
                for title, runs in counted.items()}
+    threads = {title: [run.threads for run in runs] for title, runs in counted.items()}
     print(f"\nmedians\n{HEADER}  runs{'  times Postfix' if 'Postfix' in medians else ''}")
     for title, figures in medians.items():
         ratio = f"  {figures.rate / medians['Postfix'].rate:13.2f}" if "Postfix" in medians else ""
         print(f"{figures.row(title)}  {len(counted[title]):4}{ratio}")
+        print(f"  by thread: {bench_rows.threads_text(bench_rows.median_threads(threads[title]))}")
+    bench_rows.print_release_ratios(threads)
     plain, encrypted = medians.get("three nodes"), medians.get("three nodes, peer TLS")
     if plain and encrypted:
         print(f"TLS between the nodes changes CPU per message by {encrypted.cpu_us / plain.cpu_us - 1:+.1%} "
@@ -194,18 +194,19 @@ def print_medians(counted: dict[str, list[Figures]]) -> None:
 
 
 def compare(options: argparse.Namespace, campaign: Campaign) -> int:
-    counted: dict[str, list[Figures]] = {}
+    counted: dict[str, list[Result]] = {}
     exit_code = 0
     for number in range(1 if options.profile else options.runs):
         print(f"\nrun {number + 1}\n{HEADER}")
         for candidate in candidates(options, campaign.zone):
             result = campaign.measure(candidate)
-            print(result.figures.row(candidate.title), flush=True)
+            print(result.figures.row(candidate.title))
+            print(f"  by thread: {bench_rows.threads_text(result.threads)}", flush=True)
             for fault in result.faults:
                 print(f"  this run does not count: {fault}")
                 exit_code = 1
             if not result.faults:
-                counted.setdefault(candidate.title, []).append(result.figures)
+                counted.setdefault(candidate.title, []).append(result)
             if options.profile:
                 # perf slows the nodes down, so its samples only divide the time of the undisturbed run.
                 samples = cpu_parts.read_samples(campaign.measure(candidate, profile=True).stacks)
@@ -216,8 +217,9 @@ def compare(options: argparse.Namespace, campaign: Campaign) -> int:
 
 def run(options: argparse.Namespace, machine: str) -> int:
     if not netns.inside():
-        reason = postfix.available() or netns.impossible() or (options.profile and perf.missing(perf.STACKS))
+        reason = netns.impossible() or (options.profile and perf.missing(perf.STACKS))
         cases.expect(not reason, reason)
+        bench_rows.prepare(candidates(options, {}))
         # A system configuration that prefers P-384 would add milliseconds to each handshake.
         os.environ["OPENSSL_CONF"] = "/dev/null"
         os.environ.setdefault("HOLDFAST_BIN", str(pathlib.Path(holdfast_bench.program()).parents[2]))

@@ -10,6 +10,7 @@ import json
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 
 import cases
 import dns_responder
@@ -34,12 +35,12 @@ def memory(relay: Holdfast) -> str:
     return ", ".join(f"{resident_mib(pid):.0f}" for pid in relay.pids()) + " MiB resident"
 
 
-def send_arguments(node: harness.Node, recipients: int, template_bytes: int) -> list[str]:
+def send_arguments(node: harness.Node, addresses: Iterable[str], template_bytes: int) -> list[str]:
     people, html = node.directory / "people.csv", node.directory / "news.html"
     with open(people, "w", encoding="ascii") as file:
         file.write("email,name,code\n")
-        file.writelines(f"person.{number}@d{number % 50}.example,Person {number},{number * 7919:012}\n"
-                        for number in range(recipients))
+        file.writelines(f"{address},Person {number},{number * 7919:012}\n"
+                        for number, address in enumerate(addresses))
     html.write_text("<p>Dear {{name}}, your code is {{code}}.</p>\n" + PARAGRAPH * (template_bytes // len(PARAGRAPH)))
     return ["mailing", "send", "--list", str(people), "--html", str(html), "--subject", "Hello {{name}}",
             "--from", "news@shop.example", "--no-wait"]
@@ -64,7 +65,8 @@ def run(options: argparse.Namespace, machine: str) -> int:
 
 def measure(relay: Holdfast, receiver: sink.Sink, options: argparse.Namespace) -> None:
     node = relay.nodes[0]
-    arguments = send_arguments(node, options.recipients, options.bytes)
+    addresses = (f"person.{number}@d{number % 50}.example" for number in range(options.recipients))
+    arguments = send_arguments(node, addresses, options.bytes)
     empty = disk_bytes(relay)
     print(f"before the mailing: {memory(relay)}", flush=True)
     begin = time.monotonic()

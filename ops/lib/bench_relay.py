@@ -13,40 +13,45 @@ A figure for Holdfast alone says nothing: quote the ratio, the machine, the size
 import argparse
 import statistics
 import sys
-from collections.abc import Callable
 
+import bench_rows
 import holdfast_bench
 import postfix
+from bench_rows import Row
 from mail_run import Mail, Passed, deliver, warm_up
 from relays import Holdfast, Postfix, Relay, Signing, to_sink, without_history
 
 RATES = ("accept_rate", "deliver_rate")
-WIDTH = len("three nodes, no history")
+WIDTH = len(bench_rows.release_title("three nodes, no history"))
 
 
-def candidates(options: argparse.Namespace) -> list[Callable[[int], Relay]]:
+def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
     """Each makes a relay in front of a sink's port."""
-    out = options.connections_out
+    out, nodes = options.connections_out, options.nodes
+    rows: list[Row[Relay]] = [Row("one", "one node", lambda port: Holdfast(1, to_sink(port, out)))]
+    if nodes == 3:
+        rows.append(Row("three", "three nodes", lambda port: Holdfast(3, to_sink(port, out))))
     if options.features:
-        return [lambda port: Holdfast(options.nodes, to_sink(port, out)),
-                lambda port: without_history(options.nodes, to_sink(port, out)),
-                lambda port: Signing(options.nodes, to_sink(port, out))]
-    return [lambda port: Holdfast(1, to_sink(port, out)),
-            *([lambda port: Holdfast(3, to_sink(port, out))] if options.nodes == 3 else []),
-            Postfix]
+        plain = rows[-1]
+        rows = [plain,
+                Row("no-history", f"{plain.title}, no history", lambda port: without_history(nodes, to_sink(port, out))),
+                Row("signing", f"{plain.title}, signing", lambda port: Signing(nodes, to_sink(port, out)))]
+    else:
+        rows.append(Row(bench_rows.POSTFIX, Postfix.title, Postfix))
+    return bench_rows.select(rows, options)
 
 
 def run_all(options: argparse.Namespace, mail: Mail) -> dict[str, list[Passed]]:
-    """By the relay's title."""
+    """By the row's title."""
     results: dict[str, list[Passed]] = {}
     for number in range(options.runs):
-        for make in candidates(options):
-            with holdfast_bench.Sink() as sink, make(sink.port) as relay:
+        for row in candidates(options):
+            with holdfast_bench.Sink() as sink, row.make(sink.port) as relay:
                 warm_up(relay, sink, mail)
                 passed = deliver(relay, sink, mail)
-            results.setdefault(relay.title, []).append(passed)
-            print(f"run {number + 1}  {relay.title:{WIDTH}}  accept {passed.accept_rate:7.0f}/s   "
-                  f"end to end {passed.deliver_rate:7.0f}/s", flush=True)
+            results.setdefault(row.title, []).append(passed)
+            print(f"run {number + 1}  {row.title:{WIDTH}}  accept {passed.accept_rate:7.0f}/s   "
+                  f"end to end {passed.deliver_rate:7.0f}/s   CPU {passed.cpu_us_all:5.0f} us", flush=True)
     return results
 
 
@@ -59,21 +64,17 @@ def print_medians(results: dict[str, list[Passed]]) -> None:
     yardstick = median_rates(of_whom)
     print(f"\n{'':{WIDTH}}  {'accept/s':>9}  {'end to end/s':>12}  {'times ' + of_whom:>17}  "
           "CPU us a message, and by thread")
-    for title, runs in results.items():
+    threads = {title: [run.cpu_us for run in runs] for title, runs in results.items()}
+    for title, runs in threads.items():
         rates = median_rates(title)
         ratios = [rate / of for rate, of in zip(rates, yardstick)]
-        parts = {part for run in runs for part in run.cpu_us}
-        spent = {part: statistics.median(run.cpu_us.get(part, 0.0) for run in runs) for part in parts}
-        shown = sorted(((us, part) for part, us in spent.items() if us >= 1), reverse=True)
         print(f"{title:{WIDTH}}  {rates[0]:9.0f}  {rates[1]:12.0f}  {ratios[0]:9.2f} {ratios[1]:7.2f}  "
-              f"{sum(spent.values()):6.0f}  {'  '.join(f'{part} {us:.0f}' for us, part in shown)}")
+              f"{bench_rows.median_total(runs):6.0f}  {bench_rows.threads_text(bench_rows.median_threads(runs))}")
+    bench_rows.print_release_ratios(threads)
 
 
 def run(options: argparse.Namespace, machine: str) -> int:
-    reason = "" if options.features else postfix.available()
-    if reason:
-        print(f"bench: {reason}", file=sys.stderr)
-        return 1
+    bench_rows.prepare(candidates(options))
     print(f"machine: {machine}")
     print(f"mail: {options.messages} messages to one destination over {options.sessions} connections; Holdfast passes "
           f"it on over at most {options.connections_out}, Postfix over its own 20")

@@ -7,7 +7,6 @@ import collections
 import concurrent.futures
 import contextlib
 import json
-import pathlib
 import re
 import socket
 import subprocess
@@ -44,16 +43,6 @@ in_flow_delay = 0s
 """
 
 
-def proc_numbers(pids: list[int], file: str, field: str) -> int:
-    """The sum of a field of /proc/PID/FILE, over the processes that still exist."""
-    total = 0
-    for pid in pids:
-        with contextlib.suppress(OSError):
-            text = pathlib.Path(f"/proc/{pid}/{file}").read_text()
-            total += sum(map(int, re.findall(rf"^{field}:\s*(\d+)", text, re.M)))
-    return total
-
-
 class Nodes(relays.Signing):
     """Holdfast, with the HTTP API on its first node."""
 
@@ -61,11 +50,10 @@ class Nodes(relays.Signing):
                  compress: bool = True) -> None:
         super().__init__(count, harness.NodeOptions(connections_per_destination_max=CONNECTIONS, expiry="5h"), zone)
         limits = f"connections_per_next_hop_max: {CONNECTIONS} messages_per_connection_max: {MESSAGES_PER_CONNECTION}"
+        self.add_limits(limits)
         self._api_port = harness.free_port()
         self._key = ""
         for number, node in enumerate(self.nodes, 1):
-            policy = node.directory / "policy.textproto"
-            policy.write_text(policy.read_text().replace("limits {", f"limits {{ {limits}"))
             text = node.config.read_text()
             if number == 1:
                 text += f'api {{ address: "127.0.0.1:{self._api_port}" }}\n'
@@ -118,10 +106,6 @@ class Nodes(relays.Signing):
         lines = (line for node in self.nodes for line in node.log_text().splitlines() if "event=deferred" in line)
         return collections.Counter(re.sub(r"^.*? (reason|reply)=", "", line) for line in lines)
 
-    def memory_mib(self) -> float:
-        """The sum of the nodes' peaks."""
-        return proc_numbers(self.pids(), "status", "VmHWM") / 1024
-
     def peer_bytes(self) -> int:
         """Sent over the connections between the nodes so far."""
         if len(self.nodes) == 1:
@@ -163,10 +147,6 @@ class SigningPostfix(relays.Postfix):
 
     def deferrals(self) -> collections.Counter[str]:
         return collections.Counter(re.findall(r"status=deferred (.*)", self._postfix.log_text()))
-
-    def memory_mib(self) -> float:
-        """Now, with shared pages counted once. Idle processes stay for 100 s, so this is close to the peak."""
-        return proc_numbers(self.pids(), "smaps_rollup", "Pss") / 1024
 
     def peer_bytes(self) -> int:
         return 0

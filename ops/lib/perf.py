@@ -9,8 +9,10 @@ Samples come from the CPU clock, which virtual machines have too. Debian's libra
 copies the top of each stack and unwinds it afterwards.
 """
 
+import collections
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -20,6 +22,7 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 import cases
+import cpu
 
 SAMPLES_A_SECOND = 499
 STACK_BYTES = 16384
@@ -33,6 +36,8 @@ ALL_CALLS = "all"
 # Events.
 STACKS = "cpu-clock"
 CALLS = "raw_syscalls:sys_enter"
+_RECORD = ["record", "--no-buildid", "--no-buildid-cache", "-e", STACKS, "-F", str(SAMPLES_A_SECOND)]
+_CALL_GRAPH = ["--call-graph", f"dwarf,{STACK_BYTES}"]
 
 
 def missing(event: str) -> str:
@@ -88,6 +93,13 @@ class _Watch:
         """Takes what is wanted from self.output, which then goes."""
         raise NotImplementedError
 
+    def script(self, *arguments: str) -> str:
+        done = subprocess.run(["perf", "script", "-i", str(self.output), "--no-inline", *arguments],
+                              capture_output=True, text=True, errors="replace", timeout=SCRIPT_SECONDS, check=False)
+        if done.returncode != 0:
+            raise cases.CaseFailed(f"perf script ended with {done.returncode}: {done.stderr}{self.log()}")
+        return done.stdout
+
     def log(self) -> str:
         return (self._folder / "log").read_text(errors="replace")
 
@@ -99,15 +111,25 @@ class Stacks(_Watch):
     text = ""
 
     def __init__(self, pids: Iterable[int]) -> None:
-        super().__init__(pids, ["record", "--no-buildid", "--no-buildid-cache", "-e", STACKS, "-F",
-                                str(SAMPLES_A_SECOND), "--call-graph", f"dwarf,{STACK_BYTES}"])
+        super().__init__(pids, _RECORD + _CALL_GRAPH)
 
     def read(self) -> None:
-        done = subprocess.run(["perf", "script", "-i", str(self.output), "--no-inline", "-F", "comm,ip,sym,dso"],
-                              capture_output=True, text=True, errors="replace", timeout=SCRIPT_SECONDS, check=False)
-        if done.returncode != 0:
-            raise cases.CaseFailed(f"perf script ended with {done.returncode}: {done.stderr}{self.log()}")
-        self.text = done.stdout
+        self.text = self.script("-F", "comm,ip,sym,dso")
+
+
+class Symbols(_Watch):
+    """Counts samples by thread and innermost function. The recording stays in `file`, with callers if `stacks`."""
+
+    def __init__(self, pids: Iterable[int], stacks: bool) -> None:
+        super().__init__(pids, _RECORD + _CALL_GRAPH if stacks else _RECORD)
+        self.file = self._folder.with_suffix(".data")
+        self.samples: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
+
+    def read(self) -> None:
+        text = self.script("--hide-call-graph", "-F", "comm,ip,sym,dso")
+        for thread, symbol, library in re.findall(r"^ *(\S+) +[0-9a-f]+ (.*) \((.*)\)$", text, re.M):
+            self.samples[cpu.part_of(thread)][f"[{os.path.basename(library)}]" if symbol == "[unknown]" else symbol] += 1
+        self.output.rename(self.file)
 
 
 class SystemCalls(_Watch):

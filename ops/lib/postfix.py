@@ -174,8 +174,13 @@ class Postfix:
         log = self.directory / "mail.log"
         return log.read_text(errors="replace") if log.exists() else ""
 
-    def queue_empty(self):
-        for name in ("maildrop", "incoming", "active", "deferred", "hold"):
+    def flush(self) -> None:
+        """Starts a delivery attempt for all deferred mail."""
+        subprocess.run(["/usr/sbin/postqueue", "-c", str(self.directory / "config"), "-f"], capture_output=True,
+                       timeout=60, check=True)
+
+    def queue_empty(self, queues=("maildrop", "incoming", "active", "deferred", "hold")):
+        for name in queues:
             folder = self.directory / "queue" / name
             if folder.exists() and any(path.is_file() for path in folder.rglob("*")):
                 return False

@@ -8,6 +8,7 @@ with Holdfast(3, to_sink(sink.port, 50)) as relay:
 import contextlib
 import dataclasses
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -39,6 +40,16 @@ class Relay(Protocol):
         """Nothing waits in it."""
 
 
+def proc_numbers(pids: list[int], file: str, field: str) -> int:
+    """The sum of a field of /proc/PID/FILE, over the processes that still exist."""
+    total = 0
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            text = pathlib.Path(f"/proc/{pid}/{file}").read_text()
+            total += sum(map(int, re.findall(rf"^{field}:\s*(\d+)", text, re.M)))
+    return total
+
+
 def to_sink(port: int, connections_out: int) -> harness.NodeOptions:
     """Options of nodes that send everything there."""
     return harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, connections_per_destination_max=connections_out)
@@ -53,6 +64,17 @@ class Holdfast:
         self.nodes: list[harness.Node] = [self._owner] if count == 1 else self._owner.nodes
         self.ports = [node.smtp_port for node in self.nodes]
         self.parked = 0  # Messages that stay queued: drained() does not wait for them.
+
+    def use_programs(self, folder: pathlib.Path) -> None:
+        """Before the start: the nodes run another build, such as that of released.programs()."""
+        for node in self.nodes:
+            node.program, node.client = str(folder / node.program), str(folder / node.client)
+
+    def add_limits(self, fields: str) -> None:
+        """Before the start: more fields of the policy's `limits`."""
+        for node in self.nodes:
+            policy = node.directory / "policy.textproto"
+            policy.write_text(policy.read_text().replace("limits {", f"limits {{ {fields}"))
 
     def __enter__(self) -> "Holdfast":
         try:
@@ -69,6 +91,10 @@ class Holdfast:
 
     def pids(self) -> list[int]:
         return [node.process.pid for node in self.nodes]
+
+    def memory_mib(self) -> float:
+        """The sum of the nodes' peaks."""
+        return proc_numbers(self.pids(), "status", "VmHWM") / 1024
 
     def drained(self) -> bool:
         counts = [node.queue() for node in self.nodes]
@@ -137,6 +163,10 @@ class Postfix:
     def pids(self) -> list[int]:
         master = self._postfix.master_pid()
         return [master, *cpu.children(master)]
+
+    def memory_mib(self) -> float:
+        """Now, with shared pages counted once. Idle processes stay for 100 s, so this is close to the peak."""
+        return proc_numbers(self.pids(), "smaps_rollup", "Pss") / 1024
 
     def drained(self) -> bool:
         return bool(self._postfix.queue_empty())
