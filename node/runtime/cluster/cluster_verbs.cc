@@ -104,7 +104,6 @@ absl::Status ClusterVerbs::Checksums(absl::Time deadline,
 
 // The leader ends its attempts first, so it has to be told, not only its Raft group.
 absl::Status ClusterVerbs::BeginTransfer(GroupId group, NodeId leader, NodeId target) {
-  if (leader == target) return absl::OkStatus();
   if (leader == parts_.self) {
     return parts_.cluster.HandOverOnRequest(group, target, "requested by an operator");
   }
@@ -116,7 +115,10 @@ absl::Status ClusterVerbs::BeginTransfer(GroupId group, NodeId leader, NodeId ta
                    [answered](const absl::StatusOr<peer_call::Answer>& answer) {
                      answered->set_value(answer.status());
                    });
-  return Annotate(answered->get_future().get(), format("node {}", leader.value()));
+  const absl::Status begun = answered->get_future().get();
+  // Up to 0.3.0, a leader refuses a transfer to itself.
+  if (leader == target) return absl::OkStatus();
+  return Annotate(begun, format("node {}", leader.value()));
 }
 
 absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request,
