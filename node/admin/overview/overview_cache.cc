@@ -184,6 +184,8 @@ absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destination
   }
   HOLDFAST_RETURN_IF_ERROR(view->status);
   admin::OverviewResponse response = view->response;
+  // Clients use this as the node's current time, for ages and to select the mail up to now.
+  SetTimestamp(clock_.Now(), response.mutable_at());
   Shorten(destinations_max == 0 ? kDestinationsDefault : destinations_max, &response);
   return response;
 }
