@@ -74,11 +74,16 @@ void Tokens::Fetch(const LoginSettings& login, const Secrets& secrets) {
   HttpsRequest request{.url = oauth.token_url, .body = *std::move(form)};
   request.headers = {"Accept: application/json"};
   request.plain_on_loopback = true;  // If the policy has such a URL.
-  const auto finish = [this, login, secrets](const absl::StatusOr<HttpsAnswer>& answer) {
+  const auto finish = [this, login, secrets, asked = parts_.clock.SinceBoot()](
+                          const absl::StatusOr<HttpsAnswer>& answer) {
     if (!answer.ok())
       return OnAnswer(login, secrets, Annotate(answer.status(), "token request failed"));
-    OnAnswer(login, secrets,
-             ReadTokenAnswer(*login.oauth, secrets.values, answer->code, answer->body));
+    absl::StatusOr<TokenAnswer> token =
+        ReadTokenAnswer(*login.oauth, secrets.values, answer->code, answer->body);
+    // The lifetime may have begun with the request. Otherwise the rejection of an expired token
+    // would look like that of a valid one, which pauses the login.
+    if (token.ok()) token->lifetime -= parts_.clock.SinceBoot() - asked;
+    OnAnswer(login, secrets, token);
   };
   const std::optional<HttpsRequest> basic = WithBasicAuth(request);
   parts_.fetch(std::move(request), [this, finish, basic](absl::StatusOr<HttpsAnswer> first) {

@@ -83,6 +83,16 @@ TEST_F(TokensTest, OneRequestServesAllUsersOfAnApplication) {
   EXPECT_TRUE(asked_.empty());
 }
 
+TEST_F(TokensTest, TheLifetimeCountsFromTheRequest) {
+  Ask();
+  clock_.Advance(absl::Seconds(5));
+  Reply(200, R"({"access_token": "t", "expires_in": 20})");
+  EXPECT_FALSE(tokens_.IsOld(login_, 1));
+  clock_.Advance(absl::Seconds(15));
+  EXPECT_TRUE(tokens_.IsOld(login_, 1));
+  EXPECT_EQ(Ask().Text(), "waits");
+}
+
 TEST_F(TokensTest, TheServersErrorIsTheReason) {
   const Answer& first = Ask();
   Reply(401, R"({"error": "invalid_client", "error_description": "over"})");
