@@ -151,7 +151,7 @@ def measure(row: Row[Relay], options: argparse.Namespace) -> tuple[Drain, perf.S
         else:
             domain_file.write_text("\n".join(domains))
             mail_run.offer(relay, mail_run.Mail(options.queued, options.bytes, options.sessions), load,
-                           "--domain-file", str(domain_file))
+                           "--domain-file", str(domain_file), "--answer-timeout", "10m")
         wait_idle(relay)
         profiled = (options.profile or options.stacks) and isinstance(relay, Nodes) and not row.of_release
         with holdfast_bench.Sink("--listen", f"127.0.0.1:{port}") as sink:
@@ -180,8 +180,9 @@ def print_row(title: str, results: dict[str, list[Drain]]) -> None:
     ratio = f"{rates[title] / rates[Postfix.title]:.2f}" if Postfix.title in rates else "-"
     memory = statistics.median(run.memory_mib for run in results[title])
     threads = [run.threads for run in results[title]]
-    print(f"{title:{WIDTH}}  {rates[title]:10.0f}  {ratio:>13}  {memory:10.0f}  {bench_rows.median_total(threads):14.0f}"
-          f"  {bench_rows.threads_text(bench_rows.median_threads(threads))}", flush=True)
+    print(f"{title:{WIDTH}}  {rates[title]:10.0f}  {ratio:>13}  {memory:10.0f}  "
+          f"{bench_rows.median_total(threads):14.0f}  {bench_rows.threads_text(bench_rows.median_threads(threads))}",
+          flush=True)
 
 
 def print_release_ratios(results: dict[str, list[Drain]]) -> None:

@@ -34,7 +34,8 @@ def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
     if options.features:
         plain = rows[-1]
         rows = [plain,
-                Row("no-history", f"{plain.title}, no history", lambda port: without_history(nodes, to_sink(port, out))),
+                Row("no-history", f"{plain.title}, no history",
+                    lambda port: without_history(nodes, to_sink(port, out))),
                 Row("signing", f"{plain.title}, signing", lambda port: Signing(nodes, to_sink(port, out)))]
     else:
         rows.append(Row(bench_rows.POSTFIX, Postfix.title, Postfix))

@@ -128,7 +128,8 @@ class Symbols(_Watch):
     def read(self) -> None:
         text = self.script("--hide-call-graph", "-F", "comm,ip,sym,dso")
         for thread, symbol, library in re.findall(r"^ *(\S+) +[0-9a-f]+ (.*) \((.*)\)$", text, re.M):
-            self.samples[cpu.part_of(thread)][f"[{os.path.basename(library)}]" if symbol == "[unknown]" else symbol] += 1
+            name = f"[{os.path.basename(library)}]" if symbol == "[unknown]" else symbol
+            self.samples[cpu.part_of(thread)][name] += 1
         self.output.rename(self.file)
 
 
