@@ -141,10 +141,17 @@ void Scrubber::BeginIfDue() {
 void Scrubber::Step() {
   const uint32_t step = scrub_.steps_done();
   if (step >= groups_.size()) return Finish(absl::OkStatus());
+  admin::NodeScrub before = scrub_;
   const absl::Status status = step == 0 ? VerifyFiles() : VerifyBodies(groups_[step]);
   const uint64_t rewritten = parts_.store.Counters().bodies_rewritten;
   CountRepaired(rewritten - std::exchange(seen_.bodies_rewritten, rewritten));
-  if (!Wait(absl::ZeroDuration())) return;
+  if (!Wait(absl::ZeroDuration())) {
+    if (!stopping_) return;
+    // The next start repeats this step, and counts everything again except its repairs.
+    before.set_repaired(scrub_.repaired());
+    scrub_ = std::move(before);
+    return Save();
+  }
   if (!status.ok()) return Finish(status);
   scrub_.set_steps_done(step + 1);
 }
