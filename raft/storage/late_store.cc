@@ -20,6 +20,8 @@ constexpr uint64_t kPageBytesMax = uint64_t{256} << 10;
 constexpr size_t kBatchChangesExpected = 56;
 // Bodies get 1/N of a group's memory.
 constexpr uint64_t kPartsForBodies = 4;
+// The same for rows that were read.
+constexpr uint64_t kPartsForReads = 8;
 
 std::optional<std::string> ValueOf(const RowChange& change) {
   return change.value() ? std::optional<std::string>(*change.value()) : std::nullopt;
@@ -33,10 +35,26 @@ struct LateStore::Young {
     return rows->bytes() + ended.size() * (sizeof(BodyKey) + RowChanges::kChangeBytes);
   }
 
+  // Reads a row of the underlying store. `writes_before`: `writes` when it was not found in memory.
+  absl::StatusOr<std::optional<std::string>> ReadAndCache(std::string_view key,
+                                                          uint64_t writes_before) const {
+    absl::StatusOr<std::optional<std::string>> row = reader->Get(key);
+    if (!row.ok() || !*row) return row;
+    MutexLock lock(mutex);
+    if (writes == writes_before && !installing) recent.Note(key, **row, recent_bytes_max);
+    return row;
+  }
+  void SetInstalling(bool begins) {
+    MutexLock lock(mutex);
+    installing = begins;
+    recent = {};
+    ++writes;
+  }
+
   GroupId group;
   std::unique_ptr<StateReader> reader;  // Reads the underlying store; thread-safe.
-  // Caches batches' reads of the underlying store. Apply context only.
-  mutable RecentReads recent;
+  std::atomic<uint64_t> recent_bytes_max{0};
+  // Apply context only.
   mutable RowCeilings ceilings;
   // Held by the writer while the rows are written to the underlying store.
   Mutex writing;
@@ -46,6 +64,8 @@ struct LateStore::Young {
   std::unique_ptr<RowChanges> rows = std::make_unique<RowChanges>();
   std::set<BodyKey> ended;
   mutable FreshBodies fresh;
+  mutable RecentReads recent;          // Only batches use its ranges, without the mutex.
+  bool installing = false;             // A snapshot may replace the rows at any moment.
   std::optional<AppliedMark> applied;  // nullopt: the underlying store is up to date.
   absl::Duration due;                  // Clock::SinceBoot(): when the rows are to be written.
   // The number of writes to the underlying store.
@@ -69,14 +89,15 @@ class LateStore::Batch final : public StateBatch {
     if (const RowChange* const own = rows_.Find(hashed)) return ValueOf(*own);
     if (const RowChange* const young = young_.rows->Find(hashed)) return ValueOf(*young);
     if (young_.ceilings.IsAbove(key)) return std::optional<std::string>();
-    if (const auto* const row = young_.recent.Find(key)) return *row;
-    absl::StatusOr<std::optional<std::string>> written = young_.reader->Get(key);
-    if (!written.ok()) return Heed(Below().Get(key));
-    if (*written) {
-      young_.recent.Note(key, **written);
-    } else {
-      young_.ceilings.Learn(key, *young_.reader);
+    uint64_t writes = 0;
+    {
+      MutexLock lock(young_.mutex);
+      if (const RowChange* const cached = young_.recent.Find(hashed)) return ValueOf(*cached);
+      writes = young_.writes;
     }
+    absl::StatusOr<std::optional<std::string>> written = young_.ReadAndCache(key, writes);
+    if (!written.ok()) return Heed(Below().Get(key));
+    if (!*written) young_.ceilings.Learn(key, *young_.reader);
     return written;
   }
 
@@ -145,11 +166,15 @@ class LateStore::Reading final : public StateReader {
       : young_(young), below_(std::move(below)) {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    const HashedKey hashed(key);
+    uint64_t writes = 0;
     {
       MutexLock lock(young_.mutex);
-      if (const RowChange* const young = young_.rows->Find(HashedKey(key))) return ValueOf(*young);
+      if (const RowChange* const young = young_.rows->Find(hashed)) return ValueOf(*young);
+      if (const RowChange* const cached = young_.recent.Find(hashed)) return ValueOf(*cached);
+      writes = young_.writes;
     }
-    return below_->Get(key);
+    return young_.ReadAndCache(key, writes);
   }
 
   absl::StatusOr<ScanEnd> Scan(std::string_view from, std::string_view to, size_t rows_max,
@@ -256,6 +281,9 @@ void LateStore::AddYoung(GroupId group) {
   young->written = below_->LoadGroup(group)->applied;
   MutexLock lock(groups_mutex_);
   young_.emplace(group, std::move(young));
+  for (const auto& [id, one] : young_) {
+    one->recent_bytes_max = options_.bytes_max / young_.size() / kPartsForReads;
+  }
 }
 
 LateStore::Young* LateStore::Find(GroupId group) const {
@@ -302,7 +330,10 @@ absl::Status LateStore::AddGroup(const GroupSeed& seed) {
 absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
   for (const LogWrite& write : writes) {
     // A snapshot replaces written rows, so that no reader sees older ones meanwhile.
-    if (write.install) HOLDFAST_RETURN_IF_ERROR(WriteYoung(write.group));
+    Young* young = write.install ? Find(write.group) : nullptr;
+    if (young == nullptr) continue;
+    HOLDFAST_RETURN_IF_ERROR(WriteYoung(*young));
+    young->SetInstalling(true);
   }
   const absl::Status written = below_->Write(writes);
   if (!written.ok()) {
@@ -313,7 +344,7 @@ absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
     KeepFresh(write);
     Young* young = write.install ? Find(write.group) : nullptr;
     if (young == nullptr) continue;
-    young->recent = {};
+    young->SetInstalling(false);
     young->ceilings = {};
     ++young->installs;
     young->written = write.install->index;
@@ -380,7 +411,7 @@ absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const App
     young->ended.insert(ours.ended().begin(), ours.ended().end());
     if (!young->applied) young->due = NextTurn(young->group);
     young->applied = mark;
-    bytes = young->Bytes() + young->fresh.bytes();
+    bytes = young->Bytes() + young->fresh.bytes() + young->recent.bytes();
     bytes_ += young->Bytes() - before;
   }
   if (options_.end_bodies_early) {
@@ -412,11 +443,11 @@ absl::Status LateStore::WriteYoung(Young& young) const {
     return written;
   }
   young.written = young.applied->index;
-  young.recent = {};
   auto rows = std::make_unique<RowChanges>();  // The old ones are freed without the lock.
   rows->Reserve(young.rows->size());
   MutexLock lock(young.mutex);
   ++young.writes;
+  young.recent = {};
   bytes_ -= young.Bytes();
   std::swap(rows, young.rows);
   young.ended.clear();

@@ -1,32 +1,39 @@
 // raft/storage/recent_reads.h
-// RecentReads caches repeated reads between writes to a store, such as the oldest row of a ring, or
-// that a key range is empty. A writer must replace it with a new one.
+// RecentReads caches repeated reads between writes to a store: the rows of a message during its
+// attempt, or that a key range is empty. A writer must replace it with a new one.
 // Threads: thread-compatible. Pure.
-// Limits:  kRowsMax rows of at most kValueBytesMax, and kRangesMax ranges; cleared on overflow.
+// Limits:  the rows take about `bytes_max`; the older half is dropped first. kRangesMax ranges.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
-#include <functional>
-#include <map>
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
+
+#include "raft/storage/row_changes.h"
 
 namespace holdfast::raft {
 
 class RecentReads {
  public:
-  // Null on a cache miss.
-  const std::string* Find(std::string_view key) const {
-    const auto row = rows_.find(key);
-    return row == rows_.end() ? nullptr : &row->second;
+  // Null on a cache miss. Valid until the next Note().
+  const RowChange* Find(const HashedKey& key) const {
+    const RowChange* const row = newer_->Find(key);
+    return row != nullptr ? row : older_->Find(key);
   }
-  void Note(std::string_view key, std::string_view value) {
-    if (value.size() > kValueBytesMax) return;
-    if (rows_.size() >= kRowsMax) rows_.clear();
-    rows_.emplace(key, value);
+  void Note(std::string_view key, std::string_view value, uint64_t bytes_max) {
+    if (key.size() + value.size() > bytes_max / kLargestRowDivisor) return;
+    if (newer_->bytes() >= bytes_max / 2) {
+      older_ = std::exchange(newer_, std::make_unique<RowChanges>());
+      newer_->Reserve(older_->size());
+    }
+    newer_->Change(key, value, /*is_new=*/false);
   }
+  uint64_t bytes() const { return newer_->bytes() + older_->bytes(); }
 
   // Whether the store is known to have no row in [from, to). Always false for an unbounded range.
   bool KnowsNoneIn(std::string_view from, std::string_view to) const {
@@ -39,15 +46,15 @@ class RecentReads {
   }
 
  private:
-  static constexpr size_t kRowsMax = 64;
-  static constexpr size_t kValueBytesMax = 256;
+  static constexpr uint64_t kLargestRowDivisor = 16;
   static constexpr size_t kRangesMax = 16;
   struct Range {
     std::string from;
     std::string to;
   };
 
-  std::map<std::string, std::string, std::less<>> rows_;
+  std::unique_ptr<RowChanges> newer_ = std::make_unique<RowChanges>();
+  std::unique_ptr<RowChanges> older_ = std::make_unique<RowChanges>();
   std::vector<Range> empty_;
 };
 

@@ -5,6 +5,7 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/perf_level.h>
+#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -93,8 +94,14 @@ rocksdb::DBOptions DatabaseOptions(const StoreOptions& options,
   return out;
 }
 
+// Keys with a common prefix of this length are mostly written in ascending order (store_keys.h).
+constexpr size_t kLogRunBytes = 5;     // Up to the group.
+constexpr size_t kBodyRunBytes = 13;   // The same.
+constexpr size_t kStateRunBytes = 14;  // Up to the kind of row.
+
 rocksdb::ColumnFamilyOptions FamilyOptions(uint64_t memtable_bytes,
-                                           const std::shared_ptr<rocksdb::Cache>& cache) {
+                                           const std::shared_ptr<rocksdb::Cache>& cache,
+                                           size_t run_bytes = 0) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
   table.cache_index_and_filter_blocks = true;  // So that the cache bounds their memory too.
@@ -108,13 +115,19 @@ rocksdb::ColumnFamilyOptions FamilyOptions(uint64_t memtable_bytes,
   out.write_buffer_size = memtable_bytes;
   out.max_write_buffer_number = kSmallMemtablesMax;
   out.compression = rocksdb::kNoCompression;
+  // An insert then searches the memtable from the previous one of its run.
+  if (run_bytes > 0) {
+    out.memtable_insert_with_hint_prefix_extractor.reset(
+        rocksdb::NewCappedPrefixTransform(run_bytes));
+  }
   out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return out;
 }
 
 rocksdb::ColumnFamilyOptions BodyFamilyOptions(const StoreOptions& options,
                                                const std::shared_ptr<rocksdb::Cache>& cache) {
-  rocksdb::ColumnFamilyOptions out = FamilyOptions(options.body_memtable_bytes, cache);
+  rocksdb::ColumnFamilyOptions out =
+      FamilyOptions(options.body_memtable_bytes, cache, kBodyRunBytes);
   // RocksDB stops all writes at this number. BodiesWait() has kept new bodies out long before; the
   // others are for those that were under way.
   out.max_write_buffer_number = 2 * options.body_memtables_max;
@@ -131,7 +144,8 @@ rocksdb::ColumnFamilyOptions BodyFamilyOptions(const StoreOptions& options,
 // they were young. A filter says so without a search through the memtable.
 rocksdb::ColumnFamilyOptions StateFamilyOptions(const StoreOptions& options,
                                                 const std::shared_ptr<rocksdb::Cache>& cache) {
-  rocksdb::ColumnFamilyOptions out = FamilyOptions(options.state_memtable_bytes, cache);
+  rocksdb::ColumnFamilyOptions out =
+      FamilyOptions(options.state_memtable_bytes, cache, kStateRunBytes);
   out.memtable_whole_key_filtering = true;
   out.memtable_prefix_bloom_size_ratio = 0.05;
   return out;
@@ -146,7 +160,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> Families(const StoreOptions& option
   return {
       {rocksdb::kDefaultColumnFamilyName, FamilyOptions(1 << 20, cache)},
       {kMetaFamily, FamilyOptions(options.meta_memtable_bytes, cache)},
-      {kLogFamily, FamilyOptions(options.log_memtable_bytes, cache)},
+      {kLogFamily, FamilyOptions(options.log_memtable_bytes, cache, kLogRunBytes)},
       {kBodyFamily, BodyFamilyOptions(options, cache)},
       {kStateFamily, StateFamilyOptions(options, cache)},
   };
@@ -282,7 +296,9 @@ absl::Status Engine::CheckRead(const rocksdb::Status& status, std::string_view w
 
 absl::Status Engine::WriteLocked(rocksdb::WriteBatch& batch, std::string_view what) {
   if (latch->failed()) return Failed();
-  rocksdb::Status status = Uncounted()->Write(rocksdb::WriteOptions(), &batch);
+  rocksdb::WriteOptions options;
+  options.memtable_insert_hint_per_batch = true;  // Concurrent writers get no other hints.
+  rocksdb::Status status = Uncounted()->Write(options, &batch);
   if (status.ok()) return absl::OkStatus();
   absl::Status failure = FromRocksDb(status, what);
   latch->Fail(holdfast::format("the store {} failed: {}", directory, holdfast::Message(failure)));

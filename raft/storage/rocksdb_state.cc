@@ -163,8 +163,10 @@ absl::StatusOr<ScanEnd> RocksDbBatch::Scan(std::string_view from, std::string_vi
   const rocksdb::Slice bound_slice = ToSlice(bound);
   rocksdb::ReadOptions options;
   if (!bound.empty()) options.iterate_upper_bound = &bound_slice;
-  std::unique_ptr<rocksdb::Iterator> rows(Indexed().NewIteratorWithBase(
-      engine_->state, engine_->db->NewIterator(options, engine_->state)));
+  std::unique_ptr<rocksdb::Iterator> rows(engine_->db->NewIterator(options, engine_->state));
+  if (indexed_ || plain_.Count() > 0) {
+    rows.reset(Indexed().NewIteratorWithBase(engine_->state, rows.release()));
+  }
   absl::StatusOr<ScanEnd> end = ScanRows(*engine_, *rows, prefix_, from, to, rows_max, visitor);
   if (!end.ok() && read_status_.ok()) read_status_ = end.status();
   return end;

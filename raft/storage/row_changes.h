@@ -11,6 +11,7 @@
 #include <absl/container/flat_hash_set.h>
 #include <absl/hash/hash.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
@@ -93,11 +94,17 @@ class RowChanges {
 
   // Adds to `kinds` those that may have rows from `from` to `to`. They stay sorted from then on.
   void Sorted(std::string_view from, std::string_view to, std::vector<const InOrder*>& kinds) const;
-  // Visits the changes kind by kind, in insertion order within each kind.
+  // Visits the changes kind by kind, each in key order, in which a store inserts them fastest.
   template <typename Visitor>
   void ForEach(const Visitor& visit) const {
+    std::vector<const RowChange*> sorted;
     for (const Kind& kind : kinds_) {
-      for (const RowChange& change : kind.all) visit(change);
+      sorted.clear();
+      for (const RowChange& change : kind.all) sorted.push_back(&change);
+      std::sort(sorted.begin(), sorted.end(), [](const RowChange* one, const RowChange* other) {
+        return one->key() < other->key();
+      });
+      for (const RowChange* const change : sorted) visit(*change);
     }
   }
   bool empty() const { return by_key_.empty(); }
