@@ -36,11 +36,16 @@ AttemptPermits::AttemptPermits(const PermitOptions& options, AllowanceFor allowa
       wake_(std::move(wake)),
       route_backoffs_(options.health) {}
 
-void AttemptPermits::Advance(absl::Duration now) { now_ = std::max(now_, now); }
+void AttemptPermits::Advance(absl::Duration now) {
+  now_ = std::max(now_, now);
+  warm_after_ = now_ - options_.idle_lifetime;
+  quick_after_ = now_ - options_.behind_within;
+}
 
 void AttemptPermits::DropOldWishes(Entry& entry) const {
-  std::erase_if(entry.wishes,
-                [this](const Wish& wish) { return now_ - wish.asked > options_.wish_lifetime; });
+  if (entry.wishes.empty()) return;
+  const absl::Duration oldest = now_ - options_.wish_lifetime;
+  std::erase_if(entry.wishes, [oldest](const Wish& wish) { return wish.asked < oldest; });
 }
 
 void AttemptPermits::FillTokens(Entry& entry, double messages) const {
@@ -85,14 +90,14 @@ void AttemptPermits::Serve(Entry& entry, uint32_t asker, const PermitWant& want)
   std::erase_if(entry.wishes, [asker](const Wish& wish) { return wish.asker == asker; });
   if (entry.served != asker) entry.served_since = now_;
   entry.served = asker;
-  CountMessage(entry.all);
+  if (want.limits.rate_messages > 0) CountMessage(entry.all);
   if (want.limits.rate_messages > 0) entry.tokens -= 1;
   if (want.bulk) {
     if (want.limits.rate_messages > 0) entry.bulk_tokens -= 1;
     entry.overtaken -= std::min(entry.overtaken, kOvertakenPerBulkPermit);
     return;
   }
-  CountMessage(entry.priority);
+  if (want.limits.rate_messages > 0) CountMessage(entry.priority);
   const bool bulk_waits = std::any_of(entry.wishes.begin(), entry.wishes.end(),
                                       [](const Wish& wish) { return wish.bulk; });
   // Many permits may come back at once, but bulk mail saves up no more than for one such round.
@@ -127,8 +132,24 @@ void AttemptPermits::WantMore(uint32_t asker, const LimitKey& key, uint32_t more
 }
 
 const AttemptPermits::Entry* AttemptPermits::Find(const LimitKey& key) const {
-  const auto found = entries_.find(key);
-  return found == entries_.end() ? nullptr : &found->second;
+  const auto found = by_key_.find(key.text());
+  return found == by_key_.end() ? nullptr : found->second;
+}
+
+AttemptPermits::Entry& AttemptPermits::FindOrAdd(const LimitKey& key) {
+  if (Entry* const entry = Find(key)) return *entry;
+  auto& [stored_key, entry] = *entries_.try_emplace(key, options_.health).first;
+  by_key_.emplace(stored_key.text(), &entry);
+  return entry;
+}
+
+template <typename Predicate>
+void AttemptPermits::EraseIf(const Predicate& matches) {
+  for (auto one = entries_.begin(); one != entries_.end();) {
+    const bool erases = matches(*one);
+    if (erases) by_key_.erase(one->first.text());
+    one = erases ? entries_.erase(one) : std::next(one);
+  }
 }
 
 AttemptPermits::Entry* AttemptPermits::Find(const LimitKey& key) {
@@ -189,7 +210,7 @@ bool AttemptPermits::HasMessage(Entry& entry, uint32_t asker, const PermitWant& 
 }
 
 bool AttemptPermits::MayTakeMessage(uint32_t asker, const PermitWant& want) {
-  Entry& entry = entries_.try_emplace(want.key, options_.health).first->second;
+  Entry& entry = FindOrAdd(want.key);
   entry.limits = want.limits;
   DropOldWishes(entry);
   if (HasMessage(entry, asker, want, allowance_for_(want.key, want.limits))) return true;
@@ -210,7 +231,7 @@ void AttemptPermits::GiveBackMessage(const LimitKey& key) {
 
 bool AttemptPermits::TakeForProbe(std::span<const PermitWant> wants, bool sends_mail) {
   for (const PermitWant& want : wants) {
-    Entry& entry = entries_.try_emplace(want.key, options_.health).first->second;
+    Entry& entry = FindOrAdd(want.key);
     entry.limits = want.limits;
     const Allowance allowance = allowance_for_(want.key, want.limits);
     if (entry.probes > 0 && OpenAt(entry) + entry.probes > allowance.connections) return false;
@@ -275,7 +296,7 @@ uint32_t AttemptPermits::TakeSlot(Entry& entry, uint32_t asker, const PermitWant
 
 bool AttemptPermits::MayBeFollowed(const Slot& slot, uint64_t line) const {
   return slot.busy && slot.warm && !slot.followed && !slot.slow && slot.line == line &&
-         now_ - slot.taken < options_.behind_within;
+         slot.taken > quick_after_;
 }
 
 // Whoever finds out whether a place is back does so alone, and connections beyond a share that
@@ -360,12 +381,14 @@ PermitsTaken AttemptPermits::TakeBehind(uint32_t asker, std::span<const PermitWa
 PermitsTaken AttemptPermits::TakeAll(uint32_t asker, std::span<const PermitWant> wants) {
   PermitsTaken taken;
   std::vector<std::pair<Entry*, Allowance>> places;
-  const bool all_known = std::all_of(wants.begin(), wants.end(), [this](const PermitWant& want) {
-    return entries_.contains(want.key);
-  });
-  if (!all_known && entries_.size() + wants.size() > options_.places_max) MakeRoom(wants.size());
+  places.reserve(wants.size());
+  const auto is_new = [this](const PermitWant& want) { return Find(want.key) == nullptr; };
+  if (entries_.size() + wants.size() > options_.places_max &&
+      std::any_of(wants.begin(), wants.end(), is_new)) {
+    MakeRoom(wants.size());
+  }
   for (const PermitWant& want : wants) {
-    Entry& entry = entries_.try_emplace(want.key, options_.health).first->second;
+    Entry& entry = FindOrAdd(want.key);
     entry.limits = want.limits;
     DropOldWishes(entry);
     places.emplace_back(&entry, allowance_for_(want.key, want.limits));
@@ -437,7 +460,7 @@ void AttemptPermits::GiveBack(const LimitKey& key, uint32_t number, bool used, b
     if (bulk) entry->bulk_tokens += 1;
   }
   if (!bulk && entry->priority_attempts > 0) --entry->priority_attempts;
-  if (used && now_ - slot.taken < options_.behind_within) slot.slow = false;
+  if (used && slot.taken > quick_after_) slot.slow = false;
   if (!used && slot.followed) slot.slow = true;
   if (std::exchange(slot.followed, false)) {
     if (used) slot.taken = now_;  // By the one behind.
@@ -492,8 +515,9 @@ void AttemptPermits::Tell(const LimitKey& key, uint32_t slot, const AttemptFindi
 void AttemptPermits::WakeUp(const LimitKey& key) {
   Entry* const entry = Find(key);
   if (entry == nullptr) return;
+  // Each count makes all schedulers sweep their whole index.
+  if (entry->health.BackoffUntil({.longest = absl::InfiniteDuration()}) > now_) ++backoffs_ended_;
   entry->health.Wake();
-  ++backoffs_ended_;
 }
 
 void AttemptPermits::WakeUpAll() {
@@ -547,12 +571,13 @@ uint32_t AttemptPermits::OpenAt(const Entry& entry) const {
 }
 
 Allowance AttemptPermits::WantedBy(const Usage& usage, const DestinationLimits& limits) const {
+  const double connections = std::max(usage.peak, usage.last_peak);
+  if (limits.rate_messages == 0) return {connections, 0};
   const double all = limits.rate_messages;
   const double recent = usage.recent * Decay(now_ - usage.recent_at) *
                         absl::FDivDuration(limits.rate_period, kRecent);
   const bool is_short = now_ - usage.short_of_tokens < kShortFor;
-  return {static_cast<double>(std::max(usage.peak, usage.last_peak)),
-          is_short ? all : std::min(all, recent * kWantedOverRecent)};
+  return {connections, is_short ? all : std::min(all, recent * kWantedOverRecent)};
 }
 
 PermitDemand AttemptPermits::DemandOf(const Entry& entry) const {
@@ -582,8 +607,8 @@ bool AttemptPermits::IsForgettable(const Entry& entry) const {
 void AttemptPermits::VisitDemands(const Visitor& visitor) {
   const bool next_peak = now_ - peaks_since_ >= kPeakInterval;
   if (next_peak) peaks_since_ = now_;
-  for (auto one = entries_.begin(); one != entries_.end();) {
-    auto& [key, entry] = *one;
+  EraseIf([&](auto& one) {
+    auto& [key, entry] = one;
     DropOldWishes(entry);
     visitor(key, entry.limits, DemandOf(entry));
     if (next_peak) {
@@ -591,19 +616,18 @@ void AttemptPermits::VisitDemands(const Visitor& visitor) {
       entry.priority.last_peak =
           std::exchange(entry.priority.peak, std::min(entry.priority_attempts, entry.busy));
     }
-    one = IsForgettable(entry) ? entries_.erase(one) : std::next(one);
-  }
+    return IsForgettable(entry);
+  });
 }
 
 // What is known of places that don't answer is worth more than what any other says.
 void AttemptPermits::MakeRoom(size_t places) {
-  std::erase_if(entries_, [this](const auto& one) {
+  EraseIf([this](const auto& one) {
     return one.second.busy == 0 && !one.first.is_stream() &&
            one.second.health.IsForgettable(options_.health);
   });
   if (entries_.size() + places <= options_.places_max) return;
-  std::erase_if(entries_,
-                [](const auto& one) { return one.second.busy == 0 && !one.first.is_stream(); });
+  EraseIf([](const auto& one) { return one.second.busy == 0 && !one.first.is_stream(); });
 }
 
 PermitDemand AttemptPermits::DemandOf(const LimitKey& key) const {

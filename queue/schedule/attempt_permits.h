@@ -35,6 +35,8 @@
 // Limits:  options.places_max; slots and wishes by the schedulers' own limits.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+#include <absl/strings/string_view.h>
 #include <absl/time/time.h>
 
 #include <cstddef>
@@ -66,6 +68,8 @@ class AttemptPermits {
   // permit came back, and with each permit taken while there are more; it must not call into this
   // object. Both outlive it.
   AttemptPermits(const PermitOptions& options, AllowanceFor allowance_for, Wake wake = nullptr);
+  AttemptPermits(const AttemptPermits&) = delete;
+  AttemptPermits& operator=(const AttemptPermits&) = delete;
 
   // Time since boot; never back. Before anything that depends on time.
   void Advance(absl::Duration now);
@@ -190,6 +194,9 @@ class AttemptPermits {
 
   const Entry* Find(const LimitKey& key) const;
   Entry* Find(const LimitKey& key);
+  Entry& FindOrAdd(const LimitKey& key);
+  template <typename Predicate>
+  void EraseIf(const Predicate& matches);
   // How many others are to be served before the asker.
   static uint32_t AheadOf(const Entry& entry, uint32_t asker, bool bulk);
   // The same, counting only askers of its own kind.
@@ -220,7 +227,7 @@ class AttemptPermits {
   void Serve(Entry& entry, uint32_t asker, const PermitWant& want) const;
   void CountWishes(Entry& entry);
   void WakeFirst(const Entry& entry) const;
-  bool IsWarm(const Slot& slot) const { return now_ - slot.released < options_.idle_lifetime; }
+  bool IsWarm(const Slot& slot) const { return slot.released > warm_after_; }
   uint32_t FreeSlot(Entry& entry, const PermitWant& want, double connections) const;
   uint32_t OpenAt(const Entry& entry) const;
   double ConnectionsAt(const Entry& entry, const DestinationLimits& limits,
@@ -236,11 +243,15 @@ class AttemptPermits {
   const AllowanceFor allowance_for_;
   const Wake wake_;
   absl::Duration now_;
+  // Loops over slots compare with these, because arithmetic on durations is not inlined.
+  absl::Duration warm_after_ = -options_.idle_lifetime;
+  absl::Duration quick_after_ = -options_.behind_within;
   absl::Duration peaks_since_ = -absl::InfiniteDuration();
   bool shortage_ = false;
   bool allow_behind_ = true;
   uint64_t backoffs_ended_ = 0;
-  std::map<LimitKey, Entry> entries_;
+  std::map<LimitKey, Entry> entries_;  // Ordered, so that simulations repeat.
+  absl::flat_hash_map<absl::string_view, Entry*> by_key_;
   std::map<std::string, PermitWait> bars_;  // By login; those that are over go with the next.
   RouteBackoffs route_backoffs_;
 };

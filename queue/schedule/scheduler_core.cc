@@ -19,6 +19,7 @@ constexpr absl::Duration kLookAgain = absl::Seconds(5);
 constexpr absl::Duration kRowsLate = absl::Seconds(1);
 constexpr absl::Duration kSweepAllAtLeast = absl::Seconds(5);
 // With a backlog, the interval between full sweeps grows with its rows.
+constexpr size_t kBacklogRowsMin = 50;
 constexpr absl::Duration kSweepIntervalPerRow = absl::Milliseconds(5);
 constexpr absl::Duration kSweepIntervalMax = absl::Minutes(1);
 // If attempts are requested for more units than this, all backoffs end.
@@ -37,6 +38,29 @@ absl::Time FirstWakeFrom(const Subqueue& subqueue, const std::string& from,
   return first;
 }
 
+struct WakeRows {
+  std::vector<std::pair<std::string, std::string>> due;  // Key, destination.
+  std::string next;                                      // Empty: no due row follows.
+};
+
+// The key behind the wake rows that are due, including those of the current microsecond.
+std::string EndOfDue(const Subqueue& subqueue, absl::Time now) {
+  return WakeKey(subqueue, absl::ToUnixMicros(now) + 1, "");
+}
+
+WakeRows ReadDueWakes(const Subqueue& subqueue, const std::string& from, absl::Time now,
+                      size_t rows_max, const TablesReader& reader) {
+  WakeRows rows;
+  const ScanEnd end = reader.Scan(from, EndOfDue(subqueue, now), rows_max,
+                                  [&](std::string_view key, std::string_view) {
+                                    if (auto wake = DecodeWakeKey(subqueue, key))
+                                      rows.due.emplace_back(key, std::move(wake->destination));
+                                    return true;
+                                  });
+  if (!end.complete && !rows.due.empty()) rows.next = rows.due.back().first + '\0';
+  return rows;
+}
+
 // Small and good enough for jitter (xorshift64*); equal seeds give equal sequences.
 uint64_t NextRandomBits(uint64_t* state) {
   *state ^= *state >> 12;
@@ -50,7 +74,7 @@ constexpr uint32_t kOpenConnectionsToShare = 8;
 }  // namespace
 
 Destination* Scheduler::Core::Find(std::string_view name) {
-  auto found = destinations_.find(name);
+  auto found = destinations_.find(absl::string_view(name.data(), name.size()));
   return found == destinations_.end() ? nullptr : &found->second;
 }
 
@@ -228,6 +252,7 @@ bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
   }
   if (found == nullptr) return false;
   found->refilled = absl::InfinitePast();
+  displaced_ |= !IsBehindFullHop(*found);
   Deactivate(*found);
   ++slots_taken_;
   return true;
@@ -345,9 +370,16 @@ void Scheduler::Core::OnGone(const UnitGone& event) {
 
 void Scheduler::Core::WakeDestination(const AttemptsAsked& asked) {
   permits_.WakeUp(LimitKey::Destination(asked.destination));
-  const Route route = route_lookup_.Of(asked.destination);
-  if (route.next_hop) permits_.WakeUp(route.next_hop->key);
-  sweep_all_ = absl::InfinitePast();  // Sweeps have skipped what was in backoff.
+  const Destination* const known = Find(asked.destination);
+  const auto wake = [this](const Route& route) {
+    if (route.next_hop) permits_.WakeUp(route.next_hop->key);
+  };
+  if (known != nullptr && known->active && known->route().next_hop) {
+    wake(known->route());
+  } else {
+    wake(route_lookup_.Of(asked.destination));
+  }
+  if (!has_backlog_) sweep_all_ = absl::InfinitePast();
   if (by_originator_ && asked_.size() <= kAskedMax) {
     asked_.emplace_back(asked.key, asked.destination);
   }
@@ -390,7 +422,7 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
   if (destination == nullptr) return true;
   destination->OnEnd();
-  if (!by_originator_ || !destination->active) {
+  if (!destination->active || (!by_originator_ && attempt.ready)) {
     destination->refilled = absl::InfinitePast();
     // Units that the outcome made due again are in the tables.
     destination->more = destination->active;
@@ -406,6 +438,7 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
 void Scheduler::Core::OnPauses() {
   if (!subqueue_.is_default()) stream_limits_ = route_lookup_.StreamLimits(subqueue_.stream);
   const bool had_lanes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
+  while (!parked_.empty()) Unpark(*parked_.begin()->second.front());
   for (auto& [name, destination] : destinations_) {
     destination.closed_until = absl::InfinitePast();
     if (had_lanes || by_originator_) {  // The grouping is no longer known.
@@ -452,8 +485,10 @@ std::string Scheduler::Core::BeginSweep(absl::Time now) {
     sweep_routine_ = now + kSweepAllAtLeast;
     has_backlog_ = false;
     passed_hops_.clear();
+    passed_from_.clear();
   }
-  passed_over_ = 0;
+  passed_over_ = swept_active_ = 0;
+  displaced_ = false;
   sweep_began_ = now;
   sweep_first_.reset();
   return whole ? WakeRange(subqueue_).from : sweep_from_;
@@ -461,72 +496,94 @@ std::string Scheduler::Core::BeginSweep(absl::Time now) {
 
 bool Scheduler::Core::NeedsPassedOver() const {
   if (!has_backlog_) return false;
-  return 2 * active_ <= options_.destinations_active_max ||
+  return 2 * active_ <= backlog_active_ ||
          std::any_of(passed_hops_.begin(), passed_hops_.end(),
                      [this](const LimitKey& hop) { return !waits_for_.contains(hop); });
 }
 
 void Scheduler::Core::EndSweep() {
   sweep_from_ = WakeKey(subqueue_, absl::ToUnixMicros(sweep_began_ - kRowsLate), "");
+  const size_t in_vain = passed_over_ + swept_active_;
+  const absl::Time again =
+      sweep_began_ +
+      std::min(kSweepIntervalPerRow * static_cast<int64_t>(in_vain), kSweepIntervalMax);
   if (passed_over_ >= options_.wake_rows_per_tick) {
-    has_backlog_ = true;
-    const absl::Duration interval = kSweepIntervalPerRow * static_cast<int64_t>(passed_over_);
-    sweep_routine_ = std::max(sweep_routine_, sweep_began_ + std::min(interval, kSweepIntervalMax));
-  } else if (sweep_first_) {
-    sweep_from_ = std::min(sweep_from_, *sweep_first_);
+    // Later sweeps of new rows must not postpone the full one for ever.
+    if (!has_backlog_) sweep_routine_ = std::max(sweep_routine_, again);
+  } else if (in_vain >= kBacklogRowsMin && !displaced_) {
+    if (!has_backlog_) sweep_routine_ = std::min(sweep_routine_, again);
+  } else {
+    if (sweep_first_) sweep_from_ = std::min(sweep_from_, *sweep_first_);
+    return;
   }
+  if (!std::exchange(has_backlog_, true)) backlog_active_ = active_;
+}
+
+void Scheduler::Core::ActivatePassedOver(absl::Time now, const TablesReader& reader) {
+  // Some slots stay free for a while, so that one scan reads many rows.
+  const size_t free = options_.destinations_active_max - active_;
+  if (!has_backlog_ || passed_from_.empty() || 4 * free < options_.destinations_active_max) return;
+  WakeRows rows = ReadDueWakes(subqueue_, passed_from_, now, free, reader);
+  passed_from_ = std::move(rows.next);
+  for (const auto& [key, name] : rows.due) {
+    const Destination* const destination = Find(name);
+    // One that is in backoff leaves the ring at its first turn.
+    if (destination == nullptr || !destination->active) Activate(name, false);
+  }
+}
+
+bool Scheduler::Core::SweepRow(const std::string& key, const std::string& name, absl::Time now,
+                               const TablesReader& reader, std::vector<Grant>* grants) {
+  Destination* destination = Find(name);
+  if (destination == nullptr || !destination->active) {
+    const bool is_new = destination == nullptr;
+    destination = &FindOrAdd(name);
+    if (is_new) SetRoutes(*destination);
+    absl::Time begin = BeginOf(*destination, destination->route(), now);
+    if (destination->closed_as_of == permits_.backoffs_ended()) {
+      begin = std::max(begin, destination->closed_until);
+    }
+    if (begin > now) {
+      // Even during a pause, fail the mail that had expired before the pause began.
+      GrantExpired(*destination, now, reader, grants);
+      SweepAfter(begin, now);
+      // More mail may have expired: sweep again at once.
+      if (destination->next_expiry_check <= now && HasRoomFor(*grants)) sweep_all_ = now;
+      Settle(*destination);
+      return true;
+    }
+  }
+  if (!sweep_first_) sweep_first_ = key;
+  if (destination->active) {
+    ++swept_active_;
+    return true;
+  }
+  // All its due mail was in flight at the last check.
+  if (destination->in_flight() > 0 && now - destination->refilled < kLookAgain) return true;
+  if (Activate(name, true)) return true;
+  // Many destinations behind one next hop must not hide later rows from the sweep.
+  const bool passed_over = IsBehindFullHop(*destination);
+  if (passed_over) {
+    ++passed_over_;
+    passed_hops_.insert(destination->route().next_hop->key);
+    if (passed_from_.empty()) passed_from_ = key;
+  }
+  Settle(*destination);
+  return passed_over;
 }
 
 void Scheduler::Core::SweepWakes(absl::Time now, const TablesReader& reader,
                                  std::vector<Grant>* grants) {
   if (now < std::min({first_wake_, sweep_all_, sweep_routine_}) && now >= sweep_began_) return;
+  ActivatePassedOver(now, reader);
   const std::string from = wake_cursor_.empty() ? BeginSweep(now) : wake_cursor_;
-  // Include the wake rows of the current microsecond: the range ends at the next one.
-  const std::string to = WakeKey(subqueue_, absl::ToUnixMicros(now) + 1, "");
-  std::vector<std::pair<std::string, std::string>> due;  // Key, destination.
-  const ScanEnd end = reader.Scan(from, to, options_.wake_rows_per_tick,
-                                  [&](std::string_view key, std::string_view) {
-                                    if (auto wake = DecodeWakeKey(subqueue_, key)) {
-                                      due.emplace_back(key, std::move(wake->destination));
-                                    }
-                                    return true;
-                                  });
-  wake_cursor_ = end.complete || due.empty() ? std::string() : due.back().first + '\0';
-  const bool none_is_due = end.complete && due.empty() && from == WakeRange(subqueue_).from;
-  first_wake_ = none_is_due ? FirstWakeFrom(subqueue_, to, reader) : absl::InfinitePast();
-  for (const auto& [key, name] : due) {
-    Destination* destination = Find(name);
-    if (destination == nullptr || !destination->active) {
-      const bool is_new = destination == nullptr;
-      destination = &FindOrAdd(name);
-      if (is_new) SetRoutes(*destination);
-      absl::Time begin = BeginOf(*destination, destination->route(), now);
-      if (destination->closed_as_of == permits_.backoffs_ended()) {
-        begin = std::max(begin, destination->closed_until);
-      }
-      if (begin > now) {
-        // Even during a pause, fail the mail that had expired before the pause began.
-        GrantExpired(*destination, now, reader, grants);
-        SweepAfter(begin, now);
-        // More mail may have expired: sweep again at once.
-        if (destination->next_expiry_check <= now && HasRoomFor(*grants)) sweep_all_ = now;
-        Settle(*destination);
-        continue;
-      }
-    }
-    if (!sweep_first_) sweep_first_ = key;
-    if (destination->active) continue;
-    // All its due mail was in flight at the last check.
-    if (destination->in_flight() > 0 && now - destination->refilled < kLookAgain) continue;
-    if (Activate(name, true)) continue;
-    // Many destinations behind one next hop must not hide later rows from the sweep.
-    const bool passed_over = IsBehindFullHop(*destination);
-    if (passed_over) {
-      ++passed_over_;
-      passed_hops_.insert(destination->route().next_hop->key);
-    }
-    Settle(*destination);
-    if (passed_over) continue;
+  WakeRows rows = ReadDueWakes(subqueue_, from, now, options_.wake_rows_per_tick, reader);
+  wake_cursor_ = std::move(rows.next);
+  const bool none_is_due = rows.due.empty() && from == WakeRange(subqueue_).from;
+  first_wake_ = none_is_due ? FirstWakeFrom(subqueue_, EndOfDue(subqueue_, now), reader)
+                            : absl::InfinitePast();
+  for (const auto& [key, name] : rows.due) {
+    if (SweepRow(key, name, now, reader, grants)) continue;
     wake_cursor_ = key;  // The next tick resumes with this destination.
     return;
   }

@@ -5,8 +5,10 @@
 // Threads: as Scheduler.
 #pragma once
 
+#include <absl/container/node_hash_map.h>
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <list>
 #include <map>
@@ -147,8 +149,14 @@ class Scheduler::Core {
   void SweepWakes(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
   std::string BeginSweep(absl::Time now);
   void EndSweep();
-  // Whether destinations that the last full sweep passed over could get a slot or a permit now.
+  // Whether a destination that a sweep passed over could get a permit of its next hop now.
   bool NeedsPassedOver() const;
+  // Activates the destination of a due row, if it can proceed. False: the ring is full, and the
+  // sweep stops at this row.
+  bool SweepRow(const std::string& key, const std::string& name, absl::Time now,
+                const TablesReader& reader, std::vector<Grant>* grants);
+  // Fills the ring with destinations that a sweep passed over.
+  void ActivatePassedOver(absl::Time now, const TablesReader& reader);
 
   // Lanes.
   Originator OriginatorOf(const UnitKey& key, const TablesReader& reader) const;
@@ -171,6 +179,13 @@ class Scheduler::Core {
                                         const TablesReader& reader) const;
   void Refill(Destination& destination, const std::optional<ReadyUnit>& from, absl::Time now,
               const TablesReader& reader);
+  // The number of units that one read puts into a window: an equal share of the bound.
+  size_t WindowShare() const {
+    return std::clamp<size_t>(options_.window_units_max / std::max<size_t>(active_, 1), 1,
+                              options_.window_units_per_destination_max);
+  }
+  // Whether so many destinations are active that their windows are smaller.
+  bool IsCrowded() const { return WindowShare() < options_.window_units_per_destination_max; }
   void MakeRoom(const Destination& asking);
   Lane* FindWork(Destination& destination, absl::Time now, const TablesReader& reader);
   Turn TakeTurn(Destination& destination, absl::Time now, const TablesReader& reader,
@@ -231,7 +246,7 @@ class Scheduler::Core {
   // attempts that would begin there; and the same for the current round.
   std::map<LimitKey, uint32_t> waits_for_;
   std::map<LimitKey, uint32_t> lacking_;
-  std::map<std::string, Destination, std::less<>> destinations_;
+  absl::node_hash_map<std::string, Destination> destinations_;  // Its order must have no effect.
   std::list<Destination*> ring_;        // Active destinations, in the order of service.
   std::list<Destination*> remembered_;  // Oldest first.
   // Active destinations that wait for a full next hop. A round visits only the first of each line.
@@ -252,8 +267,13 @@ class Scheduler::Core {
   // The rows that this sweep passed over, because the ring was full and so was their next hop.
   size_t passed_over_ = 0;
   std::set<LimitKey> passed_hops_;
-  // The last sweep passed over many rows. They are read again only when they are needed.
+  std::string passed_from_;  // The first such row that has not been activated since, or empty.
+  size_t swept_active_ = 0;  // The rows of this sweep whose destinations were active.
+  bool displaced_ =
+      false;  // In this sweep, a destination that is behind no full next hop has lost its slot.
+  // The last full sweep read many rows in vain. They are read again only when they are needed.
   bool has_backlog_ = false;
+  size_t backlog_active_ = 0;  // `active_` at that time.
   // No row of the index is due before this, so that an idle group reads nothing at most ticks.
   absl::Time first_wake_ = absl::InfinitePast();
 };

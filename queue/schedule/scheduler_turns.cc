@@ -31,6 +31,10 @@ ReadyUnit Behind(ReadyUnit unit) {
   return unit;
 }
 
+bool HasNoUnits(const Destination& destination) {
+  return destination.window_units() == 0 && !destination.more && !destination.HasPassed();
+}
+
 std::string ListKeyOf(const Subqueue& subqueue, const std::string& destination,
                       const ReadyUnit& unit) {
   return EncodeListKey({UnitList::kReady, kDefaultPool, destination, subqueue.unit_class(),
@@ -114,8 +118,7 @@ void Scheduler::Core::Refill(Destination& destination, const std::optional<Ready
   MakeRoom(destination);
   const size_t room =
       options_.window_units_max - std::min(options_.window_units_max, window_units_);
-  const size_t units_max =
-      std::min(options_.window_units_per_destination_max, destination.window_units() + room);
+  const size_t units_max = std::min(WindowShare(), destination.window_units() + room);
   const size_t rows_max = units_max + destination.in_flight();
   KeyRange range = DueRange(destination.name(), now, reader);
   if (from) range.from = std::max(range.from, ListKeyOf(subqueue_, destination.name(), *from));
@@ -234,7 +237,7 @@ Lane* Scheduler::Core::NextLane(Destination& destination, absl::Time now) {
 
 Lane* Scheduler::Core::FindWorkInLanes(Destination& destination, absl::Time now,
                                        const TablesReader& reader) {
-  const size_t half = options_.window_units_per_destination_max / 2;
+  const size_t half = WindowShare() / 2;
   Sort(destination, now, reader);
   Lane* lane = NextLane(destination, now);
   // Units of other lanes may follow those of closed or waiting lanes.
@@ -323,8 +326,10 @@ PermitsTaken Scheduler::Core::TakePermits(const Destination& destination, const 
 Lane* Scheduler::Core::FindWork(Destination& destination, absl::Time now,
                                 const TablesReader& reader) {
   if (by_originator_) return FindWorkInLanes(destination, now, reader);
-  const size_t half = options_.window_units_per_destination_max / 2;
-  if (destination.more && destination.window_units() <= half) {
+  // A window that is half full shows how many connections its destination could use, but a read
+  // passes over its units again.
+  const size_t low = IsCrowded() ? 0 : WindowShare() / 2;
+  if (destination.more && destination.window_units() <= low) {
     Refill(destination, std::nullopt, now, reader);
   }
   return destination.window_units() > 0 ? &destination.unsorted() : nullptr;
@@ -380,6 +385,8 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
       grants->push_back(MakeGrant(destination, unit, destination.RouteOf(*lane), taken));
       in_flight_.at(unit.key).has_stream_message = has_rate;
       destination.OnGrant();
+      // Its next turn may be seconds away, and others wait for its slot.
+      if (IsCrowded() && HasNoUnits(destination)) Deactivate(destination);
       return Turn::kGranted;
     }
     if (WaitAt(destination, *lane, taken)) break;
@@ -388,7 +395,7 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
     NoteClosed(destination, now);
     if (destination.HasPassed()) GrantExpired(destination, now, reader, grants);
   }
-  if (destination.window_units() == 0 && !destination.more && !destination.HasPassed()) {
+  if (HasNoUnits(destination)) {
     Deactivate(destination);
     return Turn::kGone;
   }

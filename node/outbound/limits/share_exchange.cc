@@ -16,6 +16,8 @@ namespace {
 constexpr absl::Duration kRoundInterval = absl::Seconds(1);
 // A round before its time, because more is wanted, or somebody waits for his turn.
 constexpr absl::Duration kEarlyRoundInterval = absl::Milliseconds(200);
+// A round visits every destination and next hop, so with thousands of them it comes later.
+constexpr absl::Duration kEarlyRoundIntervalPerKey = absl::Microseconds(100);
 constexpr absl::Duration kCallTimeout = absl::Seconds(1);
 constexpr size_t kKeyBytesMax = 300;
 
@@ -47,7 +49,9 @@ void ShareExchange::Tick() {
   permits_.Advance(now);
   next_hops_.Advance(now);
   if (now < last_round_ + kEarlyRoundInterval) return;
-  const bool wants_soon = holder_.TakeHurry() || permits_.TakeShortage();
+  const bool may_hurry =
+      now >= last_full_round_ + kEarlyRoundIntervalPerKey * static_cast<int64_t>(permits_.places());
+  const bool wants_soon = holder_.TakeHurry() || (may_hurry && permits_.TakeShortage());
   const bool full = wants_soon || now >= last_full_round_ + kRoundInterval;
   if (!full && !takes_turns_) return;
   (void)permits_.TakeShortage();
