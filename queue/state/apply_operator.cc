@@ -35,7 +35,7 @@ absl::Status ApplyStep::HoldOne(const QueueId& id, MessageRow& message) {
   message.set_held_us(hold.stamped_us());
   SaveMessage(id, message);
   ledger_.totals().set_held_messages(ledger_.totals().held_messages() + 1);
-  for (const OpenUnit& unit : LoadOpenUnits(id)) {
+  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
     UnitRow after = unit.row;
     after.set_held(true);
     ledger_.ChangeUnit(unit.key, &unit.row, &after, hold.stamped_us());
@@ -59,7 +59,7 @@ absl::Status ApplyStep::ReleaseOne(const QueueId& id, MessageRow& message) {
   message.clear_held_us();
   SaveMessage(id, message);
   ledger_.totals().set_held_messages(ledger_.totals().held_messages() - 1);
-  for (const OpenUnit& unit : LoadOpenUnits(id)) {
+  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
     UnitRow after = unit.row;
     after.set_held(false);
     after.set_due_us(release.stamped_us());
@@ -79,7 +79,7 @@ absl::Status ApplyStep::RetryOne(const QueueId& id, MessageRow& message) {
   const int64_t now_us = command_.retry().stamped_us();
   if (message.held()) return absl::FailedPreconditionError("held");
   bool any = false;
-  for (const OpenUnit& unit : LoadOpenUnits(id)) {
+  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
     // Also when it is due already: its destination may rest. Also under its final dot: if that
     // fails for now, the next attempt is wanted at once.
     result_.events.push_back(
@@ -101,7 +101,7 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
   if (!IsDestination(reroute.destination())) {
     return absl::InvalidArgumentError("not a destination");
   }
-  const std::vector<OpenUnit> units = LoadOpenUnits(id);
+  const std::vector<OpenUnit> units = LoadOpenUnits(id, message);
   for (const OpenUnit& unit : units) {
     if (unit.row.has_intent()) return absl::FailedPreconditionError("an attempt is under way");
   }
@@ -136,7 +136,7 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
       std::max(command_.remove().keep_seconds(), command_.mailing().sweep().keep_seconds());
   command::FailureCause cause;
   cause.set_name("operator");
-  for (const OpenUnit& unit : LoadOpenUnits(id)) {
+  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
     for (rows::RecipientRow recipient : unit.row.recipients()) {
       if (recipient.end() != rows::RecipientRow::OPEN) continue;
       recipient.set_end(end);
@@ -189,7 +189,7 @@ absl::Status ApplyStep::RemoveOne(const QueueId& id, MessageRow& message) {
   audit.set_actor(BoundedText(remove.actor(), kAuditTextBytesMax));
   audit.set_reason(BoundedText(remove.reason(), kAuditTextBytesMax));
   audit.set_stamped_us(remove.stamped_us());
-  for (const OpenUnit& unit : LoadOpenUnits(id)) AddRecipients(message, unit.row, &audit);
+  for (const OpenUnit& unit : LoadOpenUnits(id, message)) AddRecipients(message, unit.row, &audit);
   EndAllUnits(id, message, rows::RecipientRow::REMOVED, audit, remove.stamped_us());
   RecordAudit(std::move(audit));
   return absl::OkStatus();
@@ -205,7 +205,7 @@ absl::Status ApplyStep::Bounce(const command::Bounce& bounce) {
   audit.set_reason(BoundedText(bounce.reason(), kAuditTextBytesMax));
   audit.set_stamped_us(bounce.stamped_us());
   std::set<uint32_t> open;
-  for (const OpenUnit& unit : LoadOpenUnits(*id)) {
+  for (const OpenUnit& unit : LoadOpenUnits(*id, *message)) {
     // It may be delivered at this moment; a bounce would then be a lie.
     if (unit.row.has_intent()) return absl::FailedPreconditionError("an attempt is under way");
     AddRecipients(*message, unit.row, &audit);

@@ -184,6 +184,8 @@ class ApplyStep {
   std::shared_ptr<CachedMessage> SharedMessage(const QueueId& id);
   std::optional<UnitRow> LoadOpenUnit(const UnitKey& key) const;
   std::vector<OpenUnit> LoadOpenUnits(const QueueId& id) const;
+  // The same, without a scan if the message has only one unit.
+  std::vector<OpenUnit> LoadOpenUnits(const QueueId& id, const MessageRow& message) const;
   // Advances `first_open_unit`.
   bool HasOpenUnits(const QueueId& id, CachedMessage& message) const;
   void SaveMessage(const QueueId& id, const MessageRow& message);

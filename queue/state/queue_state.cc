@@ -179,6 +179,15 @@ std::vector<ApplyStep::OpenUnit> ApplyStep::LoadOpenUnits(const QueueId& id) con
   return units;
 }
 
+std::vector<ApplyStep::OpenUnit> ApplyStep::LoadOpenUnits(const QueueId& id,
+                                                          const MessageRow& message) const {
+  if (message.unit_count() != 1) return LoadOpenUnits(id);
+  std::vector<OpenUnit> units;
+  const UnitKey key{id, 0};
+  if (std::optional<UnitRow> row = LoadOpenUnit(key)) units.push_back({key, *std::move(row)});
+  return units;
+}
+
 bool ApplyStep::HasOpenUnits(const QueueId& id, CachedMessage& message) const {
   std::optional<UnitKey> first;
   tables_.Scan(OpenUnitKey({id, message.first_open_unit}), OpenUnitsOf(id).to, 1,

@@ -180,8 +180,9 @@ class NodeBackend final : public AdminBackend {
   static void Count(const FoundMessage& message, admin::QueueActionResponse* response);
   command::Bounce BounceOf(const FoundMessage& message, const AdminCall& call,
                            const std::string& reason, std::vector<raft::Body>* bodies) const;
-  std::string ActionCommand(QueueAction action, const FoundMessage& message, const AdminCall& call,
-                            const admin::QueueActionRequest& request,
+  // Only a retry may have several messages, all of one group.
+  std::string ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
+                            const AdminCall& call, const admin::QueueActionRequest& request,
                             std::vector<raft::Body>* bodies) const;
 
   const Parts parts_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,6 +31,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kMessagesPerActionMax = 1000;
+// Applying so many takes a few milliseconds, during which other mail waits.
+constexpr size_t kRetriesPerCommandMax = 250;
 constexpr size_t kActionRowsMax = 20'000;
 // Longer than an election.
 constexpr absl::Duration kFreshForVerbsMax = absl::Seconds(5);
@@ -55,6 +58,24 @@ bool HasLostContent(const FoundMessage& message) { return message.view.row.held_
 bool KeepsDeadLetters(const Groups& groups, GroupId group) {
   const auto version = queue::ReadStateVersion(GroupReader(*groups.Rows(group)));
   return version.value_or(0) >= queue::kDeadLetterStateVersion;
+}
+
+bool AwaitsOnlyOutcomes(const queue::MessageView& message) {
+  return std::ranges::all_of(message.units,
+                             [](const auto& unit) { return unit.ended || unit.row.has_intent(); });
+}
+
+// The messages of each command: neighbours in one group, at most `size_max`.
+std::vector<std::span<const FoundMessage>> SplitIntoCommands(std::span<const FoundMessage> rest,
+                                                             size_t size_max) {
+  std::vector<std::span<const FoundMessage>> commands;
+  while (!rest.empty()) {
+    size_t size = 1;
+    while (size < std::min(rest.size(), size_max) && rest[size].group == rest[0].group) ++size;
+    commands.push_back(rest.first(size));
+    rest = rest.subspan(size);
+  }
+  return commands;
 }
 
 }  // namespace
@@ -141,16 +162,16 @@ command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCa
   return bounce;
 }
 
-std::string NodeBackend::ActionCommand(QueueAction action, const FoundMessage& message,
+std::string NodeBackend::ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
                                        const AdminCall& call,
                                        const admin::QueueActionRequest& request,
                                        std::vector<raft::Body>* bodies) const {
   const std::string& reason = request.reason();
-  const std::string id = message.view.queue_id.ToString();
+  const FoundMessage& message = messages.front();
   const absl::Time now = parts_.clock.Now();
   const int64_t stamped_us = absl::ToUnixMicros(now);
   const auto fill = [&](auto* verb) {
-    verb->add_queue_ids(id);
+    for (const FoundMessage& one : messages) verb->add_queue_ids(one.view.queue_id.ToString());
     verb->set_actor(call.actor);
     verb->set_stamped_us(stamped_us);
     if constexpr (requires { verb->set_reason(reason); }) verb->set_reason(reason);
@@ -278,30 +299,37 @@ absl::Status NodeBackend::CarryOut(const AdminCall& call, QueueAction action,
                                    const std::vector<FoundMessage>& chosen,
                                    admin::QueueActionResponse* response, uint64_t* unsure) const {
   // One command per message, so that the result is exact. The log batches them into few syncs.
-  auto waiter = std::make_shared<Waiter>(chosen.size());
-  for (size_t i = 0; i < chosen.size(); ++i) {
+  // A retry by filter competes with the deliveries that it starts, so its commands are larger. It
+  // may count a message that was delivered a moment before.
+  const bool is_flush = action == QueueAction::kRetry && request.queue_ids().empty();
+  const auto commands = SplitIntoCommands(chosen, is_flush ? kRetriesPerCommandMax : 1);
+  auto waiter = std::make_shared<Waiter>(commands.size());
+  for (size_t i = 0; i < commands.size(); ++i) {
     raft::Proposal proposal;
-    proposal.command = ActionCommand(action, chosen[i], call, request, &proposal.bodies);
+    proposal.command = ActionCommand(action, commands[i], call, request, &proposal.bodies);
     parts_.groups.Propose(
-        chosen[i].group, std::move(proposal),
+        commands[i].front().group, std::move(proposal),
         [waiter, i](const raft::ProposeResult& result) { waiter->Set(i, result); });
   }
   const std::vector<raft::ProposeResult> results = waiter->Wait(call.deadline - parts_.clock.Now());
   for (size_t i = 0; i < results.size(); ++i) {
-    WaitApplied(parts_.groups, parts_.clock, chosen[i].group, results[i].index, call.deadline);
+    WaitApplied(parts_.groups, parts_.clock, commands[i].front().group, results[i].index,
+                call.deadline);
   }
   absl::Status unknown;
-  for (size_t i = 0; i < chosen.size(); ++i) {
+  for (size_t i = 0; i < commands.size(); ++i) {
     const absl::Status& status = results[i].status;
     if (status.ok()) {
-      Count(chosen[i], response);
+      for (const FoundMessage& one : commands[i]) {
+        if (commands[i].size() == 1 || !AwaitsOnlyOutcomes(one.view)) Count(one, response);
+      }
     } else if (results[i].index == 0) {
       unknown = status;
-      if (absl::IsDeadlineExceeded(status)) ++*unsure;
+      if (absl::IsDeadlineExceeded(status)) *unsure += commands[i].size();
     } else if (!request.queue_ids().empty()) {
       // Explain only for explicit ids. A filter selects just the messages that can be changed.
       admin::QueueRefusal& refusal = *response->add_refused();
-      refusal.set_queue_id(chosen[i].view.queue_id.ToString());
+      refusal.set_queue_id(commands[i].front().view.queue_id.ToString());
       refusal.set_reason(std::string(Message(status)));
     }
   }
