@@ -49,6 +49,7 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
   app.add_option("--timeout", options.timeout_seconds,
                  "time limit for the whole command, such as 10s or 5m")
       ->check(CLI::Range(0.001, 3600.0))
+      ->each([&options](const std::string&) { options.timeout_is_given = true; })
       ->capture_default_str();
 }
 

@@ -215,6 +215,7 @@ void RunList(Session& session, admin::QueueListRequest request, uint64_t limit) 
     const uint64_t wanted = limit == 0 ? kPageMax : std::min(kPageMax, limit - shown);
     request.set_page_size(static_cast<uint32_t>(wanted));
     admin::QueueListResponse page;
+    session.RenewDefaultTimeout();
     if (!session.Call(&Stub::QueueList, request, &page)) return;
     if (!session.json()) session.NoteLate(page.late_groups());
     shown += static_cast<uint64_t>(page.messages_size());
@@ -387,6 +388,7 @@ bool CallForAllPages(const Action& action, admin::QueueActionRequest request, Se
                      admin::QueueActionResponse& sum) {
   while (true) {
     admin::QueueActionResponse part;
+    session.RenewDefaultTimeout();
     if (!session.Call(action.method, request, &part)) return false;
     AddTo(sum, part);
     if (part.next_cursor().empty()) return true;

@@ -37,6 +37,7 @@ struct GlobalOptions {
   std::string key_file;
   std::string output = "table";
   double timeout_seconds = 30;
+  bool timeout_is_given = false;
 };
 
 class Session {
@@ -190,6 +191,11 @@ class Session {
 
   // For a verb that takes long: what it has instead of the common --timeout.
   void AllowSeconds(double seconds);
+  // Before each page of a command whose time grows with the queue. A --timeout that the user gave
+  // still limits the whole command.
+  void RenewDefaultTimeout() {
+    if (!options_.timeout_is_given) AllowSeconds(options_.timeout_seconds);
+  }
   bool TimeIsUp() const { return std::chrono::system_clock::now() >= deadline_; }
   // The next call connects anew: the node was restarted.
   void Disconnect() { channel_.reset(); }
