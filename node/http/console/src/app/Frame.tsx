@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from "react";
 import { errorText, useOverview } from "@/api";
 import { href, useRoute, useZone } from "@/lib";
+import { Headline } from "@/pages/overview/Headline";
 import { Age, Boundary, Button, Empty, Notice, Page } from "@/ui";
 import { findPage } from "./pages";
 import { Sidebar } from "./Sidebar";
@@ -36,6 +37,15 @@ function Disconnected() {
   );
 }
 
+/** These show the headline themselves. */
+const PAGES_WITH_HEADLINE = ["", "cluster"];
+
+/** Without a quorum, any page may be outdated, and every change fails. */
+function NoQuorum() {
+  const { data, error } = useOverview();
+  return data?.queueAsOf && !error ? <Headline overview={data} /> : null;
+}
+
 export function Frame({ path }: { path: string }) {
   // Pages that format times themselves follow a change of the zone.
   useZone();
@@ -62,6 +72,7 @@ export function Frame({ path }: { path: string }) {
       <Sidebar current={page?.under ?? path} open={menuOpen} onLeave={() => setMenuOpen(false)} />
       <main ref={main} tabIndex={-1}>
         <Disconnected />
+        {!PAGES_WITH_HEADLINE.includes(path) && <NoQuorum />}
         <Boundary key={path}>
           <View />
         </Boundary>

@@ -56,7 +56,9 @@ interface Gaps {
 
 function describeGaps({ lateGroups = [], partial, missing = [] }: Gaps = {}): string[] {
   return [
-    ...lateGroups.map(({ group, reason }) => `Queue group ${group}: ${reason}`),
+    ...lateGroups.map(
+      ({ group, reason }) => `${group ? `Queue group ${group}` : "Control group"}: ${reason}`,
+    ),
     ...(partial ? ["The time ran out before everything was counted."] : []),
     ...missing.map(
       ({ from, to }) =>
