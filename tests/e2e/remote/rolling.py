@@ -198,13 +198,14 @@ def a_release_is_upgraded(fleet):
     fleet.operate(*command, "--no-lock", code=1, says="cannot restart itself")
     fleet.operate(*command, "--no-lock", "--restart", restart + "9.9", code=1, says="is installed, not 9.9")
     expect_equal(drains(fleet), [0, 0, 0], "drains")
+    level = max(release.level for release in released.RELEASES.values())
     with Load(fleet, "release") as load, smtp_source(fleet):
         fleet.operate(*command, "--no-lock", "--restart", restart + "{version}", says="done: 3 nodes restarted")
-        fleet.operate("cluster", "raise-level", "--reason", "upgraded", says="level 3")
+        fleet.operate("cluster", "raise-level", "--reason", "upgraded", says=f"level {level}")
         fleet.wait_healthy()
         fleet.operate(*RESTART, says="done: 3 nodes restarted")
     fleet.nodes[1].install(fleet.release / "node/holdfastd")
-    fleet.operate(*RESTART, code=1, says="does not support the cluster's feature level 3")
+    fleet.operate(*RESTART, code=1, says=f"does not support the cluster's feature level {level}")
     return load.verify()
 
 
