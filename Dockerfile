@@ -40,6 +40,6 @@ LABEL org.opencontainers.image.title="Holdfast" \
 # There is no VOLUME instruction: an anonymous volume would pass the entry point's check, and be lost with the container.
 USER 10025:10025
 WORKDIR /var/lib/holdfast
-EXPOSE 2525 7026 7027 7080 8443
+EXPOSE 2525 7026 7027 7080 7443 8443
 ENTRYPOINT ["holdfast-entrypoint"]
 CMD ["holdfast-start"]

@@ -64,6 +64,7 @@ services:
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2525:2525
       - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8443:8443
+      - ${HOLDFAST_CONSOLE_ADDRESS:-127.0.0.1}:7443:7443
       - 127.0.0.1:7080:7080
     volumes:
       - data-0:/var/lib/holdfast
@@ -95,6 +96,7 @@ services:
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2526:2525
       - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8444:8443
+      - ${HOLDFAST_CONSOLE_ADDRESS:-127.0.0.1}:7444:7443
       - 127.0.0.1:7081:7080
     volumes:
       - data-1:/var/lib/holdfast
@@ -126,6 +128,7 @@ services:
     ports:
       - ${HOLDFAST_SMTP_ADDRESS:-127.0.0.1}:2527:2525
       - ${HOLDFAST_API_ADDRESS:-127.0.0.1}:8445:8443
+      - ${HOLDFAST_CONSOLE_ADDRESS:-127.0.0.1}:7445:7443
       - 127.0.0.1:7082:7080
     volumes:
       - data-2:/var/lib/holdfast

@@ -45,7 +45,7 @@ secretsKey:
   # With the key secrets.key.
   existingSecret: ""
 tls:
-  # The certificate for SMTP and the API, with the keys tls.crt and tls.key. The generated one is self-signed.
+  # The certificate for SMTP and HTTPS, with the keys tls.crt and tls.key. The generated one is self-signed.
   existingSecret: ""
 
 smtp:
@@ -73,6 +73,21 @@ api:
   enabled: false
   port: 443
   proxyFrom: []
+  service:
+    type: ClusterIP
+    externalTrafficPolicy: Local
+    loadBalancerSourceRanges: []
+    annotations: {}
+
+# A Service for the web console, over HTTPS. `kubectl port-forward` to port 7080 works without it.
+console:
+  enabled: false
+  # The URL that people open, such as https://relay.example.com/. Required if enabled.
+  url: ""
+  port: 443
+  proxyFrom: []
+  # The networks of HTTP proxies, such as an ingress controller, whose X-Forwarded-For is trusted.
+  forwardedFrom: []
   service:
     type: ClusterIP
     externalTrafficPolicy: Local

@@ -9,6 +9,7 @@ from typing import Any
 
 import cases
 import chart_values
+import forwarded_console
 import members
 import netns
 import runc
@@ -19,6 +20,7 @@ from mail import DOMAIN, USER, Mail, expect_no_relay
 from testbed import Testbed
 
 CURL = ("curl", "--silent", "--show-error", "--noproxy", "*", "--max-time", "20")
+CONSOLE_URL = "https://relay.example.com/"
 
 
 class Release:
@@ -113,6 +115,7 @@ def upgrade_keeps_secrets(release: Release) -> None:
         release.apply(api=enabled, dashboard=enabled, metrics=enabled, extraEnv=[{"name": "EXTRA", "value": "/mnt"}],
                       extraVolumes=[{"name": "extra", "emptyDir": {}}],
                       extraVolumeMounts=[{"name": "extra", "mountPath": "/mnt"}],
+                      console={**enabled, "url": CONSOLE_URL, "forwardedFrom": ["192.0.2.0/24"]},
                       admin={**enabled, "authority": (release.home / "admin-ca.pem").read_text()},
                       smtp={"ports": {"submissions": 465}, "service": {"type": "LoadBalancer"}})
         expect_equal(release.voters(), ids, "the nodes")
@@ -132,6 +135,9 @@ def services_work(release: Release) -> None:
     runc.command(*CURL, "--fail-with-body", "--cacert", release.save("tls", "tls.crt"), "--oauth2-bearer", key,
                  "--connect-to", f"::{release.endpoint('holdfast-api', 'https')}", "--json", json.dumps(message),
                  f"https://holdfast-api.{SERVICE_DOMAIN}/v1/messages")
+    console = release.endpoint("holdfast-console", "https")
+    node = next(node for node in release.nodes() if console == f"{node.address}:7443")
+    forwarded_console.expect_login(node.execute("holdfast", "console").stdout, CONSOLE_URL, console)
     dashboard = f"http://{release.endpoint('holdfast-dashboard', 'http')}"
     expect("<title>" in runc.command(*CURL, "--fail", dashboard).stdout, "no dashboard")
     status = runc.command(*CURL, "-o", os.devnull, "-w", "%{http_code}", f"{dashboard}/overview.json").stdout
@@ -218,7 +224,7 @@ def run(counter: cases.Cases, image: pathlib.Path) -> None:
             ("three restricted pods in three zones become ready", installs),
             ("only authenticated clients may relay", relays_for_users_only),
             ("an upgrade under load replaces all pods and keeps the Secrets", upgrade_keeps_secrets),
-            ("implicit TLS, API, dashboard, metrics and remote administration work", services_work),
+            ("implicit TLS, API, console, dashboard, metrics and remote administration work", services_work),
             ("the disruption budget refuses a second eviction", second_eviction_is_refused),
             ("a pod whose volume is deleted under load joins as a new node", volume_is_deleted),
             ("the recovery pod restores a cluster that has lost two volumes", recovers),

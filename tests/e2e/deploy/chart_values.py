@@ -19,6 +19,8 @@ REFUSED = {
     "smtp.proxyFrom={0.0.0.0/0}": "proxyFrom", "smtp.ports.smtp=0,smtp.ports.submission=0": "ports",
     "admin.enabled=true": "authority", "metrics.podMonitor.enabled=true": "metrics",
     "shutdownDelaySeconds=-1": "shutdownDelaySeconds", "extraEnv[0].value=x": "extraEnv",
+    "console.enabled=true": "url", "console.enabled=true,console.url=http://relay.example.com/": "url",
+    "console.forwardedFrom={0.0.0.0/0}": "forwardedFrom",
 }
 
 

@@ -9,6 +9,7 @@ import shutil
 
 import cases
 import certs
+import forwarded_console
 import harness
 import members
 import netns
@@ -114,7 +115,7 @@ def compose_file_is_restrictive(project: Project) -> None:
         expect_equal((service["stop_grace_period"], service["restart"], service["environment"]),
                      ("1m30s", "unless-stopped", {"HOLDFAST_SUPERVISED": "1"}), "supervision")
         expect_equal({port["host_ip"] for port in service["ports"]}, {"127.0.0.1"}, "published addresses")
-        expect_equal({port["target"] for port in service["ports"]}, {2525, 7080, 8443}, "published ports")
+        expect_equal({port["target"] for port in service["ports"]}, {2525, 7080, 7443, 8443}, "published ports")
         expect("max-size" in service["logging"]["options"], "the log is not limited")
 
 
@@ -164,6 +165,13 @@ def cluster_forms(project: Project, mail: Mail) -> str:
 def no_open_relay(project: Project, _: Mail) -> None:
     for node in nodes(project):
         expect_no_relay(node, 2525)
+
+
+def console_accepts_logins(project: Project, _: Mail) -> None:
+    for node in nodes(project):
+        port = next(port["published"] for port in project.services[node.spec.name]["ports"] if port["target"] == 7443)
+        link = node.execute("holdfast", "console").stdout.replace(":7443/", f":{port}/")
+        forwarded_console.expect_login(link, f"https://127.0.0.1:{port}/", f"{node.address}:7443")
 
 
 def certificate_is_imported(project: Project, _: Mail) -> None:
@@ -290,6 +298,7 @@ def run(counter: cases.Cases, image: pathlib.Path) -> None:
             ("the first slot alone waits, and exits on SIGTERM", one_slot_waits),
             ("three containers form a cluster", cluster_forms),
             ("neither the bridge nor loopback may relay", no_open_relay),
+            ("the console of each node accepts a login from the bridge", console_accepts_logins),
             ("an imported certificate serves SMTP and the API on all nodes", certificate_is_imported),
             ("enrolling beside a running node renews its certificate", enrollment_is_repeated),
             ("a node is killed under load, and returns with another address", node_is_killed),

@@ -13,6 +13,7 @@ import tempfile
 import cases
 import certs
 import dns_responder
+import forwarded_console
 import harness
 import netns
 import sink
@@ -172,6 +173,20 @@ def an_imported_certificate_outranks_the_self_signed_one(relay):
         cases.wait_until(lambda: relay.certificate(name) in issued, 30, f"it is presented for {name}", poll=0.3)
 
 
+def the_console_accepts_logins_through_a_published_port(relay):
+    forwarded_console.expect_login(relay.run("holdfast", "console").stdout, "https://127.0.0.1:7443/", f"{RELAY}:7443")
+    own = ' console { address: "0.0.0.0:7444" url: "https://console.test/" }'
+    relay.start(HOSTNAME="mx.example.org", NODE_CONFIG=relay.environment({})["HOLDFAST_NODE_CONFIG"] + own)
+    cases.wait_until(lambda: relay.run("holdfast-ready", codes=(0, 1)).returncode == 0, 60, relay.log.read_text)
+    forwarded_console.expect_login(relay.run("holdfast", "console").stdout, "https://console.test/", f"{RELAY}:7444")
+
+
+def salvage_needs_no_volume_in_the_working_directory(relay):
+    said = relay.run("env", "--chdir=/", "holdfast-entrypoint", "holdfastd", "salvage", "--data", relay.data,
+                     "--into", relay.folder / "export", codes=(1,)).stderr
+    expect("the node must be stopped" in said, said)
+
+
 def a_lost_secrets_key_is_not_replaced(relay):
     relay.stop()
     moved = (relay.data / "relay/secrets.key").rename(relay.folder / "secrets.key")
@@ -197,7 +212,9 @@ def main():
         for case in (wrong_variables_are_named_and_change_nothing, exactly_the_forwarding_addresses_are_removed,
                      a_network_is_trusted_without_its_gateway, changed_variables_take_effect,
                      withdrawn_variables_leave_only_the_operators_lines,
-                     an_imported_certificate_outranks_the_self_signed_one, a_lost_secrets_key_is_not_replaced,
+                     an_imported_certificate_outranks_the_self_signed_one,
+                     the_console_accepts_logins_through_a_published_port,
+                     salvage_needs_no_volume_in_the_working_directory, a_lost_secrets_key_is_not_replaced,
                      memory_bounds_the_compilers_of_the_image_build):
             counter.run(case.__name__.replace("_", " "), case, relay)
     return counter.finish()

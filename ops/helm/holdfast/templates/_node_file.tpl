@@ -29,6 +29,18 @@ api {
   {{- end }}
 }
 {{- end }}
+{{- if (.Values.console).enabled }}
+console {
+  address: "0.0.0.0:7443"
+  url: {{ quote .Values.console.url }}
+  {{- range .Values.console.proxyFrom }}
+  proxy_from: {{ quote . }}
+  {{- end }}
+  {{- range .Values.console.forwardedFrom }}
+  forwarded_from: {{ quote . }}
+  {{- end }}
+}
+{{- end }}
 {{- if .Values.admin.enabled }}
 admin { tcp { admin_authority_file: "/etc/holdfast/config/admin-ca.pem" } }
 {{- end }}

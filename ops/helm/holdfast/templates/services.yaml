@@ -24,6 +24,14 @@ spec:
   ports:
     - {name: https, port: {{ .Values.api.port }}, targetPort: api}
 {{- end }}
+{{- if (.Values.console).enabled }}
+---
+{{ include "holdfast.service" (list . "-console" .Values.console.service) }}
+  # Only the node that has received a change recognizes a browser's repetition of it.
+  sessionAffinity: ClientIP
+  ports:
+    - {name: https, port: {{ .Values.console.port }}, targetPort: console}
+{{- end }}
 {{- if .Values.dashboard.enabled }}
 ---
 {{ include "holdfast.service" (list . "-dashboard" .Values.dashboard.service) }}

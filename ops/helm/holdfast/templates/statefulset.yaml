@@ -104,6 +104,9 @@ spec:
             {{- if .Values.api.enabled }}
             - {name: api, containerPort: 8443}
             {{- end }}
+            {{- if (.Values.console).enabled }}
+            - {name: console, containerPort: 7443}
+            {{- end }}
             - {name: peers, containerPort: 7026}
             - {name: admin, containerPort: 7027}
             - {name: http, containerPort: 7080}
