@@ -178,7 +178,8 @@ def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer
 
 
 def print_medians(counted: dict[str, list[Result]]) -> None:
-    medians = {title: Figures(*map(statistics.median, zip(*(dataclasses.astuple(run.figures) for run in runs))))
+    medians = {title: Figures(*[statistics.median(column)
+                                for column in zip(*(dataclasses.astuple(run.figures) for run in runs))])
                for title, runs in counted.items()}
     threads = {title: [run.threads for run in runs] for title, runs in counted.items()}
     print(f"\nmedians\n{HEADER}  runs{'  times Postfix' if 'Postfix' in medians else ''}")
