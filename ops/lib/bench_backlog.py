@@ -35,6 +35,8 @@ from mail_run import DRAIN_SECONDS
 IDLE_CORES = 0.1
 IDLE_POLL_SECONDS = 0.5
 IDLE_SECONDS_MAX = 60
+RETRY_SECONDS = 3600
+WARNINGS_SHOWN = 10
 THREADS_SHOWN = 3
 SYMBOLS_SHOWN = 30
 WIDTH = 26
@@ -61,6 +63,14 @@ class Nodes(relays.Holdfast):
                                                     expiry="5d", node_extra=resolver))
         self.add_limits(f"connections_per_next_hop_max: {connections}")
 
+    def __exit__(self, *reason: object) -> None:
+        """After a failure, prints the last warnings and errors: the end of a log shows only deliveries."""
+        if reason[0] is not None:
+            for number, node in enumerate(self.nodes, 1):
+                warnings = [line for line in node.log_text().splitlines() if " level=info " not in line]
+                print(f"--- last warnings of node {number}:", *warnings[-WARNINGS_SHOWN:], sep="\n", flush=True)
+        super().__exit__(None)
+
     def queue_mailing(self, addresses: list[str], size: int) -> None:
         node = self.nodes[0]
         arguments = bench_mailing.send_arguments(node, addresses, size)
@@ -68,7 +78,7 @@ class Nodes(relays.Holdfast):
         cases.wait_for_end(lambda: bench_mailing.unexpanded(node, mailing["id"]), "all recipients are queued", poll=0.5)
 
     def retry_all(self) -> None:
-        self.nodes[0].cli("queue", "retry", "--all", timeout=DRAIN_SECONDS)
+        self.nodes[0].cli("--timeout", str(RETRY_SECONDS), "queue", "retry", "--all", timeout=RETRY_SECONDS)
 
 
 class Postfix(relays.Postfix):
