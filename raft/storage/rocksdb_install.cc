@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "raft/storage/rocksdb_blobs.h"
 #include "raft/storage/rocksdb_log.h"
+#include "raft/storage/rocksdb_replica.h"
 #include "raft/storage/rocksdb_status.h"
 #include "raft/storage/store_keys.h"
 #include "raft/storage/store_records.h"
@@ -19,13 +20,13 @@ namespace {
 
 class RocksDbView final : public StateView {
  public:
-  RocksDbView(std::shared_ptr<Engine> engine, std::string prefix, Mark mark)
+  RocksDbView(std::shared_ptr<Engine> engine, GroupId group, uint64_t generation, Mark mark)
       : engine_(std::move(engine)),
-        prefix_(std::move(prefix)),
+        prefix_(StatePrefix(group, generation)),
         end_(PrefixEnd(prefix_)),
         end_slice_(ToSlice(end_)),
         mark_(std::move(mark)) {
-    rocksdb::ReadOptions options;
+    rocksdb::ReadOptions options = ScanOptions(generation);
     if (!end_.empty()) options.iterate_upper_bound = &end_slice_;
     // Many rows that nobody will read again soon.
     options.fill_cache = false;
@@ -168,9 +169,9 @@ absl::StatusOr<bool> DropBodies(const Engine& engine, const std::vector<BodyKey>
 
 }  // namespace
 
-std::unique_ptr<StateView> NewRocksDbView(std::shared_ptr<Engine> engine, std::string prefix,
-                                          StateView::Mark mark) {
-  return std::make_unique<RocksDbView>(std::move(engine), std::move(prefix), std::move(mark));
+std::unique_ptr<StateView> NewRocksDbView(std::shared_ptr<Engine> engine, GroupId group,
+                                          uint64_t generation, StateView::Mark mark) {
+  return std::make_unique<RocksDbView>(std::move(engine), group, generation, std::move(mark));
 }
 
 absl::StatusOr<std::unique_ptr<StateInstall>> NewRocksDbInstall(

@@ -15,9 +15,9 @@
 
 namespace holdfast::raft {
 
-// The rows under `prefix` as they are now.
-std::unique_ptr<StateView> NewRocksDbView(std::shared_ptr<Engine> engine, std::string prefix,
-                                          StateView::Mark mark);
+// The rows of the generation as they are now.
+std::unique_ptr<StateView> NewRocksDbView(std::shared_ptr<Engine> engine, GroupId group,
+                                          uint64_t generation, StateView::Mark mark);
 
 // What installs of one group left behind; shared with each of them.
 struct GarbageMarks {

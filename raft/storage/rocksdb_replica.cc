@@ -37,10 +37,11 @@ absl::StatusOr<LogIndex> LastIndex(const Engine& engine, const GroupRecord& reco
   return index;
 }
 
-// Of the group's last row; 0: it has no rows.
+// Of the group's last row, even if its generation was dropped; 0: it has no rows.
 absl::StatusOr<uint64_t> NewestGeneration(const Engine& engine, GroupId group) {
-  std::unique_ptr<rocksdb::Iterator> rows(
-      engine.db->NewIterator(rocksdb::ReadOptions(), engine.state));
+  rocksdb::ReadOptions options;
+  options.ignore_range_deletions = true;
+  std::unique_ptr<rocksdb::Iterator> rows(engine.db->NewIterator(options, engine.state));
   rows->SeekForPrev(ToSlice(StatePrefix(group, ~uint64_t{0})));
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(rows->status(), "reading the rows"));
   GroupId found;

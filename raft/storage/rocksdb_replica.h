@@ -17,6 +17,19 @@ namespace holdfast::raft {
 
 // What the store knows of a replica and others need not.
 inline constexpr uint64_t kFirstGeneration = 1;
+// Generations are numbered in steps of this size, and a number is not used again while a file has
+// deleted rows of it. Releases up to 0.3.0 count in ones, and do reuse such numbers.
+inline constexpr uint64_t kGenerationStep = uint64_t{1} << 24;
+inline uint64_t GenerationAfter(uint64_t newest) {
+  return (newest / kGenerationStep + 1) * kGenerationStep + kFirstGeneration;
+}
+// For a scan of one generation. While RocksDB before 8.7 processes range deletions, it drops the
+// error of a table's damaged first block, and with it the rest of that level.
+inline rocksdb::ReadOptions ScanOptions(uint64_t generation) {
+  rocksdb::ReadOptions options;
+  options.ignore_range_deletions = generation % kGenerationStep == kFirstGeneration;
+  return options;
+}
 struct ReplicaRows {
   uint64_t generation = kFirstGeneration;  // Of the rows in use.
   // The highest one that has rows, or is in use: higher ones were abandoned.

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "raft/storage/rocksdb_engine.h"
+#include "raft/storage/rocksdb_replica.h"
 #include "raft/storage/rocksdb_status.h"
 #include "raft/storage/store_keys.h"
 #include "raft/storage/store_records.h"
@@ -72,7 +73,7 @@ class RocksDbReader final : public StateReader {
       const uint64_t generation = generation_->load();
       const std::string prefix = StatePrefix(group_, generation);
       const std::string end = RangeEnd(prefix, to);
-      rocksdb::ReadOptions options;
+      rocksdb::ReadOptions options = ScanOptions(generation);
       const rocksdb::Slice bound = ToSlice(end);
       if (!end.empty()) options.iterate_upper_bound = &bound;
       std::unique_ptr<rocksdb::Iterator> rows(engine_->db->NewIterator(options, engine_->state));
@@ -161,7 +162,7 @@ absl::StatusOr<ScanEnd> RocksDbBatch::Scan(std::string_view from, std::string_vi
                                            size_t rows_max, const Visitor& visitor) const {
   const std::string bound = RangeEnd(prefix_, to);
   const rocksdb::Slice bound_slice = ToSlice(bound);
-  rocksdb::ReadOptions options;
+  rocksdb::ReadOptions options = ScanOptions(generation_);
   if (!bound.empty()) options.iterate_upper_bound = &bound_slice;
   std::unique_ptr<rocksdb::Iterator> rows(engine_->db->NewIterator(options, engine_->state));
   if (indexed_ || plain_.Count() > 0) {

@@ -485,8 +485,7 @@ absl::StatusOr<std::unique_ptr<StateView>> RocksDbStore::OpenStateView(GroupId g
       mark = StateView::Mark{record.applied, record.applied_term, record.conf_state};
       generation = it->second.generation->load();
     }
-    std::unique_ptr<StateView> view =
-        NewRocksDbView(engine_, StatePrefix(group, generation), std::move(mark));
+    std::unique_ptr<StateView> view = NewRocksDbView(engine_, group, generation, std::move(mark));
     if (GenerationOf(group)->load() == generation) return view;
   }
 }
@@ -501,7 +500,7 @@ absl::StatusOr<std::unique_ptr<StateInstall>> RocksDbStore::BeginInstall(GroupId
     Replica& replica = replicas_.at(group);
     HOLDFAST_CHECK(!replica.installing) << "group " << group << " is just being installed";
     in_use = replica.generation->load();
-    begun = ++replica.newest_generation;
+    begun = replica.newest_generation = GenerationAfter(replica.newest_generation);
     garbage = replica.garbage;
     garbage->abandoned_to = 0;
     replica.garbage_cursor.clear();  // Bodies may come in front of it.

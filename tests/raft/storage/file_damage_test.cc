@@ -220,6 +220,31 @@ TEST_F(FileDamageTest, VerificationFindsATruncatedManifest) {
   EXPECT_TRUE(check.damaged[0].starts_with(path));
 }
 
+TEST_F(FileDamageTest, AScanReportsTheDamagedFirstBlockOfALaterTable) {
+  // Tables that do not overlap move to the next level as they are.
+  for (int table = 0; table < 7; ++table) {
+    std::unique_ptr<StateBatch> batch = store_->NewStateBatch(kOnly);
+    batch->Put("row" + std::to_string(table), "in table " + std::to_string(table));
+    EXPECT_TRUE(store_->CommitState(std::move(batch), {4, 1, std::nullopt}).ok());
+    Stop();
+    Start();
+  }
+  Damage(".sst", "in table 1");
+  EXPECT_FALSE(store_->OpenStateView(kOnly).value()->Next(1000).ok());
+  EXPECT_FALSE(store_->Reader(kOnly)->Scan("", "", 100, [](auto, auto) { return true; }).ok());
+}
+
+TEST_F(FileDamageTest, RowsOfADroppedSnapshotDoNotReturnAfterARestart) {
+  EXPECT_TRUE(store_->BeginInstall(kOnly).value()->PutRows({{"dropped", "row"}}).ok());
+  Stop();
+  Start();
+  EXPECT_TRUE(store_->BeginInstall(kOnly).ok());
+  Stop();
+  Start();
+  const std::unique_ptr<StateInstall> install = store_->BeginInstall(kOnly).value();
+  EXPECT_EQ(install->Reader()->Scan("", "", 100, [](auto, auto) { return true; })->rows, 0u);
+}
+
 TEST_F(FileDamageTest, ADamagedManifestIsRefusedAndNoFileIsDeleted) {
   Stop();
   const std::string path = Find("MANIFEST");

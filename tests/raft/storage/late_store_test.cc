@@ -304,6 +304,21 @@ TEST_F(LateStoreTest, ASnapshotIsOfWrittenRowsAndTakesThePlaceOfYoungOnes) {
   EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 9u);
 }
 
+TEST_F(LateStoreTest, ACachedRowEndsWithAWriteAndWithASnapshot) {
+  Log(kLateGroup, 2);
+  for (const LogIndex index : {1, 2}) {
+    Put(kLateGroup, index, std::to_string(index));
+    ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+    EXPECT_EQ(Seen(), std::to_string(index));
+  }
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  LogWrite write;
+  write.group = kLateGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  EXPECT_EQ(Seen(), "");
+}
+
 TEST_F(LateStoreTest, AFailedStoreTakesNoMoreRows) {
   Log(kLateGroup, 2);
   disk_.FailAt(0, /*takes_effect=*/false);
@@ -368,6 +383,8 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
     for (int look = 0; look < 40; ++look) {
       const std::string key = any_key();
       EXPECT_EQ(batch->Get(key)->value_or(""), changed.contains(key) ? changed.at(key) : "");
+      EXPECT_EQ(store_->Reader(kLateGroup)->Get(key)->value_or(""),
+                committed.contains(key) ? committed.at(key) : "");
     }
     for (int scan = 0; scan < 8; ++scan) {
       const std::string from = rng.OneIn(3) ? "" : any_key();
