@@ -28,7 +28,7 @@ LARGE_BODY = b"".join(b"%076d\r\n" % line for line in range(70_000))
 
 
 class Node(harness.Node):
-    """Its next hop refuses connections, so mail stays in the queue. That of silent.test never greets."""
+    """Its next hop refuses connections, so mail stays in the queue. That of silent.test is the socket `silent`."""
 
     def __init__(self, silent):
         self.silent = silent
@@ -236,11 +236,14 @@ def an_overdue_call_is_refused_while_all_threads_are_busy(node, anna):
     node.silent.settimeout(60)
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool, contextlib.ExitStack() as connections:
         busy = [pool.submit(anna.call, "Routes/RouteTest", destination="silent.test") for _ in range(THREADS)]
-        for _ in busy:
-            connections.enter_context(node.silent.accept()[0])
+        probes = [connections.enter_context(node.silent.accept()[0]) for _ in busy]
         hurried = anna.with_headers(Connect_Timeout_Ms="300")
         expect_refusal(hurried.call("Admin/QueueHold", filter={"all": True}, reason="overdue"), 429, "threads_max")
-    expect_equal([call.result()[0] for call in busy], [200] * THREADS, "the calls that had the threads")
+        for probe in probes:
+            probe.sendall(b"554 Go away\r\n")
+            probe.close()
+        for call in busy:
+            expect("Go away" in str(call.result()), f"the refusal came only after {call.result()}")
     expect_equal(anna.call("Admin/Status")[0], 200, "the next call")
     expect("overdue" not in node.cli("audit", "list").stdout, "the refused call was run")
 
