@@ -20,10 +20,19 @@ constexpr uint64_t kDeadPartWhenShort = 50;
 constexpr uint64_t kMovedPart = 16;
 constexpr uint64_t kMovedBytesMax = uint64_t{512} << 20;
 
-bool SweepIsDue(const SpaceView& view, const FamilySpace& family) {
+absl::Duration SweepInterval(const SpaceView& view, const FamilySpace& family) {
   const double rate = view.is_short ? kSweptPerSecondWhenShort : kSweptPerSecond;
   const absl::Duration by_size = absl::Seconds(static_cast<double>(family.table_bytes) / rate);
-  return family.since_sweep >= std::max(view.is_short ? kPauseWhenShort : kPause, by_size);
+  return std::max(view.is_short ? kPauseWhenShort : kPause, by_size);
+}
+
+bool SweepIsDue(const SpaceView& view, const FamilySpace& family) {
+  return family.since_sweep >= SweepInterval(view, family);
+}
+
+// A move would then copy bodies that are about to be deleted. Only sweeps show what has gone.
+bool IsDraining(const SpaceView& view) {
+  return !view.is_quiet && view.since_shrinking < 2 * SweepInterval(view, view.bodies);
 }
 
 // A sweep or a move may use at most half of the free space.
@@ -57,7 +66,8 @@ SpacePlan MoveBodies(const SpaceView& view) {
   const uint64_t part = (all.bytes - all.dead) / (view.is_short ? kDeadPartWhenShort : kDeadPart);
   const uint64_t least = view.is_short ? view.step_bytes / 4 : view.step_bytes;
   if (all.dead < std::max(part, least)) return {};
-  if (!view.is_short && view.since_move < kIdlePerMove * view.last_move) return {};
+  if (!view.is_short && (IsDraining(view) || view.since_move < kIdlePerMove * view.last_move))
+    return {};
   const uint64_t room =
       view.free_bytes / 2 - std::min(view.free_bytes / 2, view.bodies.table_bytes);
   const uint64_t copied_max = std::min({all.bytes / kMovedPart, kMovedBytesMax, room});

@@ -9,6 +9,7 @@
 //
 // Promises: a backlog takes little more than its own size. Blob files are moved once dead bytes
 //   reach a seventh of the live ones, in small steps, and only if there is enough free space.
+//   While a backlog drains, they are moved only if space is short.
 // Threads: none. Pure.
 #pragma once
 
@@ -55,6 +56,8 @@ struct SpaceView {
   uint64_t last_flush_bytes = 0;  // The size of the live bodies at their last flush.
   absl::Duration since_flush = absl::InfiniteDuration();
   absl::Duration since_move = absl::InfiniteDuration();
+  // Since the live bytes in blob files last fell by a noticeable part.
+  absl::Duration since_shrinking = absl::InfiniteDuration();
   absl::Duration last_move;  // The duration of the last move.
 
   // Smaller gains are not worth a step.

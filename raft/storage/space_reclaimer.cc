@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "raft/storage/rocksdb_blobs.h"
 #include "raft/storage/rocksdb_status.h"
@@ -17,6 +18,8 @@ constexpr absl::Duration kQuiet = absl::Seconds(15);
 // Bodies that have been in memory this long are unlikely to be deleted soon.
 constexpr absl::Duration kStaying = absl::Seconds(10);
 constexpr absl::Duration kBlobsAge = absl::Seconds(10);
+// A backlog drains if one sweep finds that this fraction of it has gone.
+constexpr uint64_t kShrinkingPart = 100;
 // A file with an I/O error stays unreadable until its bodies are repaired or deleted.
 constexpr absl::Duration kPauseAfterFailedMove = absl::Minutes(1);
 // One check of a full disk may cause many moves; the next check follows soon.
@@ -137,14 +140,19 @@ void SpaceReclaimer::InspectBodies(absl::Duration now, SpaceView& view) {
     rocksdb::ColumnFamilyMetaData tables;
     engine_.db->GetColumnFamilyMetaData(engine_.body, &tables);
     blobs_.clear();
+    const uint64_t live_before = std::exchange(live_blob_bytes_, 0);
     for (const rocksdb::BlobMetaData& blob : tables.blob_files) {
       blobs_.push_back({blob.total_blob_bytes, blob.garbage_blob_bytes});
+      live_blob_bytes_ += blob.total_blob_bytes - blob.garbage_blob_bytes;
     }
+    if (live_blob_bytes_ < live_before - live_before / kShrinkingPart) shrunk_at_ = now;
+    if (live_blob_bytes_ > live_before) shrunk_at_ = -absl::InfiniteDuration();
     blobs_old_ = false;
     blob_flushes_ = known.flushes;
     blobs_at_ = now;
   }
   view.blobs = blobs_;
+  view.since_shrinking = now - shrunk_at_;
 }
 
 void SpaceReclaimer::WatchWrites(absl::Duration now) {

@@ -60,6 +60,8 @@ class SpaceReclaimer {
   bool blobs_old_ = true;
   uint64_t blob_flushes_ = 0;  // The number of body flushes when the blobs were inspected.
   absl::Duration blobs_at_;
+  uint64_t live_blob_bytes_ = 0;
+  absl::Duration shrunk_at_ = -absl::InfiniteDuration();
   uint64_t wal_bytes_ = 0;
   absl::Duration wal_at_;
   absl::Duration busy_at_;    // When significant data was last written.
