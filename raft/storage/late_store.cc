@@ -11,6 +11,7 @@
 #include "raft/storage/row_ceilings.h"
 #include "raft/storage/row_changes.h"
 #include "raft/storage/row_layers.h"
+#include "raft/storage/scan_cache.h"
 
 namespace holdfast::raft {
 namespace {
@@ -20,8 +21,9 @@ constexpr uint64_t kPageBytesMax = uint64_t{256} << 10;
 constexpr size_t kBatchChangesExpected = 56;
 // Bodies get 1/N of a group's memory.
 constexpr uint64_t kPartsForBodies = 4;
-// The same for rows that were read.
+// The same for rows that were read by key, and by scans.
 constexpr uint64_t kPartsForReads = 8;
+constexpr uint64_t kPartsForScans = 5;
 
 std::optional<std::string> ValueOf(const RowChange& change) {
   return change.value() ? std::optional<std::string>(*change.value()) : std::nullopt;
@@ -41,7 +43,7 @@ struct LateStore::Young {
     absl::StatusOr<std::optional<std::string>> row = reader->Get(key);
     if (!row.ok() || !*row) return row;
     MutexLock lock(mutex);
-    if (writes == writes_before && !installing) recent.Note(key, **row, recent_bytes_max);
+    if (writes == writes_before && !installing) recent.Note(key, **row, bytes_max / kPartsForReads);
     return row;
   }
   void SetInstalling(bool begins) {
@@ -53,9 +55,10 @@ struct LateStore::Young {
 
   GroupId group;
   std::unique_ptr<StateReader> reader;  // Reads the underlying store; thread-safe.
-  std::atomic<uint64_t> recent_bytes_max{0};
+  std::atomic<uint64_t> bytes_max{0};   // The group's share of the memory.
   // Apply context only.
   mutable RowCeilings ceilings;
+  mutable ScanCache scans;
   // Held by the writer while the rows are written to the underlying store.
   Mutex writing;
   // Guards the following members, for writers and for readers on other contexts. The apply context,
@@ -105,8 +108,13 @@ class LateStore::Batch final : public StateBatch {
                                const Visitor& visitor) const override {
     const auto below = [&](const Visitor& visit) -> absl::StatusOr<ScanEnd> {
       if (young_.recent.KnowsNoneIn(from, to)) return ScanEnd{0, /*complete=*/true};
+      const auto store = [this, &to](std::string_view start, const Visitor& take) {
+        return Below().Scan(start, to, std::numeric_limits<size_t>::max(), take);
+      };
       absl::StatusOr<ScanEnd> end =
-          Below().Scan(from, to, std::numeric_limits<size_t>::max(), visit);
+          rows_max == 1 && !to.empty()
+              ? young_.scans.Scan(from, to, store, visit, young_.bytes_max / kPartsForScans)
+              : store(from, visit);
       if (end.ok() && end->rows == 0 && end->complete) young_.recent.NoteNoneIn(from, to);
       return end;
     };
@@ -282,7 +290,7 @@ void LateStore::AddYoung(GroupId group) {
   MutexLock lock(groups_mutex_);
   young_.emplace(group, std::move(young));
   for (const auto& [id, one] : young_) {
-    one->recent_bytes_max = options_.bytes_max / young_.size() / kPartsForReads;
+    one->bytes_max = options_.bytes_max / young_.size();
   }
 }
 
@@ -290,11 +298,6 @@ LateStore::Young* LateStore::Find(GroupId group) const {
   MutexLock lock(groups_mutex_);
   const auto found = young_.find(group);
   return found == young_.end() ? nullptr : found->second.get();
-}
-
-uint64_t LateStore::BytesMaxOfGroup() const {
-  MutexLock lock(groups_mutex_);
-  return options_.bytes_max / std::max<size_t>(young_.size(), 1);
 }
 
 // Groups that got their first rows at once must not all be written at once.
@@ -346,6 +349,7 @@ absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
     if (young == nullptr) continue;
     young->SetInstalling(false);
     young->ceilings = {};
+    young->scans = {};
     ++young->installs;
     young->written = write.install->index;
   }
@@ -356,7 +360,7 @@ void LateStore::KeepFresh(const LogWrite& write) const {
   if (write.entries.empty() && !write.install) return;
   const Young* const young = Find(write.group);
   if (young == nullptr) return;
-  const uint64_t bytes_max = BytesMaxOfGroup() / kPartsForBodies;
+  const uint64_t bytes_max = young->bytes_max / kPartsForBodies;
   MutexLock lock(young->mutex);
   if (write.install) young->fresh = {};
   young->fresh.Replace(write.entries);
@@ -411,7 +415,7 @@ absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const App
     young->ended.insert(ours.ended().begin(), ours.ended().end());
     if (!young->applied) young->due = NextTurn(young->group);
     young->applied = mark;
-    bytes = young->Bytes() + young->fresh.bytes() + young->recent.bytes();
+    bytes = young->Bytes() + young->fresh.bytes() + young->recent.bytes() + young->scans.bytes();
     bytes_ += young->Bytes() - before;
   }
   if (options_.end_bodies_early) {
@@ -421,7 +425,7 @@ absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const App
     HOLDFAST_RETURN_IF_ERROR(
         below_->CommitState(std::move(early), {record.applied, record.applied_term, std::nullopt}));
   }
-  const bool is_due = mark.conf_state.has_value() || bytes >= BytesMaxOfGroup() ||
+  const bool is_due = mark.conf_state.has_value() || bytes >= young->bytes_max ||
                       options_.clock->SinceBoot() >= young->due;
   return is_due ? WriteYoung(*young) : absl::OkStatus();
 }
@@ -432,6 +436,7 @@ absl::Status LateStore::WriteYoung(Young& young) const {
   if (!young.applied) return absl::OkStatus();
   std::unique_ptr<StateBatch> batch = below_->NewStateBatch(young.group);
   young.rows->ForEach([&](const RowChange& change) {
+    young.scans.OnChange(change.key(), /*is_deleted=*/!change.value());
     if (!change.value()) return batch->Delete(change.key());
     batch->Put(change.key(), *change.value());
     young.ceilings.OnPut(change.key());
@@ -443,6 +448,7 @@ absl::Status LateStore::WriteYoung(Young& young) const {
     return written;
   }
   young.written = young.applied->index;
+  young.scans.Trim(young.bytes_max / kPartsForScans);
   auto rows = std::make_unique<RowChanges>();  // The old ones are freed without the lock.
   rows->Reserve(young.rows->size());
   MutexLock lock(young.mutex);

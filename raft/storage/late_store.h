@@ -18,7 +18,7 @@
 //           replaced by a snapshot are written on the storage context, while it has no open batch.
 //           A reader's scan is consistent within each page of kPageRowsMax rows, not across pages.
 // Errors:   as Store; once the underlying store has failed, no more rows are accepted.
-// Limits:   young rows and bodies take about `bytes_max`, plus one batch. Close() writes the rows;
+// Limits:   young rows, bodies and cached reads take about `bytes_max`, plus one batch. Close() writes the rows;
 //           the destructor does not.
 #pragma once
 
@@ -110,7 +110,6 @@ class LateStore final : public Store {
   absl::Status WriteYoung(GroupId group) const;
   absl::Status WriteYoung(Young& young) const;
   void KeepFresh(const LogWrite& write) const;
-  uint64_t BytesMaxOfGroup() const;
 
   const std::unique_ptr<Store> below_;
   const LateStoreOptions options_;

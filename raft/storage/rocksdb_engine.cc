@@ -105,6 +105,7 @@ rocksdb::ColumnFamilyOptions FamilyOptions(uint64_t memtable_bytes,
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
   table.cache_index_and_filter_blocks = true;  // So that the cache bounds their memory too.
+  table.pin_l0_filter_and_index_blocks_in_cache = true;  // Every read needs them.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   // The only format that salvage reads (raw_files.cc), whatever the library's defaults are.
   table.format_version = 5;

@@ -391,6 +391,7 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
       std::string to = rng.OneIn(3) ? "" : any_key();
       if (!from.empty() && rng.OneIn(4)) to = static_cast<char>(from[0] + 1);
       const size_t rows_max = rng.OneIn(2) ? 1000 : rng.Below(400);
+      EXPECT_EQ(Scanned(*batch, from, to, 1), Expected(changed, from, to, 1));
       EXPECT_EQ(Scanned(*batch, from, to, rows_max), Expected(changed, from, to, rows_max));
       EXPECT_EQ(Scanned(*store_->Reader(kLateGroup), from, to, rows_max),
                 Expected(committed, from, to, rows_max));
