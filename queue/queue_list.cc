@@ -1,5 +1,6 @@
 // Messages one by one: lists, one in full, and what leaders and snapshots ask for.
 #include <algorithm>
+#include <deque>
 #include <set>
 
 #include "base/text.h"
@@ -130,6 +131,7 @@ absl::StatusOr<MessageView> Load(const TablesReader& reader, const QueueId& id, 
   } else {
     HOLDFAST_RETURN_IF_ERROR(ReadUnits(reader, OpenUnitsOf(id), false, &view.units));
   }
+  if (view.units.empty()) return absl::NotFoundError("the message has left the queue");
   if (view.row.unit_count() > view.units.size()) {
     HOLDFAST_RETURN_IF_ERROR(ReadUnits(reader, EndedUnitsOf(id), true, &view.units));
   }
@@ -191,6 +193,43 @@ std::vector<KeyRange> RangesFor(const QueueFilter& filter) {
   return ranges;
 }
 
+// Serves the reads of a listing in the order of ids: the message row that its scan is at, and open
+// units from a scan that runs ahead.
+class ReadAhead final : public TablesReader {
+ public:
+  explicit ReadAhead(const TablesReader& reader) : reader_(reader) {}
+
+  // The views are valid until the next call.
+  void SetCurrent(std::string_view key, std::string_view value) { current_ = {key, value}; }
+
+  std::optional<std::string> Get(std::string_view key) const override {
+    if (key == current_.first) return std::string(current_.second);
+    if (key.front() != static_cast<char>(KeyFamily::kOpenUnit)) return reader_.Get(key);
+    while (!units_.empty() && units_.front().first < key) units_.pop_front();
+    if (units_.empty()) {
+      reader_.Scan(key, PrefixRange(FamilyPrefix(KeyFamily::kOpenUnit)).to, kUnitsAhead,
+                   [this](std::string_view found, std::string_view value) {
+                     units_.emplace_back(found, value);
+                     return true;
+                   });
+    }
+    if (units_.empty() || units_.front().first != key) return reader_.Get(key);
+    return units_.front().second;
+  }
+  ScanEnd Scan(std::string_view from, std::string_view to, size_t rows_max,
+               const Visitor& visitor) const override {
+    return reader_.Scan(from, to, rows_max, visitor);
+  }
+  absl::Status status() const override { return reader_.status(); }
+
+ private:
+  static constexpr size_t kUnitsAhead = 64;
+
+  const TablesReader& reader_;
+  std::pair<std::string_view, std::string_view> current_;
+  mutable std::deque<std::pair<std::string, std::string>> units_;
+};
+
 class Lister {
  public:
   Lister(const TablesReader& reader, const QueueFilter& filter, absl::Time now, size_t page_size,
@@ -212,9 +251,9 @@ class Lister {
         return absl::InvalidArgumentError("the page token does not belong to this list");
     }
     for (const KeyRange& range : ranges) {
-      const ScanEnd end =
-          reader_.Scan(range.from, range.to, rows_left_,
-                       [this](std::string_view key, std::string_view) { return Take(key); });
+      const ScanEnd end = reader_.Scan(
+          range.from, range.to, rows_left_,
+          [this](std::string_view key, std::string_view value) { return Take(key, value); });
       HOLDFAST_RETURN_IF_ERROR(bad_);
       HOLDFAST_RETURN_IF_ERROR(reader_.status());
       if (!end.complete) {
@@ -227,14 +266,15 @@ class Lister {
   }
 
  private:
-  bool Take(std::string_view key) {
+  bool Take(std::string_view key, std::string_view value) {
     std::optional<ListKey> place = DecodeListKey(key);
     std::optional<QueueId> id = place ? place->unit.queue_id : DecodeQueueIdKey(key);
     if (!id) {
       bad_ = absl::DataLossError("unreadable key");
       return false;
     }
-    absl::StatusOr<MessageView> view = Load(reader_, *id, now_, runs_);
+    ahead_.SetCurrent(key, value);
+    absl::StatusOr<MessageView> view = Load(place ? reader_ : ahead_, *id, now_, runs_);
     if (!view.ok()) {
       // A reader that sees batches as they come may have lost the message since the scan began.
       if (view.status().code() != absl::StatusCode::kNotFound) bad_ = view.status();
@@ -262,6 +302,7 @@ class Lister {
   }
 
   const TablesReader& reader_;
+  ReadAhead ahead_{reader_};
   const QueueFilter& filter_;
   const AttemptRuns& runs_;
   const absl::Time now_;

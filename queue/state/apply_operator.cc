@@ -1,5 +1,6 @@
 // What operators and delay do to messages: Hold, Release, Remove, Retry, Reroute, Bounce, Warn.
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 
@@ -13,17 +14,16 @@ namespace holdfast::queue {
 absl::Status ApplyStep::ForEach(const google::protobuf::RepeatedPtrField<std::string>& queue_ids,
                                 absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&)) {
   std::vector<absl::Status> items;
-  for (const std::string& text : queue_ids) {
-    std::optional<QueueId> id = QueueId::Parse(text);
-    if (!id) {
-      items.push_back(absl::InvalidArgumentError("not a queue id"));
-      continue;
-    }
-    std::optional<MessageRow> message = LoadMessage(*id);
-    items.push_back(message ? (this->*verb)(*id, *message)
-                            : absl::NotFoundError("no such message"));
-  }
+  for (const std::string& text : queue_ids) items.push_back(ForOne(text, verb));
   return TakeItems(std::move(items));
+}
+
+absl::Status ApplyStep::ForOne(const std::string& queue_id,
+                               absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&)) {
+  const std::optional<QueueId> id = QueueId::Parse(queue_id);
+  if (!id) return absl::InvalidArgumentError("not a queue id");
+  std::optional<MessageRow> message = LoadMessage(*id);
+  return message ? (this->*verb)(*id, *message) : absl::NotFoundError("no such message");
 }
 
 absl::Status ApplyStep::HoldOne(const QueueId& id, MessageRow& message) {
@@ -75,11 +75,38 @@ absl::Status ApplyStep::ReleaseOne(const QueueId& id, MessageRow& message) {
   return absl::OkStatus();
 }
 
+// A retry of the whole queue names neighbouring messages in ascending order, so one scan replaces
+// two reads for each. Messages that the scan does not show completely are read as usual.
+absl::Status ApplyStep::Retry(const command::Retry& retry) {
+  const auto& ids = retry.queue_ids();
+  const bool ascend = ids.size() > 2 && std::adjacent_find(ids.begin(), ids.end(),
+                                                           std::greater_equal<>()) == ids.end();
+  const std::optional<QueueId> first = ascend ? QueueId::Parse(*ids.begin()) : std::nullopt;
+  const std::optional<QueueId> last = ascend ? QueueId::Parse(*ids.rbegin()) : std::nullopt;
+  if (!first || !last) return ForEach(ids, &ApplyStep::RetryOne);
+  const std::vector<OpenUnit> scanned =
+      ScanOpenUnits(*first, *last, 2 * static_cast<size_t>(ids.size()));
+  std::vector<absl::Status> items;
+  auto next = scanned.begin();
+  for (const std::string& id : ids) {
+    while (next != scanned.end() && next->key.queue_id.text() < id) ++next;
+    const auto begin = next;
+    while (next != scanned.end() && next->key.queue_id.text() == id) ++next;
+    const bool is_shown = begin != next && next != scanned.end() && !begin->row.held();
+    items.push_back(is_shown ? RetryUnits({begin, next}) : ForOne(id, &ApplyStep::RetryOne));
+  }
+  return TakeItems(std::move(items));
+}
+
 absl::Status ApplyStep::RetryOne(const QueueId& id, MessageRow& message) {
-  const int64_t now_us = command_.retry().stamped_us();
   if (message.held()) return absl::FailedPreconditionError("held");
+  return RetryUnits(LoadOpenUnits(id, message));
+}
+
+absl::Status ApplyStep::RetryUnits(std::span<const OpenUnit> units) {
+  const int64_t now_us = command_.retry().stamped_us();
   bool any = false;
-  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
+  for (const OpenUnit& unit : units) {
     // Also when it is due already: its destination may rest. Also under its final dot: if that
     // fails for now, the next attempt is wanted at once.
     result_.events.push_back(

@@ -106,10 +106,14 @@ class ApplyStep {
   // apply_operator.cc
   absl::Status ForEach(const google::protobuf::RepeatedPtrField<std::string>& queue_ids,
                        absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&));
+  absl::Status ForOne(const std::string& queue_id,
+                      absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&));
   absl::Status HoldOne(const QueueId& id, MessageRow& message);
   absl::Status ReleaseOne(const QueueId& id, MessageRow& message);
   absl::Status RemoveOne(const QueueId& id, MessageRow& message);
+  absl::Status Retry(const command::Retry& retry);
   absl::Status RetryOne(const QueueId& id, MessageRow& message);
+  absl::Status RetryUnits(std::span<const OpenUnit> units);
   absl::Status RerouteOne(const QueueId& id, MessageRow& message);
   absl::Status Warn(const command::Warn& warn);
   absl::Status RaiseVersion(const command::RaiseStateVersion& raise);
@@ -184,7 +188,10 @@ class ApplyStep {
   std::shared_ptr<CachedMessage> SharedMessage(const QueueId& id);
   std::optional<UnitRow> LoadOpenUnit(const UnitKey& key) const;
   std::vector<OpenUnit> LoadOpenUnits(const QueueId& id) const;
-  // The same, without a scan if the message has only one unit.
+  // Of the messages from `first` to `last`.
+  std::vector<OpenUnit> ScanOpenUnits(const QueueId& first, const QueueId& last,
+                                      size_t units_max) const;
+  // Without a scan if the message has only one unit.
   std::vector<OpenUnit> LoadOpenUnits(const QueueId& id, const MessageRow& message) const;
   // Advances `first_open_unit`.
   bool HasOpenUnits(const QueueId& id, CachedMessage& message) const;

@@ -89,7 +89,7 @@ absl::Status ApplyStep::Dispatch() {
     case Kind::kRemove:
       return ForEach(command_.remove().queue_ids(), &ApplyStep::RemoveOne);
     case Kind::kRetry:
-      return ForEach(command_.retry().queue_ids(), &ApplyStep::RetryOne);
+      return Retry(command_.retry());
     case Kind::kReroute:
       return ForEach(command_.reroute().queue_ids(), &ApplyStep::RerouteOne);
     case Kind::kBounce:
@@ -165,9 +165,13 @@ std::optional<rows::UnitRow> ApplyStep::LoadOpenUnit(const UnitKey& key) const {
 }
 
 std::vector<ApplyStep::OpenUnit> ApplyStep::LoadOpenUnits(const QueueId& id) const {
+  return ScanOpenUnits(id, id, kRecipientsPerMessageMax);
+}
+
+std::vector<ApplyStep::OpenUnit> ApplyStep::ScanOpenUnits(const QueueId& first, const QueueId& last,
+                                                          size_t units_max) const {
   std::vector<OpenUnit> units;
-  const KeyRange range = OpenUnitsOf(id);
-  tables_.Scan(range.from, range.to, kRecipientsPerMessageMax,
+  tables_.Scan(OpenUnitsOf(first).from, OpenUnitsOf(last).to, units_max,
                [&units](std::string_view key, std::string_view value) {
                  std::optional<UnitKey> unit_key = DecodeUnitKey(key);
                  HOLDFAST_CHECK(unit_key.has_value()) << "unreadable key of a unit";
