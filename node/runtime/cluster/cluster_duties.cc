@@ -485,22 +485,13 @@ void ClusterDuties::HandOver(GroupId group, NodeId target, std::string_view reas
 absl::Status ClusterDuties::HandOverOnRequest(GroupId group, NodeId target,
                                               std::string_view reason) {
   const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
-  const bool leads = status && status->role == raft::Role::kLeader;
-  if (leads && target == options_.self) {
-    if (status->handing_over) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "group {} is being transferred to another node; try again", group.value());
-    }
-    // Balancing must leave the group here for as long as after a real transfer.
-    MutexLock lock(mutex_);
-    placement_.OnMoved(group, parts_.clock.SinceBoot());
-    return absl::OkStatus();
-  }
-  const bool fit = leads && std::find(status->voters.begin(), status->voters.end(), target) !=
-                                status->voters.end();
+  const bool stays = target == options_.self;  // Then only the move interval begins.
+  const bool fit = status && status->role == raft::Role::kLeader &&
+                   !(stays && status->handing_over) &&
+                   std::ranges::count(status->voters, target) > 0;
   if (!fit) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "node {} does not lead group {}, or node {} is not another voter in it",
+                      "node {} does not lead group {}, or node {} is not a voter in it",
                       options_.self.value(), group.value(), target.value());
   }
   if (IsStoreOnly(target)) {
@@ -511,7 +502,7 @@ absl::Status ClusterDuties::HandOverOnRequest(GroupId group, NodeId target,
     MutexLock lock(mutex_);
     placement_.OnMoved(group, parts_.clock.SinceBoot());
   }
-  HandOver(group, target, reason);
+  if (!stays) HandOver(group, target, reason);
   return absl::OkStatus();
 }
 
