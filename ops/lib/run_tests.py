@@ -68,8 +68,8 @@ class Run:
             output = "".join(process.stdout or ())
             _, status, usage = os.wait4(process.pid, 0)
             self.say(output.rstrip() if status else output.rstrip().rpartition("\n")[2])
-            counted = count_target(name, status == 0, output if has_cases else f"{int(status == 0)} passed, 0 failed")
-            total.passed, total.failed = counted.passed, counted.failed
+            counted = count_target(name, status == 0, output if has_cases or status else "1 passed, 0 failed")
+            total.passed, total.failed, total.failures = counted.passed, counted.failed, counted.failures
             total.cpu_seconds = usage.ru_utime + usage.ru_stime
 
     def build(self, name: str, config: str, labels: list[str], *flags: str, background: bool = False) -> None:
@@ -122,7 +122,8 @@ class Run:
         lines = [f"skipped in {test.name}: {case}" for test in self._tests for case in test.skipped]
         lines += [f"warning: {text}; turn cases into unit tests, or move large sizes to ops/dev soak"
                   for text in self._warnings]
-        lines += [result.line() for result in self._tests + self._steps if result.failed]
+        if failures := [result for result in self._tests + self._steps if result.failed]:
+            lines += ["== failures", *(line for one in failures for line in (one.line(), *one.failure_lines()))]
         passed, failed = sum(step.passed for step in self._steps), sum(step.failed for step in self._steps)
         self.say("\n".join([*lines, f"Left out: {left_out}", f"{passed} passed, {failed} failed"]))
         return 1 if failed or not passed else 0

@@ -34,6 +34,16 @@ def skipped_cases_are_named():
     expect_equal(counts(False, "", xml), (1, 1, ["A.B"]), "GoogleTest")
 
 
+def failures_are_repeated():
+    def shown(*arguments):
+        return [line.strip() for line in count_target("x", False, *arguments).failure_lines()]
+    log = "FAIL  a\n" + "".join(f"      {number}\n" for number in range(10)) + "ok    b\nFAIL  c\n      why\n"
+    expect_equal(shown(log), ["a", *"01234", "...", *"89", "c", "why"], "a script")
+    xml = '<testsuites disabled="0"><testcase classname="A" name="B"><failure message="why"/></testcase></testsuites>'
+    expect_equal(shown("", xml), ["A.B", "why"], "GoogleTest")
+    expect_equal(shown("Aborted\nCPU seconds: 1 user, 1 system\n"), ["the end of its output:", "Aborted"], "a crash")
+
+
 def cpu_time_is_read():
     expect_equal(count_target("x", True, "CPU seconds: 1.500 user, 0.250 system\n").cpu_seconds, 1.75, "seconds")
 
@@ -64,4 +74,4 @@ def names_select_whole_components():
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
-        every_target_runs_at_most_once_in_each_build, names_select_whole_components)]))
+        failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components)]))

@@ -1,5 +1,5 @@
 """The cases and costs of a test target. Bazel counts only targets, so cases are read from GoogleTest's XML, or from the
-lines `skip  NAME: why` and `N passed, N failed` that scripts print (cases.py)."""
+lines `FAIL  NAME`, `skip  NAME: why` and `N passed, N failed` that scripts print (cases.py)."""
 
 import dataclasses
 import re
@@ -7,7 +7,10 @@ import xml.etree.ElementTree as ElementTree
 
 COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
 SKIP_LINE = re.compile(r"^skip  (.+)$", re.M)
+FAILED_CASE = re.compile(r"^FAIL  (.*(?:\n      .*)*)", re.M)
 CPU_LINE = re.compile(r"^CPU seconds: ([\d.]+) user, ([\d.]+) system$", re.M)
+# Of the failures of one target.
+NAMES_SHOWN, MESSAGES_SHOWN, LINES_SHOWN, COLUMNS_SHOWN = 20, 3, 8, 300
 
 
 @dataclasses.dataclass
@@ -19,12 +22,23 @@ class Result:
     seconds: float = 0
     cpu_seconds: float = 0
     remark: str = ""
+    failures: list[str] = dataclasses.field(default_factory=list)  # Each is a name, and below it a message.
 
     def line(self) -> str:
         counts = {"passed": self.passed, "failed": self.failed, "skipped": len(self.skipped)}
         parts = [f"{word} {count}" for word, count in counts.items() if count]
         parts += [f"{self.seconds:.0f} s", f"{self.cpu_seconds:.0f} CPU s", self.remark]
         return f"{'FAILED' if self.failed else 'ok':6} {self.name}: {', '.join(filter(None, parts))}"
+
+    def failure_lines(self) -> list[str]:
+        """Shortened. A message keeps its last lines too, because a traceback ends with the cause."""
+        shown = []
+        for number, failure in enumerate(self.failures[:NAMES_SHOWN]):
+            name, *message = (line.strip()[:COLUMNS_SHOWN] for line in failure.split("\n"))
+            if len(message) > LINES_SHOWN:
+                message[LINES_SHOWN - 3:-2] = ["..."]
+            shown += [f"  {name}", *(f"      {line}" for line in message if line and number < MESSAGES_SHOWN)]
+        return shown
 
 
 def _count_xml(text: str, result: Result) -> bool:
@@ -36,10 +50,12 @@ def _count_xml(text: str, result: Result) -> bool:
     if root.tag != "testsuites" or root.get("disabled") is None:
         return False
     for case in root.iter("testcase"):
-        if case.find("failure") is not None or case.find("error") is not None:
+        name = f"{case.get('classname')}.{case.get('name')}"
+        if problems := case.findall("failure") + case.findall("error"):
             result.failed += 1
+            result.failures.append(f"{name}\n{problems[0].get('message', '')}")
         elif case.get("status") == "notrun" or case.find("skipped") is not None:
-            result.skipped.append(f"{case.get('classname')}.{case.get('name')}")
+            result.skipped.append(name)
         else:
             result.passed += 1
     return True
@@ -50,12 +66,15 @@ def count_target(name: str, ok: bool, log: str, xml: str = "") -> Result:
     result = Result(name)
     if not _count_xml(xml, result):
         result.skipped = SKIP_LINE.findall(log)
+        result.failures = FAILED_CASE.findall(log)
         for passed, failed in COUNT_LINE.findall(log)[-1:]:
             result.passed, result.failed = int(passed), int(failed)
     for user, system in CPU_LINE.findall(log)[-1:]:
         result.cpu_seconds = float(user) + float(system)
     if not ok:
         result.failed = max(result.failed, 1)
+        end = CPU_LINE.sub("", log).rstrip().splitlines()[-LINES_SHOWN:]
+        result.failures = result.failures or ["\n".join(["the end of its output:", *end])]
     elif not (result.passed or result.failed or result.skipped):
         result.failed, result.remark = 1, "it reported no case"
     return result
