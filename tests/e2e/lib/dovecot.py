@@ -48,6 +48,12 @@ userdb {{
 passdb {{
   {passdb}
 }}
+# Otherwise failed logins delay all later ones by up to 15 seconds, in which a short-lived token expires.
+service anvil {{
+  unix_listener anvil-auth-penalty {{
+    mode = 0
+  }}
+}}
 service submission-login {{
   inet_listener submission {{
     port = {port}

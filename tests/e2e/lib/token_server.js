@@ -10,6 +10,8 @@ const { OAuth2Server } = require("oauth2-mock-server");
 const [port, folder] = process.argv.slice(2);
 const state = () => JSON.parse(fs.readFileSync(`${folder}/state.json`, "utf8"));
 const now = () => Date.now() / 1000;
+// A login that begins with a valid token may take this long on a busy machine.
+const LEEWAY_SECONDS = 10;
 
 const server = new OAuth2Server();
 server.service.on("beforeTokenSigning", (token) => {
@@ -45,10 +47,12 @@ server.service.on("beforeResponse", (response, request) => {
 });
 // How Dovecot asks whose a token is.
 server.service.on("beforeUserinfo", (response, request) => {
+  // Node.js closes an idle connection after five seconds, possibly just as Dovecot reuses it.
+  request.res.set("Connection", "close");
   const payload = String(request.query.access_token).split(".")[1] || "";
   let ends = 0;
   try {
-    ends = JSON.parse(Buffer.from(payload, "base64url").toString()).exp;
+    ends = JSON.parse(Buffer.from(payload, "base64url").toString()).exp + LEEWAY_SECONDS;
   } catch {
     // No token of ours.
   }
