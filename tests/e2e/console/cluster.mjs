@@ -12,16 +12,26 @@ export class Cluster {
     Object.assign(this, { url, nodes, holdfast, smtpPassword, patience });
   }
 
-  /** Runs `holdfast` on node 1 and returns its output. The last argument may be `{ input }`. */
+  /** Runs `holdfast` and returns its output. The last argument may be `{ input, node }`; the default is node 1. */
   async cli(...words) {
-    const { input } = typeof words.at(-1) === "object" ? words.pop() : {};
-    const run = promisify(execFile)(this.holdfast, ["--socket", this.nodes[0].socket, ...words]);
+    const { input, node = this.nodes[0] } = typeof words.at(-1) === "object" ? words.pop() : {};
+    const run = promisify(execFile)(this.holdfast, ["--socket", node.socket, ...words]);
     run.child.stdin.end(input);
     return (await run).stdout;
   }
 
   async json(...words) {
     return JSON.parse(await this.cli("--output", "json", ...words));
+  }
+
+  /** Waits until all nodes have applied the changes of settings so far. */
+  async catchUp() {
+    for (const node of this.nodes) {
+      await this.until(
+        async () => !(await this.json("audit", "list", { node })).late_groups?.length,
+        `${node.url} catches up`,
+      );
+    }
   }
 
   /** Submits a message of nodemailer to node 1, by default as a trusted client. A refusal has no id. */

@@ -100,6 +100,7 @@ export class User {
   /** Presses Tab until a control has the focus, and then Enter. */
   async tabTo(name, within) {
     const control = await this.control(name, within).elementHandle();
+    await control.waitForElementState("enabled");
     for (let tabs = 0; !(await control.evaluate((element) => element.matches(":focus"))); tabs++) {
       assert.ok(tabs < TABS_MAX, `the keyboard does not reach ${name}`);
       await this.page.keyboard.press("Tab");

@@ -93,6 +93,7 @@ export const stories = {
     await user.fill("Rate limit", "50/1h");
     await user.click("Save");
     await user.sees("0 of 50 in 1h");
+    await cluster.catchUp();
     assert.match((await sendAs(cluster, "scanner", password)).reply, /^55\d .*shop@fernway/);
   },
 
@@ -101,6 +102,7 @@ export const stories = {
     await cluster.cli("destination", "pause", "parked.example", "--for", "1h", "--reason", "story");
     const send = () => sendAs(cluster, "kiosk", PASSWORD);
     assert.ok((await send()).id);
+    await cluster.catchUp();
     await user.go("Senders");
     await user.click("Suspend", user.row("kiosk"));
     await user.sees("(now 1 message)");
@@ -112,6 +114,7 @@ export const stories = {
     assert.equal(held.match(/^[0-9A-Z]{16} /gm).length, 2);
     await user.go("Audit log");
     await user.sees("web:olivia", user.row("phished"));
+    await cluster.catchUp();
     assert.equal((await send()).id, undefined);
     await cluster.cli("queue", "remove", "--user", "kiosk", "--purge", "--reason", "story");
     await cluster.cli("destination", "resume", "parked.example");
@@ -127,6 +130,7 @@ export const stories = {
     const zone = await user.download("Download records");
     await user.click("Check DNS");
     await user.sees("DMARC");
+    await cluster.catchUp();
     const [record] = (await cluster.json("dkim", "list", "garden.example")).keys[0].records;
     await user.sees(record.value);
     assert.ok(zone.includes(`${record.name}. IN TXT ${record.zone_value}\n`), zone);

@@ -10,8 +10,11 @@ const panel = (user) => user.page.locator(".panel");
 const openRow = (user, text) => user.click(user.row(text).locator("time"));
 
 async function reaches(cluster, query, count = 1) {
+  // On the console's node, because its search does not poll.
+  const node = cluster.nodes[2];
   await cluster.until(
-    async () => (await cluster.json("trace", query)).messages.length === count,
+    async () =>
+      (await cluster.json("trace", query, { node }).catch(() => {}))?.messages.length === count,
     query,
   );
 }
@@ -52,6 +55,10 @@ export const stories = {
     const { reply } = await cluster.send(
       { from: "pat@partner.example", to: "pual@lawfirm.example" },
       outside,
+    );
+    await cluster.until(
+      async () => (await cluster.json("trace", "pual").catch(() => {}))?.rejections.length,
+      "the rejection is recorded",
     );
     await user.search("pual");
     await openRow(user, "Rejected");
@@ -121,6 +128,7 @@ export const stories = {
       { filename: "bill.html", content: "<p>Bill" },
     ];
     const { id } = await cluster.send({ to: PAUSED, subject, html: activeHtml(url), attachments });
+    await reaches(cluster, id);
     const accesses = async () => (await cluster.cli("audit", "list")).split(id).length - 1;
     await user.open(`messages?q=${id}&id=${id}`);
     await user.sees(subject, panel(user));
@@ -132,7 +140,10 @@ export const stories = {
       await frame.locator("h1").evaluate((h1) => getComputedStyle(h1).color),
       "rgb(1, 2, 3)",
     );
-    assert.equal(await frame.getByAltText("Logo").evaluate((image) => image.naturalWidth), 1);
+    await cluster.until(
+      () => frame.getByAltText("Logo").evaluate((image) => image.naturalWidth === 1),
+      "the attached image is shown",
+    );
     assert.equal(await frame.locator("script, form, iframe, [href], [onerror]").count(), 0);
     await frame.getByText("Track it").click();
     await user.click(page.getByText("1 link, disabled"));
@@ -171,6 +182,7 @@ export const stories = {
       ],
     ]) {
       const { id } = await cluster.send({ envelope, raw });
+      await reaches(cluster, id);
       await user.open(`messages?q=${id}&id=${id}`);
       await user.sees(id, panel(user));
       await user.click("Show content");

@@ -5,6 +5,9 @@ const concern = (page, hasText) => page.locator(".concerns > li").filter({ hasTe
 
 export const stories = {
   async "the first screen has all nodes, and a chart leads to its mail"({ user, page }) {
+    await page.locator(".u-over").waitFor();
+    await user.row("relay3").waitFor();
+    await user.settle();
     const chart = await page.locator(".u-over").boundingBox();
     const last = await user.row("relay3").boundingBox();
     assert.ok(last.y + last.height <= page.viewportSize().height, `node 3 is at ${last.y}`);
@@ -84,6 +87,7 @@ export const stories = {
     await user.fill("Type florist.example to confirm", "florist.example");
     await user.click("Remove");
     await user.sees("Removed florist.example.");
+    await cluster.catchUp();
     assert.doesNotMatch(await cluster.cli("hosted", "list"), /florist/);
   },
 
@@ -95,6 +99,7 @@ export const stories = {
     await user.click("Add");
     await user.sees("Accepted:");
     const to = "nurse@clinic.example";
+    await cluster.catchUp();
     await cluster.send({ to });
     const deliveries = async () =>
       (await cluster.cli("events", "--since", "1h", "--types", "delivered")).split(to).length - 1;

@@ -9,6 +9,7 @@ async function addLimit(cluster, domain) {
   await cluster.cli("policy", "apply", "-", "--reason", `limit ${domain}`, {
     input: before.policy_text + limit(domain),
   });
+  await cluster.catchUp();
   return before;
 }
 
@@ -40,6 +41,7 @@ export const stories = {
     await user.sees(/^Valid$/);
 
     await user.click("Review changes");
+    await user.sees(/^\+.*mine\.example/);
     await addLimit(cluster, "theirs.example");
     await user.tabTo("Apply");
     await user.sees("version", user.scope.getByRole("alert"));

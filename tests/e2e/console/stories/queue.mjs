@@ -41,6 +41,7 @@ export const stories = {
 
   async "removing much mail takes its count, and spares later mail"({ user, cluster }) {
     await pause(cluster, "flood.example");
+    await cluster.catchUp();
     const send = () => cluster.send({ to: "user@flood.example" });
     for (let round = 0; round < 17; round++) await Promise.all(Array.from({ length: 6 }, send));
     await user.go("Queue");

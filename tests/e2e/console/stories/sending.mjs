@@ -87,7 +87,10 @@ export const stories = {
     await user.click("Send test");
     await user.click("Follow its delivery");
     await user.sees("Finished");
-    assert.equal((await mailings(cluster, "test of Open day"))[0].counts.delivered, 1);
+    await cluster.until(
+      async () => (await mailings(cluster, "test of Open day"))[0]?.counts.delivered === 1,
+      "the test is delivered",
+    );
   },
 
   async "schedule a mailing, which a second attempt does not repeat"({ user, cluster }) {
@@ -157,6 +160,7 @@ export const afterKill = {
     );
     await user.tabTo("Suppressions", user.sidebar);
     await user.tabTo("Add suppression");
+    await page.locator("dialog[open] :focus").waitFor();
     await page.keyboard.type(address);
     await user.tabTo("Suppress");
     await user.row(address).waitFor();
