@@ -17,6 +17,9 @@ FORM_SECONDS = 30.0
 SPREAD_SECONDS = 180.0
 COMPARE_SECONDS = 60.0
 QUEUE_GROUPS = 12
+# Fields of harness.NodeOptions with which a group stays where transfer() has put it, also on a busy machine.
+STEADY_LEADERS = {"overload": harness.NodeOptions.overload.replace('"12s"', '"1h"'),
+                  "timers": {"election_min": "3s", "election_max": "6s"}}
 
 
 def host_name(number):

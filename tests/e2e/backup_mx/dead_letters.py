@@ -74,7 +74,8 @@ def unreported_mail_is_recovered():
             wait_output(node, f"kept list {queue_id}", f"bounced +{dsn}")
         for one in world.nodes:
             wait_output(one, "status", "mail for 3 recipients has failed")
-            expect_equal(one.metric('holdfast_unreported_recipients{kind="failed"}'), 3, "the metric")
+            cases.wait_until(lambda: one.metric('holdfast_unreported_recipients{kind="failed"}') == 3, SECONDS,
+                             "the metric", 0.3)
         wait_output(node, "overview", "kept list --unreported")
         wait_output(node, "events --since 1h --types unreported", ids["failed"])
         expect("Subject: lost-dsn" in node.cli("queue", "cat", "--sender", "@shop.test").stdout, "queue cat")

@@ -82,7 +82,8 @@ class Nodes(cluster_module.Cluster):
 
     def __init__(self, key):
         self.challenge_port, self.made = harness.free_port(), 0
-        super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n'))
+        super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n',
+                                                **cluster_module.STEADY_LEADERS))
 
     def make_node(self, options):
         self.made += 1

@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -59,7 +60,16 @@ class World(cluster_module.Cluster):
         return found
 
     def wait_for(self, *keys):
-        wait_until(lambda: set(keys) <= set(self.doctor()), SECONDS, lambda: f"{keys} in {self.doctor()}", poll=0.5)
+        return wait_until(lambda: set(keys) <= set(found := self.doctor()) and found, SECONDS,
+                          lambda: f"{keys} in {self.doctor()}", poll=0.5)
+
+    def wait_says(self, number, code, *patterns):
+        runs = []
+
+        def says():
+            runs.append(self.nodes[number - 1].cli("doctor", check=False))
+            return runs[-1].returncode == code and all(re.search(one, runs[-1].stdout) for one in patterns)
+        wait_until(says, SECONDS, lambda: f"{patterns} in {runs[-1]}", poll=0.5)
 
     def follow_advice(self, left=()):
         def publish():
@@ -107,13 +117,13 @@ def published_advice_makes_it_pass(at):
     at.apply("")
     at.nodes[0].cli("dkim", "add", "shop.example")
     at.wait_for(("fail", "PTR", "cluster"), *(("fail", check, "shop.example") for check in ("SPF", "DKIM", "DMARC")))
-    expect("\n3.2.0.192.in-addr.arpa. IN PTR node3.test.\n" in at.nodes[2].cli("doctor", check=False).stdout, "record")
+    at.wait_says(3, 1, re.escape("\n3.2.0.192.in-addr.arpa. IN PTR node3.test.\n"))
     at.wait_in_overviews("192.0.2.3 has no PTR record")
     at.follow_advice()
     at.wait_in_overviews("PTR record", shown=False)
-    text = at.nodes[1].cli("doctor").stdout
-    for words in ("node 3 connects to 192.0.2.1:25", "SMTP as node3.test is valid", "backup is not due yet"):
-        expect(words in text, f"{words!r} in {text}")
+    # The time of the nightly backup may have passed since the start.
+    at.wait_says(2, 0, "node 3 connects to 192.0.2.1:25", "SMTP as node3.test is valid",
+                 "backup is not due yet|the last backup is")
     expect(("fail", "outbound", "node 2") in at.doctor("--destination", "none.example"), "a domain without hosts")
     expect(at.nodes[0].cli("doctor", "--destination", "a b", check=False).returncode, "an invalid destination")
 
@@ -145,10 +155,11 @@ def the_link_is_fetched_at_each_address(at):
 def an_edited_policy_file_is_found_without_a_reload(at):
     policy = at.nodes[1].directory / "policy.textproto"
     policy.write_text(policy.read_text() + 'trusted_networks: "10.0.0.0/8"\n')
-    command = at.doctor()["warn", "policy", "node 2"][0]["command"]
+    warning = ("warn", "policy", "node 2")
+    command = at.wait_for(warning)[warning][0]["command"]
     at.wait_in_overviews("is not in effect")
     at.nodes[1].cli(*command.split()[1:])
-    wait_until(lambda: ("warn", "policy", "node 2") not in at.doctor(), SECONDS, "applied", poll=0.5)
+    wait_until(lambda: warning not in at.doctor(), SECONDS, "applied", poll=0.5)
 
 
 def a_node_without_tls_or_a_recent_backup_fails(at):

@@ -72,7 +72,7 @@ def a_failure_is_reported_and_retried():
             expect(set(OLD) <= set(names(folder / "backups")), "an old backup was deleted")
             (folder / "filler").unlink()
             wait_for_backup(node)
-            expect_equal(node.metric("holdfast_backup_failing"), 0, "holdfast_backup_failing")
+            wait_until(lambda: node.metric("holdfast_backup_failing") == 0, SECONDS, "the failure has ended")
             expect_equal(names(folder / "backups")[:-1], OLD[-1:], "the old backups that stay")
         finally:
             subprocess.run(["umount", "--lazy", folder], check=True)

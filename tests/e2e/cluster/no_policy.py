@@ -20,8 +20,7 @@ def mail_is_taken_while_the_control_group_elects(world, acknowledged):
     """That nobody can say for a moment whether there is a policy must keep no client waiting."""
     policy = world.node(1).cli_json("policy", "show")
     cases.expect_equal(int(policy.get("version", {}).get("version", 0)), 0, "version of the policy")
-    leader = world.cluster.control_leader()
-    cases.expect(leader != 0, "nobody leads the control group")
+    leader = cases.wait_until(world.cluster.control_leader, 30, "a leader of the control group")
     loads = Loads(PREFIX, [node for number, node in enumerate(world.cluster.nodes, 1) if number != leader],
                   pause_seconds=0.02)
     try:

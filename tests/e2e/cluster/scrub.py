@@ -22,6 +22,14 @@ def wait_logged(node, text):
     cases.wait_until(logged, PATIENCE, lambda: f"{text}:\n{node.log_tail()}")
 
 
+def wait_says(node, command, text):
+    def said():
+        run = node.cli(*command.split(), check=False)
+        return run.stdout + run.stderr
+
+    cases.wait_until(lambda: text in said(), PATIENCE, lambda: f"{text} in: {said()}", poll=0.3)
+
+
 def numbers(reports, field):
     return [int(report[field]) for report in reports]
 
@@ -56,8 +64,7 @@ def a_single_node_holds_only_the_damaged_message(links):
         expect_equal((code, [one["queue_id"] for one in report["damage"]]), (1, [held["queue_id"]]), "the finding")
         expect(f"holdfast queue remove {held['queue_id']} --purge --reason damaged" in errors, errors)
         expect_equal(node.metric("holdfast_scrub_unrepaired"), 1, "the metric")
-        status = node.cli("status", check=False)
-        expect("damage that is not repaired" in status.stdout + status.stderr, status.stdout)
+        wait_says(node, "status", "damage that is not repaired")
         node.cli("queue", "remove", held["queue_id"], "--purge", "--reason", "damaged")
         expect_equal(scrub(node)[0], 0, "exit code after the removal")
         return "1 held, 19 arrived"
@@ -109,9 +116,8 @@ def a_node_with_an_unreadable_table_does_not_count(world):
                                 (third, "overview", "damage that is not repaired"),
                                 (third, "status", "node 2 has a damaged store"),
                                 (second, "cluster status", "tolerates no further failure")):
-        run = node.cli(*command.split(), check=False)
-        expect(text in run.stdout + run.stderr, f"{run}")
-    expect_equal(third.metric("holdfast_nodes_may_fail"), 0, "the metric")
+        wait_says(node, command, text)
+    cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 0, PATIENCE, "the metric")
     expect_equal(scrub(first)[0], 0, "exit code once the table is readable")
     cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 1, PATIENCE, "the node counts again")
 

@@ -69,7 +69,15 @@ def wait_complete(node):
 
 def all_agree(world):
     wait_until(world.cluster.queue_empty, SECONDS, "the queue is empty")
-    expected = from_events(world.node(1))
+
+    def final_events():
+        """The history is written after the queue has changed."""
+        counts = from_events(world.node(1))
+        accepted, *ended = (counts["minute", "", kind] for kind in ("accepted", "delivered", "bounced"))
+        return accepted <= sum(ended) and counts == from_stats(world.node(1)) and counts
+
+    expected = wait_until(final_events, SECONDS,
+                          lambda: f"{from_stats(world.node(1))} is {from_events(world.node(1))}", poll=0.5)
     for node in world.cluster.running():
         wait_complete(node)
         wait_until(lambda: from_stats(node) == expected, SECONDS, lambda: f"{from_stats(node)} is {expected}", poll=0.5)

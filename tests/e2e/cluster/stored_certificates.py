@@ -139,7 +139,7 @@ class Trial:
         for host in (None, "unknown.test"):
             wait_served(self.nodes, host, self.own)
         wait_says(self.first, "3 node3.test relay.test", "tls", "list")
-        expect_equal(self.first.metric("holdfast_certificate_missing"), 0, "the metric")
+        wait_until(lambda: self.first.metric("holdfast_certificate_missing") == 0, SECONDS, "the metric")
 
     def unusable_files_are_refused(self):
         encrypted = [self.folder / "pkcs8.key", self.folder / "traditional.key"]

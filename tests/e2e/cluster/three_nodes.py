@@ -76,6 +76,23 @@ def a_follower_forwards(world):
     return result.line()
 
 
+def a_transfer_to_the_leader_keeps_the_group(world):
+    """Both groups have their home on node 1. Group 4 comes later, so group 1 would return no later than it."""
+    node = world.node(2)
+    for group in (1, 4):
+        world.cluster.transfer(group, 1)
+        world.cluster.transfer(group, 2)
+    since = len(node.log_text())
+
+    def group_4_is_home():
+        world.cluster.transfer(1, 2)
+        groups = world.cluster.status(node)["groups"]
+        return (4, 1) in [(int(one["group"]), int(one["leader_node_id"])) for one in groups]
+
+    cases.wait_until(group_4_is_home, cluster_module.SPREAD_SECONDS, "group 4 returns", poll=1)
+    cases.expect('group=1 to=1 reason="its home' not in node.log_text()[since:], f"group 1 left:\n{node.log_tail()}")
+
+
 def any_node_administers(world):
     node = world.node(3)
     before = int(node.cli_json("policy", "show")["version"]["version"])
@@ -226,6 +243,7 @@ def main():
             counter.run("without a majority", without_a_majority, world)
             counter.run("rolling restart", rolling_restart, world)
             counter.run("drain and return", drain_and_return, world)
+            counter.run("a transfer to the leader keeps the group", a_transfer_to_the_leader_keeps_the_group, world)
             counter.run("a lost directory does not return", a_lost_directory_does_not_return, world)
             if counter.failed:
                 cluster.print_logs()
