@@ -233,11 +233,22 @@ def imported(world):
         expect(any(words in one[3] for one in world.front.requests), f"Pebble never sent {words}")
 
 
+def change_account(world, *arguments):
+    def key_authorization():
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.3", world.cluster.challenge_port, 60)) as node:
+            node.request("GET", "/.well-known/acme-challenge/token")
+            return node.getresponse().read()
+
+    before = key_authorization()
+    world.acme("enable", "--acme-directory", *arguments)
+    wait_until(lambda: key_authorization() != before, 60, "a new account key", poll=0.3)
+
+
 def renewal(world):
+    change_account(world, world.front.directory, "--new-key")
     with pebble.Pebble(world.folder / "short", world.cluster.challenge_port, world.dns, lifetime_seconds=12) as ca:
         world.ca = ca
-        world.acme("enable", "--acme-directory", ca.directory, "--acme-authority", ca.authority, "--accept-terms",
-                   "--new-key")
+        change_account(world, ca.directory, "--acme-authority", ca.authority, "--accept-terms")
         first = world.served(SHARED)
         expect_equal(public_key(world.served(SHARED, other_than=first)), public_key(first), "the key")
         expect("ACME is off" in world.acme("disable"), "disable")
