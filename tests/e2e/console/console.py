@@ -64,6 +64,7 @@ def main():
     parser.add_argument("only", nargs="*", metavar="PART", help='of a case\'s name, which is "FILE: TITLE"')
     parser.add_argument("--sources", action="store_true",
                         help="use the console's sources instead of holdfastd's copy; needs `ops/dev console prepare`")
+    parser.add_argument("--lose-quorum", action="store_true", help="also run the stories that need two dead nodes")
     parser.add_argument("--pictures", metavar="FOLDER", help="save a screenshot of each view and each failure")
     parser.add_argument("--screenshot", metavar="FILE", help="only save a picture of the overview")
     parser.add_argument("--patience", metavar="SECONDS", type=int, default=45, help="the limit of each wait")

@@ -1,9 +1,10 @@
 // Runs the files of stories/, with the settings that console.py writes to standard input.
 // They share one cluster, and each may export:
 //
-//   stories    functions by title. Each starts on the overview, as the operator olivia.
-//   views      routes, or functions that open a view. They and the sidebar's pages are audited.
-//   afterKill  stories for after kill -9 of the node that has served the console until then.
+//   stories        functions by title. Each starts on the overview, as the operator olivia.
+//   views          routes, or functions that open a view. They and the sidebar's pages are audited.
+//   afterKill      stories for after kill -9 of the node that has served the console until then.
+//   withoutQuorum  stories for after kill -9 of a second node. They need --lose-quorum.
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { json } from "node:stream/consumers";
@@ -82,6 +83,18 @@ async function auditView(name, view) {
   );
 }
 
+async function kill(node) {
+  process.kill(node.pid, "SIGKILL");
+  await cluster.until(
+    () =>
+      fetch(node.url).then(
+        () => false,
+        () => true,
+      ),
+    "the node has ended",
+  );
+}
+
 async function runAll() {
   const routes = await user.sidebar
     .locator("li a")
@@ -101,16 +114,12 @@ async function runAll() {
     const name = `view of ${number} ${view.name ?? `#/${view}`}`;
     await runCase(name, () => auditView(name, view));
   }
-  process.kill(cluster.nodes[2].pid, "SIGKILL");
-  await cluster.until(
-    () =>
-      fetch(cluster.nodes[2].url).then(
-        () => false,
-        () => true,
-      ),
-    "node 3 has ended",
-  );
+  await kill(cluster.nodes[2]);
   for (const [name, story] of casesOf("afterKill")) await runCase(name, () => tell(story));
+  if (settings.lose_quorum) {
+    await kill(cluster.nodes[1]);
+    for (const [name, story] of casesOf("withoutQuorum")) await runCase(name, () => tell(story));
+  }
   console.log(`${counts.passed} passed, ${counts.failed} failed`);
   process.exitCode = counts.failed || !counts.passed ? 1 : 0;
 }

@@ -22,12 +22,16 @@ class World(bulk_world.World):
         self._mounts.callback(lambda: node in self.running() and node.kill())
 
 
+def fill_disk(node, left):
+    with open(node.data / "filler", "wb") as file, contextlib.suppress(OSError):
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - left)
+
+
 @contextlib.contextmanager
 def filled(nodes, left=disks.RESERVE_BYTES * 3 // 4):
     try:
         for node in nodes:
-            with open(node.data / "filler", "wb") as file, contextlib.suppress(OSError):
-                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - left)
+            fill_disk(node, left)
         cases.wait_until(lambda: not any(node.ready() for node in nodes), bulk_world.SECONDS, "the disks are full")
         yield
     finally:
