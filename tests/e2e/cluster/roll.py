@@ -3,7 +3,8 @@
 Node by node gets today's build, as docs/runbooks/upgrade.md has it; one goes back to the release and forth again; then
 the feature level is raised, one level at a time. A part of the mail waits from the first step to the last, so that each
 build reads what the other wrote. After each step all replicas must be equal, whoever built their nodes. At the end
-nothing that was accepted may be missing, changed or there twice.
+nothing that was accepted may be missing, changed or there twice. From 0.3.0 on, a mailing, a hosted domain and a
+webhook are in use during each step, and so are the unsubscribe links that the release has sent.
 
 No client may be refused. The clients are mail servers to whom the nodes are hosts of one domain, all alike. Before it
 has taken MAIL, the node whose build changes may send them on to another one: by 4yz, by hanging up or by taking no
@@ -16,6 +17,7 @@ and the answer to the final dot, and no node that takes MAIL within 10 seconds.
 import argparse
 import asyncio
 import collections
+import contextlib
 import dataclasses
 import functools
 import pathlib
@@ -29,6 +31,7 @@ import cluster as cluster_module
 import cluster_world
 import harness
 import released
+import roll_features
 import sink as sink_module
 import smtp_client
 import upgrades
@@ -116,8 +119,9 @@ class Client(smtp_client.Load):
 
 
 class World(cluster_world.World):
-    def __init__(self, cluster, sink):
+    def __init__(self, cluster, sink, features):
         super().__init__(cluster, sink)
+        self.features = features  # None if the release lacks them.
         self.acknowledged = []
         self.sent_on = collections.Counter()
         self._steps = 0
@@ -125,6 +129,8 @@ class World(cluster_world.World):
     def clients(self, changing=None):
         """At all nodes, until they are given to done(). `changing`: the node whose build changes."""
         self._steps += 1
+        if self.features:
+            self.features.resume()
         ports = [node.smtp_port for node in self.cluster.nodes]
         load = functools.partial(Client, ports, changing.smtp_port if changing else None)
         return cluster_world.Loads(f"roll{self._steps}x", self.cluster.nodes, load=load,
@@ -133,13 +139,14 @@ class World(cluster_world.World):
 
     def done(self, clients):
         """They end, and nobody refused them; what it was, in words."""
+        features = f"; {self.features.verify_and_pause()}" if self.features else ""
         clients.stop()
         refused = [text for load in clients.loads for text in load.refused]
         cases.expect(not refused, f"{len(refused)} clients were refused, for example: {refused[:3]}")
         sent_on = sum((load.sent_on for load in clients.loads), collections.Counter())
         self.acknowledged += clients.acknowledged()
         self.sent_on += sent_on
-        return f"{len(clients.acknowledged())} messages accepted, clients sent on {sent_on.total()} times"
+        return f"{len(clients.acknowledged())} messages accepted, clients sent on {sent_on.total()} times{features}"
 
 
 def operate(node):
@@ -206,7 +213,8 @@ def all_has_arrived(world):
     waited = collections.Counter(entry.recipient.endswith(WAITING) for entry in world.acknowledged)[True]
     path = node.directory / "last.textproto"
     path.write_text(harness.policy_text(harness.NodeOptions(
-        routes={"*": f"[127.0.0.1]:{world.sink.port}"}, expiry="5h")))
+        routes={"*": f"[127.0.0.1]:{world.sink.port}"}, expiry="5h",
+        policy_extra=roll_features.POLICY if world.features else "")))
     node.cli("policy", "apply", str(path))
     node.cli("queue", "retry", "--all")
     cases.wait_until(world.cluster.queue_empty, SETTLE_SECONDS,
@@ -221,24 +229,33 @@ def all_has_arrived(world):
 
 
 def run(counter, old):
-    with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
+    with contextlib.ExitStack() as stack:
+        sink = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)))
+        features = roll_features.Features(stack) if old.level >= roll_features.LEVEL else None
         closed = harness.free_port()
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}", WAITING: f"[127.0.0.1]:{closed}"}, expiry="5h",
             policy_extra=f'{SUPPRESSION}destinations {{ destination: "{WAITING}" retry {{ waits: "1h" }} }}\n')
+        if features:
+            options = features.configure(options)
         with cluster_module.Cluster(3, options, cluster_id="roll") as cluster:
-            world = World(cluster, sink)
+            world = World(cluster, sink, features)
             for node in cluster.nodes:
                 install(node, old)
+            if features:
+                features.prepare(cluster.nodes)
             cluster.start()
             cluster.wait_spread()
-            steps = [(f"node {number} gets {build.name}", change_build, number, build)
+            steps = [(f"node {number} gets {build.name}", change_build, world, number, build)
                      for number, build in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY))]
-            steps += [(f"the feature level is raised to {level}", raise_the_level, level)
+            steps += [(f"the feature level is raised to {level}", raise_the_level, world, level)
                       for level in range(old.level + 1, TODAY.level + 1)]
-            steps += [("all mail has arrived, once", all_has_arrived)]
+            if features:
+                steps = [(f"{old.name} starts a mailing, a hosted domain and a webhook", features.start), *steps,
+                         ("the mailing, the kept copies and the webhook's events are complete", features.finish)]
+            steps += [("all mail has arrived, once", all_has_arrived, world)]
             for name, step, *arguments in steps:
-                if not counter.run(name, step, world, *arguments):
+                if not counter.run(name, step, *arguments):
                     cluster.print_logs()
                     break
             for why, times in world.sent_on.most_common():
