@@ -6,8 +6,8 @@ import sys
 import bulk_world
 import cases
 import disks
-import full_disk
 import reports_world
+import small_disks
 import stored_items
 from cases import expect, wait_until
 from stored_items import SECONDS
@@ -36,7 +36,7 @@ def unreported_mail_is_evicted_last(world):
     oldest = dead_letter(world, "oldest")
     for name in ("large1", "large2"):
         dead_letter(world, name, kind="removed", size=ROUND_BYTES)
-    with full_disk.filled(world.nodes[2:]):
+    with small_disks.filled(world.nodes[2:]):
         wait_until(lambda: len(stored_items.kept(world.node, "--removed")) < 2, SECONDS, "an eviction", poll=0.2)
     oldest.redeliver(world.nodes[2])
     world.node.cli("kept", "purge", "--removed", "--all", "--yes")
@@ -44,7 +44,7 @@ def unreported_mail_is_evicted_last(world):
 
 def an_eviction_is_reported(world):
     letter = dead_letter(world, "evicted")
-    with full_disk.filled(world.nodes):
+    with small_disks.filled(world.nodes):
         wait_reported(world, letter.queue_id, 1)
     run = world.node.cli("redeliver", "--unreported", letter.queue_id, check=False)
     expect(run.returncode != 0 and "no dead letter" in run.stderr, str(run))
@@ -56,7 +56,7 @@ def mail_that_fails_on_full_disks_is_reported(world):
         client.mail("")
         client.rcpt("user@late.test")
         queue_id = re.search(r"\b[0-9A-Z]{16}\b", client.data("Subject: late\r\n\r\nx\r\n")[1].decode())[0]
-    with full_disk.filled(world.nodes):
+    with small_disks.filled(world.nodes):
         world.sink.refuse("late.test", "554 5.6.0 Malformed message")
         wait_reported(world, queue_id, 2)
     wait_until(lambda: losses_in_digests(world) == 2, SECONDS, "digests report both losses")
@@ -67,7 +67,7 @@ def dead_letters_survive_a_start_without_space(world):
     for node in world.nodes:
         node.kill()
     for node in world.nodes:
-        full_disk.fill_disk(node, left=0)
+        small_disks.fill_disk(node, left=0)
         node.spawn()
     wait_until(lambda: all("event=no_space" in node.said() for node in world.nodes), SECONDS, "they wait for space")
     for node in world.nodes:
@@ -80,7 +80,7 @@ def dead_letters_survive_a_start_without_space(world):
 
 def main():
     counter = cases.Cases()
-    with full_disk.World(nodes=3, policy=POLICY, disk_reserve_bytes=disks.RESERVE_BYTES) as world:
+    with small_disks.World(nodes=3, policy=POLICY, disk_reserve_bytes=disks.RESERVE_BYTES) as world:
         for case in (unreported_mail_is_evicted_last, an_eviction_is_reported,
                      mail_that_fails_on_full_disks_is_reported, dead_letters_survive_a_start_without_space):
             counter.run(case.__name__.replace("_", " "), case, world)
