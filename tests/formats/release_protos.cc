@@ -63,8 +63,8 @@ const std::map<char, std::string>& RowNames() {
 }
 
 // The same for the rows that state version 3 added, with names relative to the package `holdfast`.
-// Null if the kind is unknown. Where a family has several types, one more byte of the key selects.
-const std::string* Level3RowName(std::string_view key) {
+// Where a family has several types, one more byte of the key selects.
+const Names& Level3RowNames() {
   static const Names* const names = new Names{
       {"A", ""},
       {"B", "queue.rows.SharedContentRow"},
@@ -86,9 +86,26 @@ const std::string* Level3RowName(std::string_view key) {
       {"ss", "queue.rows.StreamRow"},
       {"w", "queue.rows.SourceRow"},
   };
-  auto found = key.size() > 2 ? names->find(std::string{key[0], key[2]}) : names->end();
-  if (found == names->end()) found = names->find(key.substr(0, 1));
-  return found == names->end() ? nullptr : &found->second;
+  return *names;
+}
+
+const Names& Level4RowNames() {
+  static const Names* const names = new Names{
+      {"da", ""},
+      {"dg", "command.DigestState"},
+      {"di", ""},
+      {"dn", "queue.rows.QueuedDsnRow"},
+      {"ds", "queue.rows.UnreportedRow"},
+      {"du", ""},
+  };
+  return *names;
+}
+
+// Null if the kind is unknown.
+const std::string* FindRowName(const Names& names, std::string_view key) {
+  auto found = key.size() > 2 ? names.find(std::string{key[0], key[2]}) : names.end();
+  if (found == names.end()) found = names.find(key.substr(0, 1));
+  return found == names.end() ? nullptr : &found->second;
 }
 
 // Other entries hold a membership change instead of a command.
@@ -120,7 +137,10 @@ void ReleaseProtos::Look(std::string_view name, std::string_view bytes) {
 
 void ReleaseProtos::InspectRow(std::string_view key, std::string_view value) {
   const bool has_level_3 = pool_.FindMessageTypeByName("holdfast.queue.rows.CopyRow") != nullptr;
-  if (const std::string* name = has_level_3 ? Level3RowName(key) : nullptr) {
+  const bool has_level_4 = pool_.FindMessageTypeByName("holdfast.queue.rows.DeadLetter") != nullptr;
+  const std::string* name = has_level_3 ? FindRowName(Level3RowNames(), key) : nullptr;
+  if (name == nullptr && has_level_4) name = FindRowName(Level4RowNames(), key);
+  if (name != nullptr) {
     // Index rows are empty.
     if (!name->empty() && !value.empty()) Look("holdfast." + *name, value.substr(1));
     return;
