@@ -6,7 +6,7 @@ import harness
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
 RELEASED = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
-TODAY = "node/holdfastd"  # Also the unreleased level 4.
+TODAY = "node/holdfastd"  # Levels 1 to 4.
 LEVELS = {OLD: 1, PREVIOUS: 2, RELEASED: 3, TODAY: harness.NEWEST_LEVEL}
 READY_SECONDS = 60
 
