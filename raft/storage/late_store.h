@@ -18,8 +18,8 @@
 //           replaced by a snapshot are written on the storage context, while it has no open batch.
 //           A reader's scan is consistent within each page of kPageRowsMax rows, not across pages.
 // Errors:   as Store; once the underlying store has failed, no more rows are accepted.
-// Limits:   young rows, bodies and cached reads take about `bytes_max`, plus one batch. Close() writes the rows;
-//           the destructor does not.
+// Limits:   young rows, bodies and cached reads take about `bytes_max`, plus one batch. Close()
+//           writes the rows; the destructor does not.
 #pragma once
 
 #include <absl/time/time.h>

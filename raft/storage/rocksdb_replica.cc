@@ -37,10 +37,10 @@ absl::StatusOr<LogIndex> LastIndex(const Engine& engine, const GroupRecord& reco
   return index;
 }
 
-// Of the group's last row, even if its generation was dropped; 0: it has no rows.
-absl::StatusOr<uint64_t> NewestGeneration(const Engine& engine, GroupId group) {
+// Of the group's last row; 0: it has no rows.
+absl::StatusOr<uint64_t> NewestGeneration(const Engine& engine, GroupId group, bool deleted_too) {
   rocksdb::ReadOptions options;
-  options.ignore_range_deletions = true;
+  options.ignore_range_deletions = deleted_too;
   std::unique_ptr<rocksdb::Iterator> rows(engine.db->NewIterator(options, engine.state));
   rows->SeekForPrev(ToSlice(StatePrefix(group, ~uint64_t{0})));
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(rows->status(), "reading the rows"));
@@ -147,8 +147,12 @@ absl::StatusOr<ReplicaRows> ReadReplicaRows(const Engine& engine, GroupId group)
   HOLDFAST_ASSIGN_OR_RETURN(const std::string generation,
                             ReadMeta(engine, MetaKind::kGeneration, group));
   HOLDFAST_ASSIGN_OR_RETURN(rows.generation, DecodeNumber(generation));
-  HOLDFAST_ASSIGN_OR_RETURN(rows.newest_generation, NewestGeneration(engine, group));
+  HOLDFAST_ASSIGN_OR_RETURN(rows.newest_generation,
+                            NewestGeneration(engine, group, /*deleted_too=*/false));
   rows.newest_generation = std::max(rows.newest_generation, rows.generation);
+  HOLDFAST_ASSIGN_OR_RETURN(const uint64_t used,
+                            NewestGeneration(engine, group, /*deleted_too=*/true));
+  rows.highest_generation_used = std::max(used, rows.newest_generation);
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> garbage,
                             engine.Get(engine.meta, MetaKey(MetaKind::kGarbage, group)));
   if (garbage) {

@@ -34,6 +34,8 @@ struct ReplicaRows {
   uint64_t generation = kFirstGeneration;  // Of the rows in use.
   // The highest one that has rows, or is in use: higher ones were abandoned.
   uint64_t newest_generation = kFirstGeneration;
+  // The same, counting deleted rows that a file still has.
+  uint64_t highest_generation_used = kFirstGeneration;
   LogIndex garbage_to{};  // See MetaKind::kGarbage; 0: there is none.
 };
 

@@ -234,7 +234,7 @@ RocksDbStore::Replica RocksDbStore::MakeReplica(GroupRecord record, const Replic
   Replica replica;
   replica.record = std::move(record);
   replica.generation = std::make_shared<std::atomic<uint64_t>>(rows.generation);
-  replica.newest_generation = rows.newest_generation;
+  replica.newest_generation = rows.highest_generation_used;
   replica.garbage = std::make_shared<GarbageMarks>();
   replica.garbage->abandoned_to = rows.newest_generation;
   replica.garbage->bodies_to = rows.garbage_to;
