@@ -1,6 +1,7 @@
 // Random commands, sensible and not, on two replicas: equal rows, and invariants after each step.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -224,6 +225,40 @@ TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
     // A bounce must guess which recipients are open.
     EXPECT_GT(count, kind == command::Command::kBounce ? 5 : 20) << kind;
   }
+}
+
+// Ascending ids are read by one scan, and others one by one, as earlier releases read all.
+TEST(QueueStatePropertyTest, ARetryDoesTheSameInEitherOrder) {
+  int retried = 0;
+  for (uint64_t seed = 1; seed <= (kAllHistorySeeds ? 80U : 8U); ++seed) {
+    RandomCommands commands(seed);
+    Random random(seed);
+    testing::TestQueue scanned(false);
+    testing::TestQueue single(false);
+    for (uint32_t step = 1; step <= 300; ++step) {
+      const auto [command, body_count] = commands.Next();
+      scanned.Apply(command, body_count);
+      single.Apply(command, body_count);
+      if (step % 20 != 0) continue;
+      command::Command retry;
+      retry.mutable_retry()->set_stamped_us(step);
+      auto& ids = *retry.mutable_retry()->mutable_queue_ids();
+      // Wide gaps make the scan end early.
+      const uint64_t gap = random.Between(1, 6);
+      for (uint32_t id = 1; id <= kIds + step / 6; ++id) {
+        if (random.OneIn(gap)) ids.Add(TestId(id).ToString());
+      }
+      const ApplyResult ascending = scanned.Apply(retry);
+      std::reverse(ids.begin(), ids.end());
+      ApplyResult descending = single.Apply(retry);
+      std::reverse(descending.items.begin(), descending.items.end());
+      ASSERT_EQ(ascending.items, descending.items) << "seed " << seed;
+      ASSERT_EQ(ascending.events.size(), descending.events.size()) << "seed " << seed;
+      ASSERT_EQ(scanned.tables().rows(), single.tables().rows()) << "seed " << seed;
+      if (ids.size() > 2 && ascending.verdict.ok()) ++retried;
+    }
+  }
+  EXPECT_GT(retried, 20);
 }
 
 // What a new leader proposes again after an unknown outcome must not happen twice.

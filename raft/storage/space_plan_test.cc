@@ -71,6 +71,18 @@ TEST(SpacePlanTest, BlobsMoveInSmallPartsOnceEnoughIsDead) {
   EXPECT_EQ(PlanSpace(view).work, SpaceWork::kMoveBodies);
 }
 
+TEST(SpacePlanTest, ADrainingBacklogIsMovedOnlyIfSpaceIsShort) {
+  SpaceView view = Backlog();
+  for (BlobSpace& blob : view.blobs) blob.dead = 14 * kMiB;
+  view.since_shrinking = absl::ZeroDuration();
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kNone);
+  view.is_short = true;
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kMoveBodies);
+  view.is_short = false;
+  view.since_shrinking = absl::Hours(1);
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kMoveBodies);
+}
+
 TEST(SpacePlanTest, AFullDiskMovesForLessAndOnlyIntoSpaceThatIsThere) {
   SpaceView view = Backlog();
   view.is_short = true;
