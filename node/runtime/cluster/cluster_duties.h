@@ -90,7 +90,7 @@ class ClusterDuties {
   // Takes part again.
   void TakePartAgain();
   // For an operator, wherever the request came in. kFailedPrecondition: not led here, or `target`
-  // is no other voter of it.
+  // is no voter of it. If `target` is this node, the group only stays here for a move interval.
   absl::Status HandOverOnRequest(GroupId group, NodeId target, std::string_view reason);
   // A group that this node leads; QueueGroups::HandOver().
   void HandOver(GroupId group, NodeId target, std::string_view reason);
