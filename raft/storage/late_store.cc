@@ -12,6 +12,7 @@
 #include "raft/storage/row_changes.h"
 #include "raft/storage/row_layers.h"
 #include "raft/storage/scan_cache.h"
+#include "raft/storage/scan_floors.h"
 
 namespace holdfast::raft {
 namespace {
@@ -50,6 +51,7 @@ struct LateStore::Young {
     MutexLock lock(mutex);
     installing = begins;
     recent = {};
+    floors = {};
     ++writes;
   }
 
@@ -67,6 +69,7 @@ struct LateStore::Young {
   std::unique_ptr<RowChanges> rows = std::make_unique<RowChanges>();
   std::set<BodyKey> ended;
   mutable FreshBodies fresh;
+  mutable ScanFloors floors;
   mutable RecentReads recent;          // Only batches use its ranges, without the mutex.
   bool installing = false;             // A snapshot may replace the rows at any moment.
   std::optional<AppliedMark> applied;  // nullopt: the underlying store is up to date.
@@ -231,13 +234,19 @@ class LateStore::Reading final : public StateReader {
                                 std::vector<StateView::Row>& page) const {
     const size_t page_rows = std::min(rows_max, kPageRowsMax);
     while (true) {
-      const uint64_t writes = Writes();
+      uint64_t writes = 0;
+      std::string start;
+      {
+        MutexLock lock(young_.mutex);
+        writes = young_.writes;
+        start = young_.floors.Start(next, to);
+      }
       std::vector<StateView::Row> written;
       std::string end(to);
       // May read from disk, so it must not block others.
       HOLDFAST_ASSIGN_OR_RETURN(
           const bool all_written,
-          Take([&](const Visitor& take) { return below_->Scan(next, to, page_rows, take); },
+          Take([&](const Visitor& take) { return below_->Scan(start, to, page_rows, take); },
                written, end));
       if (all_written) end = to;
       const auto below = [&written](const Visitor& visit) {
@@ -252,6 +261,9 @@ class LateStore::Reading final : public StateReader {
       MutexLock lock(young_.mutex);
       // Rows written to the underlying store meanwhile are in neither.
       if (young_.writes != writes) continue;
+      if (written.size() >= ScanFloors::kRowsMin && !young_.installing) {
+        young_.floors.Note(next, written.front().key);
+      }
       std::string after = end;
       RowLayers layers;
       young_.rows->Sorted(next, end, layers);
@@ -262,10 +274,6 @@ class LateStore::Reading final : public StateReader {
       next = all ? end : after;
       return all && all_written;
     }
-  }
-  uint64_t Writes() const {
-    MutexLock lock(young_.mutex);
-    return young_.writes;
   }
 
   const Young& young_;
@@ -454,6 +462,7 @@ absl::Status LateStore::WriteYoung(Young& young) const {
   MutexLock lock(young.mutex);
   ++young.writes;
   young.recent = {};
+  young.floors.OnWritten(*young.rows);
   bytes_ -= young.Bytes();
   std::swap(rows, young.rows);
   young.ended.clear();

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <set>
 #include <utility>
 
 #include "base/clock.h"
@@ -148,6 +149,42 @@ TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
   EXPECT_EQ(rows_in("a", ""), 1u);
   EXPECT_EQ(rows_in("s", "z"), 0u);
   EXPECT_EQ(rows_in("r", "z"), 1u);
+}
+
+TEST_F(LateStoreTest, RowsInFrontOfALongListAreFoundWhereverTheyComeFrom) {
+  const auto listed = [this] {
+    std::set<std::string> keys;
+    const auto take = [&keys](std::string_view key, auto) { return keys.emplace(key).second; };
+    EXPECT_TRUE(store_->Reader(kLateGroup)->Scan("l", "m", 1000, take)->complete);
+    return keys;
+  };
+  Random random(1);
+  std::set<std::string> expected;
+  Log(kLateGroup, 200);
+  for (LogIndex index = 1; index <= 200; ++index) {
+    std::unique_ptr<StateBatch> batch = Batch();
+    const std::string key = "l" + std::to_string(random.Between(1000, 9999));
+    if (expected.size() > 30 && random.OneIn(2)) {
+      batch->Delete(expected.extract(expected.begin()).value());
+    } else {
+      batch->Put(*expected.insert(key).first, "");
+    }
+    Commit(std::move(batch), index);
+    ASSERT_EQ(listed(), expected) << index;
+    if (random.OneIn(2)) {
+      ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+    }
+  }
+
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  ASSERT_TRUE(install->PutRows({{"l0", ""}}).ok());
+  LogWrite write;
+  write.group = kLateGroup;
+  write.install = {install->generation(), 300, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  ASSERT_TRUE(store_->Write({write}).ok());
+  Log(kLateGroup, 301);
+  Put(kLateGroup, 301, "young");
+  EXPECT_EQ(listed(), std::set<std::string>{"l0"});
 }
 
 TEST_F(LateStoreTest, RowsAboveAllOthersOfTheirKindAreFoundOnceTheyAreWritten) {
