@@ -9,6 +9,8 @@ constexpr absl::Duration kPause = absl::Seconds(15);
 constexpr absl::Duration kPauseWhenShort = absl::Seconds(2);
 // A sweep writes all tables of a family. This average rate, in bytes per second, is harmless.
 constexpr double kSweptPerSecond = 2 << 20;
+// A draining backlog needs no new space, and each sweep rewrites the keys of all that remains.
+constexpr double kSweptPerSecondWhenDraining = 256 << 10;
 constexpr double kSweptPerSecondWhenShort = 32 << 20;
 // Moving is expensive: it copies a live body for every one or few dead ones. It idles three times
 // as long as it works.
@@ -20,19 +22,21 @@ constexpr uint64_t kDeadPartWhenShort = 50;
 constexpr uint64_t kMovedPart = 16;
 constexpr uint64_t kMovedBytesMax = uint64_t{512} << 20;
 
-absl::Duration SweepInterval(const SpaceView& view, const FamilySpace& family) {
-  const double rate = view.is_short ? kSweptPerSecondWhenShort : kSweptPerSecond;
+absl::Duration SweepInterval(const SpaceView& view, const FamilySpace& family, double rate) {
   const absl::Duration by_size = absl::Seconds(static_cast<double>(family.table_bytes) / rate);
   return std::max(view.is_short ? kPauseWhenShort : kPause, by_size);
 }
 
-bool SweepIsDue(const SpaceView& view, const FamilySpace& family) {
-  return family.since_sweep >= SweepInterval(view, family);
-}
-
 // A move would then copy bodies that are about to be deleted. Only sweeps show what has gone.
 bool IsDraining(const SpaceView& view) {
-  return !view.is_quiet && view.since_shrinking < 2 * SweepInterval(view, view.bodies);
+  return !view.is_quiet &&
+         view.since_shrinking < 2 * SweepInterval(view, view.bodies, kSweptPerSecondWhenDraining);
+}
+
+bool SweepIsDue(const SpaceView& view, const FamilySpace& family) {
+  double rate = IsDraining(view) ? kSweptPerSecondWhenDraining : kSweptPerSecond;
+  if (view.is_short) rate = kSweptPerSecondWhenShort;
+  return family.since_sweep >= SweepInterval(view, family, rate);
 }
 
 // A sweep or a move may use at most half of the free space.

@@ -83,6 +83,21 @@ TEST(SpacePlanTest, ADrainingBacklogIsMovedOnlyIfSpaceIsShort) {
   EXPECT_EQ(PlanSpace(view).work, SpaceWork::kMoveBodies);
 }
 
+TEST(SpacePlanTest, ALargeDrainingBacklogIsSweptLessOftenUnlessSpaceIsShort) {
+  SpaceView view = Backlog();
+  view.bodies.table_bytes = 30 * kMiB;
+  view.bodies.ended = 10'000;
+  view.bodies.since_sweep = absl::Seconds(20);
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kSweepBodies);
+  view.since_shrinking = view.bodies.since_sweep;
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kNone);
+  view.is_short = true;
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kSweepBodies);
+  view.is_short = false;
+  view.since_shrinking = view.bodies.since_sweep = absl::Minutes(2);
+  EXPECT_EQ(PlanSpace(view).work, SpaceWork::kSweepBodies);
+}
+
 TEST(SpacePlanTest, AFullDiskMovesForLessAndOnlyIntoSpaceThatIsThere) {
   SpaceView view = Backlog();
   view.is_short = true;
