@@ -39,8 +39,7 @@ absl::Status ReadStreamField(const smtp::HeaderField& field, const char* name, s
 }  // namespace
 
 bool StartsWithField(std::string_view text) {
-  const size_t end = text.find_first_of(":\n");
-  return end != std::string_view::npos && text[end] == ':';
+  return text.substr(0, text.find('\n')).find(':') != std::string_view::npos;
 }
 
 absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content) {
