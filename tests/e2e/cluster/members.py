@@ -14,10 +14,6 @@ from membership import World, address, join, wait_votes
 WAITING = 60  # Messages per node that wait in the queue while members change.
 
 
-def votes_of(world, number):
-    return world.cluster.members().get(number, 0)
-
-
 def lose_nothing(world, loads, prefix):
     loads.wait_for(30)
     loads.stop()
