@@ -1,5 +1,6 @@
 """`ops/dev demo --keep`: runs the sample cluster with a trickle of mail until it is interrupted."""
 
+import contextlib
 import random
 import shlex
 import signal
@@ -48,17 +49,17 @@ def _watch_enter(pressed: threading.Event) -> None:
         pass  # There is no terminal, or the demo runs in its background.
 
 
-def _supervise(sample: sample_cluster.SampleCluster) -> None:
+def _supervise(sample: sample_cluster.SampleCluster, signals: list[int]) -> None:
     enter = threading.Event()
     threading.Thread(target=_watch_enter, args=(enter,), daemon=True).start()
     down_since: dict[int, float] = {}
-    while True:
+    while not signals:
         sample.send_one()
         pressed = enter.wait(random.uniform(0, 120) / sample_statistics.messages_per_minute(0))
         if pressed:
             enter.clear()
         for number, node in enumerate(sample.nodes, 1):
-            if node.process.poll() is None:
+            if signals or node.process.poll() is None:
                 continue
             if number not in down_since:
                 down_since[number] = time.monotonic()
@@ -70,17 +71,23 @@ def _supervise(sample: sample_cluster.SampleCluster) -> None:
 
 
 def run() -> int:
+    signals: list[int] = []
+
+    def interrupt(number: int, _frame: object) -> None:
+        # The exception can be lost: smtplib replaces it with its own when the QUIT of the interrupted session fails.
+        signals.append(number)
+        raise KeyboardInterrupt
+
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
+        signal.signal(number, interrupt)
     signal.signal(signal.SIGTTIN, signal.SIG_IGN)
     print("Starting three nodes, and sending sample mail ...", flush=True)
     try:
         with sample_cluster.running() as sample:
-            try:
+            with contextlib.suppress(KeyboardInterrupt):
                 print(_instructions(sample), flush=True)
-                _supervise(sample)
-            except KeyboardInterrupt:
-                return 0
+                _supervise(sample, signals)
+            return 0
     except KeyboardInterrupt:
         pass
     return 1

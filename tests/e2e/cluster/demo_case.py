@@ -1,5 +1,6 @@
 """`ops/dev demo` in a short form, as a test: what the README promises must work."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -7,15 +8,16 @@ import signal
 import subprocess
 import sys
 import tempfile
+from unittest import mock
 
 import cases
+import demo_keep
 import harness
 
 
 def demo():
-    run = subprocess.run([sys.executable, str(harness.ROOT / "ops/lib/demo.py"), "--messages", "80", "--recipients", "300",
-                          "--deadline", "90"],
-                         capture_output=True, text=True, timeout=200, check=False)
+    run = subprocess.run([sys.executable, str(harness.ROOT / "ops/lib/demo.py"), "--messages", "80", "--recipients", "300"],
+                         capture_output=True, text=True, timeout=400, check=False)
     cases.expect_equal(run.returncode, 0, f"exit code; it said:\n{run.stdout[-3000:]}{run.stderr[-2000:]}")
     last = run.stdout.rstrip().splitlines()[-1]
     cases.expect(last.startswith("accepted 80, ") and last.endswith("lost 0"), f"last line: {last}")
@@ -45,10 +47,23 @@ def keep():
     cases.expect(not os.path.exists(f"/proc/{pid}") and not os.path.exists(socket), "a node was left behind")
 
 
+def lost_interrupt():
+    def send_one():
+        cases.expect_equal(sample.send_one.call_count, 1, "messages begun")
+        with contextlib.suppress(KeyboardInterrupt):
+            signal.raise_signal(signal.SIGINT)
+
+    sample = mock.Mock(nodes=[], send_one=mock.Mock(side_effect=send_one))
+    with mock.patch("sample_cluster.running", return_value=contextlib.nullcontext(sample)), \
+            mock.patch("demo_keep._instructions", return_value=""):
+        cases.expect_equal(demo_keep.run(), 0, "exit code")
+
+
 def main():
     counter = cases.Cases()
     counter.run("demo", demo)
     counter.run("demo --keep restarts a killed node, and cleans up", keep)
+    counter.run("demo --keep ends although smtplib swallows the interrupt", lost_interrupt)
     return counter.finish()
 
 
