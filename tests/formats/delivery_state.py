@@ -31,11 +31,13 @@ SECONDS = 60
 RECEIVER, WARMING, BLOCKED = "192.0.2.25", "192.0.2.41", "192.0.2.42"
 RECEIVER_PORT = 2525
 PRIMARY_PORTS = {"down.test": 2526, "empty.test": 2527}
+MAILBOXES = ("anna", "cleo")  # A pause takes the refusal of two.
 POOL_FIELDS = ("sent_today", "deferred_today", "allowance_today", "paused_until", "reason")
 SENDER = "news@shop.example"
 POLICY = f"""
 domain_profiles {{ name: "verified" verify: ASK_PRIMARY unverified_per_hour_max: 0 down_after: "2s"
                    probe_interval: "1s" ramp_interval: "1s" }}
+shaping {{ block_pause: "1h" }}
 pools {{ name: "warming"
          addresses {{ ip: "{WARMING}" ehlo_name: "m1.shop.example" warm_up {{ first_day: 5000 }} }} }}
 pools {{ name: "blocked" addresses {{ ip: "{BLOCKED}" ehlo_name: "m2.shop.example" }} }}
@@ -55,6 +57,8 @@ class World:
     receiver: sink.Sink
     files: pathlib.Path
     state: dict  # Sample.level_3
+    # From level 4 on, trials reach the paused primary. It must run, or they would begin a new outage.
+    empty_primary: sink.Sink | None = None
 
 
 @contextlib.contextmanager
@@ -77,7 +81,7 @@ def _started(state, name=None):
             yield World(node, receiver, site.files, state)
 
 
-def _primary(domain, mailboxes=("anna",)):
+def _primary(domain, mailboxes=MAILBOXES):
     primary = sink.Sink(port=PRIMARY_PORTS[domain])
     primary.answer_recipient = lambda _, to: None if to.partition("@")[0] in mailboxes else "550 5.1.1 User unknown"
     return primary
@@ -132,25 +136,25 @@ def _fill_pools(world):
 
 
 def _fill_outage(world, domain):
-    """anna is verified, and a message for her waits."""
-    node = world.node
+    """MAILBOXES are verified, and a message for them waits."""
+    node, recipients = world.node, [f"{name}@{domain}" for name in MAILBOXES]
     node.cli("hosted", "add", domain, "--primary", f"[127.0.0.1]:{PRIMARY_PORTS[domain]}", "--profile", "verified",
              "--contact", f"{domain}@contacts.test")
     with _primary(domain):
-        _wait_equal(lambda: _rcpt(node, f"anna@{domain}"), 250)
+        _wait_equal(lambda: {_rcpt(node, recipient) for recipient in recipients}, {250})
     with level_3.connect(node) as client:
-        client.sendmail(level_3.SENDER, f"anna@{domain}", "Subject: waiting\r\n\r\nHello\r\n")
+        client.sendmail(level_3.SENDER, recipients, "Subject: waiting\r\n\r\nHello\r\n")
     _wait_equal(lambda: _warnings(world, domain), ["Mail server down"])
 
 
 def make(release):
     """With the programs that HOLDFAST_BIN names."""
-    with _started({}) as world, tempfile.TemporaryDirectory() as name:
+    with _started({}) as world, tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as stack:
         node, folder = world.node, pathlib.Path(name)
         _fill_pools(world)
         _fill_outage(world, "empty.test")
-        with _primary("empty.test", ()):
-            _wait_equal(lambda: _warnings(world, "empty.test"), ["Mail server down", "Delivery paused"])
+        stack.enter_context(_primary("empty.test", ()))
+        _wait_equal(lambda: _warnings(world, "empty.test"), ["Mail server down", "Delivery paused"])
         _fill_outage(world, "down.test")
         _wait_equal(lambda: node.cli_json("queue", "list", "--destination", "contacts.test").get("messages", []), [])
         world.state.update(pools=_pools(node), outages={domain: _outage(node, domain) for domain in PRIMARY_PORTS})
@@ -164,8 +168,10 @@ def make(release):
 @contextlib.contextmanager
 def opened(name, later_seconds):
     old = sample.read(name)
-    with sample.clock_at(old.made + later_seconds), _started(old.level_3, name) as world:
-        yield world
+    with sample.clock_at(old.made + later_seconds), \
+            _primary("empty.test", ()) if old.level >= 4 else contextlib.nullcontext() as empty, \
+            _started(old.level_3, name) as world:
+        yield dataclasses.replace(world, empty_primary=empty)
 
 
 def pool_addresses_keep_their_counts_and_pauses(world):
@@ -189,10 +195,14 @@ def only_the_verified_recipient_is_accepted_during_the_outage(world):
 def the_outages_end_without_a_second_warning(world):
     node = world.node
     notes = "\n".join(node.cli_json("hosted", "show", "empty.test")["notes"])
-    with _primary("down.test") as down, _primary("empty.test") as repaired:
+    running = world.empty_primary
+    with _primary("down.test") as down, \
+            contextlib.nullcontext(running) if running else _primary("empty.test") as repaired:
         emails.arrived_for(down, "anna@down.test")
         expect_equal(repaired.records(), [], "mail for the paused primary")
-        node.cli(*re.search(r"run: holdfast (.*)", notes)[1].split())
+        repaired.answer_recipient = down.answer_recipient
+        # A trial may end the pause first.
+        node.cli(*re.search(r"run: holdfast (.*)", notes)[1].split(), check=not running)
         emails.arrived_for(repaired, "anna@empty.test")
         for domain in PRIMARY_PORTS:
             _wait_equal(lambda: _warnings(world, domain), ["Mail server recovered"])

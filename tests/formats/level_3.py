@@ -84,7 +84,7 @@ def add_api(node):
     node.config.write_text(node.config.read_text() + f'api {{ address: "127.0.0.1:{API_PORT}" }}\n')
 
 
-def _request(method, path, body, fields):
+def request(method, path, body, fields):
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", API_PORT, timeout=SECONDS)) as connection:
         connection.request(method, path, body, fields)
         response = connection.getresponse()
@@ -95,7 +95,7 @@ def _request(method, path, body, fields):
 
 def _call(state, method, path, body=None, **fields):
     fields |= {"Authorization": f"Bearer {state['api_key']}", "Content-Type": "application/json"}
-    return json.loads(_request(method, path, body and json.dumps(body), fields))
+    return json.loads(request(method, path, body and json.dumps(body), fields))
 
 
 def _order(state):
@@ -103,7 +103,7 @@ def _order(state):
 
 
 def unsubscribe(node, name, link):
-    _request("POST", link, "List-Unsubscribe=One-Click", {"Content-Type": "application/x-www-form-urlencoded"})
+    request("POST", link, "List-Unsubscribe=One-Click", {"Content-Type": "application/x-www-form-urlencoded"})
     wait_suppressed(node, name)
 
 

@@ -173,6 +173,7 @@ def lasting(answer):
 
 def ask_for_records(maker, level):
     questions = ["user list", "secret list", "dkim list", "audit list", *(level_3.QUESTIONS if level >= 3 else ()),
+                 *(["kept list --failed --removed"] if level >= 4 else ()),
                  *(f"trace {queue_id}" for queue_id in maker.ended)]
     return {question: lasting(maker.cluster.nodes[0].cli_json(*question.split())) for question in questions}
 

@@ -19,6 +19,7 @@ import credentials
 import delivery_state
 import harness
 import level_3
+import level_4
 import make_sample
 import released
 import resend
@@ -79,25 +80,10 @@ def everything_is_there(world):
     return ", ".join(f"{count} {state}" for state, count in sorted(states.items()))
 
 
-def restricted(answer, pattern):
-    """A JSON answer with only the fields that `pattern` has: later versions may add others."""
-    if isinstance(answer, dict) and isinstance(pattern, dict):
-        return {name: restricted(answer.get(name), value) for name, value in pattern.items()}
-    if isinstance(answer, list) and isinstance(pattern, list) and len(answer) == len(pattern):
-        return [restricted(*pair) for pair in zip(answer, pattern)]
-    return answer
-
-
-def expect_answers(node, answers):
-    for question, answer in answers.items():
-        cases.expect(answer, f"the release's answer to `{question}` is empty")
-        cases.expect_equal(restricted(node.cli_json(*question.split()), answer), answer, question)
-
-
 def records_and_history_are_there(world):
     """Users, secrets, DKIM keys, pauses, the audit log and `trace` of old mail: as the release showed them."""
     for node in world.cluster.nodes:
-        expect_answers(node, world.old.answers)
+        sample.expect_answers(node, world.old.answers)
         cases.expect("\nholdfast_pauses 2\n" in node.http("/metrics")[1], "both pauses in /metrics")
     # A node that discards its history rebuilds it from the Raft log, which in a small sample still has everything.
     original = world.site.folder / "original"
@@ -179,7 +165,7 @@ def the_backup_restores(world):
         node.cli("restore", str(site.files / side_files.BACKUP))
         versions = node.cli_json("policy", "history")["versions"]
         cases.expect_equal([version.get("comment", "") for version in versions], old.policies, "policy history")
-        expect_answers(node, {question: old.answers[question] for question in ("user list", "dkim list")})
+        sample.expect_answers(node, {question: old.answers[question] for question in ("user list", "dkim list")})
         node.cli("destination", "resume", make_sample.PAUSED_DOMAIN)  # It fails where there is no pause.
         if old.level >= 3:
             level_3.expect_restored(node, world.receivers)
@@ -233,10 +219,12 @@ def main():
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
-    for name in (f"{name}-delivery" for name, release in released.RELEASES.items() if release.level >= 3):
-        if only in name:
-            with delivery_state.opened(name, LATER_SECONDS) as world:
-                for case in delivery_state.CASES:
+    for suffix, level, module in (("delivery", 3, delivery_state), ("level4", 4, level_4)):
+        for name in (f"{name}-{suffix}" for name, release in released.RELEASES.items() if release.level >= level):
+            if only not in name:
+                continue
+            with module.opened(name, LATER_SECONDS) as world:
+                for case in module.CASES:
                     counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
     return counter.finish()
 

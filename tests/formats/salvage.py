@@ -102,7 +102,8 @@ def the_stores_of_each_release_are_exported():
             template = folder / f"out/mailings/{old.level_3['draft']}.template"
             expect(b"Your code is" in template.read_bytes(), "the template")
             kept = [addresses(json.loads(path.read_text())) for path in folder.glob("out/kept/*.json")]
-            expect_equal(kept, [["anna@customer.test"]], "kept copies")
+            dead_letters = [["defer@three.test"], ["reject@one.test"]] if old.level >= 4 else []
+            expect_equal(sorted(kept), [["anna@customer.test"], *dead_letters], "kept copies")
 
 
 def mail_of_a_damaged_old_store_is_signed_and_keeps_its_signatures():

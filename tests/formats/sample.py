@@ -5,7 +5,7 @@ with what must still be there. Its policy routes all mail to a port on which not
 
 From feature level 2 on the archive also has the folder `files`: the secrets key and a backup, and for a single node a
 bundle and a `sendmail` spool (side_files.py). All keys and passwords in it were made for the sample.
-level_3.py adds the state of that level.
+level_3.py adds the state of that level. delivery_state.py and level_4.py make samples of their own.
 """
 
 import contextlib
@@ -23,6 +23,7 @@ import typing
 import unittest.mock
 from collections.abc import Iterator
 
+import cases
 import cluster
 import harness
 import netns
@@ -102,6 +103,23 @@ class Sample:
     bundle_names: dict[str, str] = dataclasses.field(default_factory=dict)
     # The keys, ids and answers that level_3.fill() returned.
     level_3: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
+    # The same of level_4.make().
+    level_4: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
+
+
+def restricted(answer: typing.Any, pattern: typing.Any) -> typing.Any:
+    """A JSON answer with only the fields that `pattern` has: later versions may add others."""
+    if isinstance(answer, dict) and isinstance(pattern, dict):
+        return {name: restricted(answer.get(name), value) for name, value in pattern.items()}
+    if isinstance(answer, list) and isinstance(pattern, list) and len(answer) == len(pattern):
+        return [restricted(*pair) for pair in zip(answer, pattern)]
+    return answer
+
+
+def expect_answers(node: harness.Node, answers: dict[str, typing.Any]) -> None:
+    for question, answer in answers.items():
+        cases.expect(answer, f"the release's answer to `{question}` is empty")
+        cases.expect_equal(restricted(node.cli_json(*question.split()), answer), answer, question)
 
 
 def write(name: str, sample: Sample, folder: pathlib.Path) -> None:

@@ -11,6 +11,7 @@ import os
 
 import delivery_state
 import interface_list
+import level_4
 import make_sample
 import released
 import sample
@@ -36,6 +37,8 @@ def main() -> None:
         wire_sample.make(release)
     if missing("delivery.json") and released.RELEASES[release].level >= 3:
         delivery_state.make(release)
+    if missing("level4.json") and released.RELEASES[release].level >= 4:
+        level_4.make(release)
     for path in sorted(sample.FOLDER.glob(f"{release}-*")):
         print(f"{path.name}: {path.stat().st_size} bytes")
 

@@ -49,6 +49,8 @@ def fill(cluster, sink, site, receivers, level):
         two_hosts_share_a_message(maker, port)
         if level >= 2:
             cluster.nodes[1].cli("destination", "resume", make_sample.PAUSED_DOMAIN)
+        if level >= 4:
+            operate_at_level_4(maker)
         operate(maker, ids)
         one_dies_past_the_dot(maker)
         unread.close()
@@ -87,6 +89,15 @@ def operate(maker, ids):
     def notices():
         return {notice.action for notice in maker.sink.account_parts()[1]}
     cases.wait_until(lambda: notices() >= {"failed", "delayed"}, 60, lambda: f"notices of both kinds: {notices()}")
+
+
+def operate_at_level_4(maker):
+    node = maker.cluster.nodes[1]
+    unreported = maker.send("unreported", ["reject@two.test"], sender="")
+    cases.wait_until(lambda: unreported in node.cli("kept", "list", "--unreported").stdout, 60, "a dead letter", 0.2)
+    node.cli("redeliver", "--removed", "--reason", "a test")
+    node.cli("admin", "add", "anna", "--role", "helpdesk", "--force")
+    node.cli("cluster", "scrub", "--no-wait", check=False)
 
 
 def one_dies_past_the_dot(maker):
