@@ -1,5 +1,6 @@
 """Tests when `ops/dev bench` builds the programs, which rows it runs, and how it compares and checks them."""
 
+import collections
 import os
 import pathlib
 import sys
@@ -11,6 +12,7 @@ import bench_campaign
 import bench_relay
 import bench_rows
 import cases
+import cpu
 import netns
 
 
@@ -77,7 +79,14 @@ def a_backlog_must_arrive_exactly_once():
     expect_failure("copies", bench_backlog.check_arrivals, ["a"], "copy\t1\ta\n" * 2)
 
 
+def an_ended_process_counts_only_its_last_time():
+    readings = [collections.Counter(smtpd=5), collections.Counter(ended=6)]
+    with mock.patch("cpu.by_part", side_effect=readings), cpu.Meter(list) as meter:
+        pass
+    cases.expect_equal(meter.seconds, {"ended": 1}, "seconds")
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         builds_only_outside_the_namespace, options_select_rows, only_the_release_row_runs_its_programs,
-        ratios_are_of_medians, a_backlog_must_arrive_exactly_once)]))
+        ratios_are_of_medians, a_backlog_must_arrive_exactly_once, an_ended_process_counts_only_its_last_time)]))

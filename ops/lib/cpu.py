@@ -80,3 +80,6 @@ class Meter:
     def __exit__(self, *_: object) -> None:
         after = by_part(self._pids())
         self.seconds = {part: after[part] - self._before[part] for part in after.keys() | self._before.keys()}
+        # What ended meanwhile took its earlier time from its own part to `ended`.
+        for part in [part for part, seconds in self.seconds.items() if seconds < 0 and part != "ended"]:
+            self.seconds["ended"] = self.seconds.get("ended", 0.0) + self.seconds.pop(part)
