@@ -134,7 +134,7 @@ class Postfix:
         self._control("stop")
         with open(self.directory / "config" / "main.cf", "a", encoding="utf-8") as main:
             main.write(f"{name} = {value}\n")
-        self._control("start")
+        self._start_master()
 
     def _end_master(self) -> None:
         """Ends the master, which ends its daemons, and waits until it has released its lock."""
@@ -144,6 +144,12 @@ class Postfix:
             except BlockingIOError:
                 os.kill(self.master_pid(), signal.SIGTERM)
                 fcntl.flock(lock, fcntl.LOCK_EX)
+
+    def _start_master(self) -> None:
+        """The previous master's second lock, and the ports of its daemons, are released later than its first lock."""
+        command = [f"{DAEMONS}/master", "-c", str(self.directory / "config"), "-w"]
+        cases.wait_until(lambda: subprocess.run(command, timeout=60, check=False).returncode == 0, 30,
+                         lambda: f"Postfix starts: {self.log_text()[-2000:]}")
 
     @contextlib.contextmanager
     def running_with(self, files: dict[str, str]) -> Iterator[None]:
@@ -160,8 +166,7 @@ class Postfix:
                 if path.is_file():
                     path.unlink(missing_ok=True)
         (self.directory / "mail.log").write_text("")
-        run = subprocess.run([f"{DAEMONS}/master", "-c", str(self.directory / "config"), "-w"], timeout=60, check=False)
-        cases.expect(run.returncode == 0, f"Postfix does not start: {self.log_text()[-2000:]}")
+        self._start_master()
         try:
             yield
         finally:

@@ -15,7 +15,6 @@ import contextlib
 import dataclasses
 import os
 import smtplib
-import subprocess
 
 import cases
 import cluster
@@ -73,9 +72,7 @@ class Primary(postfix.Postfix):
             return any(row[1] == f"0100007F:{self.port:04X}" and row[3] == "0A" for row in map(str.split, table))
 
     def start(self):
-        run = subprocess.run([f"{postfix.DAEMONS}/master", "-c", str(self.directory / "config"), "-w"],
-                             timeout=SECONDS, check=False)
-        cases.expect(run.returncode == 0, f"Postfix does not start: {self.log_text()[-2000:]}")
+        self._start_master()
         self.running = True
 
     def set_users(self, users):
