@@ -26,17 +26,16 @@ std::string KeyOf(const LoginSettings& login) {
 
 absl::StatusOr<Tokens::Secrets> Tokens::Read(const OAuthSettings& oauth) const {
   Secrets secrets;
-  const auto read = [&](const std::string& name, std::string* value) -> absl::StatusOr<uint64_t> {
-    if (name.empty()) return 0;
+  const auto read = [&](const std::string& name, std::string* value) -> absl::Status {
+    if (name.empty()) return absl::OkStatus();
     HOLDFAST_ASSIGN_OR_RETURN(LoginSecret found, parts_.read(name));
     *value = std::move(found.value);
     secrets.versions += format("{} ", found.version);
-    return found.version;
+    return absl::OkStatus();
   };
-  HOLDFAST_RETURN_IF_ERROR(read(oauth.client_secret, &secrets.values.client_secret).status());
-  HOLDFAST_RETURN_IF_ERROR(read(oauth.service_account, &secrets.values.service_account).status());
-  HOLDFAST_ASSIGN_OR_RETURN(secrets.refresh_version,
-                            read(oauth.refresh_token, &secrets.values.refresh_token));
+  HOLDFAST_RETURN_IF_ERROR(read(oauth.client_secret, &secrets.values.client_secret));
+  HOLDFAST_RETURN_IF_ERROR(read(oauth.service_account, &secrets.values.service_account));
+  HOLDFAST_RETURN_IF_ERROR(read(oauth.refresh_token, &secrets.values.refresh_token));
   return secrets;
 }
 
@@ -49,10 +48,13 @@ void Tokens::Ask(const LoginSettings& login, const Want& want, Done done) {
     MutexLock lock(mutex_);
     if (!stopping_) {
       Token& token = tokens_[KeyOf(login)];
-      const bool is_replaced = token.refresh_instead_of == secrets->refresh_version;
-      if (!token.refresh.empty() && is_replaced) secrets->values.refresh_token = token.refresh;
       step = token.life.OnWanted(parts_.clock.SinceBoot(),
                                  {secrets->versions, want.refused, want.by_person});
+      if (token.predecessors.contains(secrets->values.refresh_token)) {
+        secrets->values.refresh_token = token.refresh;
+      } else if (step.fetch) {
+        token.predecessors.clear();
+      }
       if (step.answer == TokenLife::Step::Answer::kWait) {
         token.waiting.push_back(std::exchange(done, nullptr));
       } else if (step.answer == TokenLife::Step::Answer::kUse) {
@@ -111,13 +113,13 @@ void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
       told = LoginSecret{token.value, token.life.Number(now)};
       if (!answer->refresh_token.empty() && !stopping_) {
         token.refresh = answer->refresh_token;
-        token.refresh_instead_of = secrets.refresh_version;
+        token.predecessors.insert(secrets.values.refresh_token);
         if (storing_ == nullptr) {
           storing_ = std::make_unique<ThreadContext>("hf-tokens", kStoresMax);
         }
         storing_->TryPost([this, name = login.oauth->refresh_token,
-                           version = secrets.refresh_version,
-                           value = answer->refresh_token] { Store(name, version, value); });
+                           predecessors = token.predecessors,
+                           value = answer->refresh_token] { Store(name, predecessors, value); });
       }
     } else {
       told = answer.status();
@@ -133,13 +135,16 @@ void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
   for (Done& done : waiting) done(told);
 }
 
-void Tokens::Store(const std::string& name, uint64_t version, const std::string& value) {
+void Tokens::Store(const std::string& name, const std::set<std::string>& predecessors,
+                   const std::string& value) {
   std::string said;
   while (!stopping_) {
-    const absl::Status stored = parts_.replace(name, version, value);
-    // Aborted: a newer value has been stored, and it takes precedence.
-    if (stored.ok() || absl::IsAborted(stored)) return;
-    if (said != Message(stored)) {
+    const absl::StatusOr<LoginSecret> current = parts_.read(name);
+    // What an operator or another node has done to the secret takes precedence.
+    if (!current.ok() || !predecessors.contains(current->value)) return;
+    const absl::Status stored = parts_.replace(name, current->version, value);
+    if (stored.ok()) return;
+    if (!absl::IsAborted(stored) && said != Message(stored)) {
       said = Message(stored);
       Log(LogLevel::kWarn, "refresh_token_not_stored", {{"secret", name}, {"reason", said}});
     }

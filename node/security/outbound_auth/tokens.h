@@ -19,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -57,23 +58,23 @@ class Tokens final : public TokenSource {
   struct Secrets {
     TokenSecrets values;
     std::string versions;
-    uint64_t refresh_version = 0;
   };
   struct Token {
     TokenLife life;
     std::string value;
     std::string why;  // Why the last fetch failed.
     std::vector<Done> waiting;
-    // Replaces the stored refresh token of that version until the change is committed.
+    // The newest refresh token, which is used while the stored one is among its predecessors.
     std::string refresh;
-    uint64_t refresh_instead_of = 0;
+    std::set<std::string> predecessors;
   };
 
   absl::StatusOr<Secrets> Read(const OAuthSettings& oauth) const;
   void Fetch(const LoginSettings& login, const Secrets& secrets);
   void OnAnswer(const LoginSettings& login, const Secrets& secrets,
                 const absl::StatusOr<TokenAnswer>& answer);
-  void Store(const std::string& name, uint64_t version, const std::string& value);
+  void Store(const std::string& name, const std::set<std::string>& predecessors,
+             const std::string& value);
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};

@@ -50,6 +50,7 @@ class TokensTest : public testing::Test {
   std::map<std::string, LoginSecret> secrets_{{"s", {"hush", 1}}, {"r", {"first", 2}}};
   std::vector<std::pair<HttpsRequest, HttpsClient::Done>> asked_;
   std::promise<std::string> replaced_;
+  std::future<void> delayed_commit_;
   std::vector<std::unique_ptr<Answer>> answers_;
   LoginSettings login_;
   Tokens tokens_{{clock_,
@@ -62,7 +63,12 @@ class TokensTest : public testing::Test {
                     return found->second;
                   },
                   [this](const std::string& name, uint64_t version, const std::string& value) {
-                    replaced_.set_value(format("{} {} {}", name, version, value));
+                    if (delayed_commit_.valid()) {
+                      delayed_commit_.get();
+                      secrets_[name] = {value, version + 1};
+                    } else {
+                      replaced_.set_value(format("{} {} {}", name, version, value));
+                    }
                     return absl::OkStatus();
                   },
                   [] { return size_t{1}; }}};
@@ -135,6 +141,22 @@ TEST_F(TokensTest, AReplacedRefreshTokenIsStoredAndUsedAtOnce) {
       << "this node may not have heard yet that it is stored";
   secrets_["r"] = {"third", 4};
   Reply(400, R"({"error": "invalid_grant"})");
+  Ask();
+  ASSERT_EQ(asked_.size(), 1u);
+  EXPECT_NE(asked_[0].first.body->find("refresh_token=third"), std::string::npos);
+}
+
+TEST_F(TokensTest, ARefreshTokenThatRotatesTwiceBeforeACommitIsKept) {
+  login_.oauth->refresh_token = "r";
+  std::promise<void> quorum;
+  delayed_commit_ = quorum.get_future();
+  for (const char* next : {"second", "third"}) {
+    Ask();
+    Reply(200, format(R"({{"access_token": "t", "expires_in": 10, "refresh_token": "{}"}})", next));
+    clock_.Advance(absl::Seconds(10));
+  }
+  quorum.set_value();
+  EXPECT_EQ(replaced_.get_future().get(), "r 3 third");
   Ask();
   ASSERT_EQ(asked_.size(), 1u);
   EXPECT_NE(asked_[0].first.body->find("refresh_token=third"), std::string::npos);
