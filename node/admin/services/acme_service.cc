@@ -136,7 +136,7 @@ class AcmeService final : public admin::Acme::Service {
 
   // Fails for settings that cannot work. An outage is only a warning: it may pass, or concern only
   // this node.
-  absl::Status Register(const record::AcmeAccount& account, const AcmeAccountKey& key,
+  absl::Status Register(record::AcmeAccount& account, const AcmeAccountKey& key,
                         const AdminCall& call, admin::AcmeStatusResponse* response) const {
     const absl::Time now = parts_.clock.Now();
     const absl::Time end = now + std::min(kRegistrationTimeout, (call.deadline - now) / 2);
@@ -150,7 +150,10 @@ class AcmeService final : public admin::Acme::Service {
     };
     const std::optional<AcmeStep> failure =
         AcmeClient(account, key, fetch, parts_.clock).Register();
-    if (!failure) return absl::OkStatus();
+    if (!failure) {
+      account.set_registered(true);
+      return absl::OkStatus();
+    }
     if (untrusted || failure->kind == AcmeStep::Kind::kRefused) {
       return MakeStatus(absl::StatusCode::kFailedPrecondition, "{}: {}{}", account.directory(),
                         failure->text, untrusted ? "; a private CA needs --acme-authority" : "");
@@ -172,6 +175,7 @@ class AcmeService final : public admin::Acme::Service {
     const bool other_ca = account.directory() != AcmeAccountOf(*records).directory();
     if (edit.secret.empty() || request.new_key() || other_ca) {
       edit.secret = AcmeAccountKey::Generate().pem();
+      account.clear_registered();
     }
     HOLDFAST_ASSIGN_OR_RETURN(const AcmeAccountKey key, AcmeAccountKey::Read(edit.secret));
     account.set_thumbprint(key.Thumbprint());

@@ -219,7 +219,24 @@ absl::Status Acme::Advance(const std::string& name, bool may_place) {
                                             : client_->Continue(name, order.url(), edit.secret);
   if (stopping_ && step.kind == AcmeStep::Kind::kUnreachable) return absl::OkStatus();
   if (step.for_all_names) common_failure_ = step;
-  return Conclude(std::move(edit), order, step);
+  HOLDFAST_RETURN_IF_ERROR(Conclude(std::move(edit), order, step));
+  return UpdateAccount(*records, step);
+}
+
+absl::Status Acme::UpdateAccount(const RecordSnapshot& records, const AcmeStep& step) {
+  record::AcmeAccount account = AcmeAccountOf(records);
+  const bool created = !account.registered() && step.kind == AcmeStep::Kind::kPlaced;
+  if (!created && !step.account_lost) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
+                            AcmeEditOf(parts_.records, records, kAcmeKind, kAcmeAccountName));
+  account.set_registered(created);
+  if (step.account_lost) {
+    const AcmeAccountKey key = AcmeAccountKey::Generate();
+    edit.secret = key.pem();
+    account.set_thumbprint(key.Thumbprint());
+  }
+  edit.open = account.SerializeAsString();
+  return Commit(edit);
 }
 
 // Commits the key. That also shows that this node has a quorum and a good clock before it orders.

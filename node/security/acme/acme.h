@@ -66,6 +66,7 @@ class Acme {
   bool WaitsForResponders(const AcmeCluster& cluster);
   absl::Status OpenClient(const RecordSnapshot& records);
   absl::Status Advance(const std::string& name, bool may_place);
+  absl::Status UpdateAccount(const RecordSnapshot& records, const AcmeStep& step);
   absl::Status Prepare(const AcmeNamePlan& plan, const record::AcmeOrder& order, RecordEdit* edit);
   absl::Status Conclude(RecordEdit edit, const record::AcmeOrder& order, AcmeStep step);
   absl::Status Store(RecordEdit order, const std::string& chain);

@@ -131,6 +131,11 @@ AcmeClient::Reply AcmeClient::Send(const std::string& url, std::optional<std::st
                           format("the CA answered {}: {}", code, ProblemText(reply.json)));
   reply.failure->retry_after = reply.retry_after;
   reply.failure->for_all_names = code == 503;
+  if (account_.registered() && reply.error == "accountDoesNotExist") {
+    reply.failure =
+        Failure(StepKind::kDeferred, "the CA no longer knows the account, which will be replaced");
+    reply.failure->for_all_names = reply.failure->account_lost = true;
+  }
   return reply;
 }
 
@@ -166,8 +171,10 @@ std::optional<AcmeStep> AcmeClient::FindAccount() {
   }
   const std::string wanted = account_.contact().empty() ? "" : "mailto:" + account_.contact();
   const std::string contact = format(R"("contact":[{}])", wanted.empty() ? "" : JsonString(wanted));
-  const Reply account = Post(TextOf(directory_, "newAccount"),
-                             format(R"({{"termsOfServiceAgreed":true,{}}})", contact));
+  const Reply account =
+      Post(TextOf(directory_, "newAccount"),
+           account_.registered() ? R"({"onlyReturnExisting":true})"
+                                 : format(R"({{"termsOfServiceAgreed":true,{}}})", contact));
   if (account.failure) return account.failure;
   account_url_ = LocationOf(account.http);
   if (account_url_.empty()) return Failure(StepKind::kDeferred, "the CA sent no account URL");

@@ -85,6 +85,7 @@ struct AcmeStep {
   std::string text = {};
   absl::Time retry_after = absl::UnixEpoch();
   bool for_all_names = false;  // The failure is that of the CA or the account.
+  bool account_lost = false;   // The CA no longer knows a registered account.
 };
 
 // The record to commit before an order is placed, and after a step of node `self` other than

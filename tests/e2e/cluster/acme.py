@@ -65,9 +65,12 @@ class Front(http.server.ThreadingHTTPServer):
         self.socket = certs.server_context(self.authority, key).wrap_socket(
             self.socket, server_side=True, do_handshake_on_connect=False)
         self.directory = f"https://localhost:{self.server_port}/dir"
-        self.target, self.context = ca.address, ssl.create_default_context(cafile=ca.authority)
+        self.forward_to(ca)
         self.fault, self.requests = lambda _: None, []
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def forward_to(self, ca):
+        self.target, self.context = ca.address, ssl.create_default_context(cafile=ca.authority)
 
     def handle_error(self, *arguments):
         if not isinstance(sys.exc_info()[1], OSError):  # Nodes are killed, or distrust the certificate.
@@ -233,22 +236,34 @@ def imported(world):
         expect(any(words in one[3] for one in world.front.requests), f"Pebble never sent {words}")
 
 
-def change_account(world, *arguments):
+def change_account(world, *command):
     def key_authorization():
         with contextlib.closing(http.client.HTTPConnection("127.0.0.3", world.cluster.challenge_port, 60)) as node:
             node.request("GET", "/.well-known/acme-challenge/token")
             return node.getresponse().read()
 
     before = key_authorization()
-    world.acme("enable", "--acme-directory", *arguments)
+    world.acme(*command)
     wait_until(lambda: key_authorization() != before, 60, "a new account key", poll=0.3)
 
 
+def lost_account(world):
+    """The first account was created by the command, and the second in the background."""
+    change_account(world, "enable", "--acme-directory", world.front.directory, "--new-key")
+    for name in ("first", "second"):
+        with pebble.Pebble(world.folder / name, world.cluster.challenge_port, world.dns) as ca:
+            world.ca = ca
+            world.front.forward_to(ca)
+            change_account(world, "renew", SHARED)
+            world.acme("renew", SHARED, "--wait", "60s")
+            world.served(SHARED)
+
+
 def renewal(world):
-    change_account(world, world.front.directory, "--new-key")
     with pebble.Pebble(world.folder / "short", world.cluster.challenge_port, world.dns, lifetime_seconds=12) as ca:
         world.ca = ca
-        change_account(world, ca.directory, "--acme-authority", ca.authority, "--accept-terms")
+        change_account(world, "enable", "--acme-directory", ca.directory, "--acme-authority", ca.authority,
+                       "--accept-terms")
         first = world.served(SHARED)
         expect_equal(public_key(world.served(SHARED, other_than=first)), public_key(first), "the key")
         expect("ACME is off" in world.acme("disable"), "disable")
@@ -272,6 +287,7 @@ def main():
                     ("another node completes the order of a killed one", orderer_dies),
                     ("a replacement serves the stored certificate", replacement),
                     ("an imported certificate is left alone", imported),
+                    ("an account that the CA has lost is replaced, with a new key", lost_account),
                     ("another CA replaces the certificates, which are then renewed unattended", renewal)]:
                 if not counter.run(name, case, world):
                     cluster.print_logs()
