@@ -47,7 +47,8 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
       ->check(CLI::IsMember({"table", "json", "json-numbers"}))
       ->capture_default_str();
   app.add_option("--timeout", options.timeout_seconds,
-                 "time limit for the whole command, such as 10s or 5m")
+                 "time limit for the whole command, such as 10s or 5m; in queue commands, "
+                 "the default applies to each page")
       ->check(CLI::Range(0.001, 3600.0))
       ->each([&options](const std::string&) { options.timeout_is_given = true; })
       ->capture_default_str();

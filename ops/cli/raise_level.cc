@@ -37,7 +37,7 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
       "level.\n"
       "From level 4 on, the content of failed and removed mail is kept (`dead_letters`).\n"
       "Examples:\n"
-      "  holdfast cluster raise-level --reason 'all nodes run 0.3.0 since Monday'");
+      "  holdfast cluster raise-level --reason 'all nodes are upgraded'");
   session.OnRun(raise, [&session, request, raise] {
     if (!ConfirmUnlessDeliberate(session, *raise, "Raise the feature level")) return;
     admin::ClusterRaiseLevelResponse response;
