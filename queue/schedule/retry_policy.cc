@@ -37,10 +37,6 @@ absl::Time NextDue(absl::Time now, uint32_t attempts, const RetryRule& rule, uin
   return now + wait + wait / 100'000 * share;
 }
 
-absl::Time ExpiresAt(absl::Time accepted, bool null_sender, const RetryRule& rule) {
-  return accepted + (null_sender ? rule.null_sender_expiry : rule.expiry);
-}
-
 bool DelayNoticeDue(absl::Time now, absl::Time accepted, const RetryRule& rule) {
   return rule.delay_notice_after > absl::ZeroDuration() &&
          now - accepted >= rule.delay_notice_after;

@@ -20,8 +20,6 @@ struct RetryRule {
   std::vector<absl::Duration> waits = {absl::Minutes(5), absl::Minutes(10), absl::Minutes(20),
                                        absl::Minutes(40), absl::Hours(1)};
   uint32_t jitter_percent = 20;  // At most 100.
-  absl::Duration expiry = absl::Hours(120);
-  absl::Duration null_sender_expiry = absl::Hours(120);
   // 0: nobody is ever told.
   absl::Duration delay_notice_after = absl::Hours(4);
   // Tells all senders, not only those who asked (NOTIFY=DELAY).
@@ -30,9 +28,6 @@ struct RetryRule {
 
 // `attempts` have failed by now, this one included (at least 1). `luck` is any 64 random bits.
 absl::Time NextDue(absl::Time now, uint32_t attempts, const RetryRule& rule, uint64_t luck);
-
-// When a message accepted at `accepted` expires.
-absl::Time ExpiresAt(absl::Time accepted, bool null_sender, const RetryRule& rule);
 
 // Whether a delay notice is due, by age alone; who wants one is dsn/notice_rules.h's question.
 bool DelayNoticeDue(absl::Time now, absl::Time accepted, const RetryRule& rule);

@@ -118,16 +118,4 @@ std::string_view RecipientEndName(RecipientEnd end) {
   return "open";
 }
 
-std::string_view UnitListName(UnitList list) {
-  switch (list) {
-    case UnitList::kReady:
-      return "ready";
-    case UnitList::kIntent:
-      return "in doubt";
-    case UnitList::kHeld:
-      return "held";
-  }
-  return "ready";
-}
-
 }  // namespace holdfast::queue

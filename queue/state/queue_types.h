@@ -111,6 +111,5 @@ enum class UnitList : uint8_t {
   kIntent = 1,  // An attempt may be past its final dot: in doubt until its outcome is applied.
   kHeld = 2,    // Waits for an operator.
 };
-std::string_view UnitListName(UnitList list);  // "ready", "in doubt", "held".
 
 }  // namespace holdfast::queue

@@ -69,7 +69,6 @@ void SnapshotIntake::Next() {
 }
 
 void SnapshotIntake::Begin(GroupId group, const Offer& offer) {
-  ++pulls_begun_;
   Log(LogLevel::kInfo, "snapshot_pull", {{"group", group.value()}, {"from", offer.from.value()}});
   auto done = [this, number = offer.number](absl::StatusOr<PulledSnapshot> pulled,
                                             const PullCounts& counts) {

@@ -60,7 +60,6 @@ class SnapshotIntake {
 
   // The group's snapshot is being pulled or installed, or waits for that.
   bool Receives(GroupId group) const;
-  uint64_t pulls_begun() const { return pulls_begun_; }
 
  private:
   struct Offer {
@@ -91,7 +90,6 @@ class SnapshotIntake {
   bool stopping_ = false;
   bool keep_abandoned_ = false;
   bool forget_rows_ = false;
-  uint64_t pulls_begun_ = 0;
   uint64_t offers_ = 0;
   std::map<GroupId, Offer> waiting_;
   std::optional<Active> active_;

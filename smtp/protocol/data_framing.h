@@ -108,7 +108,6 @@ class ChunkCounter {
     left_ -= taken;
     return taken;
   }
-  uint64_t left_bytes() const { return left_; }
   bool done() const { return left_ == 0; }
 
  private:

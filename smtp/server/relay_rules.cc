@@ -98,10 +98,6 @@ bool RelayRules::IsTrusted(const ClientFacts& client) const {
   return false;
 }
 
-bool RelayRules::IsRelayDomain(std::string_view domain_key) const {
-  return FindRelayDomain(domain_key) != nullptr;
-}
-
 const RelayRules::Domain* RelayRules::FindRelayDomain(std::string_view domain_key) const {
   if (const auto found = exact_.find(domain_key); found != exact_.end()) return &found->second;
   if (hosts_.contains(domain_key)) return nullptr;

@@ -70,8 +70,6 @@ class RelayRules {
 
   // On a trusted network or port, or authenticated.
   bool IsTrusted(const ClientFacts& client) const;
-  // `domain_key` is a relay domain, or below a wildcard one.
-  bool IsRelayDomain(std::string_view domain_key) const;
 
  private:
   struct Domain {

@@ -21,7 +21,6 @@ struct MemoryPeer::State {
   bool refuse_writes = false;
   size_t unsent = 0;
   uint64_t written_bytes = 0;
-  std::string handshake_error;
   bool send_ended = false;
   TlsFacts tls;
   Endpoint peer;
@@ -117,9 +116,6 @@ class MemoryTransport final : public Transport {
 
  private:
   absl::Status Handshake(std::string server_name) {
-    if (!state_->handshake_error.empty()) {
-      return MakeStatus(absl::StatusCode::kAborted, "TLS handshake: {}", state_->handshake_error);
-    }
     state_->tls = {.active = true,
                    .version = "TLSv1.3",
                    .cipher = "TLS_AES_256_GCM_SHA384",
@@ -161,9 +157,7 @@ void MemoryPeer::OnWrite(std::function<void(std::string_view)> callback) {
 }
 void MemoryPeer::RefuseWrites() { state_->refuse_writes = true; }
 void MemoryPeer::SetUnsent(size_t bytes) { state_->unsent = bytes; }
-void MemoryPeer::FailHandshake(std::string error) { state_->handshake_error = std::move(error); }
 bool MemoryPeer::handshake_done() const { return state_->tls.active; }
 bool MemoryPeer::send_ended() const { return state_->send_ended; }
-void MemoryPeer::SetPeerEndpoint(const Endpoint& endpoint) { state_->peer = endpoint; }
 
 }  // namespace holdfast::smtp

@@ -42,11 +42,9 @@ class MemoryPeer {
   // Bytes that count as not yet sent; 0 by default.
   void SetUnsent(size_t bytes);
 
-  // Handshakes succeed at once without any bytes, or fail with `error`.
-  void FailHandshake(std::string error);
+  // Handshakes succeed at once without any bytes.
   bool handshake_done() const;
   bool send_ended() const;  // ShutdownSend() or Close() was called.
-  void SetPeerEndpoint(const Endpoint& endpoint);
 
   struct State;
 

@@ -176,8 +176,6 @@ queue::RetryRule RetryRuleOf(const RetrySettings& settings) {
   queue::RetryRule rule;
   rule.waits = settings.waits;
   rule.jitter_percent = settings.jitter_percent;
-  rule.expiry = settings.expiry;
-  rule.null_sender_expiry = settings.null_sender_expiry;
   rule.delay_notice_after = settings.delay_notice_after;
   rule.delay_notice_always = settings.delay_notice_always;
   return rule;

@@ -89,10 +89,8 @@ absl::Status SimDisk::Sync() {
   }
   const std::optional<bool> fails = FailsNow();
   if (fails && !*fails) return Gone();
-  if (!pretend_syncs_) {
-    for (const std::vector<SimChange>& batch : unsynced_) Change(durable_, batch);
-    unsynced_.clear();
-  }
+  for (const std::vector<SimChange>& batch : unsynced_) Change(durable_, batch);
+  unsynced_.clear();
   return fails ? Gone() : absl::OkStatus();
 }
 

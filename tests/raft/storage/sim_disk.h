@@ -167,8 +167,6 @@ class SimDisk {
   // The next sync fails without effect, and all behind it until CutPower(). `for_good`: so it is
   // after each CutPower() too.
   void FailSyncs(bool for_good);
-  // Tests of tests: syncs answer OK and do nothing.
-  void PretendSyncs(bool pretend) { pretend_syncs_ = pretend; }
 
  private:
   // Counts a step. nullopt: go on. Otherwise it fails, and `true` means with its effect.
@@ -182,7 +180,6 @@ class SimDisk {
   std::optional<uint64_t> steps_left_;
   bool last_takes_effect_ = false;
   bool failed_ = false;
-  bool pretend_syncs_ = false;
   enum class Syncs { kWork, kFailOnce, kFail };
   Syncs syncs_ = Syncs::kWork;
 };
