@@ -36,8 +36,6 @@ constexpr size_t kRetriesPerCommandMax = 250;
 constexpr size_t kActionRowsMax = 20'000;
 // Longer than an election.
 constexpr absl::Duration kFreshForVerbsMax = absl::Seconds(5);
-// For an action's later calls: the first has already waited in full.
-constexpr absl::Duration kFreshForPagesMax = absl::Milliseconds(300);
 
 // False if the message is already in the target state, or the action does not apply to it.
 bool Changes(QueueAction action, const queue::MessageView& message) {
@@ -88,16 +86,16 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
   const queue::QueueFilter filter = FilterOf(request.filter());
   const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
   if (request.dry_run()) SetTimestamp(as_of, response->mutable_as_of());
-  // If this page starts inside a group, that group was up to date for the previous page.
-  std::vector<LateGroup> late =
-      WaitFresh(call, position.token.empty() ? position.group : position.group + 1,
-                request.cursor().empty() ? kFreshForVerbsMax : kFreshForPagesMax);
+  std::optional<std::vector<LateGroup>> late;
   const AttemptMakers makers = Makers();
   while (position.group <= parts_.queues.size() && chosen->size() < kMessagesPerActionMax) {
     const GroupId group{position.group};
-    if (!late.empty() && late.front().group == group) {
-      TellLate(late.front(), response->mutable_late_groups());
-      late.erase(late.begin());
+    // Only a page that enters a group waits. It waits in full, because the earlier pages may have
+    // started enough deliveries to delay this node.
+    if (!late && position.token.empty()) late = WaitFresh(call, position.group, kFreshForVerbsMax);
+    if (late && !late->empty() && late->front().group == group) {
+      TellLate(late->front(), response->mutable_late_groups());
+      late->erase(late->begin());
       ++position.group;
       continue;
     }
@@ -217,7 +215,7 @@ absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
   if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   // First, so that the mailings add no messages behind the scan. The scan reports late groups.
   if (request.cursor().empty() && !request.filter().user().empty()) {
-    (void)WaitFresh(call, 1, kFreshForPagesMax);
+    (void)WaitFresh(call, 1, kFreshForVerbsMax);
     HOLDFAST_RETURN_IF_ERROR(ActOnSelectedMailings(parts_.groups, parts_.queues.size(),
                                                    parts_.clock, call, action, request, response));
   }

@@ -13,6 +13,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import time
 import types
 
 import grpc
@@ -165,6 +166,22 @@ def a_context_skips_a_frozen_node(fleet):
         expect("1 *" not in fleet.run("cluster", "status", says=" *", HOLDFAST_CONTEXT="ops1"), "another node answers")
     finally:
         os.kill(fleet.nodes[1].pid, signal.SIGCONT)
+    fleet.wait_healthy()
+
+
+def a_later_page_of_a_queue_action_waits_for_a_slow_group(fleet):
+    request = importlib.import_module("proto.admin_pb2").QueueActionRequest(
+        filter={"all": True}, dry_run=True, cursor="2:")
+    leader = int(fleet.status()["groups"][-1]["leader_node_id"]) or 1
+    with channel(fleet, "ops1", leader % 3 + 1) as connection:
+        stub, start = importlib.import_module("proto.admin_pb2_grpc").AdminStub(connection), time.monotonic()
+        os.kill(fleet.nodes[leader].pid, signal.SIGSTOP)
+        try:
+            skipped = stub.QueueRetry(request, timeout=60).late_groups
+        finally:
+            os.kill(fleet.nodes[leader].pid, signal.SIGCONT)
+    # On a busy machine, the election can take longer than the node waits.
+    expect(not skipped or time.monotonic() - start >= 5, f"skipped too soon: {skipped}")
     fleet.wait_healthy()
 
 
@@ -359,8 +376,8 @@ def prepare(fleet, _options):
             a_context_is_current_only_after_context_use,
             a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
             a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
-            a_context_skips_a_frozen_node, no_method_answers_without_a_certificate,
-            each_role_against_each_method_over_https)
+            a_context_skips_a_frozen_node, a_later_page_of_a_queue_action_waits_for_a_slow_group,
+            no_method_answers_without_a_certificate, each_role_against_each_method_over_https)
 
 
 if __name__ == "__main__":
