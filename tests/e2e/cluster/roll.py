@@ -142,7 +142,11 @@ class World(cluster_world.World):
         features = f"; {self.features.verify_and_pause()}" if self.features else ""
         clients.stop()
         refused = [text for load in clients.loads for text in load.refused]
-        cases.expect(not refused, f"{len(refused)} clients were refused, for example: {refused[:3]}")
+        if refused:
+            warnings = [[line for line in node.log_text().splitlines() if " level=info " not in line][-20:]
+                        for node in self.cluster.nodes]
+            raise cases.CaseFailed("\n".join([f"{len(refused)} clients were refused, for example: {refused[:3]}",
+                                              *sorted(line for lines in warnings for line in lines)]))
         sent_on = sum((load.sent_on for load in clients.loads), collections.Counter())
         self.acknowledged += clients.acknowledged()
         self.sent_on += sent_on
