@@ -125,9 +125,10 @@ def fails_over(world, recipients, reason):
     # An attempt whose packets are dropped is cancelled before it fails.
     event = "event=accepted" if world.drop else "event=deferred"
     failed = world.wait_logged(2, event, since)
-    # One group leaves for another reason before node 2 has found its fault.
-    group = re.search(rf"{event} node=2 group=(\d+)", world.cluster.node(2).log_text()[since:])[1]
-    world.cluster.transfer(int(group), 1)
+    if not world.drop:
+        # A group with deferred mail leaves for another reason before node 2 has found its fault.
+        group = re.search(rf"{event} node=2 group=(\d+)", world.cluster.node(2).log_text()[since:])[1]
+        world.cluster.transfer(int(group), 1)
     moved = world.wait_leads_nothing(2)
     world.wait_delivered(sent)
     delivered = time.monotonic()
