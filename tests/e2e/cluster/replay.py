@@ -154,8 +154,13 @@ def takes(world, node, identity, answers):
     def put_off():
         return answer.done() and answer.result()[-1].startswith("4")
 
+    def state():
+        lines = [line for one in world.cluster.nodes for line in one.log_text().splitlines() if f"<{identity}@" in line]
+        return "\n".join([f"a copy of {identity}; there are {copies(world, identity)}", *lines,
+                          world.node(1).cli("queue", "summary", check=False).stdout])
+
     try:
-        cases.wait_until(lambda: copies(world, identity) == 1 or put_off(), 60, f"a copy of {identity}", poll=0.01)
+        cases.wait_until(lambda: copies(world, identity) == 1 or put_off(), 60, state, poll=0.01)
         if copies(world, identity) == 1:
             return True
         answers.append(answer.result()[-1])
