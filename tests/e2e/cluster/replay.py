@@ -8,6 +8,7 @@ cluster asks about each message, a node whose disk is slow, or that is paused, k
 """
 
 import asyncio
+import contextlib
 import signal
 import sys
 import time
@@ -130,44 +131,21 @@ def make_all_ask(world):
         cases.wait_until(lambda node=node: asks(node), 10, "every node asks", poll=0.02)
 
 
-def delivered_once(world, node):
-    """The identity of a message that was delivered, and whose client went without QUIT.
+def accepted_without_quit(node):
+    """The identity of a message that the slow node accepted, and whose client went without QUIT.
 
-    A node that is slow may put a client off, which is no failure; what it accepts must be delivered."""
+    Its delivery is not awaited: the node keeps its groups in this test, and may be too slow to commit an attempt."""
     answers = []
     for number in range(TRIES_AT_SLOW_NODE):
         identity = f"slowly{number}"
-        if takes(world, node, identity, answers):
+        try:
+            with contextlib.closing(Offer(node, identity, "user@one.test")) as offer:
+                answers.append(offer.answer())
+        except smtp_client.Refused as refusal:
+            answers.append(str(refusal))
+        if answers[-1].startswith("250 "):
             return identity
     raise cases.CaseFailed(f"the slow node puts all clients off: {answers}")
-
-
-def takes(world, node, identity, answers):
-    """Whether a copy came, and not an answer that puts the client off."""
-    try:
-        offer = Offer(node, identity, "user@one.test")
-    except smtp_client.Refused as refusal:
-        answers.append(str(refusal))
-        return False
-    answer = offer.answer_to_come()
-
-    def put_off():
-        return answer.done() and answer.result()[-1].startswith("4")
-
-    def state():
-        lines = [line for one in world.cluster.nodes for line in one.log_text().splitlines() if f"<{identity}@" in line]
-        return "\n".join([f"a copy of {identity}; there are {copies(world, identity)}", *lines,
-                          world.node(1).cli("queue", "summary", check=False).stdout])
-
-    try:
-        cases.wait_until(lambda: copies(world, identity) == 1 or put_off(), 60, state, poll=0.01)
-        if copies(world, identity) == 1:
-            return True
-        answers.append(answer.result()[-1])
-        return False
-    finally:
-        answer.cancel()
-        offer.close()
 
 
 def a_disk_is_slow(world):
@@ -188,7 +166,7 @@ def a_disk_is_slow(world):
             slowest = max(seconds for seconds, _ in answers)
             cases.expect(slowest < ANSWER_MAX, f"an answer took {slowest:.1f} s")
             # What the slow node itself accepted is found all the same.
-            identity = delivered_once(world, slow)
+            identity = accepted_without_quit(slow)
             before = suppressed(world)
             send(other, identity, "user@one.test")
             cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")

@@ -38,10 +38,6 @@ class Offer:
     def answer(self):
         return self._call(self._connection.read_reply())[-1]
 
-    def answer_to_come(self):
-        """A future of the answer's lines: for a look at whether the client was put off."""
-        return asyncio.run_coroutine_threadsafe(self._connection.read_reply(), self._loop)
-
     def close(self):
         self._call(self._connection.close())
         self._loop.call_soon_threadsafe(self._loop.stop)
