@@ -289,7 +289,10 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   enqueue.set_queue_id(queue_id_);
   const smtp::Envelope& envelope = facts.filtered ? *facts.filtered->envelope : *envelope_;
   EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
-  if (path_.IsAtLevel(group_, 2)) {
+  // A new node accepts mail before it has the group's rows, and mail without an origin is never
+  // signed. Apply stores the envelope at any state version, so the cluster's level is enough.
+  const FeatureLevel* const level = path_.parts_.level;
+  if ((level != nullptr && level->Speaks(2)) || path_.IsAtLevel(group_, 2)) {
     EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
   }
   enqueue.set_accepted_us(absl::ToUnixMicros(now));

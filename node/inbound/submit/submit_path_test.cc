@@ -31,7 +31,7 @@ class SubmitPathTest : public testing::Test {
       : health_(leaders_, 0),
         guard_(GuardParts(), GuardOptions()),
         path_({groups_, leaders_, policy_, clock_, metrics_, health_,
-               with_replays ? &guard_ : nullptr, kCommitTimeout},
+               with_replays ? &guard_ : nullptr, kCommitTimeout, NodeMutation::kNone, &level_},
               NodeId{1}, 16 << 20, /*seed=*/1) {
     leaders_.Set(GroupId{2}, true);
     health_.disk().BeginLook();
@@ -143,6 +143,7 @@ class SubmitPathTest : public testing::Test {
   NodeMetrics metrics_{registry_};
   LeaderTable leaders_{3};
   PolicyHolder policy_;
+  FeatureLevel level_{kBuildLevels, nullptr};
   ManualClock clock_{absl::FromUnixSeconds(1'000'000)};
   NodeHealth health_;
   std::vector<absl::Status> verdicts_;
@@ -160,6 +161,17 @@ class SubmitPathTest : public testing::Test {
   ReplayGuard guard_;
   SubmitPath path_;
 };
+
+TEST_F(SubmitPathTest, TheOriginIsRecordedBeforeThisNodeHasTheGroupsRows) {
+  for (const uint32_t level : {1, 2}) {
+    level_.Agree(level);
+    const auto submission = Begin();
+    ASSERT_TRUE(Run(submission->Write(Text("Subject: a\r\n\r\nb\r\n"))).ok());
+    ASSERT_TRUE(Run(submission->Commit({})).ok());
+    EXPECT_EQ(commands_.back().enqueue().envelope().standing() == command::STANDING_STRANGER,
+              level == 2);
+  }
+}
 
 TEST_F(SubmitPathTest, AMessageInOnePieceIsOneCommand) {
   auto submission = Begin();
