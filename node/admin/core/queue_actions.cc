@@ -87,7 +87,6 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
   const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
   if (request.dry_run()) SetTimestamp(as_of, response->mutable_as_of());
   std::optional<std::vector<LateGroup>> late;
-  const AttemptMakers makers = Makers();
   while (position.group <= parts_.queues.size() && chosen->size() < kMessagesPerActionMax) {
     const GroupId group{position.group};
     // Only a page that enters a group waits. It waits in full, because the earlier pages may have
@@ -99,6 +98,7 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
       ++position.group;
       continue;
     }
+    const AttemptMakers makers = Makers();  // After the wait, which may span an election.
     const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(group);
     HOLDFAST_ASSIGN_OR_RETURN(
         queue::QueuePage page,
