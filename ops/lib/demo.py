@@ -212,6 +212,9 @@ def judge(senders, killed, sink, messages):
         faults.append("no node was ever killed")
     print(f"repeated by swaks because of the kill: {senders.repeats}; delivered though swaks saw no 250: "
           f"{result.unacknowledged}")
+    if result.duplicates:
+        print("delivery is at least once: a message is sent again if its node dies between the final dot and the "
+              "commit of the reply")
     for fault in faults:
         print(f"FAULT {fault}")
     print(result.line(), flush=True)
