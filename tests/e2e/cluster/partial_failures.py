@@ -135,7 +135,8 @@ def fails_over(world, recipients, reason):
     world.wait_named(1, reason)
     cases.expect(reason in " ".join(world.cluster.node(2).status()["warnings"]), "status warns on node 2")
     world.wait_delivered(world.send(2, recipients[:1]))
-    return (f"after the first failed attempt: groups moved in {moved - failed:.1f} s, mail delivered in "
+    start = "acceptance" if world.drop else "the first failed attempt"
+    return (f"after {start}: groups moved in {moved - failed:.1f} s, mail delivered in "
             f"{delivered - failed:.1f} s; groups back {world.repair():.0f} s after the repair")
 
 
