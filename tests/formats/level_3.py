@@ -93,13 +93,13 @@ def request(method, path, body, fields):
     return content
 
 
-def _call(state, method, path, body=None, **fields):
+def call(state, method, path, body=None, **fields):
     fields |= {"Authorization": f"Bearer {state['api_key']}", "Content-Type": "application/json"}
     return json.loads(request(method, path, body and json.dumps(body), fields))
 
 
 def _order(state):
-    return _call(state, "POST", "/v1/messages", ORDER, **{"Idempotency-Key": "order-1"})
+    return call(state, "POST", "/v1/messages", ORDER, **{"Idempotency-Key": "order-1"})
 
 
 def unsubscribe(node, name, link):
@@ -116,9 +116,9 @@ def _batch(*names):
     return {"recipients": [{"email": f"{name}@people.test", "variables": {"code": name.upper()}} for name in names]}
 
 
-def _wait_counts(state, mailing, **wanted):
+def wait_counts(state, mailing, **wanted):
     def counts():
-        return _call(state, "GET", f"/v1/mailings/{mailing}")["mailing"]["counts"]
+        return call(state, "GET", f"/v1/mailings/{mailing}")["mailing"]["counts"]
     cases.wait_until(lambda: wanted.items() <= {name: int(value) for name, value in counts().items()}.items(), SECONDS,
                      lambda: f"{wanted}: {counts()}", poll=0.2)
 
@@ -148,15 +148,15 @@ def _fill_hosted(node, receivers, state):
 def _fill_mailings(node, receivers, state):
     node.cli("suppression", "add", "manual@people.test", "--note", "a sample")
     batch = _batch("reader", "defer", *SUPPRESSED)
-    state["paused"] = _call(state, "POST", "/v1/mailings", TEMPLATE | batch)["mailing"]["id"]
-    _wait_counts(state, state["paused"], delivered=2, bounced=1, suppressed=1, waiting=1)
+    state["paused"] = call(state, "POST", "/v1/mailings", TEMPLATE | batch)["mailing"]["id"]
+    wait_counts(state, state["paused"], delivered=2, bounced=1, suppressed=1, waiting=1)
     node.cli("mailing", "pause", state["paused"], "--reason", "a sample")
     state["link"], link = (re.search(rb"/unsubscribe/[^>]+", receivers.mail_for(f"{name}@people.test"))[0].decode()
                            for name in ("reader", "gone"))
     unsubscribe(node, "gone", link)
     wait_suppressed(node, "reject")
-    state["draft"] = _call(state, "POST", "/v1/mailings", TEMPLATE | {"draft": True})["mailing"]["id"]
-    _call(state, "PUT", f"/v1/mailings/{state['draft']}/batches/0", _batch("drafted", *SUPPRESSED))
+    state["draft"] = call(state, "POST", "/v1/mailings", TEMPLATE | {"draft": True})["mailing"]["id"]
+    call(state, "PUT", f"/v1/mailings/{state['draft']}/batches/0", _batch("drafted", *SUPPRESSED))
 
 
 def fill(node, receivers):
@@ -220,12 +220,12 @@ def the_webhook_continues(world):
 
 def the_mailings_finish_without_suppressed_recipients(world):
     state, node = world.old.level_3, world.cluster.nodes[0]
-    _wait_counts(state, state["paused"], delivered=2, waiting=1)
+    wait_counts(state, state["paused"], delivered=2, waiting=1)
     node.cli("mailing", "resume", state["paused"])
     node.cli("queue", "retry", "--destination", "people.test")
-    _call(state, "POST", f"/v1/mailings/{state['draft']}/start", {"batches": 1})
-    _wait_counts(state, state["paused"], delivered=3, bounced=1, suppressed=1, waiting=0)
-    _wait_counts(state, state["draft"], delivered=1, suppressed=len(SUPPRESSED), waiting=0)
+    call(state, "POST", f"/v1/mailings/{state['draft']}/start", {"batches": 1})
+    wait_counts(state, state["paused"], delivered=3, bounced=1, suppressed=1, waiting=0)
+    wait_counts(state, state["draft"], delivered=1, suppressed=len(SUPPRESSED), waiting=0)
     for name in ("defer", "drafted"):
         content = world.receivers.mail_for(f"{name}@people.test")
         expect(f"Your code is {name.upper()}.".encode() in content, f"{content}")

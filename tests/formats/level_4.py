@@ -1,7 +1,7 @@
 """The sample RELEASE-level4: one node with the state of feature level 4. make() creates it, and CASES use it.
 
-level_4_keys.py adds certificates and accounts. The node is stopped, not killed, so that it saves its statistics. The
-ports are stored, so they are fixed. That needs sample.enter_network().
+level_4_keys.py adds certificates and accounts, and level_4_bulk.py mailings. The node is stopped, not killed, so that
+it saves its statistics. The ports are stored, so they are fixed. That needs sample.enter_network().
 """
 
 import contextlib
@@ -19,6 +19,7 @@ import credentials
 import emails
 import harness
 import level_3
+import level_4_bulk
 import level_4_keys
 import make_sample
 import released
@@ -29,7 +30,8 @@ import sink
 from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
-PRIMARY_PORT, WRONG_PORT = 2526, 2527
+PRIMARY_PORT, WRONG_PORT, WRONG_PRIMARY_PORT, FILTER_PORT = 2526, 2527, 2528, 2529
+NO_RELAY = "554 5.7.1 Relay access denied"
 SENDER, POSTMASTER = credentials.SENDER, "postmaster@office.test"
 EXPORT = "export"
 POLICY = f"""
@@ -51,8 +53,12 @@ QUARANTINE = f'milters {{ name: "gone" address: "127.0.0.1:{sample.CLOSED_PORT}"
 FAILURES = {"user@told.test": (SENDER, "550 5.0.0 No room in the locker", "bounced", "delivered"),
             "user@pending.test": ("defer@back.test", "554 5.6.0 Malformed message", "bounced", "pending"),
             "user@expired.test": (SENDER, "451 4.2.0 Later", "expired", "delivered"),
+            "user@untold.test": ("reject@back.test", "554 5.6.0 Malformed message", "bounced", "failed"),
             "user@unreported.test": ("", "554 5.6.0 Malformed message", "bounced", "impossible")}
 REMOVED, QUARANTINED, IMPORTED = "defer@removed.test", f"anna@{level_3.HOSTED}", "user@imported.test"
+HELD, DECLINED, REDIRECTED = "defer@held.test", "user@declined.test", "user@redirected.test"
+# Of hosted domains without a list. The primary refuses them for their content, as unknown, and as relaying.
+SPAM, NEVER_KNOWN, FORGOTTEN = "user@filtered.test", "reject@filtered.test", "user@forgotten.test"
 ROUTED = [f"user@d{number}.routed.test" for number in range(16)]
 QUESTIONS = ("kept list --failed --removed --quarantined", "kept jobs", "admin list", "trace --status rejected",
              "suppression show gone@people.test")
@@ -63,6 +69,7 @@ class World:
     node: harness.Node
     receiver: sink.Sink
     wrong_hop: scripted_smtp.Host  # Of ROUTED. It refuses to relay.
+    wrong_primary: scripted_smtp.Host  # The same of FORGOTTEN.
     site: credentials.Site
     old: sample.Sample
     clock_offset: float
@@ -81,7 +88,8 @@ def _started(old, name=None, clock_offset=0):
     """A new node, or that of the sample `name`."""
     with credentials.site() as site, \
             sink.Sink(sink.SinkOptions(defer_tries=0 if name else 1000), level_3.SINK_PORT) as receiver, \
-            scripted_smtp.Host(port=WRONG_PORT, answers={"RCPT": "554 5.7.1 Relay access denied"}) as wrong_hop:
+            scripted_smtp.Host(port=WRONG_PORT, answers={"RCPT": NO_RELAY}) as wrong_hop, \
+            scripted_smtp.Host(port=WRONG_PRIMARY_PORT, answers={"RCPT": NO_RELAY}) as wrong_primary:
         options = site.options(routes={"*": f"[127.0.0.1]:{receiver.port}"}, policy_file=not name, policy_extra=POLICY,
                                retry_waits=("1h",), expiry="5d")
         options.environment["no_proxy"] = "*"
@@ -94,7 +102,7 @@ def _started(old, name=None, clock_offset=0):
             level_3.add_api(node)
             node.config.write_text(node.config.read_text() + level_4_keys.NODE_FILE)
             node.start()
-            yield World(node, receiver, wrong_hop, site, old, clock_offset)
+            yield World(node, receiver, wrong_hop, wrong_primary, site, old, clock_offset)
 
 
 def _body(recipient):
@@ -164,6 +172,38 @@ def _fill_hosted(world):
     _wait_output(node, "kept list --quarantined", QUARANTINED)
 
 
+def _fill_refusals(world):
+    node = world.node
+    answers = {"RCPT": lambda session: "550 5.1.1 User unknown" if NEVER_KNOWN in session.last["RCPT"] else None,
+               "DOT": "554 5.7.1 Message rejected as spam"}
+    with scripted_smtp.Host(port=FILTER_PORT, answers=answers) as primary:
+        for domain, host in (("filtered.test", primary), ("forgotten.test", world.wrong_primary)):
+            node.cli("hosted", "add", domain, "--primary", host.hop, "--profile", "sample")
+        with level_3.connect(node) as client:
+            for recipient in (SPAM, NEVER_KNOWN, FORGOTTEN):
+                client.sendmail(level_3.SENDER, recipient, b"Subject: refused\r\n\r\n" + _body(recipient))
+        for recipient in (SPAM, NEVER_KNOWN):
+            _wait_output(node, f"kept list --failed --recipient {recipient}", "bounced +withheld")
+    _wait_output(node, "hosted show forgotten.test", "refusing")
+
+
+def _fill_rare_dead_letters(world):
+    node = world.node
+    held = _send(node, HELD)
+    _wait_output(node, f"queue show {held}", "451")
+    node.cli("queue", "hold", held, "--reason", "held in a sample")
+    node.cli("queue", "remove", held, "--reason", "a sample")
+    for domain in ("declined.test", "redirected.test"):
+        world.receiver.refuse(domain, "554 5.6.0 Malformed message")
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS) as client:
+        client.sendmail(SENDER, DECLINED, b"Subject: no DSN\r\n\r\n" + _body(DECLINED), rcpt_options=["NOTIFY=NEVER"])
+    _wait_output(node, "kept list --failed --domain declined.test", "bounced +declined")
+    redirected = _send(node, REDIRECTED, "")
+    _wait_output(node, f"kept list {redirected}", "bounced")
+    node.cli("redeliver", redirected, "--deliver-to", "deputy@office.test", "--reason", "a sample")
+    _wait_output(node, f"kept list {redirected}", r"redirected\s")
+
+
 def _fill_dead_letters(world):
     node = world.node
     removed = _send(node, REMOVED)
@@ -209,7 +249,8 @@ def make(release):
     made = sample.Sample(release, 0, 1, [], [], [], released.RELEASES[release].level)
     with _started(made) as world, tempfile.TemporaryDirectory() as name:
         node, folder = world.node, pathlib.Path(name)
-        for fill in (_fill_streams, _fill_import, _fill_hosted, _fill_dead_letters, _fill_pause,
+        for fill in (_fill_streams, _fill_import, _fill_hosted, _fill_refusals, level_4_bulk.fill,
+                     _fill_rare_dead_letters, _fill_dead_letters, _fill_pause,
                      level_4_keys.fill_certificates, level_4_keys.fill_webhook):
             fill(world)
         world.state["scrub"] = _scrub(node)
@@ -293,13 +334,29 @@ def dead_letters_are_redelivered(world):
     node.cli("queue", "retry", "--destination", "back.test")
     _wait_output(node, "kept list --failed --domain pending.test", "bounced +delivered")
     node.cli("redeliver", "--job", world.state["job"])
-    node.cli("redeliver", "--failed", "--include", "told", "--domain", "told.test,pending.test,expired.test")
+    node.cli("redeliver", "--failed", "--include", "told", "--domain",
+             "told.test,pending.test,expired.test,untold.test,declined.test,redirected.test")
     node.cli("redeliver", "--removed")
-    for recipient in (*FAILURES, REMOVED):
+    _wait_output(node, "queue list --state held", "held in a sample")
+    node.cli("queue", "release", "--recipient", HELD)
+    for recipient in (*FAILURES, REMOVED, HELD, DECLINED, REDIRECTED):
         _expect_delivered(world.receiver, recipient)
     with _primary() as primary:
         node.cli("redeliver", "--quarantined")
         _expect_delivered(primary, QUARANTINED)
+
+
+def junk_is_selected_by_its_kind(world):
+    for flags, count in (("", 0), ("--include spam", 1), ("--include spam,never-known", 2)):
+        found = world.node.cli_json(*f"redeliver --unreported --domain filtered.test --dry-run {flags}".split())
+        expect_equal(int(found["recipients"]), count, f"recipients with `{flags}`")
+
+
+def the_refusing_primary_gets_its_mail_after_the_repair(world):
+    shown = world.node.cli("hosted", "show", "forgotten.test").stdout
+    expect("refusing" in shown and "Relay access denied" in shown, shown)
+    world.wrong_primary.answers.clear()
+    wait_until(lambda: FORGOTTEN in world.wrong_primary.delivered(), SECONDS, "the waiting message")
 
 
 def the_backup_restores_accounts_and_certificates(world):
@@ -312,4 +369,6 @@ def the_backup_restores_accounts_and_certificates(world):
 CASES = (records_statistics_and_the_last_scrub_are_there, *level_4_keys.CASES,
          the_policy_and_the_size_limit_of_the_absent_primary_apply, opt_outs_stop_all_bulk_streams,
          the_export_is_not_imported_twice, a_trial_ends_the_automatic_pause, only_a_new_failure_causes_a_digest,
-         dead_letters_are_redelivered, the_backup_restores_accounts_and_certificates)
+         dead_letters_are_redelivered, junk_is_selected_by_its_kind,
+         the_refusing_primary_gets_its_mail_after_the_repair, *level_4_bulk.CASES,
+         the_backup_restores_accounts_and_certificates)
