@@ -444,6 +444,21 @@ TEST(PostfixRoutesTest, WhatALoginChangesIsReported) {
   EXPECT_TRUE(Has(imported.Lost("relayhost"), "MX records of corp.example"));
 }
 
+TEST(PostfixRoutesTest, ALoginThatAnMxHostMayHaveIsReported) {
+  const auto is_reported = [](std::string_view hop, std::string_view key) {
+    const Imported imported(
+        "relayhost = [mx.p.example]\ntransport_maps = hash:/transport\n"
+        "smtp_sasl_auth_enable = yes\nsmtp_sasl_password_maps = hash:/passwords",
+        "",
+        {{"/transport", format("corp.example smtp:{}\n", hop)},
+         {"/passwords", format("{} anna:secret\n", key)}});
+    return Has(imported.Lost("smtp_sasl_password_maps"), "MX host of the next hop p.example");
+  };
+  EXPECT_TRUE(is_reported("p.example", "mx.p.example"));
+  EXPECT_FALSE(is_reported("[p.example]", "mx.p.example"));
+  EXPECT_FALSE(is_reported("p.example", "[mx.p.example]"));
+}
+
 TEST(PostfixRoutesTest, ATlsCheckThatNoRouteMakesHoldsTheMail) {
   const auto with = [](std::string_view level) {
     return Imported("smtp_tls_policy_maps = hash:/tls", "",

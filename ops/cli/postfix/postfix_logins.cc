@@ -32,9 +32,12 @@ PostfixLogins::PostfixLogins(const PostfixContext& context,
     const std::string value = settings.Value(kPasswordMaps);
     context.With(settings).Take(kPasswordMaps);
     if (!tables_.contains(value)) {
-      tables_.emplace(
-          value,
-          Table{PostfixLookup(context.With(settings).Tables(kPasswordMaps).entries), std::nullopt});
+      Table table{PostfixLookup(context.With(settings).Tables(kPasswordMaps).entries),
+                  std::nullopt};
+      for (const PostfixEntry& entry : table.lookup.entries()) {
+        if (entry.name.find_first_of("[:@") == std::string::npos) table.has_host_names = true;
+      }
+      tables_.emplace(value, std::move(table));
     }
     if (settings.IsOn(kBySender)) tables_.at(value).by_sender = settings.At(kBySender);
   }
@@ -58,11 +61,19 @@ std::string PostfixLogins::TakeName(const std::string& host) {
 const PostfixSecret* PostfixLogins::Find(const PostfixSettings& settings, const PostfixHop& hop,
                                          const std::string& sender) {
   if (!settings.IsOn("smtp_sasl_auth_enable")) return nullptr;
-  const PostfixLookup& table = tables_.at(settings.Value(kPasswordMaps)).lookup;
+  const Table& passwords = tables_.at(settings.Value(kPasswordMaps));
+  const PostfixLookup& table = passwords.lookup;
   const PostfixEntry* found = settings.IsOn(kBySender) && sender != "<>"
                                   ? table.FindSender(sender, settings.Value("recipient_delimiter"))
                                   : nullptr;
   if (found == nullptr) found = table.Find({LowerAscii(hop.host), LowerAscii(hop.text)}, {});
+  if (found == nullptr && passwords.has_host_names && !hop.is_host && !hop.host.empty()) {
+    context_.notes.NotPossible(
+        settings.At(kPasswordMaps),
+        format("if an MX host of the next hop {} has an entry, its login is not used: name that "
+               "host in brackets in the route, and add `login`",
+               hop.host));
+  }
   if (found == nullptr) return nullptr;
   used_.insert(found);
   if (hop.host.empty()) {

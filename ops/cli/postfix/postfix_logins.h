@@ -51,6 +51,7 @@ class PostfixLogins {
   struct Table {
     PostfixLookup lookup;
     std::optional<PostfixEntry> by_sender;  // The setting by which a client looks up senders.
+    bool has_host_names = false;            // Postfix also matches such keys with MX hosts.
   };
 
   // Returns a unique name for a secret.
