@@ -10,6 +10,7 @@ import fcntl
 import os
 import pathlib
 import pwd
+import re
 import shutil
 import signal
 import subprocess
@@ -90,6 +91,12 @@ def settings():
     return [line for line in MAIN.splitlines() if line and not line.startswith("#") and "{" not in line]
 
 
+def _without_overridden(main: str) -> str:
+    """Each daemon warns of a repeated setting. So does postlogd, which blocks forever if its own socket is full."""
+    entries = re.split(r"\n(?=\S)", main.strip())
+    return "".join({entry.partition("=")[0].strip(): f"{entry}\n" for entry in entries}.values())
+
+
 class Postfix:
     """with Postfix(relay_port) as postfix: postfix.port"""
 
@@ -106,7 +113,7 @@ class Postfix:
         owner = pwd.getpwnam("postfix")
         os.chown(self.directory / "data", owner.pw_uid, owner.pw_gid)
         (self.directory / "config" / "main.cf").write_text(
-            MAIN.format(directory=self.directory, daemons=DAEMONS, relay_port=relay_port) + extra)
+            _without_overridden(MAIN.format(directory=self.directory, daemons=DAEMONS, relay_port=relay_port) + extra))
         (self.directory / "config" / "master.cf").write_text(MASTER.format(port=self.port) + services)
 
     def _control(self, verb):
@@ -132,8 +139,8 @@ class Postfix:
     def restart_with(self, name: str, value: str) -> None:
         """Changes a setting; what waits is tried anew."""
         self._control("stop")
-        with open(self.directory / "config" / "main.cf", "a", encoding="utf-8") as main:
-            main.write(f"{name} = {value}\n")
+        main = self.directory / "config" / "main.cf"
+        main.write_text(_without_overridden(f"{main.read_text()}{name} = {value}\n"))
         self._start_master()
 
     def _end_master(self) -> None:
