@@ -104,6 +104,7 @@ class MixedSim {
   bool is_idle() const { return options_.seed % 4 == 0; }
   bool has_crashes() const { return options_.seed % 4 == 2; }
   bool failed() const { return !checker_.error().empty(); }
+  bool is_reported() const { return mixed_.Unreported().empty(); }
   HostNode& NodeOf(NodeId id) { return *nodes_[id.value() - 1]; }
   static MailNode& Inside(HostNode& node) { return static_cast<MailNode&>(node.inside()); }
   bool All(const std::function<bool(MailNode&)>& holds) {
@@ -311,19 +312,29 @@ class MixedSim {
           [this] { return !mixed_.AwaitsDelivery() && !mixed_.AwaitsFirstDigest(); });
   }
 
+  // All nodes are stopped meanwhile. Afterwards they have an hour for a digest.
+  void SkipDays(int days) {
+    // The time that is skipped would also expire DSNs and digests.
+    Await(kMixedWaitMax, [this] { return notices_.empty(); });
+    StopAll();
+    skipped_ += absl::Hours(24 * days);
+    RunFor(absl::Hours(24 * days));
+    for (const auto& node : nodes_) node->Start();
+    RunFor(absl::Minutes(1));
+    Await(absl::Hours(1), [this] { return is_reported(); });
+  }
+
   // Reaches the next digest, the expiry of the remaining mail, and the digest about that.
   void Expire() {
     for (const int days : {1, 35, 1}) {
-      const auto is_reported = [this] { return mixed_.Unreported().empty(); };
       if (failed() || (is_reported() && mail_.Unsettled().empty())) return;
-      // The time that is skipped would also expire DSNs and digests.
-      Await(kMixedWaitMax, [this] { return notices_.empty(); });
-      StopAll();
-      skipped_ += absl::Hours(24 * days);
-      RunFor(absl::Hours(24 * days));
-      for (const auto& node : nodes_) node->Start();
-      RunFor(absl::Minutes(1));
-      if (!Await(absl::Hours(1), is_reported) && days == 1) break;
+      uint64_t bounced = 0;
+      // Mail that bounces just after the day's digest belongs in the next one.
+      do {
+        bounced = counts_["bounced"];
+        SkipDays(days);
+      } while (days == 1 && !is_reported() && counts_["bounced"] > bounced);
+      if (days == 1 && !is_reported()) break;
     }
     const std::string open = mixed_.Unreported() + mail_.Unsettled();
     if (!open.empty()) checker_.Fail(open);

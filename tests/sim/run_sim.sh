@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# BINARY SEEDS FLOOR:COUNT...: of each floor ("core", "host", "node") the seeds of SEEDS (lines "FLOOR SEED why", or the
+# BINARY SEEDS FLOOR:COUNT...: of each floor, such as "core", the seeds of SEEDS (lines "FLOOR SEED why", or the
 # word "none"), then the seeds 1 to COUNT: the same ones each time, for `ops/dev soak` tries fresh ones. The run counts
 # as one test case.
 set -uo pipefail
