@@ -50,7 +50,6 @@ class Scenario:
         self.keys = self.world.add_dkim()
         self.id = self.secret = ""
         self.sent_at = {}
-        self.verified = 0
 
     def say(self, text):
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", flush=True)
@@ -79,18 +78,8 @@ class Scenario:
     def wait_received(self, count):
         cases.wait_until(lambda: self.world.sink.counts()["accepted"] >= count, self.seconds, f"{count} deliveries")
 
-    def verify_new_posts(self):
-        """The library rejects a timestamp that is five minutes old, so this cannot wait for the end."""
-        posts = self.hook.taken()[self.verified:]
-        if posts:
-            expect_equal(reports_world.verify(self.secret, posts), {"ok"}, "the webhook's signatures")
-        self.verified += len(posts)
-
     def wait_finished(self):
-        def finished():
-            self.verify_new_posts()
-            return self.counts()["waiting"] == 0
-        cases.wait_until(finished, self.seconds, lambda: f"{self.counts()}", poll=3)
+        cases.wait_until(lambda: self.counts()["waiting"] == 0, self.seconds, lambda: f"{self.counts()}", poll=3)
 
     def mailed(self, name):
         return [record for record in self.world.sink.records()
@@ -153,7 +142,7 @@ class Scenario:
             return {(event["type"], event["recipients"][0]) for event in self.hook.events()}
         cases.wait_until(lambda: got() >= wanted, self.seconds, lambda: f"{sorted(wanted - got())[:5]}", poll=0.5)
         expect_equal(got(), wanted, "the webhook's events")
-        self.verify_new_posts()
+        expect_equal(reports_world.verify(self.secret, self.hook.taken()), {"ok"}, "the webhook's signatures")
         self.say(f"the webhook got {dict(collections.Counter(kind for kind, _ in sorted(wanted)))}, correctly signed")
 
     def expect_account(self, name, addresses, skipped):

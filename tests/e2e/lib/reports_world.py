@@ -7,6 +7,7 @@ import pathlib
 import smtplib
 import subprocess
 import threading
+import time
 
 import bulk_world
 import cases
@@ -80,6 +81,7 @@ class Post:
     headers: dict  # Names in lower case.
     body: str
     status: int  # The answer that it got.
+    at: float = dataclasses.field(default_factory=time.time, compare=False)
 
 
 class Receiver:
@@ -141,7 +143,7 @@ class Receiver:
 
 def verify(secret, posts):
     """The distinct verdicts of the standardwebhooks package: {"ok"} if all signatures are valid."""
-    lines = "".join(json.dumps({"secret": secret, "headers": post.headers, "body": post.body}) + "\n" for post in posts)
+    lines = "".join(json.dumps({"secret": secret, **dataclasses.asdict(post)}) + "\n" for post in posts)
     run = subprocess.run(["node", str(pathlib.Path(__file__).with_name("webhook_receiver.js"))], input=lines, text=True,
                          capture_output=True, env=npm.environment(), timeout=SECONDS, check=True)
     cases.expect_equal(len(run.stdout.splitlines()), len(posts), "verdicts")
