@@ -16,6 +16,7 @@ namespace {
 constexpr size_t kProblemsMax = 20;
 constexpr uint32_t kReplacementCharacter = 0xFFFD;
 constexpr uint32_t kEndOfDosFile = 0x1A;
+constexpr uint32_t kFullWidthNumberSign = 0xFF03;
 
 bool IsUtf32(std::string_view bytes) {
   using std::string_view_literals::operator""sv;
@@ -66,6 +67,8 @@ class Reader {
   WrittenText Read() {
     while (at_ < text_.size()) Step();
     if (!result_.problems.empty()) result_.text.clear();
+    // A removed character may have stood between CR and LF.
+    result_.text = WithLineFeeds(result_.text);
     return std::move(result_);
   }
 
@@ -74,7 +77,7 @@ class Reader {
   void Step() {
     const uint32_t point = Peek();
     const char quote = QuoteFor(point);
-    if (point == '#') return Comment();
+    if (point == '#' || point == kFullWidthNumberSign) return Comment();
     if (point == '"' || point == '\'') return String(static_cast<char>(point), /*plain=*/true);
     if (quote != 0) return String(quote, /*plain=*/false);
     Next();
@@ -90,6 +93,8 @@ class Reader {
   }
 
   void Comment() {
+    Next();
+    Put('#');
     while (at_ < text_.size() && text_[at_] != '\n') {
       const uint32_t point = Peek();
       const auto byte = static_cast<unsigned char>(text_[at_]);
@@ -122,7 +127,7 @@ class Reader {
   // Behind the one at at_.
   bool HasOnThisLine(char quote) const {
     for (size_t i = at_ + 1; i < text_.size() && text_[i] != '\n'; ++i) {
-      if (text_[i] == '\\') {
+      if (text_[i] == '\\' && !text_.substr(i + 1).starts_with('\n')) {
         ++i;
       } else if (text_[i] == quote) {
         return true;

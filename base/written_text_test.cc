@@ -54,6 +54,18 @@ TEST(WrittenTextTest, EncodingsAndLineEndsOfOtherSystems) {
             "0:0: is saved as UTF-32: save it with the encoding UTF-8\n");
 }
 
+TEST(WrittenTextTest, ARemovedCharacterDoesNotSplitALineEnd) {
+  EXPECT_EQ(Read("a: 1\r\uFEFF\r\nb: 2\r\u200B\nc: 3\r\x1A\n"), "a: 1\nb: 2\nc: 3\n");
+}
+
+TEST(WrittenTextTest, AFullWidthNumberSignStartsAComment) {
+  EXPECT_EQ(Read("a: 1 ＃ 設定 “x”\nb: \"＃\""), "a: 1 # 設定 “x”\nb: \"＃\"");
+}
+
+TEST(WrittenTextTest, AQuoteOnTheNextLineDoesNotCloseAString) {
+  EXPECT_EQ(Read("a: \"x” # C:\\\nb: \"y\""), "a: \"x\" # C:\\\nb: \"y\"");
+}
+
 TEST(WrittenTextTest, LatinOneMayStandInComments) {
   EXPECT_EQ(Read("# f\xFCr \x84uns\x93\na: 1\n"), "# für „uns“\na: 1\n");
   EXPECT_EQ(Read("a: 1\n\tb: \"f\xFCr \xFCns\""),
