@@ -125,8 +125,10 @@ std::string EncodeToken(const Token& token, TokenPurpose purpose, const TokenKey
   bytes += static_cast<char>(token.days_queued);
   bytes += static_cast<char>(key.version);
   HOLDFAST_CHECK(bytes.size() == kMacAt) << "a token's field has the wrong size";
-  const bool with_address =
-      purpose != TokenPurpose::kReturnPath && token.address.size() <= kTokenAddressBytesMax;
+  // No valid address has a line feed, which DecodeToken() takes for the end of the address.
+  const bool with_address = purpose != TokenPurpose::kReturnPath &&
+                            token.address.size() <= kTokenAddressBytesMax &&
+                            token.address.find('\n') == std::string::npos;
   std::string address = with_address ? token.address : "";
   if (purpose == TokenPurpose::kUnsubscribe && !token.sender.empty() &&
       address.size() + token.sender.size() < kTokenAddressBytesMax) {

@@ -38,6 +38,15 @@ TEST_F(TokenTest, ALinkHasTheSenderIfThereIsRoom) {
   }
 }
 
+TEST_F(TokenTest, AnAddressWithALineFeedIsLeftOut) {
+  token_.address = "anna@example.com\nother.example";
+  for (const TokenPurpose purpose : {TokenPurpose::kUnsubscribe, TokenPurpose::kFeedback}) {
+    const Token read = DecodeToken(EncodeToken(token_, purpose, keys_[1]), purpose, keys_).value();
+    EXPECT_EQ(read.address, "");
+    EXPECT_EQ(read.sender, "");
+  }
+}
+
 TEST_F(TokenTest, AReturnPathFitsALocalPartAndIsReadInAnyCase) {
   token_.days_queued = 3;
   const std::string text = EncodeToken(token_, TokenPurpose::kReturnPath, keys_[1]);
