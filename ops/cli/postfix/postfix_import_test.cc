@@ -459,6 +459,22 @@ TEST(PostfixRoutesTest, ALoginThatAnMxHostMayHaveIsReported) {
   EXPECT_FALSE(is_reported("p.example", "[mx.p.example]"));
 }
 
+TEST(PostfixRoutesTest, ALoginThatARecipientsMxHostMayHaveIsReported) {
+  const auto is_reported = [](std::string_view relayhost, std::string_view key) {
+    const Imported imported(
+        format("relayhost = {}\ntransport_maps = hash:/transport\n"
+               "smtp_sasl_auth_enable = yes\nsmtp_sasl_password_maps = hash:/passwords",
+               relayhost),
+        "",
+        {{"/transport", "corp.example smtp:[mx.p.example]\n"},
+         {"/passwords", format("{} anna:secret\n", key)}});
+    return Has(imported.Lost("smtp_sasl_password_maps"), "mail without a next hop");
+  };
+  EXPECT_TRUE(is_reported("", "mx.p.example"));
+  EXPECT_FALSE(is_reported("", "[mx.p.example]"));
+  EXPECT_FALSE(is_reported("[relay.example]", "mx.p.example"));
+}
+
 TEST(PostfixRoutesTest, ATlsCheckThatNoRouteMakesHoldsTheMail) {
   const auto with = [](std::string_view level) {
     return Imported("smtp_tls_policy_maps = hash:/tls", "",

@@ -67,12 +67,14 @@ const PostfixSecret* PostfixLogins::Find(const PostfixSettings& settings, const 
                                   ? table.FindSender(sender, settings.Value("recipient_delimiter"))
                                   : nullptr;
   if (found == nullptr) found = table.Find({LowerAscii(hop.host), LowerAscii(hop.text)}, {});
-  if (found == nullptr && passwords.has_host_names && !hop.is_host && !hop.host.empty()) {
+  if (found == nullptr && passwords.has_host_names && !hop.is_host) {
+    const std::string whose =
+        hop.host.empty() ? "for mail without a next hop" : format("of the next hop {}", hop.host);
     context_.notes.NotPossible(
         settings.At(kPasswordMaps),
-        format("if an MX host of the next hop {} has an entry, its login is not used: name that "
+        format("if an MX host {} has an entry, its login is not used: name that "
                "host in brackets in the route, and add `login`",
-               hop.host));
+               whose));
   }
   if (found == nullptr) return nullptr;
   used_.insert(found);
