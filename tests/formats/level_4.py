@@ -6,6 +6,7 @@ it saves its statistics. The ports are stored, so they are fixed. That needs sam
 
 import contextlib
 import dataclasses
+import datetime
 import json
 import pathlib
 import re
@@ -355,6 +356,9 @@ def junk_is_selected_by_its_kind(world):
 def the_refusing_primary_gets_its_mail_after_the_repair(world):
     shown = world.node.cli("hosted", "show", "forgotten.test").stdout
     expect("refusing" in shown and "Relay access denied" in shown, shown)
+    state = json.loads(world.node.cli("hosted", "show", "forgotten.test", "--output", "json").stdout)["state"]
+    since = datetime.datetime.fromisoformat(state["down_since"])
+    expect(since.timestamp() < world.old.made - 1, f"the stored refusal was lost, and detected again at {since}")
     world.wrong_primary.answers.clear()
     wait_until(lambda: FORGOTTEN in world.wrong_primary.delivered(), SECONDS, "the waiting message")
 
