@@ -34,7 +34,7 @@ NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
 CLOSED_PORT = "trusted clients refused on the submission port"
 EXTENSION = "extensions accepted where there is a recipient list"
 ONLY_UNTRUSTED = "refuses only untrusted clients|accepts no untrusted clients"
-OTHER_LOGIN = "own login is used|its login is not used|login needs a host"
+OTHER_LOGIN = "own login is used|no route names this host|MX host of the next hop|login needs a host"
 
 
 @dataclasses.dataclass(frozen=True)
