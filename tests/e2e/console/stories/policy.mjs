@@ -35,8 +35,13 @@ export const stories = {
     await page.getByLabel("Policy text").press("Control+End");
     await page.keyboard.insertText('\ndestinations { destination: "mine.example" connections_m');
     await page.locator(".cm-lintRange-error").waitFor();
+    // Typing has opened the list. An open list ignores clicks while Ctrl+Space refreshes it.
+    const option = page.getByRole("option", { name: /^connections_max/ });
+    await option.waitFor();
+    await page.keyboard.press("Escape");
+    await option.waitFor({ state: "hidden" });
     await page.keyboard.press("Control+Space");
-    await user.click(page.getByRole("option", { name: /^connections_max/ }));
+    await user.click(option);
     await page.keyboard.insertText("2 }");
     await user.sees(/^Valid$/);
 
