@@ -112,8 +112,11 @@ export class User {
     return this.page.getByRole("navigation", { name: "Main" });
   }
 
+  /** Returns when the previous page is gone: it may have the same rows and buttons. */
   async go(title) {
     await this.click(title, this.sidebar);
+    const current = this.page.locator('nav li > a[aria-current="page"]', { hasText: title });
+    await current.waitFor({ state: "attached" });
   }
 
   async fill(label, text) {
