@@ -73,7 +73,7 @@ const PostfixSecret* PostfixLogins::Find(const PostfixSettings& settings, const 
     context_.notes.NotPossible(
         settings.At(kPasswordMaps),
         format("if an MX host {} has an entry, its login is not used: name that "
-               "host in brackets in the route, and add `login`",
+               "host in brackets in a route for its domains, and add `login`",
                whose));
   }
   if (found == nullptr) return nullptr;
