@@ -17,7 +17,9 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kLookInterval = absl::Seconds(1);
+// Each use checks the file, with one stat(). With any delay, `secret renew` right after a rotation
+// would encrypt with the old key, which the operator then deletes.
+constexpr absl::Duration kLookInterval = absl::ZeroDuration();
 // Copying over the file truncates it first, and it may be read at that moment.
 constexpr absl::Duration kKeptFor = absl::Seconds(3);
 constexpr char kFormat = 1;

@@ -10,7 +10,7 @@
 // A sealed value identifies its key, and can be opened only under the name it was sealed for.
 // The cipher is AES-256-GCM, with a new nonce for each value.
 //
-// Threads: thread-safe. A changed file takes effect within a second, an empty one after a few.
+// Threads: thread-safe. A changed file takes effect at once, an empty one after a few seconds.
 // Errors:  kFailedPrecondition: a key is missing; the message says what to do. kDataLoss: the value
 //          is damaged, or was sealed for another name.
 #pragma once

@@ -23,7 +23,6 @@ class SecretKeysTest : public ::testing::Test {
   void Write(const std::string& text) {
     std::ofstream(path_ + ".new") << text;
     std::filesystem::rename(path_ + ".new", path_);
-    clock_.Advance(absl::Seconds(2));
   }
 
   std::string directory_;

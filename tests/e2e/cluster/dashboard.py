@@ -43,13 +43,14 @@ def who_may_look(cluster: cluster_module.Cluster, key_file: pathlib.Path) -> str
     unknown = first.cli("policy", "apply", "-", input_text=policy + LOGIN, check=False)
     expect("there is no secret `page`" in unknown.stderr, unknown.stderr)
     first.cli("secret", "key", "create", "--file", str(key_file))
-    wait_until(lambda: first.cli("secret", "set", "page", input_text="hush", check=False).returncode == 0, SECONDS,
-               "the key is read")
+    first.cli("secret", "set", "page", input_text="hush")
     first.cli("policy", "apply", "-", input_text=policy + LOGIN)
     secret = first.cli_json("secret", "list")["secrets"][0]
     expect_equal(secret["used_by"], ["page_login"], "who uses the secret")
-    wait_until(lambda: ask(second)[0] == 401, SECONDS, lambda: f"it wants a login: {ask(second)}")
-    expect_equal(ask(third, "ops:hush", "192.0.2.2")[0], 200, "with the login")
+    wait_until(lambda: all(ask(node)[0] == 401 for node in cluster.nodes), SECONDS,
+               lambda: f"each node wants a login: {[ask(node) for node in cluster.nodes]}")
+    code, answer = ask(third, "ops:hush", "192.0.2.2")
+    expect(code == 200, f"with the login: {code} {answer}")
     for _ in range(5):
         expect_equal(ask(second, "ops:guess")[0], 401, "with a guess")
     expect_equal(ask(second, "ops:hush")[0], 429, "after five guesses")

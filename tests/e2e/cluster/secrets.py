@@ -41,8 +41,7 @@ def every_node_has_what_one_was_told(cluster: cluster_module.Cluster) -> str:
     for node in cluster.nodes[1:]:
         shutil.copy(key_of(first), key_of(node))
     # As an editor saves it on Windows.
-    cases.wait_until(lambda: first.cli("secret", "set", "ses", check=False,
-                                       input_text=f"\ufeff{MARKER}\r\n").returncode == 0, 10, "the key is read")
+    first.cli("secret", "set", "ses", input_text=f"\ufeff{MARKER}\r\n")
     cluster.nodes[1].cli("secret", "set", "m365", "--expires", "2099-11-30", input_text=MARKER + "-2")
     cases.wait_until(lambda: all(set(secrets_of(node)) == {"ses", "m365"} for node in cluster.nodes), 10,
                      lambda: f"two secrets on each node: {[secrets_of(node) for node in cluster.nodes]}")
@@ -95,11 +94,6 @@ def a_new_key_takes_over(cluster: cluster_module.Cluster) -> str:
     both = key_of(first).read_text(encoding="ascii")
     keys = [line for line in both.splitlines() if not line.startswith("#")]
     cases.expect_equal(len(keys), 2, "keys in the file")
-    # Without the old key nothing can be read yet: so it shows which file the node has seen.
-    for text, readable in ((keys[0] + "\n", False), (both, True)):
-        key_of(first).write_text(text, encoding="ascii")
-        cases.wait_until(lambda wanted=readable: wanted != any(one["problem"] for one in secrets_of(first).values()),
-                         10, f"the changed file is read; all readable: {readable}")
     for node in cluster.nodes[1:]:
         shutil.copy(key_of(first), key_of(node))
     before = secrets_of(first)["ses"]

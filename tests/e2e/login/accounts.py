@@ -147,8 +147,7 @@ def main():
         node.start()
         counter.run("a link works once without a secrets key", a_link_works_once_without_a_secrets_key, node)
         tools.create_secrets_key(node.directory / "secrets.key")
-        add = ("admin", "add", "first", "--role", "viewer", "--no-password")
-        wait_until(lambda: node.cli(*add, check=False).returncode == 0, 30, "the node reads the key", poll=0.5)
+        node.cli("admin", "add", "first", "--role", "viewer", "--no-password")
         for case in (an_invitation_survives_mistakes_and_works_once, changes_reach_sessions_and_tokens,
                      wrong_arguments_are_explained, the_policy_can_require_totp, failures_are_throttled,
                      accounts_survive_key_rotation_and_a_restore):
