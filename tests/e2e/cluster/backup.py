@@ -198,7 +198,6 @@ def a_restore_that_was_killed_is_finished(world: World) -> str:
     """The node ends as soon as another one has heard of the first part; another node goes on with the rest."""
     first, second, _ = world.new.nodes
     look, restore = guided(world, "restore")
-    wait_until(lambda: first.cli(*look, check=False).returncode == 0, 10, "the changed key file is read")
     would = first.cli(*look).stdout
     # Both clusters began with the same first version.
     expect(f"version {VERSIONS}, and {VERSIONS - 2} earlier" in would and "192.0.2.7" in would, would)
