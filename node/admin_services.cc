@@ -299,7 +299,8 @@ void AdminServices::AddBackups() {
 }
 
 void AdminServices::AddServices() {
-  services_.push_back(MakeSecretService({node_->records, state_.policy, clock_}));
+  services_.push_back(
+      MakeSecretService({node_->records, state_.policy, node_->cluster.beats(), clock_}));
   services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_,
                                        node_->relay.actions()));
   services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));

@@ -141,9 +141,30 @@ class SecretService final : public admin::Secrets::Service {
         call.deadline);
   }
 
+  // A node that missed a rotation would re-encrypt with the key that is about to be deleted.
+  absl::Status CheckNoPeerHasNewerKey() const {
+    // The table also keeps the last heartbeat of stopped and removed nodes.
+    constexpr absl::Duration kHeartbeatAgeMax = absl::Minutes(1);
+    const std::vector<std::string> own = parts_.records.KeyIds();
+    if (own.empty()) return absl::OkStatus();
+    for (const auto& [peer, last] : parts_.beats.All()) {
+      if (parts_.clock.SinceBoot() - last.heard > kHeartbeatAgeMax) continue;
+      const auto& ids = last.beat.secrets_key_ids();  // Newest first, like `own`.
+      if (std::count(ids.begin(), ids.end(), own[0]) > 0 &&
+          std::count(own.begin(), own.end(), ids[0]) == 0) {
+        return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                          "node {} has a newer secrets key than this node: copy its key file to "
+                          "every node, and repeat the command",
+                          peer.value());
+      }
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest& request,
                      admin::SecretRenewResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    HOLDFAST_RETURN_IF_ERROR(CheckNoPeerHasNewerKey());
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::vector<RecordEdit> edits;
     size_t bytes = 0;

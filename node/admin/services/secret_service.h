@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/peers/beat_table.h"
 #include "node/replication/records/record_store.h"
 
 namespace grpc {
@@ -18,6 +19,7 @@ namespace holdfast::node {
 struct SecretServiceParts {
   RecordStore& records;
   const PolicyHolder& policy;
+  const BeatTable& beats;
   const Clock& clock;
 };
 

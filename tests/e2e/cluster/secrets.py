@@ -94,6 +94,9 @@ def a_new_key_takes_over(cluster: cluster_module.Cluster) -> str:
     both = key_of(first).read_text(encoding="ascii")
     keys = [line for line in both.splitlines() if not line.startswith("#")]
     cases.expect_equal(len(keys), 2, "keys in the file")
+    # It learns of the new key with the next heartbeat.
+    cases.wait_until(lambda: "node 1 has a newer secrets key" in last.cli("secret", "renew", check=False).stderr, 20,
+                     "a node without the new key refuses to re-encrypt", poll=0.3)
     for node in cluster.nodes[1:]:
         shutil.copy(key_of(first), key_of(node))
     before = secrets_of(first)["ses"]
@@ -120,6 +123,7 @@ def a_node_without_the_key_takes_no_mail(cluster: cluster_module.Cluster) -> str
     cases.expect("can't read the cluster's secrets" in node.status()["not_ready_reason"], str(node.status()))
     why = " ".join(node.status()["warnings"])
     cases.expect("copy the file from another node" in why, why)
+    cases.expect("no secrets key" in secrets_of(node)["ses"]["problem"], str(secrets_of(node)))
     other = cluster.nodes[0].status()
     cases.expect(other["ready"], f"another one takes no mail either: {other.get('not_ready_reason')}")
     key_of(node).write_bytes(kept)
