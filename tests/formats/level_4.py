@@ -127,7 +127,7 @@ def _rcpt(node, sender, recipient, *options):
         return client.rcpt(recipient)[0]
 
 
-def _wait_output(node, command, pattern):
+def wait_output(node, command, pattern):
     def output():
         return node.cli(*command.split(), check=False).stdout
     wait_until(lambda: re.search(pattern, output()), SECONDS, lambda: f"`{pattern}` in: {output()}", poll=0.2)
@@ -163,14 +163,14 @@ def _fill_hosted(world):
     node = world.node
     with _primary():
         node.cli("hosted", "add", level_3.HOSTED, "--primary", f"[127.0.0.1]:{PRIMARY_PORT}", "--profile", "sample")
-        _wait_output(node, f"hosted show {level_3.HOSTED}", "messages over 100000 bytes")
+        wait_output(node, f"hosted show {level_3.HOSTED}", "messages over 100000 bytes")
     node.cli("recipients", "load", "-", input_text=QUARANTINED + "\n")
     expect_equal(_rcpt(node, "a@spam.test", QUARANTINED), 550, "the reply of the inbound check")
     node.apply_policy(policy_extra=POLICY + QUARANTINE)
     with level_3.connect(node) as client:
         client.sendmail(level_3.SENDER, QUARANTINED, b"Subject: quarantined\r\n\r\n" + _body(QUARANTINED))
     node.apply_policy()
-    _wait_output(node, "kept list --quarantined", QUARANTINED)
+    wait_output(node, "kept list --quarantined", QUARANTINED)
 
 
 def _fill_refusals(world):
@@ -184,38 +184,38 @@ def _fill_refusals(world):
             for recipient in (SPAM, NEVER_KNOWN, FORGOTTEN):
                 client.sendmail(level_3.SENDER, recipient, b"Subject: refused\r\n\r\n" + _body(recipient))
         for recipient in (SPAM, NEVER_KNOWN):
-            _wait_output(node, f"kept list --failed --recipient {recipient}", "bounced +withheld")
-    _wait_output(node, "hosted show forgotten.test", "refusing")
+            wait_output(node, f"kept list --failed --recipient {recipient}", "bounced +withheld")
+    wait_output(node, "hosted show forgotten.test", "refusing")
 
 
 def _fill_rare_dead_letters(world):
     node = world.node
     held = _send(node, HELD)
-    _wait_output(node, f"queue show {held}", "451")
+    wait_output(node, f"queue show {held}", "451")
     node.cli("queue", "hold", held, "--reason", "held in a sample")
     node.cli("queue", "remove", held, "--reason", "a sample")
     for domain in ("declined.test", "redirected.test"):
         world.receiver.refuse(domain, "554 5.6.0 Malformed message")
     with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS) as client:
         client.sendmail(SENDER, DECLINED, b"Subject: no DSN\r\n\r\n" + _body(DECLINED), rcpt_options=["NOTIFY=NEVER"])
-    _wait_output(node, "kept list --failed --domain declined.test", "bounced +declined")
+    wait_output(node, "kept list --failed --domain declined.test", "bounced +declined")
     redirected = _send(node, REDIRECTED, "")
-    _wait_output(node, f"kept list {redirected}", "bounced")
+    wait_output(node, f"kept list {redirected}", "bounced")
     node.cli("redeliver", redirected, "--deliver-to", "deputy@office.test", "--reason", "a sample")
-    _wait_output(node, f"kept list {redirected}", r"redirected\s")
+    wait_output(node, f"kept list {redirected}", r"redirected\s")
 
 
 def _fill_dead_letters(world):
     node = world.node
     removed = _send(node, REMOVED)
-    _wait_output(node, f"queue show {removed}", "451")
+    wait_output(node, f"queue show {removed}", "451")
     node.cli("queue", "remove", removed, "--reason", "a sample")
     for recipient, (sender, reply, outcome, dsn) in FAILURES.items():
         world.receiver.refuse(recipient.partition("@")[2], reply)
         queue_id = _send(node, recipient, sender)
-        _wait_output(node, f"kept list {queue_id}", f"{outcome} +{dsn}")
+        wait_output(node, f"kept list {queue_id}", f"{outcome} +{dsn}")
     world.state["job"] = node.cli_json("redeliver", queue_id)["job"]
-    _wait_output(node, "kept jobs", "done with failures")
+    wait_output(node, "kept jobs", "done with failures")
     _wait_digest(world, _send(node, "reject@last.test", ""))
 
 
@@ -242,7 +242,7 @@ def _fill_pause(world):
     for recipient in ROUTED:
         _send(world.node, recipient)
     world.state["pauses"] = wait_until(lambda: _pauses(world.node), SECONDS, "a pause of the next hop", poll=0.2)
-    _wait_output(world.node, "events --since 1h --types action_began", "next_hop_pause")
+    wait_output(world.node, "events --since 1h --types action_began", "next_hop_pause")
 
 
 def make(release):
@@ -303,7 +303,7 @@ def opt_outs_stop_all_bulk_streams(world):
     level_3.unsubscribe(node, "reader", link)
     for name in ("reader", "gone"):
         queue_id = _send(node, f"{name}@people.test", fields="X-Holdfast-Stream: offers\r\n")
-        _wait_output(node, f"trace {queue_id}", "suppressed")
+        wait_output(node, f"trace {queue_id}", "suppressed")
 
 
 def the_export_is_not_imported_twice(world):
@@ -323,7 +323,7 @@ def a_trial_ends_the_automatic_pause(world):
         node.cli("queue", "retry", "--destination", ".routed.test", check=False)
         return sorted(world.wrong_hop.delivered()) == sorted(ROUTED)
     wait_until(delivered, SECONDS, lambda: node.cli("action", "list").stdout, poll=0.5)
-    _wait_output(node, "events --since 1h --types action_ended", "next_hop_pause")
+    wait_output(node, "events --since 1h --types action_ended", "next_hop_pause")
 
 
 def only_a_new_failure_causes_a_digest(world):
@@ -333,12 +333,12 @@ def only_a_new_failure_causes_a_digest(world):
 def dead_letters_are_redelivered(world):
     node = world.node
     node.cli("queue", "retry", "--destination", "back.test")
-    _wait_output(node, "kept list --failed --domain pending.test", "bounced +delivered")
+    wait_output(node, "kept list --failed --domain pending.test", "bounced +delivered")
     node.cli("redeliver", "--job", world.state["job"])
     node.cli("redeliver", "--failed", "--include", "told", "--domain",
              "told.test,pending.test,expired.test,untold.test,declined.test,redirected.test")
     node.cli("redeliver", "--removed")
-    _wait_output(node, "queue list --state held", "held in a sample")
+    wait_output(node, "queue list --state held", "held in a sample")
     node.cli("queue", "release", "--recipient", HELD)
     for recipient in (*FAILURES, REMOVED, HELD, DECLINED, REDIRECTED):
         _expect_delivered(world.receiver, recipient)

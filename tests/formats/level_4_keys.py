@@ -16,6 +16,7 @@ import shutil
 import smtplib
 import threading
 
+import acme_proxy
 import certs
 import dns_responder
 import emails
@@ -66,7 +67,7 @@ def _posts_to(world, port):
             server.shutdown()
 
 
-def _presented(node, name):
+def presented(node, name):
     with contextlib.closing(smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS)) as client:
         client.ehlo()
         expect_equal(client.docmd("STARTTLS")[0], 220, "the reply to STARTTLS")
@@ -74,17 +75,17 @@ def _presented(node, name):
             return hashlib.sha256(tls.getpeercert(True)).hexdigest()
 
 
-def _acme_states(node):
+def acme_states(node):
     status = json.loads(node.cli("--output", "json", "acme", "status", check=False).stdout)
     return {one["name"]: one["state"] for one in status["names"]}
 
 
 def _wait_acme_states(node):
-    wait_until(lambda: _acme_states(node) == {ORDERED: "VALID", FAILING: "FAILED"}, SECONDS,
-               lambda: f"the orders: {_acme_states(node)}", poll=0.2)
+    wait_until(lambda: acme_states(node) == {ORDERED: "VALID", FAILING: "FAILED"}, SECONDS,
+               lambda: f"the orders: {acme_states(node)}", poll=0.2)
 
 
-def _thumbprint():
+def thumbprint():
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", CHALLENGE_PORT, timeout=SECONDS)) as connection:
         connection.request("GET", "/.well-known/acme-challenge/" + "t" * 43)
         return connection.getresponse().read().decode().partition(".")[2]
@@ -110,10 +111,10 @@ def fill_certificates(world):
         _wait_acme_states(node)
     for path in (ca.authority, ca.key):
         shutil.copy(path, site.files)
-    wait_until(lambda: len({_presented(node, name) for name in (IMPORTED, ORDERED, "localhost")}) == 3, SECONDS,
+    wait_until(lambda: len({presented(node, name) for name in (IMPORTED, ORDERED, "localhost")}) == 3, SECONDS,
                "each name has its own certificate")
-    state.update(certificates={name: _presented(node, name) for name in (IMPORTED, ORDERED)},
-                 ca_port=int(ca.address.partition(":")[2]), thumbprint=_thumbprint())
+    state.update(certificates={name: presented(node, name) for name in (IMPORTED, ORDERED)},
+                 ca_port=int(ca.address.partition(":")[2]), thumbprint=thumbprint())
 
 
 def fill_webhook(world):
@@ -141,7 +142,7 @@ def fill_accounts(world):
 def expect_certificates_and_login(world, node):
     state = world.state
     for name, digest in state["certificates"].items():
-        wait_until(lambda: _presented(node, name) == digest, SECONDS, f"the certificate of {name}", poll=0.2)
+        wait_until(lambda: presented(node, name) == digest, SECONDS, f"the certificate of {name}", poll=0.2)
     expect_equal(_visit(node, Authorization=f"Bearer {state['token']}").role(), "HELPDESK", "the token's role")
     answer = _visit(node).log_in("anna", password=state["password"], code=_totp(state["totp_secret"], world.now() + 29))
     expect_equal(answer["session"]["role"], "HELPDESK", "the new session's role")
@@ -158,13 +159,12 @@ def accounts_and_certificates_work(world):
 
 def acme_continues_with_its_account(world):
     _wait_acme_states(world.node)
-    expect_equal(_thumbprint(), world.state["thumbprint"], "the answer to a challenge")
+    expect_equal(thumbprint(), world.state["thumbprint"], "the answer to a challenge")
     with _posts_to(world, world.state["ca_port"]) as posts:
         world.node.cli("acme", "renew", ORDERED)
         _, body = wait_until(lambda: posts, SECONDS, "a request to the CA")[0]
-    key = json.loads(base64.urlsafe_b64decode(json.loads(body)["protected"] + "=="))["jwk"]
-    digest = hashlib.sha256(json.dumps(key, sort_keys=True, separators=(",", ":")).encode()).digest()
-    expect_equal(base64.urlsafe_b64encode(digest).decode().rstrip("="), world.state["thumbprint"], "the request's key")
+    key = json.loads(acme_proxy.decode(json.loads(body)["protected"]))["jwk"]
+    expect_equal(acme_proxy.thumbprint(key), world.state["thumbprint"], "the request's key")
 
 
 def the_webhook_authenticates_and_signs_with_both_secrets(world):

@@ -18,6 +18,7 @@ import cluster as cluster_module
 import credentials
 import delivery_state
 import harness
+import interrupted_work
 import level_3
 import level_4
 import make_sample
@@ -219,7 +220,8 @@ def main():
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
-    for suffix, level, module in (("delivery", 3, delivery_state), ("level4", 4, level_4)):
+    for suffix, level, module in (("delivery", 3, delivery_state), ("level4", 4, level_4),
+                                  ("interrupted", 4, interrupted_work)):
         for name in (f"{name}-{suffix}" for name, release in released.RELEASES.items() if release.level >= level):
             if only not in name:
                 continue

@@ -5,7 +5,8 @@ with what must still be there. Its policy routes all mail to a port on which not
 
 From feature level 2 on the archive also has the folder `files`: the secrets key and a backup, and for a single node a
 bundle and a `sendmail` spool (side_files.py). All keys and passwords in it were made for the sample.
-level_3.py adds the state of that level. delivery_state.py and level_4.py make samples of their own.
+level_3.py adds the state of that level. delivery_state.py, level_4.py and interrupted_work.py make samples of their
+own.
 """
 
 import contextlib

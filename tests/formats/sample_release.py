@@ -11,6 +11,7 @@ import os
 
 import delivery_state
 import interface_list
+import interrupted_work
 import level_4
 import make_sample
 import released
@@ -39,6 +40,8 @@ def main() -> None:
         delivery_state.make(release)
     if missing("level4.json") and released.RELEASES[release].level >= 4:
         level_4.make(release)
+    if missing("interrupted.json") and released.RELEASES[release].level >= 4:
+        interrupted_work.make(release)
     for path in sorted(sample.FOLDER.glob(f"{release}-*")):
         print(f"{path.name}: {path.stat().st_size} bytes")
 

@@ -4,16 +4,15 @@ import contextlib
 import dataclasses
 import email.utils
 import http.client
-import http.server
 import pathlib
 import smtplib
 import ssl
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
+import acme_proxy
 import cases
 import certs
 import cluster as cluster_module
@@ -26,58 +25,6 @@ from cases import expect, expect_equal, wait_until
 SHARED, LATE = "relay.test", "late.test"
 HOSTS = ["node1.test", "node2.test", "node3.test"]
 FAILING = "holdfast_acme_names_failing"
-
-
-class Forward(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self):
-        front = self.server
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        answer = front.fault(self.path)
-        if not answer:
-            with contextlib.closing(http.client.HTTPSConnection(front.target, context=front.context)) as ca:
-                ca.request(self.command, self.path, body or None, dict(self.headers))
-                got = ca.getresponse()
-                answer = got.status, {name: got.headers[name] for name in ("Location", "Replay-Nonce", "Content-Type")
-                                      if name in got.headers}, got.read()
-        code, headers, content = answer
-        front.requests.append((time.time(), self.path, code, content))
-        self.send_response(code)
-        for name, value in {**headers, "Content-Length": len(content)}.items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(content)
-
-    do_GET = do_POST
-
-    def log_message(self, *_):
-        pass
-
-
-class Front(http.server.ThreadingHTTPServer):
-    """`fault(path)` may return (code, headers, body) instead of Pebble's response."""
-
-    def __init__(self, folder, ca):
-        super().__init__(("127.0.0.1", 0), Forward)
-        self.authority, key = certs.self_signed(folder)
-        self.socket = certs.server_context(self.authority, key).wrap_socket(
-            self.socket, server_side=True, do_handshake_on_connect=False)
-        self.directory = f"https://localhost:{self.server_port}/dir"
-        self.forward_to(ca)
-        self.fault, self.requests = lambda _: None, []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def forward_to(self, ca):
-        self.target, self.context = ca.address, ssl.create_default_context(cafile=ca.authority)
-
-    def handle_error(self, *arguments):
-        if not isinstance(sys.exc_info()[1], OSError):  # Nodes are killed, or distrust the certificate.
-            super().handle_error(*arguments)
-
-    def orders(self):
-        return sum(1 for _, path, code, _ in self.requests if (path, code) == ("/order-plz", 201))
 
 
 class Nodes(cluster_module.Cluster):
@@ -101,7 +48,7 @@ class World:
     folder: pathlib.Path
     cluster: Nodes
     ca: pebble.Pebble
-    front: Front
+    front: acme_proxy.Proxy
     dns: str
 
     @property
@@ -278,7 +225,8 @@ def main():
         with Nodes(folder / "secrets.key") as cluster, pebble.Pebble(folder, cluster.challenge_port, dns) as ca:
             cluster.nodes[0].cli("secret", "key", "create", "--file", str(folder / "secrets.key"))
             cluster.start()
-            world = World(folder, cluster, ca, Front(folder, ca), dns)
+            world = World(folder, cluster, ca, acme_proxy.Proxy(*certs.self_signed(folder)), dns)
+            world.front.forward_to(ca)
             for name, case in [
                     ("settings that cannot work are refused", bad_settings),
                     ("a bad name, and a leader that cannot reach the CA, block no other name", first_orders),
