@@ -148,7 +148,7 @@ class MixedWorld(World):
     def add_api(self, node):
         super().add_api(node)
         if node is self.nodes[-1]:
-            node.program = upgrades.RELEASED
+            node.program = upgrades.LEVEL_3
 
 
 def an_upgrade():

@@ -23,7 +23,7 @@ MESSAGES = 5
 class Level3Cluster(cluster_module.Cluster):
     def make_node(self, options):
         node = super().make_node(options)
-        node.program = upgrades.RELEASED
+        node.program = upgrades.LEVEL_3
         return node
 
 

@@ -13,7 +13,7 @@ import cluster as cluster_module
 import cluster_world
 import harness
 import sink as sink_module
-from upgrades import (LEVELS, OLD, PREVIOUS, READY_SECONDS, RELEASED, TODAY, hear_each_other, raise_level, raised_by,
+from upgrades import (LEVEL_3, LEVELS, OLD, PREVIOUS, READY_SECONDS, TODAY, hear_each_other, raise_level, raised_by,
                       start_upgraded, wait_level, wait_whole)
 
 REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
@@ -124,7 +124,7 @@ def the_level_is_raised_under_load(world):
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 runs version", "--to", "5")
+    refuses(world.node(1), "node 1 runs version", "--to", "6")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 
@@ -189,7 +189,7 @@ def a_plain_raise_stops_at_the_oldest_build(world):
     restart_with(PREVIOUS)
     refuses(asked, "the cluster is at feature level 2 already", "--unreleased")
     refuses(asked, "supports feature levels 1 to 2: install a build that supports 3", "--to", "3", "--unreleased")
-    restart_with(RELEASED)
+    restart_with(LEVEL_3)
     loads = cluster_world.Loads("newest", cluster.nodes)
     loads.wait_for(10)
     answer = json.loads(raised_by(asked, "--output", "json").stdout)
@@ -208,17 +208,21 @@ def a_plain_raise_stops_at_the_oldest_build(world):
     return f"{result.line()}; equal replicas: {equal}"
 
 
-def the_newest_level_needs_no_flag(world):
+def only_the_unreleased_level_needs_a_flag(world):
     asked, node = world.node(1), world.node(3)
-    node.program = RELEASED
+    node.program = LEVEL_3
     node.start()
     refuses(asked, "supports feature levels 1 to 3: install a build that supports 4", "--to", "4", "--unreleased")
     cases.expect_equal(node.terminate(), 0, "exit code of the stop")
     node.program = TODAY
     node.start()
-    cases.wait_until(lambda: hear_each_other(world.cluster, 3, 4), 20, lambda: f"{world.cluster.status(asked)}")
+    cases.wait_until(lambda: hear_each_other(world.cluster, 3, LEVELS[TODAY]), 20,
+                     lambda: f"{world.cluster.status(asked)}")
     raised_by(asked)
     wait_level(world.cluster, 4)
+    refuses(asked, "feature level 5 is not released yet")
+    raised_by(asked, "--unreleased")
+    wait_level(world.cluster, 5)
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
@@ -329,7 +333,7 @@ def main():
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
             counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world)
-            counter.run("the newest level needs no flag", the_newest_level_needs_no_flag, world)
+            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world)
             if counter.failed:
                 cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",

@@ -5,9 +5,10 @@ import harness
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
-RELEASED = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
-TODAY = "node/holdfastd"  # Levels 1 to 4.
-LEVELS = {OLD: 1, PREVIOUS: 2, RELEASED: 3, TODAY: harness.NEWEST_LEVEL}
+LEVEL_3 = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
+LEVEL_4 = "node/holdfastd_level4"  # Levels 1 to 4, like release 0.4.0.
+TODAY = "node/holdfastd"
+LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, TODAY: harness.NEWEST_LEVEL}
 READY_SECONDS = 60
 
 
