@@ -1,6 +1,5 @@
 #include "node/admin_services.h"
 
-#include <set>
 #include <utility>
 
 #include "base/log.h"
@@ -275,7 +274,8 @@ void AdminServices::AddAccounts() {
   const std::string& cluster_id = node_->peers.cluster_id();
   const auto sessions = std::make_shared<ConsoleSessions>(ConsoleSessions::Parts{
       node_->records, node_->secret_keys, clock_, settings_.console.value_or(ConsoleSettings()),
-      cluster_id.empty() ? settings_.hostname : cluster_id, settings_.node_id, requires_totp});
+      cluster_id.empty() ? settings_.hostname : cluster_id, settings_.node_id, requires_totp,
+      [this] { return state_.health.removed(); }});
   authenticate_web_ = [sessions](const WebRequest& request) {
     return sessions->Authenticate(request);
   };
@@ -334,11 +334,8 @@ void AdminServices::AddServices() {
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {
   return [this](const AdminCaller& caller, std::string_view path) {
-    std::set<NodeId> removed;
-    for (const NodeRow& row : node_->relay.cluster().nodes()) {
-      if (row.removed) removed.insert(row.node);
-    }
-    return Authorize(caller, path, *state_.records.Current(), removed);
+    return Authorize(caller, path, *state_.records.Current(),
+                     RemovedNodes(node_->relay.cluster().nodes()), state_.health.removed());
   };
 }
 

@@ -63,7 +63,7 @@ Node::Impl::Impl(const NodeSettings& settings, const Clock& clock, LevelRange le
       process_(std::move(process)),
       state_(settings_, kQueueGroupsDefault, levels, EndForForeignLevel),
       secret_keys_(settings_.secrets_key_file, clock),
-      logins_(state_.records, secret_keys_, clock),
+      logins_(state_.records, secret_keys_, clock, [this] { return state_.health.removed(); }),
       tokens_(clock, records_, [this] { return room_.nodes().size(); }),
       io_(settings.sessions.io_threads),
       certificates_({settings_, state_.records, secret_keys_, state_.policy, clock,

@@ -7,6 +7,7 @@
 // Lifetime: outlives every session and exchange.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,6 +33,9 @@ struct LoginStep {
   std::string user;                      // 235: the client is authenticated as this user.
   std::optional<Reply> refusal;          // The exchange has failed.
   std::string failed_user = {};          // With `refusal`: the user that was named, if it exists.
+  // With `user`, optional: whether the same credentials would still be accepted. It is asked before
+  // each transaction and before its content, on the session's thread.
+  std::function<bool()> is_valid = nullptr;
 };
 
 class LoginExchange {

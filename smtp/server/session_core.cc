@@ -145,6 +145,11 @@ void SessionCore::OnLine() {
 }
 
 void SessionCore::Dispatch(const CommandLine& command) {
+  const bool sends =
+      command.verb == Verb::kMail || command.verb == Verb::kData || command.verb == Verb::kBdat;
+  if (sends && login_is_valid_ && !login_is_valid_()) {
+    return CloseWith421({4, 7, 0}, "Your credentials have changed; authenticate again");
+  }
   switch (command.verb) {
     case Verb::kEhlo:
     case Verb::kHelo:
@@ -260,6 +265,7 @@ void SessionCore::OnTls(const SessionTls& tls, ChannelBindings bindings) {
   client_.ehlo_name.clear();
   client_.esmtp = false;
   client_.auth_user.clear();
+  login_is_valid_ = nullptr;
   bindings_ = std::move(bindings);
 }
 

@@ -247,6 +247,7 @@ class SessionCore {
   std::optional<Transaction> transaction_;
   ChannelBindings bindings_;
   std::unique_ptr<LoginExchange> login_;  // The next line belongs to it.
+  std::function<bool()> login_is_valid_;  // See LoginStep::is_valid.
   bool login_failed_ = false;             // And no other was tried with success since.
   std::string failed_user_;               // While a failed login is reported.
 

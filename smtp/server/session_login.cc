@@ -101,6 +101,7 @@ void SessionCore::OnStep(const LoginStep& step) {
     return failed_user_.clear();
   }
   client_.auth_user = step.user;
+  login_is_valid_ = step.is_valid;
   Say(Reply(235, {2, 7, 0}, "Authentication successful"));
 }
 

@@ -57,6 +57,7 @@ READ_PAST = {
     "holdfast.peer_call.Fitness: field 20": "stalled replication: an older node follows `recovering`",
     "holdfast.peer_call.Fitness: field 22": "the backoff after it: the same",
     "holdfast.peer_call.Fitness: field 30": "a damaged store, for `cluster status` of other nodes",
+    "holdfast.peer_call.Propose: field 4": "the version of the caller's account: an older leader does not check it",
     "holdfast.peer_call.Member: field 5": "a stalled replica, for `cluster status` of other nodes",
 }
 

@@ -44,7 +44,7 @@ class SessionService final : public admin::Sessions::Service {
   }
   grpc::Status SessionLogin(grpc::ServerContext* context, const admin::SessionLoginRequest* request,
                             admin::SessionLoginResponse* response) override {
-    return OverHttp(*context, response, [&](WebCall& web) {
+    return ForLogin(*context, response, [&](WebCall& web) {
       return request->link_token().empty() ? Login(web, *request, response)
                                            : LoginWithLink(web, request->link_token(), response);
     });
@@ -56,12 +56,12 @@ class SessionService final : public admin::Sessions::Service {
   grpc::Status InvitationShow(grpc::ServerContext* context,
                               const admin::InvitationShowRequest* request,
                               admin::InvitationShowResponse* response) override {
-    return OverHttp(*context, response, [&](WebCall&) { return Describe(*request, response); });
+    return ForLogin(*context, response, [&](WebCall&) { return Describe(*request, response); });
   }
   grpc::Status InvitationAccept(grpc::ServerContext* context,
                                 const admin::InvitationAcceptRequest* request,
                                 admin::InvitationAcceptResponse* response) override {
-    return OverHttp(*context, response,
+    return ForLogin(*context, response,
                     [&](WebCall& web) { return Accept(web, *request, response); });
   }
 
@@ -73,6 +73,12 @@ class SessionService final : public admin::Sessions::Service {
     if (const std::shared_ptr<WebCall> web = WebCallOf(context))
       return Answer(serve(*web), response);
     return ToGrpc(absl::FailedPreconditionError("this method is served only over HTTP"));
+  }
+
+  grpc::Status ForLogin(const grpc::ServerContext& context, google::protobuf::Message* response,
+                        const std::function<absl::Status(WebCall&)>& serve) const {
+    const absl::Status member = sessions_.CheckMember();
+    return member.ok() ? OverHttp(context, response, serve) : ToGrpc(member);
   }
 
   absl::StatusOr<ByteBudget::Reservation> TakeLoginSlot() {
@@ -104,11 +110,10 @@ class SessionService final : public admin::Sessions::Service {
   absl::Status Link(const grpc::ServerContext& context, const admin::SessionLinkRequest& request,
                     admin::SessionLinkResponse* response) {
     const AdminCall call = CallOf(context);
-    const admin::AccessRole role = RoleOf(context);
     ConsoleAddresses addresses = parts_.addresses;
     if (request.local()) addresses.console_url.clear();
     response->set_name(call.actor.substr(call.actor.find(':') + 1));
-    response->set_role(role == admin::MEMBER ? admin::OPERATOR : role);
+    response->set_role(call.role == admin::MEMBER ? admin::OPERATOR : call.role);
     const std::string token =
         sessions_.NewLink(response->name(), response->role(), AdmissionOf(context));
     *response->mutable_link() =

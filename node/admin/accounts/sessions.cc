@@ -59,7 +59,13 @@ ConsoleSessions::ConsoleSessions(Parts parts)
       seal_name_(format("console session of {}", parts_.cluster_id)),
       proxy_secret_(parts_.console.sso.value_or(SsoSettings()).secret_file, absl::Seconds(1)) {}
 
+absl::Status ConsoleSessions::CheckMember() const {
+  if (!parts_.is_removed()) return absl::OkStatus();
+  return absl::UnauthenticatedError("this node was removed from the cluster; use another node");
+}
+
 absl::StatusOr<ConsoleSession> ConsoleSessions::Identify(const WebRequest& request) {
+  HOLDFAST_RETURN_IF_ERROR(CheckMember());
   if (request.bearer_token) return ByToken(*request.bearer_token);
   const std::string link = CookieValue(request, CookieName(request, Cookie::kLink));
   if (auto session = ByLinkCookie(link)) return *std::move(session);

@@ -44,9 +44,12 @@ class ConsoleSessions {
     std::string cluster_id;  // For a node without a cluster, its hostname.
     NodeId node;
     std::function<bool()> requires_totp;
+    std::function<bool()> is_removed = [] { return false; };  // This node, from its cluster.
   };
   explicit ConsoleSessions(Parts parts);
 
+  // kUnauthenticated on a removed node, whose accounts and tokens are no longer kept current.
+  absl::Status CheckMember() const;
   // kNotFound: the request has no credentials. kUnauthenticated says why they were refused.
   absl::StatusOr<admin::ConsoleSession> Identify(const WebRequest& request);
   // A WebAuthenticator.

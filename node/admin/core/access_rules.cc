@@ -35,6 +35,13 @@ absl::StatusOr<admin::AccessRole> RequiredRole(std::string_view path) {
   return method->options().GetExtension(admin::role);
 }
 
+// `cluster remove` repeats its call until the node has left.
+bool IsAnsweredAfterRemoval(std::string_view path) {
+  return path.starts_with("/grpc.health.") || path == "/holdfast.admin.Admin/Status" ||
+         path == "/holdfast.admin.Admin/ClusterStatus" ||
+         path == "/holdfast.admin.Admin/ClusterRemove";
+}
+
 }  // namespace
 
 bool RoleIncludes(admin::AccessRole held, admin::AccessRole required) {
@@ -82,7 +89,8 @@ admin::AccessRole RoleOf(const AdminCaller& caller) {
 }
 
 absl::Status Authorize(const AdminCaller& caller, std::string_view path,
-                       const RecordSnapshot& records, const std::set<NodeId>& removed) {
+                       const RecordSnapshot& records, const std::set<NodeId>& removed,
+                       bool is_removed_here) {
   const std::string name = RevocationName(caller.common_name);
   if (records.Find(kRevocationKind, name) != nullptr) {
     return MakeStatus(absl::StatusCode::kPermissionDenied,
@@ -96,6 +104,9 @@ absl::Status Authorize(const AdminCaller& caller, std::string_view path,
                       peer->node.value());
   }
   HOLDFAST_ASSIGN_OR_RETURN(const admin::AccessRole required, RequiredRole(path));
+  if (is_removed_here && !IsAnsweredAfterRemoval(path)) {
+    return absl::UnavailableError("this node was removed from the cluster; use another node");
+  }
   return CheckRole(RoleOf(caller), required, path.substr(path.rfind('/') + 1),
                    "the certificate of " + name);
 }

@@ -16,9 +16,6 @@
 
 namespace holdfast::node {
 
-// Records of this kind have no value, and are named by RevocationName().
-inline constexpr std::string_view kRevocationKind = "revoked";
-
 struct AdminCaller {
   std::string common_name;
   std::vector<std::string> uris;
@@ -45,8 +42,10 @@ admin::AccessRole RoleOf(const AdminCaller& caller);
 
 // For the holder of a verified client certificate. kUnimplemented: there is no such method.
 // kPermissionDenied: the name is revoked, the certificate is that of a node in `removed`, the role
-// is too low, or the method declares none.
+// is too low, or the method declares none. kUnavailable: `is_removed_here`. A removed node learns
+// of no revocation, so it only shows its state.
 absl::Status Authorize(const AdminCaller& caller, std::string_view path,
-                       const RecordSnapshot& records, const std::set<NodeId>& removed);
+                       const RecordSnapshot& records, const std::set<NodeId>& removed,
+                       bool is_removed_here = false);
 
 }  // namespace holdfast::node

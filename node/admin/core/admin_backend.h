@@ -15,6 +15,8 @@
 
 #include <string>
 
+#include "proto/access.pb.h"
+
 namespace holdfast::admin {
 class StatusResponse;
 class ClusterStatusResponse;
@@ -59,6 +61,7 @@ struct AdminCall {
   absl::Time deadline;
   // What the kernel says of the process at the other end of the socket, "uid=0(root)"; empty: TCP.
   std::string uid = {};
+  admin::AccessRole role = admin::MEMBER;
 
   // Both, for the audit trail: "local:alice uid=0(root)". See SaidActor()
   // (node/replication/control/audit.h).

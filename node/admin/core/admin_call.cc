@@ -96,6 +96,7 @@ AdminCall CallOf(const grpc::ServerContext& context) {
   AdminCall call;
   call.actor = ActorOf(context);
   call.uid = UserOfPeer(context.peer());
+  call.role = RoleOf(context);
   call.deadline = ProcessClock().Now();
   if (!context.IsCancelled()) call.deadline += TimeLeft(context);
   return call;

@@ -37,7 +37,8 @@ class StreamCheck final : public hooks::Interceptor {
       : authorize_(std::move(authorize)), call_(call) {}
 
   void Intercept(hooks::InterceptorBatchMethods* batch) override {
-    if (batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::PRE_SEND_MESSAGE)) {
+    if (batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::PRE_SEND_MESSAGE) ||
+        batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::POST_RECV_MESSAGE)) {
       const auto context = call_.server_context()->auth_context();
       const bool over_tls = context != nullptr && context->IsPeerAuthenticated();
       if (over_tls && !authorize_(CallerOf(*context), call_.method()).ok()) {
@@ -57,7 +58,7 @@ class StreamChecks final : public hooks::ServerInterceptorFactoryInterface {
   explicit StreamChecks(CallAuthorizer authorize) : authorize_(std::move(authorize)) {}
 
   hooks::Interceptor* CreateServerInterceptor(hooks::ServerRpcInfo* call) override {
-    const bool streams = call->type() == hooks::ServerRpcInfo::Type::SERVER_STREAMING &&
+    const bool streams = call->type() != hooks::ServerRpcInfo::Type::UNARY &&
                          std::string_view(call->method()).starts_with("/holdfast.");
     return streams ? new StreamCheck(authorize_, *call) : nullptr;
   }

@@ -27,7 +27,7 @@ using CallAuthorizer = std::function<absl::Status(const AdminCaller&, std::strin
 
 AdminCaller CallerOf(const grpc::AuthContext& context);
 
-// Asks `authorize` for each message of a response stream, so that a revocation ends open streams.
+// Asks `authorize` for each message of a stream, so that a revocation ends open streams.
 std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface> MakeStreamChecks(
     CallAuthorizer authorize);
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "node/admin/core/access_rules.h"
 #include "node/admin/core/action_run.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
@@ -48,6 +49,13 @@ bool AwaitsRelease(const queue::MessageView& message, absl::Time now) {
   return message.row.envelope().release_us() > absl::ToUnixMicros(now) &&
          std::ranges::all_of(message.units,
                              [](const auto& unit) { return unit.row.last_ended_us() == 0; });
+}
+
+// A retry sends scheduled mail early, which only an operator may do.
+absl::Status CheckEarlyRelease(const AdminCall& call, QueueAction action,
+                               const queue::MessageView& message, absl::Time now) {
+  if (action != QueueAction::kRetry || !AwaitsRelease(message, now)) return absl::OkStatus();
+  return CheckRole(call.role, admin::OPERATOR, "sending scheduled mail early", call.actor);
 }
 
 // A copy without content cannot be delivered, and would keep replicas from completing a snapshot.
@@ -109,6 +117,7 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
     for (queue::MessageView& view : page.messages) {
       if (request.has_as_of() && view.row.accepted_us() > absl::ToUnixMicros(as_of)) continue;
       if (request.skip_scheduled() && AwaitsRelease(view, parts_.clock.Now())) continue;
+      if (!CheckEarlyRelease(call, action, view, parts_.clock.Now()).ok()) continue;
       if (Changes(action, view)) chosen->push_back({group, std::move(view)});
     }
     position.token = page.next_page_token;
@@ -275,13 +284,16 @@ absl::Status NodeBackend::Choose(const AdminCall& call, QueueAction action,
   std::optional<std::vector<LateGroup>> late;
   for (const std::string& id : request.queue_ids()) {
     absl::StatusOr<FoundMessage> found = Find(call, id, &late);
-    if (found.ok()) {
+    const absl::Status status =
+        found.ok() ? CheckEarlyRelease(call, action, found->view, parts_.clock.Now())
+                   : found.status();
+    if (status.ok()) {
       chosen->push_back(*std::move(found));
       continue;
     }
     admin::QueueRefusal& refusal = *response->add_refused();
     refusal.set_queue_id(id);
-    refusal.set_reason(std::string(Message(found.status())));
+    refusal.set_reason(std::string(Message(status)));
   }
   return absl::OkStatus();
 }

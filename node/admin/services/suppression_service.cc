@@ -1,5 +1,6 @@
 #include "node/admin/services/suppression_service.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -133,6 +134,25 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
   return filter;
 }
 
+// What the request does beyond the rights of the help desk; empty if nothing.
+std::string_view OperatorEffectOf(const admin::SuppressionAddRequest& request) {
+  // Such a call gets no audit entry of its own.
+  if (request.continued()) return "an import in several parts";
+  const bool erases = std::ranges::any_of(request.entries(), &admin::SuppressionEntry::forgotten);
+  return erases ? "erasing an address" : "";
+}
+
+std::string_view OperatorEffectOf(const admin::SuppressionRemoveRequest& request) {
+  if (request.forget()) return "erasing an address";
+  return request.selection().address().empty() ? "removing the suppressions of several addresses"
+                                               : "";
+}
+
+absl::Status CheckOperatorEffect(const AdminCall& call, std::string_view effect) {
+  if (effect.empty()) return absl::OkStatus();
+  return CheckRole(call.role, admin::OPERATOR, effect, call.actor);
+}
+
 class SuppressionService final : public admin::SuppressionTable::Service {
  public:
   SuppressionService(SuppressionFrontend& frontend, const FeatureLevel& level)
@@ -141,25 +161,11 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   grpc::Status SuppressionAdd(grpc::ServerContext* context,
                               const admin::SuppressionAddRequest* request,
                               admin::SuppressionAddResponse* response) override {
-    // Such a call gets no audit entry of its own.
-    if (request->continued()) {
-      const absl::Status allowed = CheckRole(RoleOf(*context), admin::OPERATOR,
-                                             "an import in several parts", CallOf(*context).actor);
-      if (!allowed.ok()) return ToGrpc(allowed);
-    }
     return Answer(Add(CallOf(*context), *request, response), response);
   }
   grpc::Status SuppressionRemove(grpc::ServerContext* context,
                                  const admin::SuppressionRemoveRequest* request,
                                  admin::SuppressionRemoveResponse* response) override {
-    if (request->selection().address().empty() || request->forget()) {
-      const absl::Status allowed =
-          CheckRole(RoleOf(*context), admin::OPERATOR,
-                    request->forget() ? "erasing an address"
-                                      : "removing the suppressions of several addresses",
-                    CallOf(*context).actor);
-      if (!allowed.ok()) return ToGrpc(allowed);
-    }
     return Answer(Remove(CallOf(*context), *request, response), response);
   }
   grpc::Status SuppressionList(grpc::ServerContext*, const admin::SuppressionListRequest* request,
@@ -209,6 +215,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
 
   absl::Status Add(const AdminCall& call, const admin::SuppressionAddRequest& request,
                    admin::SuppressionAddResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckOperatorEffect(call, OperatorEffectOf(request)));
     HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
     const std::shared_ptr<const PolicySnapshot> policy = frontend_.parts().policy.Current();
     const std::shared_ptr<const RecordSnapshot> records = frontend_.parts().records.Current();
@@ -248,6 +255,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
 
   absl::Status Remove(const AdminCall& call, const admin::SuppressionRemoveRequest& request,
                       admin::SuppressionRemoveResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckOperatorEffect(call, OperatorEffectOf(request)));
     HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     HOLDFAST_ASSIGN_OR_RETURN(const SuppressionFilter filter,

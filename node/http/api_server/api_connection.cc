@@ -108,6 +108,10 @@ boost::asio::awaitable<bool> ApiConnection::Serve() {
     co_return goes_on;
   }
   if (!exchange->response) {
+    exchange->response =
+        parts_.service.Reauthorize(exchange->parser.head(), *exchange->route, &exchange->request);
+  }
+  if (!exchange->response) {
     exchange->request.deadline = parts_.clock.Now() + kHandlerTimeout;
     auto start = [&parts = parts_, running = exchange.get()](auto done) {
       boost::asio::post(parts.workers, [&parts, running, done = std::move(done)]() mutable {

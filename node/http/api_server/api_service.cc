@@ -82,6 +82,28 @@ void ApiService::CountResponse(int status) {
   responses_.at(status < 400 ? 0 : status < 500 ? 1 : 2)->Increment();
 }
 
+std::optional<ApiProblem> ApiService::Reauthorize(const HttpHead& head, const ApiRoute& route,
+                                                  ApiRequest* request) const {
+  if (route.scope == ApiScope::kPublic) return std::nullopt;
+  // It no longer learns that a key was removed.
+  if (parts_.health.removed()) return ProblemOf(parts_.health.MayAccept());
+  std::optional<ApiProblem> problem = AuthenticateApiKey(
+      head.authorization, route.scope, *parts_.records.Current(), parts_.throttle, request);
+  // A node that is starting or cut off may not know a valid key, and clients do not retry a 401.
+  if (problem && problem->status == 401 && absl::IsUnavailable(parts_.health.MayAccept())) {
+    return ProblemOf(parts_.health.MayAccept());
+  }
+  if (problem && !head.authorization.empty()) {
+    smtp::ClientFacts client = request->client;
+    client.auth_mechanism = "API-KEY";
+    smtp::Rejection login;
+    login.command = "AUTH";
+    login.failed_user = UserOfPresentedKey(head.authorization, *parts_.records.Current());
+    parts_.on_failed_login(client, login, smtp::Reply::Plain(problem->status, problem->detail));
+  }
+  return problem;
+}
+
 std::optional<ApiResponse> ApiService::Admit(const HttpHead& head, ApiRequest* request,
                                              const ApiRoute** route) const {
   ApiRouter::Match match = router_.Find(request->method, request->path);
@@ -94,24 +116,7 @@ std::optional<ApiResponse> ApiService::Admit(const HttpHead& head, ApiRequest* r
   }
   *route = match.route;
   request->parameters = std::move(match.parameters);
-  if (match.route->scope != ApiScope::kPublic) {
-    std::optional<ApiProblem> problem =
-        AuthenticateApiKey(head.authorization, match.route->scope, *parts_.records.Current(),
-                           parts_.throttle, request);
-    // A node that is starting or cut off may not know a valid key, and clients do not retry a 401.
-    if (problem && problem->status == 401 && absl::IsUnavailable(parts_.health.MayAccept())) {
-      return ProblemOf(parts_.health.MayAccept());
-    }
-    if (problem && !head.authorization.empty()) {
-      smtp::ClientFacts client = request->client;
-      client.auth_mechanism = "API-KEY";
-      smtp::Rejection login;
-      login.command = "AUTH";
-      login.failed_user = UserOfPresentedKey(head.authorization, *parts_.records.Current());
-      parts_.on_failed_login(client, login, smtp::Reply::Plain(problem->status, problem->detail));
-    }
-    if (problem) return *std::move(problem);
-  }
+  if (auto problem = Reauthorize(head, *match.route, request)) return *std::move(problem);
   const uint64_t bytes = head.body_bytes.value_or(0);
   if (bytes > match.route->body_bytes_max) return BodyTooLarge(*match.route);
   if (!match.route->queues_mail) return std::nullopt;

@@ -73,6 +73,8 @@ class ApiService final : public HttpService, private MessageSubmitter {
   void CountResponse(int status) override;
   void CountConnections(int change) override { connections_.Add(change); }
   // From now on, submissions do not wait for milters.
+  std::optional<ApiProblem> Reauthorize(const HttpHead& head, const ApiRoute& route,
+                                        ApiRequest* request) const override;
   void CancelHandlers() override { cancelled_ = true; }
 
  private:

@@ -30,6 +30,12 @@ class HttpService {
   // for the handler of `route`, which runs on a worker. A route also formats problems.
   virtual std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
                                            const ApiRoute** route) const = 0;
+  // Asked before the handler of an admitted request runs. The body may have taken minutes, in which
+  // the caller's rights may have ended. Returns the refusal.
+  virtual std::optional<ApiProblem> Reauthorize(const HttpHead&, const ApiRoute&,
+                                                ApiRequest*) const {
+    return std::nullopt;
+  }
   // For a route without a handler: has a thread of the service answer the complete request. Only
   // the pipe outlives the call.
   virtual void Begin(const HttpHead&, ApiRequest&, std::shared_ptr<ResponsePipe> pipe) {

@@ -112,4 +112,12 @@ std::vector<NodeRow> ControlNodes::All() const {
   return rows;
 }
 
+std::set<NodeId> RemovedNodes(const std::vector<NodeRow>& nodes) {
+  std::set<NodeId> removed;
+  for (const NodeRow& row : nodes) {
+    if (row.removed) removed.insert(row.node);
+  }
+  return removed;
+}
+
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,8 @@ struct NodeRow {
 
   bool operator==(const NodeRow&) const = default;
 };
+
+std::set<NodeId> RemovedNodes(const std::vector<NodeRow>& nodes);
 
 // Those in whose place `node` was added and who are not recorded as removed: whom it replaces, whom
 // that one was to replace, and so on. The nearest comes first.

@@ -22,6 +22,11 @@
 
 namespace holdfast::node {
 
+// The records that decide the rights of administrators. An account is named by its login name. A
+// revocation has no value, and is named by the certificate's common name in lower case.
+inline constexpr std::string_view kAccountKind = "account";
+inline constexpr std::string_view kRevocationKind = "revoked";
+
 class RecordSnapshot {
  public:
   RecordSnapshot() = default;

@@ -19,15 +19,29 @@ absl::Status CheckCommand(GroupId group, std::string_view bytes) {
   return absl::InvalidArgumentError("the command is for another type of group");
 }
 
+absl::Status CheckProposer(const Groups& groups, const ProposalGuard& guard, NodeId peer,
+                           const peer_call::Propose& propose) {
+  if (ProposalGuard::HandlesMail(propose.command())) return absl::OkStatus();
+  const std::optional<raft::GroupStatus> control = groups.Status(kControlGroup);
+  return guard.CheckForwarded(
+      peer, propose.command(),
+      propose.has_account_version() ? std::optional(propose.account_version()) : std::nullopt,
+      control ? control->applied : 0);
+}
+
 }  // namespace
 
-void ServeGroups(Groups& groups, PeerGate& gate) {
+void ServeGroups(Groups& groups, const ProposalGuard& guard, PeerGate& gate) {
+  gate.SetRemovalCheck([&guard](NodeId node) { return guard.IsRemoved(node); });
   gate.Serve(peer_call::Request::kPropose,
-             [&groups](NodeId, peer_call::Request request, auto reply) {
+             [&groups, &guard](NodeId peer, peer_call::Request request, auto reply) {
                const GroupId group{request.propose().group()};
                // Once committed, a command that cannot be applied would crash every node.
                const absl::Status known = CheckCommand(group, request.propose().command());
                if (!known.ok()) return reply(known);
+               raft::ProposeResult refusal;
+               refusal.status = CheckProposer(groups, guard, peer, request.propose());
+               if (!refusal.status.ok()) return reply(ProposedAnswer(refusal));
                groups.ProposeHere(group, TakeProposal(*request.mutable_propose()),
                                   [reply = std::move(reply)](const raft::ProposeResult& result) {
                                     reply(ProposedAnswer(result));

@@ -3,17 +3,18 @@
 // (proto/peer_call.proto).
 //
 // Threads:  ServeGroups() once, before the gate is opened; calls come on the transport's threads.
-// Lifetime: the groups outlive the transport's Stop().
+// Lifetime: the groups and the guard outlive the transport's Stop().
 // Limits:   the transport bounds calls and their bytes (raft/transport/grpc_served_calls.h).
 // Errors:   kInvalidArgument for a command that this node could not apply: once committed it would
 //           end every node.
 #pragma once
 
 #include "node/replication/groups/groups.h"
+#include "node/replication/groups/proposal_guard.h"
 #include "node/replication/peers/peer_gate.h"
 
 namespace holdfast::node {
 
-void ServeGroups(Groups& groups, PeerGate& gate);
+void ServeGroups(Groups& groups, const ProposalGuard& guard, PeerGate& gate);
 
 }  // namespace holdfast::node

@@ -48,6 +48,7 @@ struct ProposeRouter::Offer {
   raft::Proposal proposal;
   raft::ProposeCallback done;
   absl::Duration until;  // Clock::SinceBoot().
+  std::optional<uint64_t> account_version;
   std::atomic<bool> answered{false};
   // It was given to a leader, whose answer did not come yet.
   std::atomic<bool> out{false};
@@ -75,12 +76,17 @@ ProposeRouter::~ProposeRouter() { Stop(); }
 void ProposeRouter::Propose(GroupId group, raft::Proposal proposal, raft::ProposeCallback done,
                             absl::Duration until) {
   const absl::Duration now = shared_->parts.clock.SinceBoot();
-  if (until <= now) {
+  const Parts& parts = shared_->parts;
+  absl::StatusOr<std::optional<uint64_t>> checked = std::nullopt;
+  if (parts.guard != nullptr) checked = parts.guard->CheckOwn(parts.self, proposal.command);
+  if (until <= now) checked = absl::UnavailableError("the deadline has passed");
+  if (!checked.ok()) {
     raft::ProposeResult result;
-    result.status = absl::UnavailableError("the deadline has passed");
+    result.status = checked.status();
     return done(result);
   }
   auto offer = std::make_shared<Offer>();
+  offer->account_version = *checked;
   offer->group = group;
   offer->proposal = std::move(proposal);
   offer->done = std::move(done);
@@ -111,8 +117,10 @@ void ProposeRouter::Try(const std::shared_ptr<Shared>& shared, std::shared_ptr<O
     return;
   }
   const absl::Duration left = offer->until - parts.clock.SinceBoot();
-  parts.peers.Call(leader.node, ProposeRequest(offer->group, offer->proposal),
-                   left + shared->options.answer_time,
+  peer_call::Request request = ProposeRequest(offer->group, offer->proposal);
+  if (offer->account_version)
+    request.mutable_propose()->set_account_version(*offer->account_version);
+  parts.peers.Call(leader.node, std::move(request), left + shared->options.answer_time,
                    [shared, offer](const absl::StatusOr<peer_call::Answer>& answer) {
                      Answer(shared, offer, ResultOfCall(answer));
                    });

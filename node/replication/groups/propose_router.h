@@ -22,6 +22,7 @@
 #include "base/status.h"
 #include "base/strong_id.h"
 #include "node/replication/groups/groups.h"
+#include "node/replication/groups/proposal_guard.h"
 #include "node/replication/peers/peers.h"
 #include "raft/host/group_host.h"
 
@@ -45,6 +46,7 @@ class ProposeRouter {
     Peers& peers;
     const Clock& clock;
     NodeId self;
+    const ProposalGuard* guard = nullptr;  // Null: everything may be proposed.
   };
 
   ProposeRouter(Parts parts, const ProposeRouterOptions& options);

@@ -5,7 +5,7 @@
 namespace holdfast::node {
 
 RoutedGroups::RoutedGroups(const Parts& parts, const ProposeRouterOptions& options)
-    : parts_(parts), router_({*this, parts.peers, parts.clock, parts.self}, options) {}
+    : parts_(parts), router_({*this, parts.peers, parts.clock, parts.self, parts.guard}, options) {}
 
 void RoutedGroups::ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
                                 raft::ProposeCallback done) {

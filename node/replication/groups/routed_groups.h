@@ -28,6 +28,7 @@ class RoutedGroups final : public Groups {
     Peers& peers;
     const Clock& clock;
     NodeId self;
+    const ProposalGuard* guard = nullptr;  // Null: everything may be proposed.
   };
 
   RoutedGroups(const Parts& parts, const ProposeRouterOptions& options);

@@ -1,6 +1,7 @@
 #include "node/replication/peers/peer_gate.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace holdfast::node {
@@ -24,6 +25,16 @@ absl::Status RemovedRefusal(NodeId peer) {
                     peer.value());
 }
 
+// ProposalGuard decides about each proposal.
+bool IsServedAfterRemoval(peer_call::Request::KindCase kind) {
+  using Request = peer_call::Request;
+  return std::ranges::count(
+             std::array{Request::kPropose, Request::kUnderWay, Request::kBeat, Request::kDidYouSee,
+                        Request::kForward, Request::kShares, Request::kReadPoint,
+                        Request::kSendAsks, Request::kProbe, Request::kTunnel},
+             kind) > 0;
+}
+
 }  // namespace
 
 void PeerGate::Serve(peer_call::Request::KindCase kind, CallServer server) {
@@ -41,6 +52,11 @@ void PeerGate::SetLife(bool begun, std::string incarnation) {
 void PeerGate::SetRemoved(std::set<NodeId> removed) {
   MutexLock lock(mutex_);
   removed_ = std::move(removed);
+}
+
+void PeerGate::SetRemovalCheck(std::function<bool(NodeId)> is_removed) {
+  MutexLock lock(mutex_);
+  is_removed_ = std::move(is_removed);
 }
 
 void PeerGate::Open(raft::GroupHost& host) {
@@ -108,10 +124,12 @@ uint32_t PeerGate::SpokenByAll(const std::vector<NodeId>& peers) {
   return highest;
 }
 
-absl::Status PeerGate::CheckSpeaks(NodeId peer) {
+absl::Status PeerGate::CheckPeer(NodeId peer) {
   LevelRange speaks;
   {
     MutexLock lock(mutex_);
+    // A node that is replaced while it runs keeps its connections, and learns of it only here.
+    if (removed_.contains(peer)) return RemovedRefusal(peer);
     const auto found = speaks_.find(peer);
     if (found == speaks_.end()) return absl::OkStatus();  // It has not said so: nobody refused it.
     speaks = found->second;
@@ -195,7 +213,7 @@ void PeerGate::OnMessage(NodeId from, GroupId group, raft::Message message) {
 
 void PeerGate::OnMessages(NodeId from, std::vector<raft::GroupMessage> messages) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
-  if (host == nullptr || !CheckSpeaks(from).ok()) return;
+  if (host == nullptr || !CheckPeer(from).ok()) return;
   std::erase_if(messages, [from](const raft::GroupMessage& one) {
     const raft::Message& message = one.message;
     // Proposals come by calls, which check them; here they would pass every bound.
@@ -230,12 +248,12 @@ absl::StatusOr<std::unique_ptr<raft::FetchSource>> PeerGate::OpenFetch(NodeId pe
                                                                        std::string_view request) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
   if (host == nullptr) return absl::UnavailableError("the node is starting");
-  HOLDFAST_RETURN_IF_ERROR(CheckSpeaks(peer));
+  HOLDFAST_RETURN_IF_ERROR(CheckPeer(peer));
   return host->OpenFetch(peer, request);
 }
 
 void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
-  if (absl::Status speaks = CheckSpeaks(peer); !speaks.ok()) return reply(speaks);
+  if (absl::Status speaks = CheckPeer(peer); !speaks.ok()) return reply(speaks);
   absl::StatusOr<peer_call::Request> decoded = DecodeRequest(request);
   if (!decoded.ok()) {
     reply(decoded.status());
@@ -245,12 +263,11 @@ void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
   bool is_removed = false;
   {
     MutexLock lock(mutex_);
-    is_removed = removed_.contains(peer);
+    is_removed = !IsServedAfterRemoval(decoded->kind_case()) && is_removed_ && is_removed_(peer);
     const auto found = servers_.find(decoded->kind_case());
     if (found != servers_.end()) server = found->second;
   }
-  // A node that is replaced while it runs keeps its connections, and learns of it only here.
-  if (is_removed && decoded->has_beat()) return reply(RemovedRefusal(peer));
+  if (is_removed) return reply(RemovedRefusal(peer));
   if (server == nullptr) {
     reply(absl::UnavailableError("the node is starting"));
     return;

@@ -56,8 +56,12 @@ class PeerGate final : public raft::PeerHandler {
   // Whether this node has begun to take part in its cluster, and in which incarnation; see
   // FormingRecord. Before the first peer connects, and when either changes.
   void SetLife(bool begun, std::string incarnation);
-  // Nodes that were removed from the cluster: they are refused.
+  // Nodes that were removed from the cluster and have left all groups. Nothing of theirs is heard
+  // any more, on open connections either.
   void SetRemoved(std::set<NodeId> removed);
+  // Tells whether a node was removed. Until it has left all groups, only those of its calls are
+  // served that move mail or replicate.
+  void SetRemovalCheck(std::function<bool(NodeId)> is_removed);
   // A member has refused this process as a duplicate, so no other may adopt its address. Returns
   // whether that was known.
   bool SetDuplicate() { return duplicate_.exchange(true); }
@@ -94,9 +98,10 @@ class PeerGate final : public raft::PeerHandler {
   using Promises = std::vector<raft::Acknowledgement>;
 
   absl::Status CheckHello(NodeId peer, const peer_call::Hello& said);
-  // By what the peer's newest connection said: others may have been there when the cluster was
-  // raised, and a leader that is heard but can't hear holds everybody off.
-  absl::Status CheckSpeaks(NodeId peer);
+  // The peer has not left, and supports the cluster's feature level. That goes by what its newest
+  // connection said: others may have been there when the cluster was raised, and a leader that is
+  // heard but can't hear holds everybody off.
+  absl::Status CheckPeer(NodeId peer);
   void NoteSpeaks(NodeId peer, LevelRange speaks);
   // Of this node to `peer`, as it remembers them.
   absl::Status TakePromises(NodeId peer, const Promises& promised);
@@ -114,6 +119,7 @@ class PeerGate final : public raft::PeerHandler {
   std::map<peer_call::Request::KindCase, std::shared_ptr<const CallServer>> servers_
       ABSL_GUARDED_BY(mutex_);
   std::set<NodeId> removed_ ABSL_GUARDED_BY(mutex_);
+  std::function<bool(NodeId)> is_removed_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, LevelRange> speaks_ ABSL_GUARDED_BY(mutex_);
   // Who spoke before Open(), and what they said: a store that is not in use promises nothing more.
   std::set<NodeId> greeted_ ABSL_GUARDED_BY(mutex_);

@@ -19,8 +19,9 @@
 namespace holdfast::node {
 namespace {
 
-RoutedGroups::Parts GroupParts(const NodeSettings& settings, const RelayEdges& edges) {
-  return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id};
+RoutedGroups::Parts GroupParts(const NodeSettings& settings, const RelayEdges& edges,
+                               const ProposalGuard& guard) {
+  return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id, &guard};
 }
 
 TableStore::Parts TableParts(const NodeSettings& settings, const RelayState& state,
@@ -107,7 +108,8 @@ QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdg
 
 Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
              const RelayOptions& options)
-    : groups_(GroupParts(settings, edges), RoutingOf(settings)),
+    : proposals_(state.records),
+      groups_(GroupParts(settings, edges, proposals_), RoutingOf(settings)),
       tables_(TableParts(settings, state, edges, groups_, options.table_reads), options.tables),
       recipients_({tables_, state.policy, state.level, state.hosted_hooks}),
       hosted_watch_(CacheHostedDomains(tables_, state.policy)),
@@ -120,6 +122,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
           edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
           state.admission, state.level, tables_,
           [this](std::vector<NodeRow> nodes, uint64_t version) {
+            proposals_.SetRemoved(RemovedNodes(nodes));
             cluster_->SetNodes(std::move(nodes), version);
           })),
       queues_(
@@ -168,7 +171,7 @@ absl::Status Relay::Load() {
 }
 
 void Relay::Serve(PeerGate& gate) {
-  ServeGroups(groups_, gate);
+  ServeGroups(groups_, proposals_, gate);
   queues_.Serve(gate);
   gate.Serve(peer_call::Request::kDidYouSee,
              [this](NodeId, peer_call::Request request, auto reply) {

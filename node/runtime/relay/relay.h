@@ -125,6 +125,7 @@ class Relay {
   const ClusterDuties& cluster() const { return *cluster_; }
 
  private:
+  ProposalGuard proposals_;
   RoutedGroups groups_;
   TableStore tables_;
   HostedRecipients recipients_;

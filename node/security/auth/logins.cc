@@ -39,7 +39,54 @@ bool AsksForOtherBinding(std::string_view first, const smtp::ChannelBindings& bi
   return first.starts_with("p=");
 }
 
+bool IsAllowedNetwork(const record::User& user, const smtp::IpAddress& client) {
+  return user.networks().empty() ||
+         std::any_of(user.networks().begin(), user.networks().end(), [&](const std::string& text) {
+           const std::optional<Network> network = Network::Parse(text);
+           return network && Covers(*network, client);
+         });
+}
+
 }  // namespace
+
+// The password with which a session has authenticated; see LoginStep::is_valid.
+class Logins::Credential {
+ public:
+  Credential(const Logins& logins, const AuthThrottle::Try& login, record::PasswordKeys password)
+      : logins_(&logins), login_(login), password_(std::move(password)) {}
+
+  bool operator()() {
+    const std::shared_ptr<const RecordSnapshot> records = logins_->records_.Current();
+    const RecordRow* const row = records->Find(kUserKind, login_.user);
+    if (row == nullptr) return true;  // Admission refuses its mail, and says why.
+    if (row->version != login_.version && !Follow(*records, *row)) return false;
+    return password_.ends_us() == 0 ||
+           logins_->clock_.Now() < absl::FromUnixMicros(password_.ends_us());
+  }
+
+ private:
+  // False if the changed user has no longer this password or this network.
+  bool Follow(const RecordSnapshot& records, const RecordRow& row) {
+    const std::optional<record::User> user = FindUser(records, login_.user);
+    const absl::StatusOr<std::string> secret = RecordStore::Secret(row, logins_->keys_);
+    record::UserKeys keys;
+    if (!user || !IsAllowedNetwork(*user, login_.client) || !secret.ok() ||
+        !keys.ParseFromString(*secret)) {
+      return false;
+    }
+    for (const record::PasswordKeys& one : keys.passwords()) {
+      if (one.stored_key() != password_.stored_key()) continue;
+      password_ = one;
+      login_.version = row.version;
+      return true;
+    }
+    return false;
+  }
+
+  const Logins* logins_;
+  AuthThrottle::Try login_;
+  record::PasswordKeys password_;
+};
 
 // One SASL exchange. libgsasl runs the mechanism and calls On() for the properties that it needs.
 class Logins::Exchange final : public smtp::LoginExchange {
@@ -87,6 +134,7 @@ class Logins::Exchange final : public smtp::LoginExchange {
   std::string name_;  // Empty: no such user.
   std::optional<record::User> user_;
   record::UserKeys keys_;
+  std::optional<record::PasswordKeys> matched_;  // By a password in the clear.
   absl::Status unreadable_;
 };
 
@@ -200,11 +248,10 @@ bool Logins::Exchange::CheckPassword() {
   const absl::StatusOr<std::string> password =
       PreparedPassword(TextOf(gsasl_property_fast(session_, GSASL_PASSWORD)));
   const ScramKeys keys = KeysOf(password.value_or("-"), keys_.salt(), keys_.iterations());
-  bool fits = false;
   for (const record::PasswordKeys& one : keys_.passwords()) {
-    fits |= SameBytes(one.stored_key(), keys.stored_key);
+    if (SameBytes(one.stored_key(), keys.stored_key)) matched_ = one;
   }
-  return fits && password.ok();
+  return matched_ && password.ok();
 }
 
 const record::PasswordKeys& Logins::Exchange::ProvenKeys() const {
@@ -234,6 +281,10 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
                                                "again in {} minute{}",
                                                minutes, minutes == 1 ? "" : "s")});
   }
+  if (logins_.is_removed_()) {
+    return Refuse("this node was removed",
+                  {454, {4, 7, 0}, "Temporary authentication failure: this node was removed"});
+  }
   if (!name_.empty() && !unreadable_.ok()) {
     return Refuse(
         Message(unreadable_),
@@ -243,14 +294,8 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
   const std::string acts_for = TextOf(gsasl_property_fast(session_, GSASL_AUTHZID));
   if (!acts_for.empty() && UserName(acts_for) != name_)
     return Fail("authorization identity differs from the user");
-  const bool is_allowed_network =
-      user_->networks().empty() ||
-      std::any_of(user_->networks().begin(), user_->networks().end(), [&](const std::string& text) {
-        const std::optional<Network> network = Network::Parse(text);
-        return network && Covers(*network, try_.client);
-      });
   // Only the log gives the reason: a thief must not learn that the password is correct.
-  if (!is_allowed_network) return Fail("not from this network");
+  if (!IsAllowedNetwork(*user_, try_.client)) return Fail("not from this network");
   if (user_->stopped()) {
     return Refuse("the user is stopped",
                   {454, {4, 7, 0}, format("{} is stopped; contact your postmaster", name_)});
@@ -259,6 +304,7 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
   logins_.throttle_.OnSuccess(try_, logins_.clock_.Now());
   smtp::LoginStep step;
   step.user = name_;
+  step.is_valid = Credential(logins_, try_, matched_.value_or(ProvenKeys()));
   return step;
 }
 
@@ -293,8 +339,13 @@ smtp::LoginStep Logins::Exchange::Refuse(std::string_view why, const smtp::Reply
   return step;
 }
 
-Logins::Logins(const RecordHolder& records, SecretKeys& keys, const Clock& clock)
-    : records_(records), keys_(keys), clock_(clock), own_salts_(RandomBytes(32)) {
+Logins::Logins(const RecordHolder& records, SecretKeys& keys, const Clock& clock,
+               std::function<bool()> is_removed)
+    : records_(records),
+      keys_(keys),
+      clock_(clock),
+      is_removed_(std::move(is_removed)),
+      own_salts_(RandomBytes(32)) {
   HOLDFAST_CHECK(gsasl_init(&sasl_) == GSASL_OK) << "libgsasl doesn't start";
   gsasl_callback_set(sasl_, [](Gsasl*, Gsasl_session* session, Gsasl_property wanted) {
     auto* const exchange = static_cast<Exchange*>(gsasl_session_hook_get(session));

@@ -10,6 +10,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -31,7 +32,10 @@ inline constexpr std::string_view kSaltsName = "salts";
 
 class Logins final : public smtp::Authenticator {
  public:
-  Logins(const RecordHolder& records, SecretKeys& keys, const Clock& clock);
+  // `is_removed`: whether this node was removed from its cluster. It then accepts no login.
+  Logins(
+      const RecordHolder& records, SecretKeys& keys, const Clock& clock,
+      std::function<bool()> is_removed = [] { return false; });
   ~Logins() override;
   Logins(const Logins&) = delete;
   Logins& operator=(const Logins&) = delete;
@@ -50,10 +54,12 @@ class Logins final : public smtp::Authenticator {
 
  private:
   class Exchange;
+  class Credential;
 
   const RecordHolder& records_;
   SecretKeys& keys_;
   const Clock& clock_;
+  const std::function<bool()> is_removed_;
   Gsasl* sasl_ = nullptr;
   const std::string own_salts_;  // Used while the cluster has no salts record.
   AuthThrottle throttle_;

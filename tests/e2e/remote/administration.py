@@ -14,11 +14,11 @@ import ssl
 import subprocess
 import sys
 import time
-import types
 
 import grpc
 from google.protobuf import descriptor_pb2
 
+import admin_protos
 import cases
 import connect_client
 import fleet as fleet_module
@@ -38,19 +38,6 @@ FOR_HELP_DESK = FOR_VIEWERS | {"QueueRetry", "SuppressionAdd", "SuppressionRemov
 WITHOUT_LOGIN = {"SessionShow", "SessionLogin", "SessionLogout", "InvitationShow", "InvitationAccept"}
 # All other requests are empty.
 REQUESTS = {"SuppressionRemove": {"selection": {"address": "a@b.test"}}}
-
-
-def generate_client(fleet):
-    """The methods of the admin API, from Python modules that protoc generates."""
-    sources = [path for path in harness.ROOT.glob("proto/*.proto") if "\npackage holdfast.admin;" in path.read_text()]
-    subprocess.run(["protoc", f"--python_out={fleet.home}", f"--grpc_out={fleet.home}",
-                    f"--plugin=protoc-gen-grpc={shutil.which('grpc_python_plugin')}", "proto/health.proto",
-                    *(f"proto/{path.name}" for path in sources)], cwd=harness.ROOT, check=True)
-    sys.modules["proto"] = package = types.ModuleType("proto")
-    package.__path__ = [str(fleet.home / "proto")]
-    return [(path.stem, method) for path in sorted(sources)
-            for service in importlib.import_module(f"proto.{path.stem}_pb2").DESCRIPTOR.services_by_name.values()
-            for method in service.methods]
 
 
 def channel(fleet, name, number):
@@ -370,7 +357,7 @@ def prepare(fleet, _options):
     fleet.add_administrator("guest", "viewer")
     for name in ("ops1", "desk", "guest"):
         fleet.run("context", "export", name, "--out", name)
-    fleet.methods = generate_client(fleet)
+    fleet.methods = admin_protos.generate(fleet.home)
     return (every_method_declares_a_role, the_guides_python_example_works, an_administrator_is_no_peer,
             a_node_certificate_still_administers, wrong_input_names_its_cause, policy_edit_applies_or_keeps_the_file,
             a_context_is_current_only_after_context_use,

@@ -157,7 +157,7 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, private 
 
   raft::StateMachine& Machine(GroupId group) override { return machines_.at(group.value()); }
   void Begin() override {
-    node::ServeGroups(groups_, gate_);
+    node::ServeGroups(groups_, guard_, gate_);
     gate_.Open(node_.host());
   }
   void Tick() override {
@@ -235,6 +235,8 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, private 
   node::NodeMetrics metrics_{registry_};
   smtp::SessionObserver observer_;
   node::PeerGate gate_;
+  node::RecordHolder no_records_;
+  node::ProposalGuard guard_{no_records_};
   node::RoutedGroups groups_;
   node::SubmitPath path_;
   node::IdempotencyKeys keys_;
