@@ -350,6 +350,7 @@ void AddTo(admin::QueueActionResponse& sum, const admin::QueueActionResponse& pa
     if (sum.queue_ids_size() < kIdsShownMax) sum.add_queue_ids(id);
   }
   sum.set_kept_seconds(std::max(sum.kept_seconds(), part.kept_seconds()));
+  sum.set_skipped_quarantined(sum.skipped_quarantined() + part.skipped_quarantined());
   sum.mutable_refused()->MergeFrom(part.refused());
   sum.mutable_late_groups()->MergeFrom(part.late_groups());
 }
@@ -380,6 +381,11 @@ void PrintAction(const Action& action, bool dry_run, const admin::QueueActionRes
       session.out() << format("{} {}\n", action.done, touched);
       PrintUndo(sum, session);
     }
+    if (sum.skipped_quarantined() == 0) return;
+    session.err() << format(
+        "note: skipped {} in quarantine; review with `holdfast queue list --quarantined`, and "
+        "release by id or with --include-quarantined\n",
+        CountOf(sum.skipped_quarantined(), "message"));
   }
 }
 
@@ -455,6 +461,11 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
     verb->add_flag_callback(
         "--purge", [request] { request->set_purge(true); },
         "erase the messages at once, instead of keeping them for `redeliver --removed`");
+  }
+  if (action.method == &Stub::QueueRelease) {
+    verb->add_flag_callback(
+        "--include-quarantined", [request] { request->set_include_quarantined(true); },
+        "also release the selected messages that are in quarantine");
   }
   verb->add_flag_callback(
       "--dry-run", [request] { request->set_dry_run(true); },

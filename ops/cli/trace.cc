@@ -210,9 +210,10 @@ void AddTraceCriteria(CLI::App* trace, admin::TraceRequest* request) {
                     "the same for the envelope sender or the address in From; <> for bounces");
   trace->add_option("--subject", *request->mutable_subject(),
                     "a part of the subject, if the policy has keep_subjects");
-  trace->add_option("--status", *request->mutable_outcome(),
-                    "queued, deferred, held, delivered, bounced, expired, suppressed, removed, "
-                    "complained, unsubscribed, accepted (any of these), rejected or login_failed");
+  trace->add_option(
+      "--status", *request->mutable_outcome(),
+      "queued, deferred, held, quarantined, delivered, bounced, expired, suppressed, removed, "
+      "complained, unsubscribed, accepted (any of these), rejected or login_failed");
   trace->add_option("--user", *request->mutable_user(), "the SMTP AUTH user who sent it");
   trace->add_option("--client", *request->mutable_client(),
                     "the client's address or network, or its name in the policy's `clients`");

@@ -46,8 +46,12 @@ bool IsJunk(rows::CopyCategory category) {
          category == rows::COPY_REPORTED_JUNK;
 }
 
+bool IsQuarantineActor(std::string_view held_by) {
+  return held_by.empty() || held_by == "quarantine";
+}
+
 bool IsQuarantined(const rows::MessageRow& message) {
-  return message.held() && (message.held_by().empty() || message.held_by() == "quarantine");
+  return message.held() && IsQuarantineActor(message.held_by());
 }
 
 std::string WaitingRedelivery(const TablesReader& reader, CopyKey key, const rows::CopyRow& copy) {

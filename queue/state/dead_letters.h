@@ -51,6 +51,8 @@ rows::CopyCategory CategoryOf(const rows::CopyRow& copy);
 bool IsJunk(rows::CopyCategory category);
 // Held by a milter, or because attempting it crashes nodes.
 bool IsQuarantined(const rows::MessageRow& message);
+// Whether a hold by this actor is a quarantine.
+bool IsQuarantineActor(std::string_view held_by);
 // The queue id of a queued redelivery of this copy or of its linked one; empty: there is none.
 std::string WaitingRedelivery(const TablesReader& reader, CopyKey key, const rows::CopyRow& copy);
 

@@ -51,6 +51,13 @@ bool AwaitsRelease(const queue::MessageView& message, absl::Time now) {
                              [](const auto& unit) { return unit.row.last_ended_us() == 0; });
 }
 
+// A filter releases quarantined mail only if it asks for that.
+bool StaysInQuarantine(QueueAction action, const admin::QueueActionRequest& request,
+                       const queue::MessageView& message) {
+  return action == QueueAction::kRelease && queue::IsQuarantined(message.row) &&
+         !request.filter().quarantined() && !request.include_quarantined();
+}
+
 // A retry sends scheduled mail early, which only an operator may do.
 absl::Status CheckEarlyRelease(const AdminCall& call, QueueAction action,
                                const queue::MessageView& message, absl::Time now) {
@@ -118,6 +125,10 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
       if (request.has_as_of() && view.row.accepted_us() > absl::ToUnixMicros(as_of)) continue;
       if (request.skip_scheduled() && AwaitsRelease(view, parts_.clock.Now())) continue;
       if (!CheckEarlyRelease(call, action, view, parts_.clock.Now()).ok()) continue;
+      if (StaysInQuarantine(action, request, view)) {
+        response->set_skipped_quarantined(response->skipped_quarantined() + 1);
+        continue;
+      }
       if (Changes(action, view)) chosen->push_back({group, std::move(view)});
     }
     position.token = page.next_page_token;

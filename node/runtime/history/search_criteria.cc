@@ -60,8 +60,9 @@ absl::Time RequestedTime(const google::protobuf::Timestamp& time) {
 
 absl::Status CheckOutcome(const std::string& outcome) {
   const std::vector<std::string> names = {
-      "accepted",   "queued",  "deferred",   "held",         "delivered", "bounced",     "expired",
-      "suppressed", "removed", "complained", "unsubscribed", "rejected",  "login_failed"};
+      "accepted",   "queued",       "deferred", "held",        "quarantined",
+      "delivered",  "bounced",      "expired",  "suppressed",  "removed",
+      "complained", "unsubscribed", "rejected", "login_failed"};
   if (outcome.empty() || std::ranges::find(names, outcome) != names.end()) return absl::OkStatus();
   return UnknownSearchName("status", outcome, names);
 }
@@ -159,7 +160,7 @@ std::vector<std::vector<Term>> SearchCriteria::IndexTerms() const {
   }
   for (const Term& term : terms_) lists.push_back({term});
   if (!outcome_.empty() && outcome_ != "accepted" && outcome_ != "queued") {
-    lists.push_back({Term{TermKind::kEventType, outcome_}});
+    lists.push_back({Term{TermKind::kEventType, outcome_ == "quarantined" ? "held" : outcome_}});
     if (outcome_ == "bounced") lists.back().push_back({TermKind::kEventType, "expired"});
   }
   if (lists.empty()) lists.push_back({Term{TermKind::kAny, ""}});
@@ -211,6 +212,7 @@ bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) c
 bool SearchCriteria::HasOutcome(const admin::TracedRecipient& recipient,
                                 const Events& events) const {
   if (outcome_ == "queued") return !IsFinal(recipient.outcome());
+  if (outcome_ == "quarantined") return recipient.quarantined();
   // As in the statistics, whose figures lead to these searches.
   if (outcome_ == "bounced" && recipient.outcome() == "expired") return true;
   if (IsFinal(outcome_) || outcome_ == "held") return recipient.outcome() == outcome_;

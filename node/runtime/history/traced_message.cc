@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/runtime/history/search_terms.h"
+#include "queue/state/dead_letters.h"
 
 namespace holdfast::node {
 namespace {
@@ -31,7 +32,9 @@ class RecipientStates {
 
   std::vector<admin::TracedRecipient> Take() {
     for (admin::TracedRecipient& recipient : recipients_) {
-      if (hold_ != nullptr && !IsFinal(recipient.outcome())) Set(*hold_, recipient);
+      if (hold_ == nullptr || IsFinal(recipient.outcome())) continue;
+      Set(*hold_, recipient);
+      recipient.set_quarantined(queue::IsQuarantineActor(hold_->actor()));
     }
     return std::move(recipients_);
   }

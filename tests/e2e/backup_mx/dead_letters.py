@@ -135,6 +135,23 @@ def a_suspended_user_is_skipped():
             expect(f"queued {queued} message" in node.cli("redeliver", "--user", "shop").stdout, f"after {verb}")
 
 
+def a_filter_releases_quarantine_only_on_request():
+    milter = f'milters {{ name: "gone" address: "127.0.0.1:{harness.free_port()}" when_down: QUARANTINE }}'
+    with World(policy=milter, postfix_primary=False) as world:
+        node = world.node
+        world.load_recipients([ALICE])
+        first, second = accept(world, ALICE, "first"), accept(world, ALICE, "second", sender="other@far.test")
+        found = node.cli_json("trace", "status:quarantined")["messages"]
+        expect_equal({one["queue_id"] for one in found}, {first, second}, "found by search")
+        for selection in ("--all", "--all --dry-run", "--state held", f"--recipient {ALICE}"):
+            result = node.cli_json("queue", "release", *selection.split())
+            expect_equal((result["queue_ids"], int(result["skipped_quarantined"])), ([], 2), selection)
+        expect("skipped 2 messages in quarantine" in node.cli("queue", "release", "--all").stderr, "the note")
+        for queue_id, selection in ((second, "--sender other@far.test --include-quarantined"),
+                                    (first, "--quarantined")):
+            expect_equal(node.cli_json("queue", "release", *selection.split())["queue_ids"], [queue_id], selection)
+
+
 def quarantine_is_reported_and_expires():
     milter = f'milters {{ name: "gone" address: "127.0.0.1:{harness.free_port()}" when_down: QUARANTINE }}'
     with scripted_smtp.Host() as outside, World(policy=SOON + milter, postfix_primary=False,
@@ -242,5 +259,6 @@ if __name__ == "__main__":
         ("removal during the final dot is not repeated", removal_during_the_final_dot_is_not_repeated),
         ("actions say how they end", actions_say_how_they_end),
         ("a suspended user is skipped", a_suspended_user_is_skipped),
+        ("a filter releases quarantine only on request", a_filter_releases_quarantine_only_on_request),
         ("a quarantine is reported and expires", quarantine_is_reported_and_expires),
         ("expiry is announced while the primary works", expiry_is_announced_while_the_primary_works)]))

@@ -87,6 +87,19 @@ export const stories = {
     assert.equal((await queued(cluster, "--quarantined")).length, 1);
   },
 
+  async "quarantined mail is released only by choice, from any page"({ user, cluster }) {
+    const mail = { from: "bank@bigmail.example", to: "paul+phish@clinic.example", subject: "Hi" };
+    const { id } = await cluster.send(mail, { localAddress: "127.0.9.9" });
+    await user.open(`messages?q=status:quarantined&id=${id}`);
+    await user.sees("Quarantined", user.scope.getByRole("complementary"));
+    await user.scope.getByRole("button", { name: "Release" }).waitFor();
+    await user.open(`queue?state=held&recipient=${encodeURIComponent(mail.to)}`);
+    await user.click(/^Release/);
+    await user.click(user.scope.getByLabel("Include 1 quarantined"));
+    await user.click("Release");
+    await delivered(cluster, mail.to);
+  },
+
   async "undo an automatic action"({ user, cluster }) {
     await user.go("Automatic actions");
     await user.click("Resume", user.row("strict.example"));

@@ -5,7 +5,7 @@ import { attempt, FilterBar } from "../queue/FilterBar";
 import { QUEUE_FIELDS } from "../queue/fields";
 import { checkNames, conditionsOf, filterOf } from "../queue/filter";
 import { QueuedMessages } from "../queue/QueuedMessages";
-import { QueuedPanel } from "../queue/QueuedPanel";
+import { MessagePanel } from "../messages/MessagePanel";
 
 export default function QuarantinePage() {
   const params = useParams();
@@ -24,7 +24,7 @@ export default function QuarantinePage() {
           Expired quarantine
         </a>
       }
-      panel={params.id && <QueuedPanel key={params.id} id={params.id} />}
+      panel={params.id && <MessagePanel key={params.id} id={params.id} />}
     >
       <FilterBar fields={QUEUE_FIELDS} conditions={conditions} check={filterOf} />
       <ErrorNotice error={error} />

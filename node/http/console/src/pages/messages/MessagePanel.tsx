@@ -1,8 +1,8 @@
-import { Admin } from "@proto/admin_pb";
+import { Admin, MessageState } from "@proto/admin_pb";
 import { History, type TracedMessage } from "@proto/history_pb";
 import { Looks } from "@proto/looks_pb";
 import { Eye } from "lucide-react";
-import { lazy, type ReactNode } from "react";
+import { lazy } from "react";
 import { errorText, useRead } from "@/api";
 import { here, useZone, visible } from "@/lib";
 import {
@@ -18,6 +18,7 @@ import {
   Panel,
   Text,
 } from "@/ui";
+import { QueueButton } from "../queue/QueueButton";
 import { RejectionCause, WhyWaiting } from "./Cause";
 import { RedeliverAction, RetryAction } from "./MessageActions";
 import { MessageFacts } from "./MessageFacts";
@@ -63,18 +64,26 @@ function PreviewButton({ source }: { source: Source }) {
   );
 }
 
+/** The same on every page that shows a queued message. */
+function QueueButtons({ id }: { id: string }) {
+  const { data, error } = useRead(Admin.method.queueShow, { queueId: id });
+  if (!data || error) return null;
+  const first = data.message?.state === MessageState.HELD ? "release" : "hold";
+  return ([first, "bounce", "remove"] as const).map((verb) => (
+    <QueueButton key={verb} verb={verb} mail={[id]} />
+  ));
+}
+
 interface Props {
   id: string;
   /** The route without the panel. Default: the current one without `id`. */
   close?: string;
-  /** Further buttons. */
-  actions?: ReactNode;
   /** The recipient to show first. */
   recipient?: string;
 }
 
 /** Without `message`, as when the history has been pruned, it still offers the actions. */
-function Accepted({ id, actions, recipient, message }: Props & { message?: TracedMessage }) {
+function Accepted({ id, recipient, message }: Props & { message?: TracedMessage }) {
   const { copies, known, error } = useCopies(id, message);
   const shown = useRead(
     Admin.method.queueShow,
@@ -92,7 +101,7 @@ function Accepted({ id, actions, recipient, message }: Props & { message?: Trace
         )}
         {queued && !held && <RetryAction id={id} />}
         {copies.length > 0 && <RedeliverAction id={id} copies={copies} />}
-        {actions}
+        {queued && <QueueButtons id={id} />}
         {!stored && known && <small>No copy is kept, so it cannot be read or sent again.</small>}
         {!stored && error && (
           <small>

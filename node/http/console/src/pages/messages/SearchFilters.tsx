@@ -8,6 +8,7 @@ const STATUSES = [
   "queued",
   "deferred",
   "held",
+  "quarantined",
   "bounced",
   "expired",
   "suppressed",

@@ -13,6 +13,7 @@ import {
   replyOf,
   type Step,
   worstFirst,
+  stateOf,
 } from "./outcomes";
 
 const RECIPIENTS_AT_ONCE = 10;
@@ -93,7 +94,7 @@ function RecipientTimeline({
           </span>
         )}
         <span className="push">
-          <Badge tone={outcomeTone(outcome)}>{label(outcome)}</Badge>
+          <Badge tone={outcomeTone(stateOf(recipient))}>{label(stateOf(recipient))}</Badge>
         </span>
       </div>
       <ol className="message-timeline">

@@ -8,6 +8,7 @@ const TONES: Record<string, Tone> = {
   bounced: "trouble",
   expired: "trouble",
   complained: "trouble",
+  quarantined: "trouble",
   unreported: "attention",
   held: "attention",
   deferred: "attention",
@@ -31,8 +32,13 @@ export function worstFirst({ recipients }: TracedMessage): TracedRecipient[] {
   return [...recipients].sort((a, b) => ORDER.indexOf(a.outcome) - ORDER.indexOf(b.outcome));
 }
 
-export const outcomeOf = (message: TracedMessage): string =>
-  worstFirst(message)[0]?.outcome ?? message.events[0]?.type ?? "";
+export const stateOf = ({ outcome, quarantined }: TracedRecipient) =>
+  quarantined ? "quarantined" : outcome;
+
+export function outcomeOf(message: TracedMessage): string {
+  const [worst] = worstFirst(message);
+  return worst ? stateOf(worst) : (message.events[0]?.type ?? "");
+}
 
 /** Accepted and rejected mail in one list, newest first. */
 export function resultsOf({ messages, rejections }: TraceResponse): TracedMessage[] {

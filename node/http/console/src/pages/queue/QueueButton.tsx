@@ -53,7 +53,8 @@ const Skipped = ({ sum }: { sum: Tally }) => (
 
 function outcome(verb: Verb, sum: Tally) {
   const kept = sum.keptSeconds ? ` Dead letters are kept for ${duration(sum.keptSeconds)}.` : "";
-  const text = `${VERBS[verb].done} ${amount(sum)}.${kept}`;
+  const left = sum.skippedQuarantined ? ` Left ${count(sum.skippedQuarantined)} in quarantine.` : "";
+  const text = `${VERBS[verb].done} ${amount(sum)}.${kept}${left}`;
   if (sum.lateGroups.length + sum.refused.length === 0) return text;
   return (
     <>
@@ -81,13 +82,14 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
   const { counted, error } = useDryRun(countMail);
   const destroys = verb === "remove" || verb === "bounce";
   const applies = counted && counted.messages + counted.mailings.length > 0;
+  const quarantined = counted?.skippedQuarantined ?? 0;
   return (
     <FormDialog
       title={`${label(verb)} ${counted ? amount(counted) : "messages"}`}
       submit={label(verb)}
       danger={destroys}
       // With a group missing, the count could be far below what is destroyed.
-      disabled={!applies || (destroys && counted.lateGroups.length > 0)}
+      disabled={!counted || !(applies || quarantined) || (destroys && counted.lateGroups.length > 0)}
       confirm={destroys && counted ? confirmation(counted) : undefined}
       fields={{
         via: {
@@ -96,6 +98,12 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
           required: true,
           when: () => verb === "reroute",
         },
+        quarantined: {
+          label: `Include ${count(quarantined)} quarantined`,
+          hint: "Read quarantined mail before you release it.",
+          type: "checkbox",
+          when: () => quarantined > 0,
+        },
         reason: { ...REASON, required: verb !== "retry" && verb !== "release" },
         purge: {
           label: "Erase at once, and keep no dead letters",
@@ -103,14 +111,15 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
           when: () => verb === "remove",
         },
       }}
-      command={({ purge, ...values }) =>
+      command={({ purge, quarantined, ...values }) =>
         holdfast(`queue ${skipScheduled ? "flush" : verb}`, byId ? mail : [], {
           ...(byId ? {} : optionsOf(mail)),
           ...values,
           purge: Boolean(purge),
+          "include-quarantined": Boolean(quarantined),
         })
       }
-      run={async ({ via, reason, purge }, { progress, signal }) => {
+      run={async ({ via, reason, purge, quarantined }, { progress, signal }) => {
         // `asOf` excludes new mail, but not older mail that was held or deferred since the count.
         if (destroys && !byId && counted) {
           const now = await countMail(signal, counted);
@@ -125,6 +134,7 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
           reason,
           toDestination: via,
           purge: Boolean(purge),
+          includeQuarantined: Boolean(quarantined),
           asOf: counted?.asOf,
         };
         const sum = await tally((cursor, { messages }) => {
@@ -139,7 +149,9 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
       <div className="stack tight">
         <p>{effect}</p>
         {!counted && !error && <Loading />}
-        {counted && !applies && <strong>This applies to none of the selected messages.</strong>}
+        {counted && !applies && !quarantined && (
+          <strong>This applies to none of the selected messages.</strong>
+        )}
         {applies && (
           <p className="soft">
             This affects {plural(counted.recipients, "recipient")}.

@@ -5,7 +5,7 @@ import { attempt, FilterBar } from "./FilterBar";
 import { QUEUE_FIELDS } from "./fields";
 import { checkNames, conditionsOf, filterOf } from "./filter";
 import { QueuedMessages } from "./QueuedMessages";
-import { QueuedPanel } from "./QueuedPanel";
+import { MessagePanel } from "../messages/MessagePanel";
 import { VERBS, type Verb } from "./verbs";
 
 const STATES = {
@@ -37,7 +37,7 @@ export default function QueuePage() {
           </a>
         )
       }
-      panel={id && <QueuedPanel key={id} id={id} />}
+      panel={id && <MessagePanel key={id} id={id} />}
     >
       <FilterBar fields={QUEUE_FIELDS} conditions={conditions} check={filterOf}>
         <Segments

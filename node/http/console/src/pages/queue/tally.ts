@@ -5,6 +5,7 @@ export interface Tally extends Pick<QueueActionResponse, "refused" | "lateGroups
   messages: number;
   recipients: number;
   keptSeconds: number;
+  skippedQuarantined: number;
   asOf?: Timestamp;
 }
 
@@ -16,6 +17,7 @@ export async function tally(
     messages: 0,
     recipients: 0,
     keptSeconds: 0,
+    skippedQuarantined: 0,
     refused: [],
     lateGroups: [],
     mailings: [],
@@ -25,6 +27,7 @@ export async function tally(
     const page = await call(cursor, sum);
     sum.messages += Number(page.messagesTouched);
     sum.recipients += Number(page.recipientsTouched);
+    sum.skippedQuarantined += Number(page.skippedQuarantined);
     sum.keptSeconds ||= page.keptSeconds;
     sum.asOf ??= page.asOf;
     sum.refused.push(...page.refused);

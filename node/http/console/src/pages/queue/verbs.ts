@@ -19,7 +19,7 @@ export const VERBS = {
     done: "Released",
     icon: Play,
     method: Admin.method.queueRelease,
-    effect: "Held and quarantined mail is delivered.",
+    effect: "The mail is delivered.",
   },
   reroute: {
     done: "Rerouted",
