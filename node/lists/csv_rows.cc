@@ -29,7 +29,7 @@ class CsvRowParser {
   CsvRowParser& operator=(const CsvRowParser&) = delete;
   ~CsvRowParser() { csv_free(&parser_); }
 
-  // False if the line has a misplaced quote; the row is then dropped.
+  // False if the line has a misplaced quote, or the row too many cells; it is then dropped.
   bool Feed(std::string_view line) {
     if (!in_row_) cells_.clear();
     in_row_ = true;
@@ -41,10 +41,17 @@ class CsvRowParser {
   // A quoted cell continues on the next line.
   bool in_row() const { return in_row_; }
   const std::vector<std::string>& cells() const { return cells_; }
+  bool is_too_wide() const { return cells_.size() > kCsvCellsMax; }
 
  private:
   bool Parse(std::string_view text) {
-    return csv_parse(&parser_, text.data(), text.size(), OnCell, OnRowEnd, this) == text.size();
+    // In pieces, because libcsv cannot be stopped from a callback.
+    for (size_t at = 0; at < text.size(); at += kCsvCellsMax) {
+      const std::string_view piece = text.substr(at, kCsvCellsMax);
+      const size_t read = csv_parse(&parser_, piece.data(), piece.size(), OnCell, OnRowEnd, this);
+      if (read != piece.size() || is_too_wide()) return false;
+    }
+    return true;
   }
   static void OnCell(void* text, size_t size, void* self) {
     const std::string_view cell(static_cast<const char*>(text), size);
@@ -122,7 +129,7 @@ void CsvLayout::NoteTitles(std::vector<std::string>* notes) const {
 
 std::vector<std::string> SplitCsvLine(std::string_view line, char separator) {
   CsvRowParser parser(separator, /*strict=*/false);
-  (void)parser.Feed(line);  // Fails only in strict mode.
+  (void)parser.Feed(line);  // ReadCsvRows() reports a row that is too wide.
   return parser.cells();
 }
 
@@ -220,6 +227,8 @@ void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRo
     if (parser.Feed(lines.line())) {
       if (parser.in_row() || CountFilledCells(parser.cells()) == 0) continue;
       if (parser.cells() != layout.header) take(first_line, parser.cells());
+    } else if (parser.is_too_wide()) {
+      return problems->Add(first_line, format("the row has more than {} cells", kCsvCellsMax));
     } else {
       problems->Add(first_line,
                     "misplaced double quote: enclose the whole cell in double quotes, and double "

@@ -17,6 +17,8 @@
 namespace holdfast::lists {
 
 inline constexpr std::string_view kCsvSeparators = ",;\t|";
+// In one row, as in spreadsheets. Reading stops there.
+inline constexpr size_t kCsvCellsMax = 16'384;
 
 struct CsvLayout {
   char separator = ',';

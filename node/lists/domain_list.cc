@@ -92,7 +92,8 @@ class DomainFileReader {
 
   static std::vector<std::string> Words(std::string_view line) {
     std::vector<std::string> words;
-    while (!(line = Trimmed(line)).empty() && !line.starts_with('#')) {
+    while (!(line = Trimmed(line)).empty() && !line.starts_with('#') &&
+           words.size() <= kCsvCellsMax) {
       const std::string_view word = TakeListWord(&line, " \t");
       const bool is_quoted = word.size() > 1 && word.starts_with('"') && word.ends_with('"');
       words.emplace_back(is_quoted ? word.substr(1, word.size() - 2) : word);

@@ -3,10 +3,11 @@
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
 load(":holdfast.bzl", "LIGHT_OPTIMIZATION", "unity_srcs")
 
-def holdfast_proto(name, deps = [], grpc = False, visibility = None):
+def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = None):
     """Compiles the messages of NAME.proto. `deps` are names of other targets of this macro in the package.
 
     With `grpc`, it also generates the stubs of its services, for holdfast_grpc_stubs to compile.
+    Those of the `admin` API check the size of requests (proto/request_limits.h).
     """
     outs = [name + ".pb.h", name + ".pb.cc"]
     cmd = "protoc -I. --cpp_out=$(GENDIR) $(location " + name + ".proto)"
@@ -16,7 +17,8 @@ def holdfast_proto(name, deps = [], grpc = False, visibility = None):
     if grpc:
         deps = deps + access
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]
-        cmd += " --grpc_out=$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
+        options = "additional_header_includes=proto/request_limits.h:" if access and admin else ""
+        cmd += " --grpc_out=" + options + "$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
     native.genrule(
         name = name + "_gen",
         srcs = depset([d + ".proto" for d in [name] + access + deps]).to_list(),
@@ -34,7 +36,7 @@ def holdfast_proto(name, deps = [], grpc = False, visibility = None):
         deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common"),
     )
 
-def holdfast_grpc_stubs(name, protos, visibility = None):
+def holdfast_grpc_stubs(name, protos, deps = [], visibility = None):
     """Compiles the gRPC stubs of `protos`, which are targets of holdfast_proto in the package, as one unit."""
     native.cc_library(
         name = name,
@@ -42,5 +44,5 @@ def holdfast_grpc_stubs(name, protos, visibility = None):
         hdrs = [proto + ".grpc.pb.h" for proto in protos],
         copts = ["-w"] + LIGHT_OPTIMIZATION,
         visibility = visibility,
-        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"],
+        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"] + deps,
     )

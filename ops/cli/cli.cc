@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
+#include <new>
 #include <sstream>
 
 #include "base/text.h"
@@ -200,6 +201,9 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
     return app.exit(error, streams.out, streams.err) == 0 ? kDone : kUsage;
   } catch (const CLI::ParseError& error) {
     return app.exit(error, streams.out, streams.err) == 0 ? kDone : kUsage;
+  } catch (const std::bad_alloc&) {
+    session.Fail("out of memory; split the input, or use a machine with more memory");
+    return kFailed;
   }
 }
 

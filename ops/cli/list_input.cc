@@ -6,24 +6,33 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
 namespace holdfast::cli {
 
-std::optional<std::string> ReadListFile(Session& session, const std::string& path) {
-  constexpr size_t kListBytesMax = size_t{1} << 30;
+std::optional<std::string> ReadListFile(Session& session, const std::string& path,
+                                        size_t mebibytes_max, std::string_view advice) {
+  const size_t bytes_max = mebibytes_max << 20;
+  std::error_code no_size;  // Such as that of a pipe.
+  size_t size = path == "-" ? 0 : std::filesystem::file_size(path, no_size);
+  if (no_size) size = 0;
   errno = 0;
   std::ifstream file;
   if (path != "-") file.open(path, std::ios::binary);
   std::istream& in = path == "-" ? session.in() : file;
   std::string bytes;
+  if (size <= bytes_max) bytes.reserve(size);
   std::string block(size_t{1} << 16, '\0');
-  while (in && bytes.size() <= kListBytesMax) {
+  while (in && size <= bytes_max) {
     in.read(block.data(), static_cast<std::streamsize>(block.size()));
-    bytes.append(block, 0, static_cast<size_t>(in.gcount()));
+    size = bytes.size() + static_cast<size_t>(in.gcount());
+    if (size <= bytes_max) bytes.append(block, 0, static_cast<size_t>(in.gcount()));
   }
-  if (bytes.size() > kListBytesMax) {
-    session.Fail(format("{} is larger than 1 GiB; split it by domain", ListLocation(path, 0)));
+  if (size > bytes_max) {
+    const std::string limit = mebibytes_max % 1024 == 0 ? format("{} GiB", mebibytes_max / 1024)
+                                                        : format("{} MiB", mebibytes_max);
+    session.Fail(format("{} is larger than {}; {}", ListLocation(path, 0), limit, advice));
   } else if (in.bad() || !in.eof()) {
     session.Fail(format("cannot read {}: {}", ListLocation(path, 0), std::strerror(errno)));
   } else {

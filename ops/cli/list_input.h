@@ -21,8 +21,10 @@ namespace holdfast::cli {
 
 using HostedStub = admin::Hosted::Stub;
 
-// Reads a file of at most 1 GiB; "-" is standard input.
-std::optional<std::string> ReadListFile(Session& session, const std::string& path);
+// Reads a file; "-" is standard input. One of more than `mebibytes_max` is refused, with `advice`.
+std::optional<std::string> ReadListFile(Session& session, const std::string& path,
+                                        size_t mebibytes_max = 1024,
+                                        std::string_view advice = "split it");
 
 // "addresses.txt:12"; without a number if `line` is 0.
 std::string ListLocation(const std::string& path, size_t line);

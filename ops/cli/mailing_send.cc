@@ -69,6 +69,8 @@ int64_t MailingMomentOf(const std::string& option, const std::string& text, int6
   return base + static_cast<int64_t>(SecondsOf(option, text));
 }
 
+constexpr size_t kContentMebibytesMax = 10;  // The template with its attachments.
+
 class MailingSender {
  public:
   MailingSender(Session& session, MailingSendArguments arguments)
@@ -156,7 +158,9 @@ class MailingSender {
 
   bool ReadPart(const std::string& path, std::string* text) {
     if (path.empty()) return true;
-    const std::optional<std::string> bytes = ReadListFile(session_, path);
+    // In UTF-16, a text has twice its size. The node has the exact limit.
+    const std::optional<std::string> bytes =
+        ReadListFile(session_, path, kContentMebibytesMax, "a text or HTML part can have 2 MiB");
     if (!bytes) return false;
     bool guessed = false;
     lists::ListProblems problems;
@@ -171,14 +175,15 @@ class MailingSender {
     if (!ReadPart(arguments_.html, content.mutable_html())) return false;
     if (!ReadPart(arguments_.text, content.mutable_text())) return false;
     for (const std::string& path : arguments_.attachments) {
-      std::optional<std::string> bytes = ReadListFile(session_, path);
+      if (content.ByteSizeLong() > kContentMebibytesMax << 20) break;
+      std::optional<std::string> bytes =
+          ReadListFile(session_, path, kContentMebibytesMax, "link to large files");
       if (!bytes) return false;
       admin::MailingAttachment& attachment = *content.add_attachments();
       attachment.set_filename(std::filesystem::path(path).filename());
       attachment.set_content(*std::move(bytes));
     }
-    constexpr size_t kContentBytesMax = 10 << 20;
-    if (content.ByteSizeLong() <= kContentBytesMax) return true;
+    if (content.ByteSizeLong() <= kContentMebibytesMax << 20) return true;
     session_.Fail("the template and its attachments are larger than 10 MiB; link to large files");
     return false;
   }

@@ -12,6 +12,7 @@ from markdown_text import escape, link, page, prose, table
 OPEN = re.compile(r"(service|message|enum|oneof) (\w+) \{(\})?")
 METHOD = re.compile(r"rpc (\w+)\(((?:stream )?\w+)\) returns \(((?:stream )?\w+)\) \{")
 WEB_NOTES = {"option (web) = WITHOUT_LOGIN;": "; none over HTTP", "option (web) = NOT_SERVED;": "; not over HTTP"}
+VALUES_MAX = re.compile(r"option \(values_max\) = (\d+);")
 ROLE = re.compile(r"option \(role\) = (\w+);")
 FIELD = re.compile(r"(?:((?:repeated |optional )?(?:[\w.]+|map<.*>)) )?(\w+) = \d+;")
 IGNORED = re.compile(r"((syntax|package|import|reserved) .*)?")
@@ -67,6 +68,8 @@ def read(path: str, source: str) -> list[Definition]:
             stack.append(stack[-1])
         elif found := ROLE.fullmatch(line):
             stack[-1].members[-1].types += (found[1].lower(),)
+        elif found := VALUES_MAX.fullmatch(line):
+            stack[-1].members[-1].text += f" A request can have {int(found[1]):,} fields and list items."
         elif line in WEB_NOTES:
             method = stack[-1].members[-1]
             method.types = (*method.types[:-1], method.types[-1] + WEB_NOTES[line])

@@ -280,6 +280,8 @@ class MessageRenderer {
            compiled_.attachment_bytes;
   }
 
+  size_t cost() const { return evaluator_.cost(); }
+
   absl::StatusOr<RenderedMessage> Render(const MessageStamp& stamp, size_t text_bytes_max) {
     // Check() may have seen a shorter unsubscribe URL.
     limit_factor_ = 2;
@@ -535,8 +537,12 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Parse(std::string_view serializ
   return MessageTemplate(std::make_shared<const Compiled>(std::move(compiled)));
 }
 
-absl::StatusOr<uint64_t> MessageTemplate::Check(const TemplateRecipient& recipient) const {
-  return MessageRenderer(*compiled_, recipient).Check();
+absl::StatusOr<uint64_t> MessageTemplate::Check(const TemplateRecipient& recipient,
+                                                size_t* steps) const {
+  MessageRenderer renderer(*compiled_, recipient);
+  absl::StatusOr<uint64_t> bytes = renderer.Check();
+  if (steps != nullptr) *steps += renderer.cost();
+  return bytes;
 }
 
 absl::StatusOr<RenderedMessage> MessageTemplate::Render(const TemplateRecipient& recipient,

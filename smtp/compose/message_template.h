@@ -74,7 +74,8 @@ class MessageTemplate {
   // The approximate size of the message, if Render() succeeds for this recipient. The time depends
   // on the tags and the values, not on the length of the template's text or attachments.
   // Errors: kInvalidArgument, "html: line 12: the variable "name" is missing; ...".
-  absl::StatusOr<uint64_t> Check(const TemplateRecipient& recipient) const;
+  // Adds its work to `*steps`, also after an error.
+  absl::StatusOr<uint64_t> Check(const TemplateRecipient& recipient, size_t* steps = nullptr) const;
   // Errors: those of Check().
   absl::StatusOr<RenderedMessage> Render(const TemplateRecipient& recipient,
                                          const MessageStamp& stamp) const;

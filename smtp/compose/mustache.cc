@@ -539,6 +539,7 @@ bool Evaluator::PutVariable(const Instruction& tag, Escape escape) {
       return Put(tag, "true");
     case ValueKind::kText:
     case ValueKind::kNumber:
+      value_bytes_ += value->bytes.size();
       if (IsUtf8(value->bytes)) return PutEscaped(tag, value->bytes, escape);
       return Fail(tag, format("the value of {} is not UTF-8", Excerpt(tag.text)));
     case ValueKind::kList:

@@ -97,8 +97,12 @@ class Evaluator {
   absl::Status Run(const Program& program, bool html, size_t bytes_max, std::string* out);
   // The size of the last result.
   size_t bytes() const { return bytes_; }
+  // The work of all runs, in steps. It includes the reading of values.
+  size_t cost() const { return steps_ + value_bytes_ / kValueBytesPerStep; }
 
  private:
+  static constexpr size_t kValueBytesPerStep = 4;
+
   enum class Escape { kNone, kHtml, kUrl };
   struct Position {
     size_t index = 0;
@@ -137,6 +141,7 @@ class Evaluator {
   std::vector<Frame> frames_;
   std::map<size_t, std::string> numbers_;  // The texts that NumberValue() refers to.
   size_t steps_ = 0;
+  size_t value_bytes_ = 0;
   // Of the current Run().
   const Program* program_ = nullptr;
   bool html_ = false;

@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "node/common/json_string.h"
 #include "node/http/monitor/admin_json.h"
+#include "proto/request_limits.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
@@ -111,6 +112,10 @@ absl::StatusOr<std::string> ConnectCodec::ReadRequest(const protobuf::Descriptor
           "message");
     }
     body.remove_prefix(kEnvelopeBytes);
+  }
+  const size_t limit = RequestValuesMax(type);
+  if (is_json ? HasMoreJsonValues(body, limit) : HasMoreValues(type, body, limit)) {
+    return absl::InvalidArgumentError(TooManyValues(type, limit));
   }
   const std::unique_ptr<protobuf::Message> message = NewMessage(type);
   const protobuf::LogSilencer silence;  // The parsers print some errors of their input.

@@ -29,6 +29,7 @@
 #include "node/replication/records/record_store.h"
 #include "proto/admin.pb.h"
 #include "proto/backup.grpc.pb.h"
+#include "proto/request_limits.h"
 #include "queue/state/command_codec.h"
 
 namespace holdfast::node {
@@ -39,6 +40,8 @@ using absl::StatusCode;
 // Far below the admin socket's message limit.
 constexpr size_t kBackupPieceBytes = 256 << 10;
 constexpr size_t kBackupBytesMax = 256 << 20;
+// Far above what the limits on records, policies and audit entries allow.
+constexpr size_t kBackupValuesMax = 1'500'000;
 // Older versions are left out.
 constexpr size_t kPolicyBytesMax = 32 << 20;
 constexpr uint32_t kVersionsMax = 100;
@@ -205,7 +208,8 @@ absl::Status BackupService::ReadAndRestore(const AdminCall& call,
     bytes += more.content();
   }
   admin::Backup backup;
-  if (!backup.ParseFromString(bytes) || !backup.has_made()) {
+  if (HasMoreValues(*admin::Backup::descriptor(), bytes, kBackupValuesMax) ||
+      !backup.ParseFromString(bytes) || !backup.has_made()) {
     return absl::InvalidArgumentError("the file is not a Holdfast backup");
   }
   const auto read_rows = [&](TableRestore& tables) {

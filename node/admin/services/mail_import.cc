@@ -19,6 +19,7 @@
 #include "node/replication/groups/queue_readers.h"
 #include "node/runtime/store/salvage_files.h"
 #include "proto/queue_rows.pb.h"
+#include "proto/request_limits.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
@@ -31,6 +32,8 @@ constexpr absl::Duration kImportsRememberedFor = absl::Hours(30 * 24);
 constexpr absl::Duration kImportAuditInterval = absl::Minutes(10);
 constexpr absl::Duration kImportLeaderWait = absl::Seconds(10);
 constexpr size_t kImportedPieceBytesMax = size_t{1} << 20;
+constexpr size_t kEnvelopeBytesMax = size_t{1} << 20;  // What one Raft command can hold.
+constexpr size_t kEnvelopeValuesMax = 150'000;
 constexpr uint64_t kImportedBytesMax = uint64_t{4} << 30;
 // They take the place of the user in idempotency keys. No user's name has a line break.
 constexpr std::string_view kImportedScope = "\nimported";
@@ -41,8 +44,15 @@ const std::string& OriginalIdOf(const salvage::Mail& mail) {
   return mail.envelope().original_id().empty() ? mail.queue_id() : mail.envelope().original_id();
 }
 
+absl::Status EnvelopeTooLarge() {
+  return absl::InvalidArgumentError(
+      "the envelope is too large: a message can have about 10,000 recipients; divide them among "
+      "several copies of the files");
+}
+
 // Apply validates the addresses.
 absl::StatusOr<salvage::Mail> ParseSalvagedMail(const std::string& json) {
+  if (HasMoreJsonValues(json, kEnvelopeValuesMax)) return EnvelopeTooLarge();
   salvage::Mail mail;
   if (const auto parsed = google::protobuf::util::JsonStringToMessage(json, &mail); !parsed.ok()) {
     const std::string why(parsed.message());
@@ -72,6 +82,7 @@ absl::StatusOr<salvage::Mail> ParseSalvagedMail(const std::string& json) {
       return absl::InvalidArgumentError("a recipient is not an address");
     }
   }
+  if (mail.ByteSizeLong() > kEnvelopeBytesMax) return EnvelopeTooLarge();
   // Such a hold says that the content is lost, but only whole content is imported.
   if (mail.hold().actor() == "store") mail.clear_hold();
   return mail;
@@ -157,6 +168,11 @@ void DescribeImport(const salvage::Mail& mail, const PolicySettings& policy,
 }  // namespace
 
 absl::StatusOr<salvage::Mail> MergeSalvagedMail(const admin::QueueImportRequest& request) {
+  constexpr int kOtherEnvelopesMax = 16;
+  if (request.other_envelopes_size() > kOtherEnvelopesMax) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "a message can be merged with at most {} other exports", kOtherEnvelopesMax);
+  }
   HOLDFAST_ASSIGN_OR_RETURN(salvage::Mail mail, ParseSalvagedMail(request.envelope()));
   if (!mail.damage().empty()) return absl::InvalidArgumentError("the content is damaged");
   auto& recipients = *mail.mutable_envelope()->mutable_recipients();

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "proto/request_limits.h"
 
 namespace holdfast::node {
 namespace {
@@ -81,7 +82,11 @@ absl::Status SendBackupRows(const TableReader& reader,
 
 absl::Status TableRestore::Add(const std::string& rows) {
   admin::BackupRows chunk;
-  if (!chunk.ParseFromString(rows)) return MalformedRows();
+  constexpr size_t kChunkValuesMax = 1'000'000;
+  if (HasMoreValues(*chunk.GetDescriptor(), rows, kChunkValuesMax) ||
+      !chunk.ParseFromString(rows)) {
+    return MalformedRows();
+  }
   for (const admin::BackupList& list : chunk.lists()) {
     if (list.keys_size() != list.values_size() || !IsTableForBackup(list.table())) {
       return MalformedRows();

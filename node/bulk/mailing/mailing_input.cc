@@ -24,6 +24,8 @@ constexpr size_t kRecipientsPerSplitBatch = 1000;
 // Escapes make JSON text longer than the values in it.
 constexpr size_t kVariablesJsonBytesMax = 8 * smtp::kVariablesBytesMax;
 constexpr size_t kUnsubscribeTokenBytes = 160;
+// For all recipients of a request: about half a second.
+constexpr size_t kRequestStepsMax = 20'000'000;
 // 2200-01-01. Later times would overflow as microseconds in sums.
 constexpr int64_t kMailingSecondsMax = 7'258'118'400;
 
@@ -82,7 +84,8 @@ absl::Status CheckMailingLabel(std::string_view field, std::string_view text) {
 absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageTemplate& compiled,
                                                             const admin::MailingRecipient& given,
                                                             std::string_view unsubscribe_url,
-                                                            uint64_t bytes_max, std::string* key) {
+                                                            uint64_t bytes_max, std::string* key,
+                                                            size_t* steps) {
   const absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(given.address());
   if (!address.ok() || address->path.domain_kind != smtp::DomainKind::kName) {
     return absl::InvalidArgumentError("the address is not valid; expected user@domain");
@@ -108,7 +111,7 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
     smtp::AddRecipientField(variables, header.name(), *value);
   }
   HOLDFAST_ASSIGN_OR_RETURN(const uint64_t bytes,
-                            compiled.Check({stored.address(), variables, unsubscribe_url}));
+                            compiled.Check({stored.address(), variables, unsubscribe_url}, steps));
   if (bytes > bytes_max) {
     return MakeStatus(
         absl::StatusCode::kInvalidArgument,
@@ -204,6 +207,7 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
   if (!url.empty()) url.append(kUnsubscribeTokenBytes, 'a');
   StoredRecipients valid;
   std::unordered_set<std::string> seen;
+  size_t steps = 0;
   for (int i = 0; i < recipients.size(); ++i) {
     if (rules.is_late()) {
       return MakeStatus(absl::StatusCode::kUnavailable,
@@ -211,7 +215,14 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                         recipients.size());
     }
     std::string key;
-    auto stored = StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key);
+    auto stored =
+        StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key, &steps);
+    if (steps > kRequestStepsMax) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "recipients: the template takes more than {} steps to render for the first "
+                        "{} of {} recipients; send fewer at once, or simplify the template",
+                        kRequestStepsMax, i + 1, recipients.size());
+    }
     if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {
       valid.push_back(*std::move(stored));
     } else if (stored.ok()) {

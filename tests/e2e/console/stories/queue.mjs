@@ -88,10 +88,14 @@ export const stories = {
   },
 
   async "quarantined mail is released only by choice, from any page"({ user, cluster }) {
-    const mail = { from: "bank@bigmail.example", to: "paul+phish@clinic.example", subject: "Hi" };
+    const mail = {
+      from: "bank@bigmail.example",
+      to: "paul+phish@clinic.example",
+      subject: "Another wire transfer",
+    };
     const { id } = await cluster.send(mail, { localAddress: "127.0.9.9" });
     await user.open(`messages?q=status:quarantined&id=${id}`);
-    await user.sees("Quarantined", user.scope.getByRole("complementary"));
+    await user.sees("Quarantined", user.page.locator(".panel"));
     await user.scope.getByRole("button", { name: "Release" }).waitFor();
     await user.open(`queue?state=held&recipient=${encodeURIComponent(mail.to)}`);
     await user.click(/^Release/);
