@@ -230,6 +230,12 @@ TEST(TemplateTest, MustacheThatResemblesHandlebarsKeepsItsMeaningAndVersion) {
                "\r\n\\123\r\n");
 }
 
+TEST(TemplateTest, ABackslashInAWordBeforeATagIsText) {
+  for (const char* const text : {"CORP\\{{user}}", "C:\\{{user}}", "\\\\{{user}}\\{{user}}"}) {
+    EXPECT_FALSE(IsHandlebars(CompileMustache(text, {}).value())) << text;
+  }
+}
+
 // As for version 1.
 TEST(TemplateTest, Version2HasFixedInstructions) {
   const Draft draft = DraftWithText(

@@ -13,6 +13,7 @@
 #include "base/characters.h"
 #include "base/utf8.h"
 #include "smtp/compose/header_writer.h"
+#include "smtp/compose/template_dialect.h"
 #include "smtp/compose/wire.h"
 
 namespace holdfast::smtp {
@@ -40,12 +41,6 @@ bool IsVariableName(std::string_view name) {
          name.find_first_of("{}\r\n") == kNotFound;
 }
 
-bool SkipTagPrefix(std::string_view prefix, std::string_view& text) {
-  if (!text.starts_with(prefix)) return false;
-  text.remove_prefix(prefix.size());
-  return true;
-}
-
 bool IsHandlebarsPath(std::string_view path) {
   if (path.size() > kVariableNameBytesMax) return false;
   if (path.starts_with('@') && !SkipTagPrefix("@root.", path)) {
@@ -54,44 +49,6 @@ bool IsHandlebarsPath(std::string_view path) {
   while (SkipTagPrefix("../", path)) continue;
   SkipTagPrefix("./", path);
   return IsVariableName(path);
-}
-
-std::string_view FirstWordOfTag(std::string_view content) {
-  return content.substr(0, content.find_first_of(" \t\r\n"));
-}
-
-// `content`: "if vip".
-std::optional<Instruction::Op> BlockHelperOf(std::string_view content) {
-  const std::string_view helper = FirstWordOfTag(content);
-  if (helper == content) return std::nullopt;
-  if (helper == "if") return Instruction::kIf;
-  if (helper == "unless") return Instruction::kInverted;
-  if (helper == "each") return Instruction::kEach;
-  if (helper == "with") return Instruction::kWith;
-  return std::nullopt;
-}
-
-// Names may contain blanks, so {{#with guest}} is Mustache if {{/with guest}} closes it.
-bool IsHandlebarsSource(std::string_view source) {
-  std::set<std::string_view> blocks;
-  int depth = 0;
-  for (size_t open = source.find("{{"); open != kNotFound; open = source.find("{{")) {
-    std::string_view tag = source.substr(open + 2, source.find("}}", open + 2) - open - 2);
-    source.remove_prefix(open + 2 + tag.size());
-    SkipTagPrefix("~", tag);
-    if (tag.ends_with('~')) tag.remove_suffix(1);
-    if (depth > 0 && (Trimmed(tag) == "else" || tag == "^" || tag.starts_with("else if "))) {
-      return true;
-    }
-    if (SkipTagPrefix("#", tag) || SkipTagPrefix("^", tag)) {
-      ++depth;
-      if (BlockHelperOf(Trimmed(tag))) blocks.insert(Trimmed(tag));
-    } else if (SkipTagPrefix("/", tag)) {
-      --depth;
-      blocks.erase(Trimmed(tag));
-    }
-  }
-  return !blocks.empty();
 }
 
 class MustacheCompiler {

@@ -12,7 +12,8 @@
 //
 //   {{#if name}} {{#unless name}} {{#each name}} {{#with name}} {{else}} {{else if name}}
 //
-// It may also use `this`, `../`, `@root`, `@index`, `@key`, `@first`, `@last`, `length` and `~`.
+// So is one with `this`, `../`, `@root`, `@index`, `@key`, `@first`, `@last`, `length` or `~`;
+// see template_dialect.h.
 // Within `each` and `with`, a name is not looked up in the enclosing scopes.
 //
 // Partials, inheritance and other delimiters are refused. Values are never read as templates.

@@ -128,7 +128,18 @@ def random_block(choose, depth=0):
 
 def renders_like(script, template, count):
     choose = random.Random(1)
-    pairs = [(template(choose), random_values(choose)) for _ in range(count)]
+    return compare(script, [(template(choose), random_values(choose)) for _ in range(count)])
+
+
+def handlebars_without_a_block():
+    sources = ["{{#items.length}}T{{/items.length}}{{^items.length}}F{{/items.length}}", "{{#this.yes}}T{{/this.yes}}",
+               "{{#items}}{{.}}{{^@last}},{{/@last}}{{/items}}", "{{!-- }} --}}x", "\\{{n}} and {{n}}", "a {{~n~}} b",
+               "{{#items}}{{this}}{{#@first}}!{{/@first}}{{/items}}", "{{#items.[1]}}T{{/items.[1]}}",
+               "{{#items}}{{#@root.yes}}T{{/@root.yes}}{{#../yes}}U{{/../yes}}{{/items}}", "{{#./yes}}T{{/./yes}}"]
+    return compare(HANDLEBARS_JS, [(source, {"items": ["a", "b"], "yes": True, "n": 3}) for source in sources])
+
+
+def compare(script, pairs):
     theirs = json.loads(subprocess.run(["node", "-e", script], input=json.dumps(pairs), env=npm.environment(),
                                        capture_output=True, text=True, check=True, timeout=3 * SECONDS).stdout)
     for pair, ours, expected in zip(pairs, rendered(pairs), theirs, strict=True):
@@ -275,6 +286,7 @@ def main():
         counter.skip("the Mustache specification", "it needs `ops/dev test --extended --oracle DIR`")
     counter.run("mustache.js renders the same", renders_like, MUSTACHE_JS, random_template, 3000)
     counter.run("Handlebars renders the same", renders_like, HANDLEBARS_JS, random_block, 1000)
+    counter.run("Handlebars without a block renders the same", handlebars_without_a_block)
     with bulk_world.World(nodes=3, policy=POLICY) as world:
         counter.run("values arrive as they were given, signed", values_arrive_signed, world)
         counter.run("header values are repaired", header_values_are_repaired, world)
