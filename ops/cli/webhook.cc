@@ -2,6 +2,7 @@
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -191,6 +192,27 @@ void AddWebhookRotate(CLI::App* webhook, Session& session) {
   });
 }
 
+void PrintEarlierSetAside(const admin::Webhook& webhook, std::ostream& out) {
+  if (webhook.set_aside().earlier() == 0) return;
+  out << format("{} set aside earlier; send them with: holdfast webhook replay {} --since \"{}\"\n",
+                CountOf(webhook.set_aside().earlier(), "more event"), webhook.name(),
+                TimeText(webhook.set_aside().earlier_since()));
+}
+
+void PrintSetAside(const admin::Webhook& webhook, std::ostream& out) {
+  if (!webhook.set_aside().events().empty()) {
+    out << format("\nSet aside by {0}; send them again with: holdfast webhook resend {0}\n",
+                  webhook.name());
+    Table table({{"EVENT"}, {"TIME"}, {"TYPE"}, {"QUEUE ID"}, {"PROBLEM"}});
+    for (const auto& one : webhook.set_aside().events()) {
+      table.AddRow(
+          {one.id(), TimeText(one.time()), one.type(), one.queue_id(), ReasonText(one.problem())});
+    }
+    table.Print(out);
+  }
+  PrintEarlierSetAside(webhook, out);
+}
+
 void AddWebhookList(CLI::App* webhook, Session& session) {
   CLI::App* const verb = webhook->add_subcommand("list", "List webhooks and their progress");
   verb->footer("Examples:\n  holdfast webhook list");
@@ -206,6 +228,54 @@ void AddWebhookList(CLI::App* webhook, Session& session) {
                     ReasonText(one.problem())});
     }
     table.Print(session.out());
+    for (const admin::Webhook& one : response.webhooks()) PrintSetAside(one, session.out());
+  });
+}
+
+// The ids of the events that the webhook has set aside. False if the call failed.
+bool FindSetAside(const std::string& name, Session& session, std::vector<std::string>* ids) {
+  admin::WebhookListResponse response;
+  if (!session.Call(&WebhookStub::WebhookList, admin::WebhookListRequest(), &response))
+    return false;
+  const auto found = std::ranges::find(response.webhooks(), name, &admin::Webhook::name);
+  if (found == response.webhooks().end()) {
+    session.Fail(format("there is no webhook `{}`; see `holdfast webhook list`", Shown(name)));
+    return false;
+  }
+  for (const auto& event : found->set_aside().events()) ids->push_back(event.id());
+  PrintEarlierSetAside(*found, session.err());
+  if (ids->empty()) session.err() << format("webhook {} names no event as set aside\n", name);
+  return true;
+}
+
+void AddWebhookResend(CLI::App* webhook, Session& session) {
+  CLI::App* const verb =
+      webhook->add_subcommand("resend", "Send the events that were set aside, or others, again");
+  const auto request = std::make_shared<admin::WebhookResendRequest>();
+  const auto ids = std::make_shared<std::vector<std::string>>();
+  verb->add_option("NAME", *request->mutable_name(), "see `holdfast webhook list`")->required();
+  verb->add_option("ID", *ids, "event ids; default: all that were set aside");
+  verb->add_flag_callback(
+      "--discard", [request] { request->set_discard(true); },
+      "send nothing, and no longer list the events as set aside");
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  verb->footer(
+      "Examples:\n"
+      "  holdfast webhook resend crm\n"
+      "  holdfast webhook resend crm 3-1042-0 --discard");
+  session.OnChange(verb, [&session, request, ids] {
+    if (ids->empty() && request->discard()) ids->emplace_back();
+    if (ids->empty() && !FindSetAside(request->name(), session, ids.get())) return;
+    admin::WebhookChangeResponse response;
+    for (const std::string& id : *ids) {
+      request->set_event_id(id);
+      session.AllowSeconds(session.options().timeout_seconds);
+      if (!session.Call(&WebhookStub::WebhookResend, *request, &response) || session.json())
+        continue;
+      session.out() << format("{} {}\n", request->discard() ? "discarded" : "sent",
+                              id.empty() ? "all events that were set aside" : "event " + id);
+    }
+    if (session.json()) session.PrintJson(response);
   });
 }
 
@@ -255,6 +325,7 @@ void AddWebhook(CLI::App& app, Session& session) {
   AddWebhookList(webhook, session);
   AddWebhookUpdate(webhook, session);
   AddWebhookRotate(webhook, session);
+  AddWebhookResend(webhook, session);
   for (const WebhookAction& action : {
            WebhookAction{"remove", "Remove a webhook", "was removed"},
            WebhookAction{"pause", "Stop sending; events wait in the history", "is paused"},

@@ -14,6 +14,7 @@
 #include "node/admin/core/queue_selection.h"
 #include "node/admin/core/warnings.h"
 #include "node/common/version.h"
+#include "node/http/webhooks/set_aside_events.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"
@@ -142,8 +143,8 @@ std::vector<std::string> NodeBackend::Warnings() const {
   for (const std::vector<std::string>& some :
        {parts_.dead_letters.Warnings(now), SecretWarnings(*records, now), LoginWarnings(logins),
         PauseWarnings(*policy, now), UserWarnings(*records), DkimWarnings(*records, now),
-        DomainWarnings(*records), MemberWarnings(cluster), parts_.certificates.ClusterWarnings(),
-        parts_.more_warnings()}) {
+        DomainWarnings(*records), SetAsideWarnings(*records), MemberWarnings(cluster),
+        parts_.certificates.ClusterWarnings(), parts_.more_warnings()}) {
     all.insert(all.end(), some.begin(), some.end());
   }
   return all;

@@ -51,8 +51,8 @@ FeedbackServices::FeedbackServices(const Parts& parts)
                  [this](command::Feedback& one) { DescribeFeedback(parts_.history, one); }}),
       return_domains_(
           {parts.state.policy, parts.state.level, parts.suppressions, recorder_, parts.clock}),
-      webhooks_({parts.groups, parts.records, parts.history, parts.clock, parts.state.registry,
-                 parts.queue_groups}) {}
+      webhooks_({parts.groups, parts.records, parts.state.level, parts.history, parts.clock,
+                 parts.state.registry, parts.queue_groups}) {}
 
 void FeedbackServices::AddRoutes(ApiRouter& router) const {
   AddEventsRoute(router, parts_.history, parts_.clock);
@@ -60,7 +60,7 @@ void FeedbackServices::AddRoutes(ApiRouter& router) const {
 
 std::unique_ptr<grpc::Service> FeedbackServices::MakeService() const {
   return MakeWebhookService({parts_.records, parts_.groups, parts_.state.policy, parts_.state.level,
-                             parts_.clock, parts_.queue_groups});
+                             parts_.clock, parts_.queue_groups, parts_.history});
 }
 
 void FeedbackServices::Stop() {

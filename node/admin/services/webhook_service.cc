@@ -2,6 +2,8 @@
 
 #include <absl/strings/match.h>
 
+#include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -10,8 +12,10 @@
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/core/audit_note.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
+#include "node/http/webhooks/set_aside_events.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/http/webhooks/webhook_request.h"
 #include "node/runtime/history/event_reader.h"
@@ -99,6 +103,11 @@ class WebhookService final : public admin::Webhooks::Service {
                              const admin::WebhookUpdateRequest* request,
                              admin::WebhookAddResponse* response) override {
     return Answer(Update(CallOf(*context), *request, response), response);
+  }
+  grpc::Status WebhookResend(grpc::ServerContext* context,
+                             const admin::WebhookResendRequest* request,
+                             admin::WebhookChangeResponse* response) override {
+    return Answer(Resend(CallOf(*context), *request), response);
   }
 
  private:
@@ -244,6 +253,7 @@ class WebhookService final : public admin::Webhooks::Service {
       webhook.set_problem(paused ? stored.paused() : cursor.last_error());
       webhook.set_node_id(parts_.groups.LeaderOf(group).node.value());
       webhook.set_events_sent(cursor.events_sent());
+      *webhook.mutable_set_aside() = SetAsideEventsOf(*records, row.name);
       if (cursor.last_success_us() != 0) {
         SetTimestamp(absl::FromUnixMicros(cursor.last_success_us()),
                      webhook.mutable_last_success());
@@ -279,10 +289,62 @@ class WebhookService final : public admin::Webhooks::Service {
     } else {
       return absl::InvalidArgumentError("invalid action: expected remove, pause, resume or replay");
     }
-    return SaveWebhook(parts_.records, *row, webhook, note, call.deadline);
+    HOLDFAST_RETURN_IF_ERROR(SaveWebhook(parts_.records, *row, webhook, note, call.deadline));
+    if (action != "replay") return absl::OkStatus();
+    return Forget(row->name, note.actor, call.deadline, [&request](admin::SetAsideEvents& events) {
+      const int64_t since = request.since().seconds();
+      EraseSetAside(events, [since](const auto& one) { return one.time().seconds() >= since; });
+      if (events.earlier_since().seconds() < since) return;
+      events.clear_earlier();
+      events.clear_earlier_since();
+    });
+  }
+
+  static void EraseSetAside(admin::SetAsideEvents& events,
+                            const std::function<bool(const admin::SetAsideEvents::Event&)>& which) {
+    auto& all = *events.mutable_events();
+    all.erase(std::remove_if(all.begin(), all.end(), which), all.end());
+  }
+
+  // Changes the events that are set aside, after a change that has its own audit entry.
+  absl::Status Forget(const std::string& name, const std::string& actor, absl::Time deadline,
+                      const std::function<void(admin::SetAsideEvents&)>& change) {
+    return ChangeSetAsideEvents(parts_.records, name, change,
+                                {actor, std::string(kUpkeepVerb), "", ""}, deadline);
+  }
+
+  absl::Status Resend(const AdminCall& call, const admin::WebhookResendRequest& request) {
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const RecordRow* const row = records->Find(kWebhookKind, request.name());
+    if (row == nullptr) return NoSuchWebhook(request.name());
+    const std::string& id = request.event_id();
+    if (request.discard()) {
+      const admin::SetAsideEvents aside = SetAsideEventsOf(*records, row->name);
+      if (!id.empty() &&
+          std::ranges::count(aside.events(), id, &admin::SetAsideEvents::Event::id) == 0) {
+        return absl::NotFoundError("that event is not set aside; see `holdfast webhook list`");
+      }
+    } else if (parts_.history == nullptr) {
+      return absl::FailedPreconditionError("history is disabled on this node; use another node");
+    } else {
+      HOLDFAST_RETURN_IF_ERROR(
+          ResendEvent(parts_.records, *row, *parts_.history, id, parts_.clock));
+    }
+    const AuditNote note{call.Audited(),
+                         "webhook resend",
+                         request.reason(),
+                         format("{} {}{}", row->name, id, request.discard() ? " --discard" : ""),
+                         {}};
+    HOLDFAST_RETURN_IF_ERROR(WriteAudit(parts_.groups, parts_.clock, note, call.deadline));
+    return Forget(row->name, note.actor, call.deadline, [&id](admin::SetAsideEvents& events) {
+      if (id.empty()) events.Clear();
+      EraseSetAside(events, [&id](const auto& one) { return one.id() == id; });
+    });
   }
 
   absl::Status Remove(const RecordRow& row, const ChangeNote& note, absl::Time deadline) {
+    HOLDFAST_RETURN_IF_ERROR(Forget(row.name, note.actor, deadline, &admin::SetAsideEvents::Clear));
     HOLDFAST_RETURN_IF_ERROR(
         parts_.records.Change({{row.kind, row.name, row.version, true, "", ""}}, note, deadline));
     const GroupId group = WebhookGroup(row.name, parts_.queue_groups);

@@ -19,6 +19,8 @@ class Service;
 
 namespace holdfast::node {
 
+class History;
+
 struct WebhookServiceParts {
   RecordStore& records;
   Groups& groups;
@@ -26,6 +28,7 @@ struct WebhookServiceParts {
   const FeatureLevel& level;
   const Clock& clock;
   uint32_t queue_groups = 0;
+  const History* history = nullptr;  // Null if it is disabled.
 };
 
 std::unique_ptr<grpc::Service> MakeWebhookService(const WebhookServiceParts& parts);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "node/http/webhooks/event_json.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "queue/state/command_codec.h"
@@ -31,6 +32,39 @@ absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
   RecordEdit edit{row.kind, row.name, row.version, false, webhook.SerializeAsString(), ""};
   HOLDFAST_ASSIGN_OR_RETURN(edit.secret, records.Secret(row));
   return records.Change({std::move(edit)}, note, deadline);
+}
+
+WebhookFormat FormatOf(const admin::WebhookRecord& webhook) {
+  return ParseWebhookFormat(webhook.settings().format()).value_or(WebhookFormat::kStandard);
+}
+
+EventFilter FilterOf(const admin::WebhookRecord& webhook) {
+  const admin::WebhookSettings& settings = webhook.settings();
+  EventFilter filter;
+  if (!settings.user().empty()) filter.user = settings.user();
+  filter.types.assign(settings.types().begin(), settings.types().end());
+  filter.stream = settings.stream();
+  return filter;
+}
+
+HttpsRequest WebhookPost(const admin::WebhookRecord& webhook, const WebhookMessage& message,
+                         WebhookSecrets secrets, absl::Time now) {
+  constexpr size_t kAnswerBytesMax = 1 << 20;
+  if (now >= TimeOfStamp(webhook.previous_secret_until())) secrets.previous.clear();
+  HttpsRequest request = SignWebhookMessage(FormatOf(webhook), message, secrets, now);
+  request.url = webhook.settings().url();
+  request.authority = webhook.settings().authority();
+  request.timeout = kWebhookTimeout;
+  request.answer_bytes_max = kAnswerBytesMax;
+  request.plain_on_loopback = true;
+  request.plain_anywhere = webhook.settings().allow_http();
+  return request;
+}
+
+absl::Status WebhookFailureOf(const absl::StatusOr<HttpsAnswer>& answer) {
+  if (!answer.ok() || answer->code / 100 == 2) return answer.status();
+  return MakeStatus(absl::StatusCode::kUnavailable, "the receiver answered {}{}", answer->code,
+                    answer->code / 100 == 3 ? ", a redirect" : "");
 }
 
 GroupId WebhookGroup(std::string_view name, uint32_t queue_groups) {

@@ -13,8 +13,10 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "node/http/webhooks/webhook_request.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
+#include "node/runtime/history/event_reader.h"
 #include "proto/command.pb.h"
 #include "proto/webhook.pb.h"
 
@@ -22,12 +24,21 @@ namespace holdfast::node {
 
 inline constexpr std::string_view kWebhookKind = "webhook";
 inline constexpr size_t kWebhooksMax = 32;
+inline constexpr absl::Duration kWebhookTimeout = absl::Seconds(20);
 
 admin::WebhookRecord WebhookOf(const RecordRow& row);
 // Replaces the record and keeps its secret. kAborted: it has changed since `row` was read.
 absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
                          const admin::WebhookRecord& webhook, const ChangeNote& note,
                          absl::Time deadline);
+
+WebhookFormat FormatOf(const admin::WebhookRecord& webhook);
+EventFilter FilterOf(const admin::WebhookRecord& webhook);
+// The signed request for `message`.
+HttpsRequest WebhookPost(const admin::WebhookRecord& webhook, const WebhookMessage& message,
+                         WebhookSecrets secrets, absl::Time now);
+// OK if the receiver has accepted the request.
+absl::Status WebhookFailureOf(const absl::StatusOr<HttpsAnswer>& answer);
 
 GroupId WebhookGroup(std::string_view name, uint32_t queue_groups);
 // From this node's replica. If the stored cursor is of another epoch, only its version is kept.

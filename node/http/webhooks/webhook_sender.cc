@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/http/webhooks/event_json.h"
+#include "node/http/webhooks/set_aside_events.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/http/webhooks/webhook_window.h"
 #include "node/runtime/history/event_feed.h"
@@ -20,25 +21,15 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kWebhookTimeout = absl::Seconds(20);
 constexpr absl::Duration kWebhookIdleWait = absl::Milliseconds(250);
 // While requests overlap, the cursor is committed this often.
 constexpr absl::Duration kBusyCommitInterval = absl::Milliseconds(100);
 // While the filter skips all events, the cursor is committed this often.
 constexpr absl::Duration kSkippedCommitInterval = absl::Seconds(10);
-constexpr size_t kWebhookAnswerBytesMax = 1 << 20;
 constexpr size_t kWebhookErrorBytesMax = 300;
 constexpr int kGone = 410;
 
 constexpr std::string_view kPausedByReceiver = "the receiver answered 410 Gone";
-
-EventFilter FilterOf(const admin::WebhookSettings& settings) {
-  EventFilter filter;
-  if (!settings.user().empty()) filter.user = settings.user();
-  filter.types.assign(settings.types().begin(), settings.types().end());
-  filter.stream = settings.stream();
-  return filter;
-}
 
 std::vector<MetricSample> GoneWebhooks(const RecordSnapshot& records) {
   std::vector<MetricSample> samples;
@@ -60,9 +51,7 @@ class WebhookSender::Worker {
         row_(std::move(row)),
         webhook_(WebhookOf(row_)),
         group_(WebhookGroup(row_.name, parts_.queue_groups)),
-        format_(
-            ParseWebhookFormat(webhook_.settings().format()).value_or(WebhookFormat::kStandard)),
-        filter_(FilterOf(webhook_.settings())),
+        filter_(FilterOf(webhook_)),
         thread_([this] { Run(); }) {
     pthread_setname_np(thread_.native_handle(), "hf-webhook");
   }
@@ -110,9 +99,10 @@ class WebhookSender::Worker {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.records.Secret(row_));
     secrets_ = WebhookSecrets::Decode(sealed);
     HOLDFAST_ASSIGN_OR_RETURN(EventFeed feed, OpenFeed());
-    WebhookWindow window(format_, webhook_.epoch(), webhook_.settings().connections_max(),
-                         Random::FromKernel());
+    WebhookWindow window(FormatOf(webhook_), webhook_.epoch(),
+                         webhook_.settings().connections_max(), Random::FromKernel());
     counted_ = 0;
+    unrecorded_.clear();
     const absl::Status status = Send(feed, window);
     while (window.in_flight() > 0) AwaitResponses(window);
     if (window.progress().events > counted_) (void)Advance(window.progress());
@@ -146,6 +136,7 @@ class WebhookSender::Worker {
       const bool skipped = window.empty() && has_read && age >= kSkippedCommitInterval;
       // A failure of this node, such as a suspended history, is over without any request.
       const bool idle = window.empty() && at_end;
+      if (!unrecorded_.empty() && !RecordSetAside()) break;
       if (sent || skipped || (idle && cursor_.failing_since_us() != 0)) {
         if (!Advance(progress)) break;
         has_read = !window.empty();
@@ -164,16 +155,7 @@ class WebhookSender::Worker {
   }
 
   void Post(const WebhookWindow::Post& post) {
-    const absl::Time now = parts_.clock.Now();
-    if (now >= TimeOfStamp(webhook_.previous_secret_until())) secrets_.previous.clear();
-    HttpsRequest request = SignWebhookMessage(format_, post.message, secrets_, now);
-    request.url = webhook_.settings().url();
-    request.authority = webhook_.settings().authority();
-    request.timeout = kWebhookTimeout;
-    request.answer_bytes_max = kWebhookAnswerBytesMax;
-    request.plain_on_loopback = true;
-    request.plain_anywhere = webhook_.settings().allow_http();
-    https_.Fetch(std::move(request),
+    https_.Fetch(WebhookPost(webhook_, post.message, secrets_, parts_.clock.Now()),
                  [this, number = post.number](absl::StatusOr<HttpsAnswer> answer) {
                    MutexLock lock(mutex_);
                    responses_.push_back({number, std::move(answer)});
@@ -200,20 +182,36 @@ class WebhookSender::Worker {
     }
     const WebhookWindow::Verdict verdict =
         window.Finish(response.number, answer, parts_.clock.SinceBoot());
-    if (verdict.kind == WebhookWindow::Verdict::kSkipped) {
+    absl::Status failure = WebhookFailureOf(response.answer);
+    const bool is_set_aside = verdict.kind == WebhookWindow::Verdict::kSetAside;
+    if (is_set_aside || verdict.kind == WebhookWindow::Verdict::kSkipped) {
       Log(LogLevel::kWarn, "webhook_event_refused",
-          {{"webhook", row_.name}, {"status", answer.status}});
+          {{"webhook", row_.name}, {"status", answer.status}, {"id", verdict.event->id()}});
+    }
+    if (is_set_aside && parts_.level.Speaks(kSetAsideLevel)) {
+      unrecorded_.emplace_back(*verdict.event,
+                               smtp::Printable(Message(failure), kWebhookErrorBytesMax));
     }
     if (verdict.kind != WebhookWindow::Verdict::kFailed || cancelled_) return;
     if (answer.status == kGone) Pause();
-    RecordFailure(response.answer.ok()
-                      ? MakeStatus(absl::StatusCode::kUnavailable, "the receiver answered {}{}",
-                                   answer.status, answer.status / 100 == 3 ? ", a redirect" : "")
-                      : response.answer.status(),
-                  verdict.retry_in);
+    if (verdict.event) failure = Annotate(failure, format("event {}", verdict.event->id()));
+    RecordFailure(failure, verdict.retry_in);
+  }
+
+  // Before the cursor passes them.
+  bool RecordSetAside() {
+    const auto add = [this](admin::SetAsideEvents& events) {
+      for (const auto& [event, problem] : unrecorded_) AddSetAsideEvent(event, problem, events);
+    };
+    const ChangeNote note{std::string(queue::kQueueActor), std::string(kUpkeepVerb), "", ""};
+    const absl::Time deadline = parts_.clock.Now() + kWebhookTimeout;
+    if (!ChangeSetAsideEvents(parts_.records, row_.name, add, note, deadline).ok()) return false;
+    unrecorded_.clear();
+    return true;
   }
 
   bool Advance(const WebhookWindow::Progress& progress) {
+    if (!unrecorded_.empty() && !RecordSetAside()) return false;
     if (const uint64_t count = progress.events - std::exchange(counted_, progress.events)) {
       owner_.events_sent_.Increment(count);
       cursor_.set_events_sent(cursor_.events_sent() + count);
@@ -274,7 +272,6 @@ class WebhookSender::Worker {
   const RecordRow row_;
   const admin::WebhookRecord webhook_;
   const GroupId group_;
-  const WebhookFormat format_;
   const EventFilter filter_;
 
   // Used only by the thread.
@@ -283,6 +280,8 @@ class WebhookSender::Worker {
   absl::Duration backoff_ = kWebhookBackoffMin;  // After a failure of this node.
   uint64_t counted_ = 0;  // The events of the window that `cursor_` includes.
   absl::Duration quiet_until_;
+  // Events that were set aside, each with its last failure.
+  std::vector<std::pair<admin::MailEvent, std::string>> unrecorded_;
 
   Mutex mutex_;
   CondVar wake_;

@@ -30,6 +30,7 @@ class WebhookSender {
   struct Parts {
     Groups& groups;
     RecordStore& records;
+    const FeatureLevel& level;
     History* history = nullptr;  // Null if it is disabled; then webhooks fail on this node.
     const Clock& clock;
     MetricRegistry& registry;

@@ -22,14 +22,33 @@ constexpr absl::Duration kSlowAnswer = absl::Seconds(4);
 constexpr absl::Duration kRetryAfterMax = absl::Hours(1);
 constexpr double kRetryJitter = 0.2;
 
-admin::MailEvent MissingInsteadOf(const admin::MailEvent& event) {
-  admin::MailEvent missing;
+// A request holds up the later ones until it has failed so often.
+constexpr int kFailuresBeforePassing = 2;
+// To be set aside, an event fails so often, in about 15 seconds; the last three times after it was
+// overtaken. A busy receiver may have refused it by chance, so that takes longer.
+constexpr int kFailuresMax = 5;
+constexpr int kFailuresSinceOvertakenMax = 3;
+constexpr int kBusyAnswersSinceOvertakenMax = 7;
+constexpr int kTooManyRequests = 429;
+constexpr int kServiceUnavailable = 503;
+// From so many rounds of failed first attempts on, the receiver counts as down.
+constexpr int kRoundsOfOutage = 3;
+
+admin::MailEvent SummaryOf(const admin::MailEvent& event) {
+  admin::MailEvent summary;
+  summary.set_id(event.id());
+  summary.set_type(event.type());
+  *summary.mutable_time() = event.time();
+  summary.set_queue_id(event.queue_id());
+  return summary;
+}
+
+admin::MailEvent MissingInsteadOf(const admin::MailEvent& event, std::string_view why) {
+  admin::MailEvent missing = SummaryOf(event);
   missing.set_id(format("{}-missing", event.id()));
   missing.set_type("missing");
-  *missing.mutable_time() = event.time();
-  missing.set_queue_id(event.queue_id());
   missing.set_cursor(event.cursor());
-  missing.set_text(format("the receiver refused event {} as too large", event.id()));
+  missing.set_text(format("the receiver refused event {} {}", event.id(), why));
   return missing;
 }
 
@@ -39,7 +58,9 @@ WebhookWindow::WebhookWindow(WebhookFormat kind, uint64_t epoch, size_t connecti
                              Random random)
     : kind_(kind),
       epoch_(epoch),
-      connections_max_(connections_max == 0 ? kWebhookConnectionsDefault : connections_max),
+      connections_max_(kind == WebhookFormat::kStandard ? 1
+                       : connections_max == 0           ? kWebhookConnectionsDefault
+                                                        : connections_max),
       random_(random) {}
 
 void WebhookWindow::Add(std::vector<admin::MailEvent> events, std::string cursor) {
@@ -47,9 +68,18 @@ void WebhookWindow::Add(std::vector<admin::MailEvent> events, std::string cursor
   end_cursor_ = std::move(cursor);
 }
 
+bool WebhookWindow::IsFarAhead() const {
+  return !requests_.empty() && next_number_ - requests_.begin()->first >= kWebhookRequestsAhead;
+}
+
 void WebhookWindow::MakeBatch() {
-  if (!requests_.empty() || events_.empty()) return;
-  Request& request = requests_[next_number_++];
+  // A batch is made when it can be sent, so that it takes what has arrived until then.
+  const auto is_passed = [](const auto& one) {
+    return one.second.failures >= kFailuresBeforePassing;
+  };
+  if (events_.empty() || IsFarAhead()) return;
+  if (failed_rounds_ < kRoundsOfOutage && !std::ranges::all_of(requests_, is_passed)) return;
+  Request& request = requests_[next_number_];
   std::vector<admin::MailEvent>& batch = request.batch;
   for (; batch.size() < batch_max_ && !events_.empty(); events_.pop_front()) {
     batch.push_back(std::move(events_.front()));
@@ -61,21 +91,20 @@ void WebhookWindow::MakeBatch() {
     const size_t fitting = std::max<size_t>(1, batch.size() * kWebhookBatchBytes / bytes);
     for (; batch.size() > fitting; batch.pop_back()) events_.push_front(std::move(batch.back()));
   }
+  next_number_ += batch.size();
   request.before = made_;
   made_ = {batch.back().cursor(), made_.events + batch.size()};
 }
 
 void WebhookWindow::MakeSingleRequests() {
-  for (; !events_.empty(); events_.pop_front()) {
-    if (!requests_.empty() && next_number_ - requests_.begin()->first >= kWebhookRequestsAhead) {
-      return;
-    }
+  for (; !events_.empty() && !IsFarAhead(); events_.pop_front()) {
     const admin::MailEvent& event = events_.front();
     int count = 0;
     for (WebhookMessage& message : WebhookMessages(kind_, epoch_, {&event, 1})) {
       Request& request = requests_[next_number_++];
       request.message = std::move(message);
       request.before = made_;
+      request.batch = {SummaryOf(event)};
       request.recipient_key = request.queue_id = event.queue_id();
       if (count < event.recipients_size()) request.recipient_key += event.recipients(count);
       request.is_acceptance = event.type() == "accepted";
@@ -85,40 +114,69 @@ void WebhookWindow::MakeSingleRequests() {
   }
 }
 
+void WebhookWindow::Split(Requests::iterator request, size_t size) {
+  Request& first = request->second;
+  first.failures = first.failures_since_overtaken = 0;
+  first.backoff = first.time = absl::ZeroDuration();
+  Request& second = requests_[request->first + size] = first;
+  second.batch.erase(second.batch.begin(), second.batch.begin() + static_cast<ptrdiff_t>(size));
+  first.batch.resize(size);
+  second.before = {first.batch.back().cursor(), first.before.events + size};
+  for (Request* const part : {&first, &second}) {
+    part->message = std::move(WebhookMessages(kind_, epoch_, part->batch).front());
+  }
+}
+
+std::vector<WebhookWindow::Requests::iterator> WebhookWindow::Candidates(absl::Duration now) {
+  std::vector<Requests::iterator> retries, unsent;
+  std::unordered_set<std::string_view> busy_recipients, unaccepted;
+  size_t free = connections_ - std::min(connections_, in_flight_);
+  for (auto one = requests_.begin(); one != requests_.end() && free > 0; ++one) {
+    const Request& request = one->second;
+    const bool is_first = kind_ == WebhookFormat::kStandard ||
+                          (busy_recipients.insert(request.recipient_key).second &&
+                           (request.is_acceptance || !unaccepted.contains(request.queue_id)));
+    if (request.is_acceptance) unaccepted.insert(request.queue_id);
+    if (request.in_flight || !is_first) continue;
+    if (request.failures == 0) {
+      if (now >= next_attempt_) unsent.push_back(one);
+      if (failed_rounds_ == 0 && retries.size() + unsent.size() >= free) break;
+    } else if (now >= std::max(request.time, next_retry_)) {
+      retries.push_back(one);
+    } else if (request.failures < kFailuresBeforePassing && !request.is_overtaken &&
+               now < request.time) {
+      --free;  // It keeps its connection, so that a short failure leaves the order as it is.
+    }
+  }
+  // Events that fail may come in a row, so every other try is made from the far end.
+  if (failed_rounds_ > 0 && failed_rounds_ % 2 == 0) std::ranges::reverse(unsent);
+  std::ranges::stable_sort(retries, {}, [](const auto& one) { return one->second.time; });
+  retries.insert(retries.end(), unsent.begin(), unsent.end());
+  retries.resize(std::min(retries.size(), free));
+  return retries;
+}
+
 std::vector<WebhookWindow::Post> WebhookWindow::Start(absl::Duration now) {
   std::vector<Post> posts;
   if (now < not_before_) return posts;
-  kind_ == WebhookFormat::kStandard ? MakeBatch() : MakeSingleRequests();
-  std::unordered_set<std::string_view> busy_recipients, unaccepted;
-  // A request that waits for its retry keeps its connection, so a receiver that is down gets few.
-  size_t waiting = 0;
-  for (auto& [number, request] : requests_) {
-    if (in_flight_ + waiting >= connections_) break;
-    const bool is_first = busy_recipients.insert(request.recipient_key).second &&
-                          (request.is_acceptance || !unaccepted.contains(request.queue_id));
-    if (request.is_acceptance) unaccepted.insert(request.queue_id);
-    if (request.in_flight || !is_first) continue;
-    if (now < request.time) {
-      ++waiting;
-      continue;
-    }
-    request.in_flight = true;
-    request.time = now;
+  if (kind_ != WebhookFormat::kStandard) {
+    MakeSingleRequests();
+  } else if (now >= next_attempt_) {
+    MakeBatch();
+  }
+  for (const Requests::iterator one : Candidates(now)) {
+    if (one->second.batch.size() > batch_max_) Split(one, batch_max_);
+    one->second.in_flight = true;
+    one->second.time = now;
     ++in_flight_;
-    posts.push_back({number, request.message});
+    posts.push_back({one->first, one->second.message});
   }
   return posts;
 }
 
-void WebhookWindow::Dissolve(Requests::iterator request) {
-  std::vector<admin::MailEvent>& batch = request->second.batch;
-  std::move(batch.rbegin(), batch.rend(), std::front_inserter(events_));
-  made_ = std::move(request->second.before);
-  requests_.erase(request);
-}
-
 void WebhookWindow::Acknowledge(Requests::iterator request, absl::Duration now) {
-  const bool slow = now - request->second.time > kSlowAnswer;
+  const absl::Duration sent = request->second.time;
+  const bool slow = now - sent > kSlowAnswer;
   connections_ =
       std::clamp<size_t>(slow ? connections_ - 1 : connections_ + 1, 1, connections_max_);
   if (!slow && request->second.batch.size() == batch_max_ &&
@@ -127,6 +185,69 @@ void WebhookWindow::Acknowledge(Requests::iterator request, absl::Duration now) 
     full_batches_ = 0;
   }
   requests_.erase(request);
+  failed_rounds_ = 0;
+  next_attempt_ = next_retry_ = absl::ZeroDuration();
+  if (!std::exchange(awaits_overtaking_, false)) return;
+  for (auto& [number, other] : requests_) {
+    if (!other.failing_since || other.is_overtaken) continue;
+    other.is_overtaken = sent >= *other.failing_since;
+    awaits_overtaking_ |= !other.is_overtaken;
+    // The receiver works, so a long wait has lost its reason.
+    if (!other.is_overtaken || other.in_flight || other.backoff <= 4 * kWebhookBackoffMin) continue;
+    other.backoff = kWebhookBackoffMin;
+    other.time = now;
+  }
+}
+
+WebhookWindow::Verdict WebhookWindow::SetAside(Requests::iterator request, std::string_view why,
+                                               absl::Duration now) {
+  Request& failed = request->second;
+  Verdict verdict{failed.is_substitute ? Verdict::kSkipped : Verdict::kSetAside,
+                  {},
+                  SummaryOf(failed.batch.front())};
+  next_retry_ = absl::ZeroDuration();
+  if (kind_ != WebhookFormat::kStandard || failed.is_substitute) {
+    requests_.erase(request);
+    return verdict;
+  }
+  failed.batch.front() = MissingInsteadOf(failed.batch.front(), why);
+  failed.message = std::move(WebhookMessages(kind_, epoch_, failed.batch).front());
+  failed.is_substitute = true;
+  failed.failures = kFailuresBeforePassing;
+  failed.failures_since_overtaken = 0;
+  failed.backoff = absl::ZeroDuration();
+  failed.time = now;
+  return verdict;
+}
+
+bool WebhookWindow::NoteFailure(Request& request, int status, absl::Duration now) {
+  const auto with_jitter = [this](absl::Duration time) {
+    return time * (1 - kRetryJitter * random_.Unit());
+  };
+  if (request.failures++ == 0 && (failed_rounds_ == 0 || request.time >= round_ended_)) {
+    const int doublings = std::min(failed_rounds_++, 20);
+    round_ended_ = now;
+    // One failure says little about the receiver.
+    if (doublings > 0) {
+      next_attempt_ = now + with_jitter(std::min(kWebhookBackoffMin * (1 << (doublings - 1)),
+                                                 kWebhookBackoffMax));
+    }
+  }
+  if (failed_rounds_ >= kRoundsOfOutage) {
+    for (auto& [number, other] : requests_) other.is_overtaken = false;
+  }
+  if (!request.failing_since) request.failing_since = now;
+  awaits_overtaking_ = true;
+  request.failures_since_overtaken =
+      request.is_overtaken ? request.failures_since_overtaken + 1 : 0;
+  request.backoff = std::clamp(2 * request.backoff, kWebhookBackoffMin, kWebhookBackoffMax);
+  request.time = now + with_jitter(request.backoff);
+  // A receiver that is down gets one retry at a time, however many requests have failed.
+  if (!request.is_overtaken) next_retry_ = request.time;
+  const bool is_busy = status == kTooManyRequests || status == kServiceUnavailable;
+  return request.failures >= kFailuresMax &&
+         request.failures_since_overtaken >=
+             (is_busy ? kBusyAnswersSinceOvertakenMax : kFailuresSinceOvertakenMax);
 }
 
 WebhookWindow::Verdict WebhookWindow::Finish(uint64_t number, const Answer& answer,
@@ -141,27 +262,36 @@ WebhookWindow::Verdict WebhookWindow::Finish(uint64_t number, const Answer& answ
     return {Verdict::kAcknowledged};
   }
   not_before_ = std::max(not_before_, now + std::min(answer.retry_after, kRetryAfterMax));
-  if (request.batch.size() > 1 && (answer.status == kContentTooLarge || answer.timed_out)) {
-    batch_max_ = request.batch.size() / 2;
+  const size_t size = request.batch.size();
+  if (size > 1 && (answer.status == kContentTooLarge || answer.timed_out)) {
+    batch_max_ = size / 2;
     full_batches_ = 0;
-    Dissolve(found);
+    if (answer.timed_out && !request.failing_since) request.failing_since = now;
+    awaits_overtaking_ = true;
+    Split(found, batch_max_);
     return {answer.timed_out ? Verdict::kFailed : Verdict::kSplit};
   }
-  if (RefusesWebhookMessage(kind_, answer.status) ||
-      (answer.status == kContentTooLarge &&
-       request.message.content.size() > kAcceptableBodyBytes)) {
-    if (request.batch.empty()) {
-      Acknowledge(found, now);
-    } else {
-      request.batch.front() = MissingInsteadOf(request.batch.front());
-      Dissolve(found);
-    }
-    return {Verdict::kSkipped};
+  if (RefusesWebhookMessage(kind_, answer.status)) {
+    Verdict verdict{Verdict::kSkipped, {}, request.batch.front()};
+    Acknowledge(found, now);
+    return verdict;
+  }
+  if (answer.status == kContentTooLarge && request.message.content.size() > kAcceptableBodyBytes) {
+    return SetAside(found, "as too large", now);
   }
   connections_ = std::max<size_t>(1, connections_ / 2);
-  request.backoff = std::clamp(2 * request.backoff, kWebhookBackoffMin, kWebhookBackoffMax);
-  request.time = now + request.backoff * (1 - kRetryJitter * random_.Unit());
-  return {Verdict::kFailed, std::max(request.time, not_before_) - now};
+  const bool has_failed_before = request.failing_since.has_value();
+  if (NoteFailure(request, answer.status, now) && size == 1) {
+    return SetAside(found, "repeatedly, while it accepted others", now);
+  }
+  Verdict verdict{Verdict::kFailed, std::max(request.time, not_before_) - now};
+  if (size == 1) {
+    verdict.event = SummaryOf(request.batch.front());
+  } else if (has_failed_before) {
+    Split(found, size / 2);
+    verdict.retry_in = std::max({now, next_attempt_, not_before_}) - now;
+  }
+  return verdict;
 }
 
 WebhookWindow::Progress WebhookWindow::progress() const {

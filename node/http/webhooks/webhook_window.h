@@ -7,8 +7,11 @@
 // quick success, one less after a slow one, and half as many after a failure. A message's
 // acceptance precedes its other events, and each of its recipients has one request at a time.
 //
-// A failed request is retried without end, after one second at first and five minutes at most, with
-// jitter. Retry-After delays all requests, for an hour at most.
+// A failed request is retried after one second at first and five minutes at most, with jitter.
+// Retry-After delays all requests, for an hour at most. From its second failure on, a batch is
+// halved, and a single event lets later ones pass. An event that goes on failing although the
+// receiver has accepted a later request is set aside. While the receiver accepts nothing, nothing
+// is set aside, and requests that were never sent follow each other at growing intervals.
 //
 // Threads: thread-compatible and pure. Times are those of a monotonic clock.
 // Limits:  it runs at most kWebhookRequestsAhead ahead of the cursor, which bounds the repeats
@@ -21,6 +24,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,11 +55,14 @@ class WebhookWindow {
   struct Verdict {
     enum Kind {
       kAcknowledged,
-      kSkipped,  // The receiver will never take it. The standard format sends `missing` instead.
-      kSplit,    // Smaller batches follow at once.
+      kSkipped,   // The receiver has said that it does not want it.
+      kSetAside,  // The receiver cannot take it. The standard format sends `missing` instead.
+      kSplit,     // Smaller batches follow at once.
       kFailed,
     } kind = kAcknowledged;
     absl::Duration retry_in = absl::ZeroDuration();
+    // Of a request with one event: its id, type, time and queue id.
+    std::optional<admin::MailEvent> event = std::nullopt;
   };
   struct Progress {
     std::string cursor;   // Empty until an event has been passed.
@@ -79,28 +86,41 @@ class WebhookWindow {
   struct Request {
     WebhookMessage message;
     Progress before;
-    std::vector<admin::MailEvent> batch;  // In the standard format.
+    // In the standard format, its events. Otherwise only what Verdict::event needs.
+    std::vector<admin::MailEvent> batch;
     std::string queue_id;
     std::string recipient_key;  // The queue id and the address.
     bool is_acceptance = false;
+    bool is_substitute = false;  // The `missing` event for one that was set aside.
     bool in_flight = false;
-    absl::Duration backoff;  // Zero until it has failed.
-    absl::Duration time;     // When it was sent, or is due again.
+    absl::Duration time;  // When it was sent, or is due again.
+    int failures = 0;
+    absl::Duration backoff;
+    // When it, or the batch that it was part of, first failed.
+    std::optional<absl::Duration> failing_since;
+    bool is_overtaken = false;  // The receiver has accepted a request that was sent after that.
+    int failures_since_overtaken = 0;
   };
   using Requests = std::map<uint64_t, Request>;
 
+  bool IsFarAhead() const;
   void MakeBatch();
   void MakeSingleRequests();
-  // Returns the batch's events to `events_`.
-  void Dissolve(Requests::iterator request);
+  // Moves the events of a batch from position `size` on into a request of their own.
+  void Split(Requests::iterator request, size_t size);
+  // The requests that may be sent now, in the order of their preference.
+  std::vector<Requests::iterator> Candidates(absl::Duration now);
   void Acknowledge(Requests::iterator request, absl::Duration now);
+  Verdict SetAside(Requests::iterator request, std::string_view why, absl::Duration now);
+  // Counts the failure. Returns whether the request's own content is the cause.
+  bool NoteFailure(Request& request, int status, absl::Duration now);
 
   const WebhookFormat kind_;
   const uint64_t epoch_;
   const size_t connections_max_;
   Random random_;
   std::deque<admin::MailEvent> events_;  // Not yet in a request.
-  Requests requests_;                    // Not yet acknowledged, by number.
+  Requests requests_;  // Not yet acknowledged. A batch takes a number for each event.
   uint64_t next_number_ = 0;
   Progress made_;  // After the last event that has left `events_`.
   std::string end_cursor_;
@@ -109,6 +129,13 @@ class WebhookWindow {
   size_t batch_max_ = kWebhookBatchMax;
   size_t full_batches_ = 0;  // Acknowledged since `batch_max_` changed.
   absl::Duration not_before_;
+  // Since the last success: how often first attempts have failed, counting concurrent ones once,
+  // when they last did, and when the next first attempt and the next retry are due.
+  int failed_rounds_ = 0;
+  absl::Duration round_ended_;
+  absl::Duration next_attempt_;
+  absl::Duration next_retry_;
+  bool awaits_overtaking_ = false;  // Some request is failing, and not yet overtaken.
 };
 
 }  // namespace holdfast::node

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <set>
 
 #include "base/text.h"
@@ -87,7 +88,7 @@ TEST(WebhookWindowTest, AnUnansweredRequestBoundsTheRepeats) {
 }
 
 TEST(WebhookWindowTest, RetriesKeepTheirIdHaveJitterAndHonourRetryAfter) {
-  WebhookWindow window = WindowWith(WebhookFormat::kStandard, 3);
+  WebhookWindow window = WindowWith(WebhookFormat::kStandard, 1);
   const WebhookWindow::Post first = window.Start({}).at(0);
   EXPECT_EQ(window.Finish(first.number, {429, false, absl::Minutes(2)}, {}).retry_in,
             absl::Minutes(2));
@@ -126,9 +127,102 @@ TEST(WebhookWindowTest, OnlyALargeEventIsReplacedByMissing) {
   WebhookWindow small = WindowWith(WebhookFormat::kStandard, 1);
   EXPECT_EQ(small.Finish(small.Start({}).at(0).number, {413}, {}).kind, Verdict::kFailed);
   WebhookWindow large = WindowWith(WebhookFormat::kStandard, 1, 200'000);
-  EXPECT_EQ(large.Finish(large.Start({}).at(0).number, {413}, {}).kind, Verdict::kSkipped);
+  EXPECT_EQ(large.Finish(large.Start({}).at(0).number, {413}, {}).kind, Verdict::kSetAside);
   EXPECT_EQ(large.progress().events, 0u);
   EXPECT_NE(large.Start({}).at(0).message.content.find("1-0-0-missing"), std::string::npos);
+}
+
+// Plays the receiver, whose `status` is asked for each request.
+struct Exchange {
+  using Status = std::function<int(const std::string& content, absl::Duration now)>;
+
+  Exchange(WebhookFormat kind, size_t events, const Status& status, absl::Duration time_max) {
+    WebhookWindow window = WindowWith(kind, events);
+    for (; !window.empty() && now < time_max; now += absl::Milliseconds(50)) {
+      for (const auto& [number, message] : window.Start(now)) {
+        const int code = status(message.content, now);
+        const Verdict verdict = window.Finish(number, {code, code == 0}, now);
+        if (code == 200) received += message.content;
+        if (verdict.kind == Verdict::kSetAside) set_aside.insert(verdict.event->id());
+        ++requests;
+      }
+    }
+    passed = window.progress().events;
+  }
+  static bool Has(const std::string& content, size_t event) {
+    return content.find(format("\"1-{}-0\"", event)) != std::string::npos;
+  }
+
+  absl::Duration now;
+  std::string received;
+  std::set<std::string> set_aside;
+  size_t requests = 0;
+  uint64_t passed = 0;
+};
+
+constexpr WebhookFormat kFormatsWithIds[] = {WebhookFormat::kStandard, WebhookFormat::kMailgun};
+
+TEST(WebhookWindowTest, OneEventIsSetAsideAndAllOthersArrive) {
+  for (const WebhookFormat kind : kFormatsWithIds) {
+    for (const int refusal : {500, 422, 404, 503, 0}) {
+      for (const size_t bad : {0, 1, 20, 59, 60}) {
+        SCOPED_TRACE(format("{} {} {}", static_cast<int>(kind), refusal, bad));
+        // An event that fails last has no later one to be compared with.
+        if (kind == WebhookFormat::kMailgun && bad >= 59) continue;
+        const auto status = [&](const std::string& content, absl::Duration) {
+          return Exchange::Has(content, bad) ? refusal : 200;
+        };
+        const Exchange run(kind, 61, status,
+                           refusal == 503 ? absl::Minutes(10) : absl::Seconds(45));
+        EXPECT_EQ(run.set_aside, std::set{format("1-{}-0", bad)});
+        EXPECT_EQ(run.passed, 61u);
+        for (size_t i = 0; i < 61; ++i) EXPECT_EQ(Exchange::Has(run.received, i), i != bad) << i;
+      }
+    }
+  }
+}
+
+TEST(WebhookWindowTest, ALongRunOfFailingEventsIsPassed) {
+  for (const WebhookFormat kind : kFormatsWithIds) {
+    const auto status = [](const std::string& content, absl::Duration) {
+      for (size_t bad = 8; bad < 160; ++bad) {
+        if (Exchange::Has(content, bad)) return 500;
+      }
+      return 200;
+    };
+    const Exchange run(kind, 900, status, absl::Hours(1));
+    for (size_t i = 160; i < 900; ++i) ASSERT_TRUE(Exchange::Has(run.received, i)) << i;
+    EXPECT_FALSE(run.set_aside.empty());
+  }
+}
+
+TEST(WebhookWindowTest, AnOutageSetsNothingAsideAndCostsFewRequests) {
+  for (const WebhookFormat kind : kFormatsWithIds) {
+    for (const absl::Duration begin : {absl::ZeroDuration(), absl::Milliseconds(120)}) {
+      size_t refused = 0;
+      const auto status = [&](const std::string&, absl::Duration now) {
+        const bool is_down = now >= begin && now < absl::Hours(2);
+        refused += is_down ? 1 : 0;
+        return is_down ? 500 : 200;
+      };
+      const Exchange run(kind, 2000, status, absl::Minutes(130));
+      EXPECT_TRUE(run.set_aside.empty());
+      EXPECT_EQ(run.passed, 2000u);
+      EXPECT_LT(refused, 300u);
+    }
+  }
+}
+
+TEST(WebhookWindowTest, AReceiverThatFailsAtRandomGetsEverything) {
+  for (const WebhookFormat kind : kFormatsWithIds) {
+    Random random(7);
+    const auto status = [&](const std::string&, absl::Duration) {
+      return random.OneIn(10) ? 500 : 200;
+    };
+    const Exchange run(kind, 3000, status, absl::Minutes(30));
+    EXPECT_TRUE(run.set_aside.empty());
+    EXPECT_EQ(run.passed, 3000u);
+  }
 }
 
 }  // namespace

@@ -270,6 +270,53 @@ def outages(world):
     return f"{distinct} events, {len(crm.events()) - distinct} repeats"
 
 
+def one_event_fails(world):
+    """Both formats at once, because each takes a quarter of a minute."""
+    def refuse(body):
+        return 500 if b"poison0@" in body and b"delivered" in body else 204
+
+    def aside(name):
+        return [one["id"] for one in listed(world, name)["set_aside"]["events"]]
+
+    def addresses(receiver):
+        return set(re.findall(r"(?:before|behind|poison)\d+@", str([post.body for post in receiver.taken()])))
+
+    with reports.Receiver() as crm, reports.Receiver() as shop:
+        hooks = {"picky": crm, "pickygun": shop}
+        for (name, receiver), kind in zip(hooks.items(), ("standard", "mailgun")):
+            receiver.answer = refuse
+            world.node.cli("webhook", "add", name, receiver.url, "--types", "delivered", "--format", kind)
+            world.node.cli("webhook", "pause", name)
+        send(world, "before", 20)
+        send(world, "poison", 1)
+        for name in hooks:
+            world.node.cli("webhook", "resume", name)
+            wait_state(world, name, "failing", "500")
+        send(world, "behind", 40)
+        poison = reports.wait_event(world, "delivered", "poison0@people.test")["id"]
+        for name, receiver in hooks.items():
+            cases.wait_until(lambda: aside(name) == [poison], SECONDS, lambda: listed(world, name), poll=0.3)
+            cases.wait_until(lambda: len(addresses(receiver)) == 60, SECONDS, f"the other recipients of {name}")
+        cases.wait_until(lambda: any(one["type"] == "missing" and poison in one["text"] for one in crm.events()),
+                         SECONDS, "the missing event")
+        other = world.nodes[-1]
+        cases.wait_until(lambda: "`holdfast webhook resend picky`" in str(other.status()["warnings"]),
+                         SECONDS, "the warning")
+        expect(poison in other.cli("webhook", "list").stdout, "the list names the event")
+        for arguments, words in ((("picky",), "the receiver answered 500"), (("picky", "x"), "invalid event id"),
+                                 (("picky", "1-99999999-0"), "has no event"), (("nobody",), "no webhook"),
+                                 (("picky", "1-1-0", "--discard"), "not set aside")):
+            run = other.cli("webhook", "resend", *arguments, check=False)
+            expect(run.returncode == 1 and words in run.stderr, f"{arguments}: {run}")
+        crm.answer = lambda _: 204
+        expect_equal(other.cli("webhook", "resend", "picky").stdout, f"sent event {poison}\n", "the output")
+        other.cli("webhook", "resend", "pickygun", "--discard")
+        expect_equal((len(addresses(crm)), len(addresses(shop))), (61, 60), "recipients")
+        expect("webhook" not in str(other.status()["warnings"]), "the warnings have ended")
+        for name in hooks:
+            world.node.cli("webhook", "remove", name)
+
+
 def lost_history():
     with bulk_world.World() as world, reports.Receiver() as crm:
         world.node.cli("webhook", "add", "crm", crm.url, "--types", "delivered")
@@ -315,6 +362,7 @@ def main():
         counter.run("Anymail accepts the mailgun format", mailgun_format, world)
         counter.run("a webhook is changed and its secret rotated without a gap", changes, world)
         counter.run("concurrent requests stay in order and complete across a failover", concurrent_failover, world)
+        counter.run("an event that always fails is set aside, and can be sent again", one_event_fails, world)
         counter.run("no event is lost in outages of both sides", outages, world)
     counter.run("what the history has lost arrives as missing", lost_history)
     counter.run("an HTTPS receiver needs a trusted certificate", https)

@@ -20,6 +20,7 @@ import {
   Time,
   type Tone,
 } from "@/ui";
+import { SetAside } from "./SetAside";
 import { WebhookActions } from "./WebhookActions";
 import { AddWebhook, FORMATS } from "./WebhookSettings";
 
@@ -53,6 +54,7 @@ function WebhookPanel({ webhook }: { webhook: Webhook }) {
           <Text>{problem}</Text>
         </Notice>
       )}
+      <SetAside webhook={webhook} />
       <WebhookActions webhook={webhook} />
       <Facts
         items={{
