@@ -290,7 +290,8 @@ void AdminServices::AddBackups() {
   const BackupServiceParts parts{*backend_,       node_->relay.control(), state_.policy,
                                  state_.records,  node_->secret_keys,     node_->relay.groups(),
                                  state_.level,    state_.health,          clock_,
-                                 MakeFreshRows(), node_->relay.tables()};
+                                 MakeFreshRows(), node_->relay.tables(),  node_->records,
+                                 node_->peers};
   services_.push_back(MakeBackupService(parts));
   nightly_backup_ = std::make_unique<NightlyBackup>(NightlyBackup::Parts{
       settings_, [this] { return state_.policy.known(); },

@@ -325,7 +325,7 @@ absl::Status Node::Impl::StartGroups() {
   checks_.Set(InboundChecks::kEtrn, &state_.etrn);
   records_ = std::make_unique<RecordStore>(
       RecordStore::Parts{state_.records, secret_keys_, relay_->groups(), state_.level, clock_,
-                         [this] { return state_.health.MayStamp(); }});
+                         [this] { return state_.health.MayStamp(); }, &room_});
   HOLDFAST_ASSIGN_OR_RETURN(
       domains_, DomainServices::Open({settings_, *records_, state_.policy, certificates_, room_,
                                       state_.level, clock_, io_.first().get_executor(),
@@ -412,8 +412,7 @@ void Node::Impl::CheckPolicyFile() {
 }
 
 void Node::Impl::InspectSecrets() {
-  const absl::Status keys = records_->CheckKeys();
-  std::string why(keys.ok() ? "" : Message(keys));
+  std::string why = records_->UnreadableWarning();
   if (why == no_secrets_) return;
   if (!why.empty()) Log(LogLevel::kError, "no_secrets", {{"reason", why}});
   no_secrets_ = why;

@@ -19,6 +19,7 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/setup_restore.h"
 #include "proto/backup.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -269,18 +270,17 @@ void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer,
   for (const std::string& line : answer.left_to_do()) out << "- " << Shown(line) << '\n';
 }
 
-void Restore(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
-             bool has_timeout) {
+bool SendBackup(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
+                bool has_timeout, admin::BackupRestoreResponse* answer) {
   admin::Backup backup;
   BackupInput input(session, path);
-  if (!input.Read(&backup)) return;
+  if (!input.Read(&backup)) return false;
   // The audit log is not restored: this cluster has its own.
   backup.clear_audit();
   const std::string bytes = backup.SerializeAsString();
   double rows = 0;
   for (const admin::BackupTable& table : backup.tables()) rows += static_cast<double>(table.rows());
   if (!has_timeout) session.AllowSeconds(kRestoreSeconds + rows / kRestoredRowsPerSecond);
-  const bool dry_run = first.dry_run();
   size_t sent = 0;
   bool complete = backup.tables().empty();
   const auto next = [&](admin::BackupRestoreRequest* request) -> absl::StatusOr<bool> {
@@ -296,8 +296,14 @@ void Restore(Session& session, const std::string& path, const admin::BackupResto
     request->set_rows_complete(complete);
     return true;
   };
+  return session.SendEach(&BackupStub::BackupRestore, next, answer);
+}
+
+void Restore(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
+             bool has_timeout) {
+  const bool dry_run = first.dry_run();
   admin::BackupRestoreResponse answer;
-  if (!session.SendEach(&BackupStub::BackupRestore, next, &answer)) return;
+  if (!SendBackup(session, path, first, has_timeout, &answer)) return;
   if (session.json()) return session.PrintJson(answer);
   PrintRestored(session, answer, dry_run);
   if (!dry_run) session.TellWhere();
@@ -365,6 +371,18 @@ void AddRestore(CLI::App& app, Session& session) {
 }
 
 }  // namespace
+
+bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* backup) {
+  BackupInput input(session, path);
+  return input.Read(backup) && (backup->tables().empty() || input.VerifyRows());
+}
+
+bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
+                       admin::BackupRestoreResponse* restored) {
+  admin::BackupRestoreRequest request;
+  request.set_reason(reason);
+  return SendBackup(session, path, request, /*has_timeout=*/false, restored);
+}
 
 void AddBackup(CLI::App& app, Session& session) {
   AddMake(app, session);

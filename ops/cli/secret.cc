@@ -59,6 +59,18 @@ void AddSet(CLI::App* secret, Session& session) {
   });
 }
 
+void PrintUnreadable(const admin::SecretListResponse& list, std::ostream& out) {
+  if (list.unreadable().empty()) return;
+  out << "\nThis node cannot read these. Add the key with `holdfast secret key add FILE`.\n";
+  Table table({{"ITEM"}, {"KEY"}, {"OTHERWISE"}});
+  for (const admin::UnreadableItem& one : list.unreadable()) {
+    table.AddRow({one.item(), one.key(),
+                  one.lost() ? format("holdfast secret discard {}", one.item())
+                             : "copy the key file from another node"});
+  }
+  table.Print(out);
+}
+
 void AddSecretList(CLI::App* secret, Session& session) {
   CLI::App* const verb = secret->add_subcommand("list", "List secrets, without their values");
   verb->footer("Examples:\n  holdfast secret list");
@@ -73,6 +85,27 @@ void AddSecretList(CLI::App* secret, Session& session) {
                     uses.empty() ? "-" : uses, ReasonText(one.problem())});
     }
     table.Print(session.out());
+    PrintUnreadable(response, session.out());
+  });
+}
+
+void AddSecretDiscard(CLI::App* secret, Session& session) {
+  CLI::App* const verb = secret->add_subcommand(
+      "discard", "Remove secrets, users, keys or certificates whose secrets key is lost");
+  const auto request = std::make_shared<admin::SecretDiscardRequest>();
+  const auto items = std::make_shared<std::vector<std::string>>();
+  verb->add_option("ITEM", *items, "as `holdfast secret list` names it")->required();
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  verb->footer(
+      "It is refused for an item that any node can read. Create the item again afterwards.\n"
+      "Examples:\n"
+      "  holdfast secret discard certificate/acme:relay.example.com");
+  session.OnChange(verb, [&session, request, items] {
+    request->mutable_items()->Assign(items->begin(), items->end());
+    admin::SecretRemoveResponse response;
+    if (!session.Call(&SecretStub::SecretDiscard, *request, &response)) return;
+    if (session.json()) return session.PrintJson(response);
+    for (const std::string& item : *items) session.out() << Shown(item) << " was removed\n";
   });
 }
 
@@ -122,6 +155,22 @@ void AddKeyVerb(CLI::App* key, Session& session, const char* name, const char* w
   });
 }
 
+void AddKeyAdd(CLI::App* key, Session& session) {
+  CLI::App* const verb =
+      key->add_subcommand("add", "Add the keys of another key file, keeping the present ones");
+  const auto source = std::make_shared<std::string>();
+  const auto file = std::make_shared<std::string>(kKeyFile);
+  verb->add_option("FILE", *source, "key file to read, such as that of a backup")->required();
+  verb->add_option("--file", *file, "key file, as in secrets_key_file of the node file")
+      ->capture_default_str();
+  verb->footer("Examples:\n  holdfast secret key add old-secrets.key");
+  session.OnLocal(verb, [&session, source, file] {
+    const absl::StatusOr<size_t> added = AddSecretsKeys(*source, *file);
+    if (!added.ok()) return session.Fail(Message(added.status()));
+    session.out() << format("{} added to {}\n", CountOf(*added, "key"), *file);
+  });
+}
+
 void AddKeyList(CLI::App* key, Session& session) {
   CLI::App* const verb = key->add_subcommand(
       "list", "List the ids of the keys in a key file; backups refer to keys by these ids");
@@ -153,6 +202,7 @@ void AddSecret(CLI::App& app, Session& session) {
   AddSet(secret, session);
   AddSecretList(secret, session);
   AddSecretRemove(secret, session);
+  AddSecretDiscard(secret, session);
   AddRenew(secret, session);
   CLI::App* const key = secret->add_subcommand(
       "key", "Manage the local file with the key that encrypts secrets; needs no node");
@@ -163,6 +213,7 @@ void AddSecret(CLI::App& app, Session& session) {
   AddKeyVerb(key, session, "rotate", "Add a new key to the file, keeping the old ones",
              &RotateSecretsKey,
              " has a new key. Copy it to every node, and then run: holdfast secret renew\n");
+  AddKeyAdd(key, session);
   AddKeyList(key, session);
 }
 

@@ -24,8 +24,10 @@
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/bundle.h"
+#include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "ops/cli/setup_restore.h"
 #include "ops/cli/setup_services.h"
 #include "ops/cli/setup_steps.h"
 
@@ -43,6 +45,8 @@ struct SetupRequest {
   SetupAnswers answers;
   ServiceOptions services;
   std::string bundle;
+  std::string backup;
+  std::string secrets_key;
   bool yes = false;
   bool try_way_out = false;
   bool test_mail = false;
@@ -123,7 +127,8 @@ class Setup {
       : session_(session),
         steps_(session),
         request_(std::move(request)),
-        services_(steps_, request_.services) {}
+        services_(steps_, request_.services),
+        restore_(steps_, request_.backup, request_.secrets_key) {}
 
   void Run() {
     Work();
@@ -132,12 +137,14 @@ class Setup {
 
  private:
   void Work() {
+    if (!restore_.Prepare()) return;
     const SetupAnswers given = request_.answers;
     const bool written = request_.bundle.empty() ? WriteFiles() : Unpack();
     std::string node_file;
     if (!written || !session_.ReadFile(request_.config(), &node_file)) return;
     const absl::StatusOr<NodeFacts> facts = FactsOf(node_file);
     if (!session_.Check(facts.status())) return;
+    if (!restore_.InstallKeys(SecretsKeyFileOf(node_file))) return;
     if (facts->socket.starts_with('/')) session_.options().socket = facts->socket;
     CheckName(steps_, facts->hostname);
     const bool was_running = session_.NodeAnswers();
@@ -158,7 +165,9 @@ class Setup {
     const bool regenerated = was_running && node_.differs && !node_.edited();
     const ServiceOptions& services = services_.options();
     if (regenerated || services.concern_node_file()) SayOtherNodes(facts->node_id);
-    if (UpdateClusterPolicy() && (!is_backup || AddBackupDomains(steps_, all, given)) &&
+    // The backup's policy replaces the generated one.
+    if ((restore_.empty() ? UpdateClusterPolicy() : restore_.Restore()) &&
+        (!is_backup || AddBackupDomains(steps_, all, given)) &&
         services_.Enable(request_.config())) {
       RunTests(*facts);
       if (!services.empty()) steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");
@@ -179,6 +188,7 @@ class Setup {
                      : kAgain,
                  /*ok=*/false);
     }
+    if (!restore_.empty()) steps_.Say("Restore", kAgain, /*ok=*/false);
     if (!services_.options().empty()) steps_.Say("Services", kAgain, /*ok=*/false);
     if (PolicyFileChanged()) {
       steps_.Say("Policy",
@@ -246,7 +256,8 @@ class Setup {
     SetupAnswers& answers = request_.answers;
     AskFor(&answers.role, "Role:  1 smarthost  2 backup MX  3 bulk mail", "1", ReadRole);
     AskFor(&answers.hostname, "Fully qualified host name:", OwnName(), ReadHostname);
-    AskFor(&answers.postmaster, "Address that receives postmaster and root mail:", "",
+    AskFor(&answers.postmaster,
+           "Address that receives postmaster and root mail:", restore_.postmaster(),
            ReadPostmaster);
     if (answers.role == "backup-mx" && answers.domains.empty()) {
       std::string domain;
@@ -289,7 +300,7 @@ class Setup {
     if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
     const std::string key = answers.directory + "/secrets.key";
     // The node file is written last: its presence means that the set is complete.
-    return session_.Check(MakeNodeDirectory(answers.directory)) &&
+    return session_.Check(MakeNodeDirectory(answers.directory)) && restore_.InstallKeys(key) &&
            (FileExists(key) || session_.Check(CreateSecretsKey(key))) && Write(policy_) &&
            Write(node_);
   }
@@ -456,6 +467,7 @@ class Setup {
   Steps steps_;
   SetupRequest request_;
   SetupServices services_;
+  SetupRestore restore_;
   GeneratedFile node_;
   GeneratedFile policy_;
 };
@@ -490,6 +502,12 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
   setup->add_option(
       "--bundle", request.bundle,
       "set up a further node from a bundle of `holdfast cluster grow` or `cluster replace`");
+  CLI::Option* const restore =
+      setup->add_option("--restore", request.backup, "restore this backup into the new node")
+          ->check(CLI::ExistingFile.description(""))
+          ->excludes("--bundle");
+  setup->add_option("--secrets-key", request.secrets_key, "the secrets.key of the backup's cluster")
+      ->needs(restore);
 }
 
 }  // namespace
@@ -509,6 +527,7 @@ void AddSetup(CLI::App& app, Session& session) {
       "  holdfast setup --role smarthost --hostname relay.example.com --postmaster ops@example.com "
       "--yes\n"
       "  holdfast setup --acme --accept-terms --submission --dkim example.com\n"
+      "  holdfast setup --restore holdfast.backup --secrets-key secrets.key\n"
       "  holdfast setup --bundle node2.bundle");
   session.OnLocal(setup, [&session, request, &app] {
     if (app.count("--timeout") == 0) session.AllowSeconds(kSetupSeconds);

@@ -41,7 +41,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"FILE",
      "--acme-authority --attach --authority --bundle --certificate --config --daemon --file "
      "--headers --html --key "
-     "--list --master --node-file --package --receiver-authority --signing-table --template --text "
+     "--list --master --node-file --package --receiver-authority --restore "
+     "--secrets-key --signing-table --template --text "
      "--tls-file"},
     {"HOST", "--host --hostname --next-hop --peers --primary --shared-name --slot"},
     {"HOST:PORT",

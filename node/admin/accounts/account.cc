@@ -57,12 +57,13 @@ absl::StatusOr<Account> UnsealAccount(const RecordStore& records, std::string_vi
 
 absl::Status SaveAccount(RecordStore& records, const Account& account, const ChangeNote& note,
                          absl::Time deadline) {
-  const RecordEdit edit{std::string(kAccountKind),
-                        account.name,
-                        account.version,
-                        /*remove=*/false,
-                        account.open.SerializeAsString(),
-                        account.keys.SerializeAsString()};
+  RecordEdit edit{std::string(kAccountKind),
+                  account.name,
+                  account.version,
+                  /*remove=*/false,
+                  account.open.SerializeAsString(),
+                  account.keys.SerializeAsString()};
+  edit.peers_checked = true;  // When the account was added.
   return records.Change({edit}, note, deadline);
 }
 

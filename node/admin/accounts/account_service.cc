@@ -13,6 +13,7 @@
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/replication/records/peer_keys.h"
 #include "node/security/auth/password.h"
 #include "node/security/tls/certificate_store.h"
 #include "proto/accounts.grpc.pb.h"

@@ -26,9 +26,11 @@
 #include "node/config/config_reader.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/records/peer_keys.h"
 #include "node/replication/records/record_store.h"
 #include "proto/admin.pb.h"
 #include "proto/backup.grpc.pb.h"
+#include "proto/record.pb.h"
 #include "proto/request_limits.h"
 #include "queue/state/command_codec.h"
 
@@ -304,16 +306,25 @@ absl::Status BackupService::CheckKeys(const admin::Backup& backup) const {
     row.name = record.name();
     row.value = record.value();
     const absl::Status opened = RecordStore::Secret(row, parts_.keys).status();
-    if (opened.ok()) continue;
+    if (opened.ok()) {
+      record::Value value;
+      (void)value.ParseFromString(record.value());  // Secret() has parsed it.
+      HOLDFAST_RETURN_IF_ERROR(AwaitPeersHaveKey(parts_.peers, SecretKeys::KeyOf(value.sealed()),
+                                                 SilentPeers::kIgnore, parts_.clock));
+      continue;
+    }
     // The rest of that message is advice for a node of the old cluster.
     const std::string_view cause = Message(opened).substr(0, Message(opened).find(": "));
     return MakeStatus(
         opened.code(),
-        "this backup needs the secrets key {}, but {}. Copy the old cluster's secrets.key to every "
-        "node; `holdfast secret key list` shows the keys in a file",
+        "this backup needs the secrets key {}, but {}. On every node, add the old cluster's key "
+        "with `holdfast secret key add FILE`; `holdfast secret key list` shows the keys in a file",
         key, cause);
   }
-  return absl::OkStatus();
+  // The restored cluster would accept no mail.
+  const std::string unreadable = parts_.store.UnreadableWarning();
+  if (unreadable.empty()) return absl::OkStatus();
+  return MakeStatus(StatusCode::kFailedPrecondition, "nothing was changed, because {}", unreadable);
 }
 
 absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& reason,

@@ -17,6 +17,7 @@
 #include "node/replication/control/records.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/groups.h"
+#include "node/replication/records/record_store.h"
 #include "node/replication/records/secret_keys.h"
 #include "node/replication/tables/table_store.h"
 #include "node/runtime/cluster/control_machine.h"
@@ -39,6 +40,8 @@ struct BackupServiceParts {
   const Clock& clock;
   FreshRows fresh;
   TableStore& tables;
+  RecordStore& store;
+  const Peers& peers;
 };
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);

@@ -181,13 +181,7 @@ admin::BackupRecord BackupOf(const RecordRow& row) {
 }
 
 std::string SecretsKeyOf(const std::string& record_value) {
-  // The first byte is the format.
-  const std::string key = SecretKeys::KeyOf(ValueOf(record_value).sealed());
-  std::string digits;
-  for (size_t i = 1; i < key.size(); ++i) {
-    digits += format("{:02x}", static_cast<unsigned char>(key[i]));
-  }
-  return digits;
+  return SecretKeys::NameOf(SecretKeys::KeyOf(ValueOf(record_value).sealed()));
 }
 
 RestorePlan PlanRestore(const admin::Backup& backup, const ClusterContent& cluster, bool force,

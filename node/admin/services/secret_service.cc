@@ -1,9 +1,12 @@
 #include "node/admin/services/secret_service.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include <fmt/ranges.h>
 
 #include "base/text.h"
 #include "base/utf8.h"
@@ -73,6 +76,11 @@ class SecretService final : public admin::Secrets::Service {
                             admin::SecretRemoveResponse*) override {
     return ToGrpc(Remove(CallOf(*context), *request));
   }
+  grpc::Status SecretDiscard(grpc::ServerContext* context,
+                             const admin::SecretDiscardRequest* request,
+                             admin::SecretRemoveResponse* response) override {
+    return Answer(Discard(CallOf(*context), *request), response);
+  }
   grpc::Status SecretRenew(grpc::ServerContext* context, const admin::SecretRenewRequest* request,
                            admin::SecretRenewResponse* response) override {
     return Answer(Renew(CallOf(*context), *request, response), response);
@@ -107,6 +115,12 @@ class SecretService final : public admin::Secrets::Service {
   void List(admin::SecretListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    for (const UnreadableRecord& one : parts_.records.Unreadable()) {
+      admin::UnreadableItem& item = *response->add_unreadable();
+      item.set_item(one.item);
+      item.set_key(SecretKeys::NameOf(one.key_id));
+      item.set_lost(one.is_lost);
+    }
     for (const RecordRow& row : records->All(kSecretKind)) {
       admin::Secret& secret = *response->add_secrets();
       secret.set_name(row.name);
@@ -159,6 +173,38 @@ class SecretService final : public admin::Secrets::Service {
       }
     }
     return absl::OkStatus();
+  }
+
+  absl::Status Discard(const AdminCall& call, const admin::SecretDiscardRequest& request) {
+    constexpr int kItemsMax = 100;
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    if (request.items().empty() || request.items_size() > kItemsMax) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument, "name 1 to {} items", kItemsMax);
+    }
+    const std::vector<UnreadableRecord> unreadable = parts_.records.Unreadable();
+    const std::set<std::string> items(request.items().begin(), request.items().end());
+    std::vector<RecordEdit> edits;
+    for (const std::string& item : items) {
+      const auto found = std::ranges::find(unreadable, item, &UnreadableRecord::item);
+      if (found == unreadable.end()) {
+        return MakeStatus(absl::StatusCode::kNotFound,
+                          "`{}` is not an unreadable item; see `holdfast secret list`",
+                          item.substr(0, 300));
+      }
+      if (!found->is_lost) {
+        return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                          "another node has the key for {}, or does not answer; copy its key file "
+                          "to this node",
+                          item);
+      }
+      const size_t slash = item.find('/');
+      edits.push_back(parts_.records.EditOf(item.substr(0, slash), item.substr(slash + 1)));
+      edits.back().remove = true;
+    }
+    const std::string detail = format("{}", fmt::join(items, " "));
+    return parts_.records.Change(
+        edits, {call.Audited(), "secret discard", request.reason(), detail.substr(0, 900)},
+        call.deadline);
   }
 
   absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest& request,

@@ -1,10 +1,14 @@
 #include "node/replication/records/record_store.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
+#include <fmt/ranges.h>
+
 #include "base/text.h"
 #include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/records/peer_keys.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
 #include "queue/state/command_codec.h"
@@ -48,6 +52,19 @@ RecordEdit RecordStore::EditOf(std::string_view kind, std::string_view name) con
   return edit;
 }
 
+absl::Status RecordStore::CheckNewKey(const RecordEdit& edit, std::string_view sealed) const {
+  if (parts_.peers == nullptr || edit.peers_checked) return absl::OkStatus();
+  const std::string key_id = SecretKeys::KeyOf(sealed);
+  const std::shared_ptr<const RecordSnapshot> records = Current();
+  for (const RecordRow& row : records->All()) {
+    if (SecretKeys::KeyOf(ValueOf(row).sealed()) == key_id) return absl::OkStatus();
+  }
+  // Re-encryption can wait for a node that is down. A new cluster's first secret need not.
+  return AwaitPeersHaveKey(*parts_.peers, key_id,
+                           edit.with_newest_key ? SilentPeers::kRefuse : SilentPeers::kIgnore,
+                           parts_.clock);
+}
+
 absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const ChangeNote& note,
                                  absl::Time deadline) {
   HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRecordsLevel));
@@ -58,6 +75,7 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
   command::Command command;
   command::SetRecords& set = *command.mutable_set_records();
   size_t added = 0;
+  bool is_key_checked = false;
   for (const RecordEdit& edit : edits) {
     command::RecordChange& change = *set.add_changes();
     change.set_kind(edit.kind);
@@ -79,6 +97,10 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
       HOLDFAST_ASSIGN_OR_RETURN(*value.mutable_sealed(),
                                 parts_.keys.Seal(edit.secret, SealName(edit.kind, edit.name),
                                                  edit.with_newest_key ? std::string() : like));
+      const bool may_be_new = edit.with_newest_key || like.empty();
+      if (may_be_new && !std::exchange(is_key_checked, true)) {
+        HOLDFAST_RETURN_IF_ERROR(CheckNewKey(edit, value.sealed()));
+      }
     }
     change.set_value(value.SerializeAsString());
   }
@@ -118,6 +140,47 @@ absl::StatusOr<std::string> RecordStore::SealingKeyId() const {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed,
                             parts_.keys.Seal("probe", "probe", NewestSealed(*Current())));
   return SecretKeys::KeyOf(sealed);
+}
+
+std::vector<UnreadableRecord> RecordStore::Unreadable() {
+  std::vector<UnreadableRecord> unreadable;
+  if (CheckKeys().ok()) return unreadable;
+  std::map<std::string, std::optional<bool>> is_lost;  // By key; nullopt: this node has it.
+  const std::shared_ptr<const RecordSnapshot> records = Current();
+  for (const RecordRow& row : records->All()) {
+    const std::string sealed = ValueOf(row).sealed();
+    if (sealed.empty()) continue;
+    const auto [key, is_new] = is_lost.try_emplace(SecretKeys::KeyOf(sealed));
+    if (is_new && !parts_.keys.MayOpen(sealed).ok()) {
+      key->second =
+          parts_.peers == nullptr || NoPeerHasKey(*parts_.peers, key->first, parts_.clock);
+    }
+    if (!key->second) continue;
+    unreadable.push_back({format("{}/{}", row.kind, row.name), key->first, *key->second});
+  }
+  return unreadable;
+}
+
+std::string RecordStore::UnreadableWarning() {
+  constexpr size_t kNamedMax = 3;
+  const absl::Status keys = CheckKeys();
+  if (keys.ok()) return "";
+  const std::vector<UnreadableRecord> unreadable = Unreadable();
+  std::vector<std::string> lost;
+  for (const UnreadableRecord& one : unreadable) {
+    if (one.is_lost) lost.push_back(one.item);
+  }
+  if (lost.empty()) return std::string(Message(keys));
+  const size_t count = lost.size();
+  lost.resize(std::min(count, kNamedMax));
+  // Discarding many is too drastic to be offered for copying.
+  return format(
+      "no node has the secrets key {} for {}{}: put that key into {}, or if it is lost, {}",
+      SecretKeys::NameOf(std::ranges::find_if(unreadable, &UnreadableRecord::is_lost)->key_id),
+      fmt::join(lost, ", "), count > kNamedMax ? format(" and {} more", count - kNamedMax) : "",
+      parts_.keys.path(),
+      count > kNamedMax ? "see `holdfast secret list`"
+                        : format("run `holdfast secret discard {}`", fmt::join(lost, " ")));
 }
 
 absl::Status RecordStore::CheckKeys() {

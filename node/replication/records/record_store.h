@@ -56,6 +56,8 @@ struct RecordEdit {
   bool with_newest_key = false;
   // Set when a record is only re-encrypted, to preserve its last author.
   std::optional<RecordAuthor> author = std::nullopt;
+  // The caller has checked that the other nodes have the key, or was told not to.
+  bool peers_checked = false;
 };
 
 // For the audit log. Must not contain secrets.
@@ -65,6 +67,15 @@ struct ChangeNote {
   std::string reason;
   std::string detail;
 };
+
+// A record whose secret this node cannot decrypt, because it lacks the key.
+struct UnreadableRecord {
+  std::string item;  // "KIND/NAME".
+  std::string key_id;
+  bool is_lost = false;  // No other node has the key either.
+};
+
+class Peers;
 
 class RecordStore {
  public:
@@ -76,6 +87,7 @@ class RecordStore {
     const Clock& clock;
     // Whether this node's clock is reliable enough for timestamps (NodeHealth::MayStamp).
     std::function<absl::Status()> may_stamp;
+    const Peers* peers = nullptr;  // Null: there are no other nodes.
   };
   explicit RecordStore(Parts parts) : parts_(std::move(parts)) {}
 
@@ -97,11 +109,17 @@ class RecordStore {
 
   // Whether this node has the keys for all stored secrets. Cheap while the records are unchanged.
   absl::Status CheckKeys();
+  std::vector<UnreadableRecord> Unreadable();
+  // Why this node cannot read some secrets, which they are, and what to do. Empty if it reads all.
+  std::string UnreadableWarning();
   // The SecretKeys::KeyOf() with which Change() would encrypt now, and those that this node has.
   absl::StatusOr<std::string> SealingKeyId() const;
   std::vector<std::string> KeyIds() const { return parts_.keys.Ids(); }
 
  private:
+  // Before `edit` becomes the first record with the key of `sealed`.
+  absl::Status CheckNewKey(const RecordEdit& edit, std::string_view sealed) const;
+
   const Parts parts_;
   Mutex mutex_;
   // The snapshot that CheckKeys() last examined, and one sealed value from it per key.

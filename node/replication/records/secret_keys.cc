@@ -159,6 +159,20 @@ absl::StatusOr<SecretKeys::Key> SecretKeys::Find(std::string_view sealed) {
   return *found;
 }
 
+std::string SecretKeys::NameOf(std::string_view key_id) {
+  std::string digits;
+  // The first byte is the format.
+  for (size_t i = 1; i < key_id.size(); ++i) {
+    digits += format("{:02x}", static_cast<unsigned char>(key_id[i]));
+  }
+  return digits;
+}
+
+std::string SecretKeys::path() {
+  MutexLock lock(mutex_);
+  return file_.path();
+}
+
 std::vector<std::string> SecretKeys::Ids() {
   MutexLock lock(mutex_);
   Look();

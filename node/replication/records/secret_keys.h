@@ -46,6 +46,9 @@ class SecretKeys {
   static std::string KeyOf(std::string_view sealed) {
     return std::string(sealed.substr(0, 1 + kIdBytes));
   }
+  // A KeyOf() as `holdfast secret key list` shows it.
+  static std::string NameOf(std::string_view key_id);
+  std::string path();
   // The KeyOf() of each key in the file. They reveal nothing about the keys.
   std::vector<std::string> Ids();
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/replication/records/peer_keys.h"
 #include "proto/record.pb.h"
 
 namespace holdfast::node {
@@ -43,26 +44,6 @@ std::string CertificateOpenPart(const CertifiedKey& certified) {
   open.set_self_signed(facts.self_signed);
   open.set_sha256(facts.sha256);
   return open.SerializeAsString();
-}
-
-absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable& beats,
-                               const std::string& key_id) {
-  std::vector<std::string> problems;
-  for (const NodeId peer : peers) {
-    const std::optional<HeardBeat> heard = beats.Of(peer);
-    if (!heard) {
-      problems.push_back(format("node {} does not answer (start or remove it)", peer.value()));
-    } else if (const auto& ids = heard->beat.secrets_key_ids();
-               !heard->beat.store_only() &&
-               std::find(ids.begin(), ids.end(), key_id) == ids.end()) {
-      problems.push_back(format("node {} has {} (copy secrets.key to it)", peer.value(),
-                                ids.empty() ? "none" : "a different one"));
-    }
-  }
-  if (problems.empty()) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "every node needs the secrets key before a secret is stored, but {}",
-                    fmt::join(problems, ", and "));
 }
 
 std::vector<StoredCertificate> CertificateStore::All() const {
@@ -113,6 +94,7 @@ absl::Status CertificateStore::Put(std::string_view name, const CertifiedKey& ce
   }
   edit.open = CertificateOpenPart(certified);
   edit.secret = certified.key_pem;
+  edit.peers_checked = true;
   return parts_.records.Change({std::move(edit)}, note, deadline);
 }
 

@@ -34,11 +34,6 @@ StoredCertificate StoredCertificateOf(const RecordRow& row);
 // For RecordEdit::open.
 std::string CertificateOpenPart(const CertifiedKey& certified);
 
-// OK if the last status heartbeat of each of the other nodes lists the key `key_id`, or is that of
-// a store-only node. Otherwise kFailedPrecondition, also for a node that has sent none.
-absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable& beats,
-                               const std::string& key_id);
-
 class CertificateStore {
  public:
   struct Parts {

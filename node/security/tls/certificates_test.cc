@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "node/replication/records/peer_keys.h"
 #include "node/security/tls/certificate_store.h"
 #include "proto/record.pb.h"
 

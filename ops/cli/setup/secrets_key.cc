@@ -2,17 +2,21 @@
 
 #include <openssl/sha.h>
 #include <sys/random.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <iterator>
+#include <sstream>
 
 #include "base/ascii.h"
 #include "base/characters.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "base/utf16.h"
 #include "node/common/new_file.h"
 
 namespace holdfast::cli {
@@ -25,12 +29,16 @@ constexpr std::string_view kKeyFileHeader =
 
 using Key = std::array<unsigned char, 32>;
 
-std::string NewKeyLine() {
-  Key key{};
-  HOLDFAST_CHECK(getrandom(key.data(), key.size(), 0) == static_cast<ssize_t>(key.size()));
+std::string KeyLine(const Key& key) {
   std::string line;
   for (const unsigned char byte : key) line += format("{:02x}", byte);
   return line + "\n";
+}
+
+std::string NewKeyLine() {
+  Key key{};
+  HOLDFAST_CHECK(getrandom(key.data(), key.size(), 0) == static_cast<ssize_t>(key.size()));
+  return KeyLine(key);
 }
 
 absl::Status SystemError(const std::string& path) {
@@ -49,6 +57,36 @@ bool ParseSecretsKey(std::string_view text, Key* key) {
   return true;
 }
 
+absl::StatusOr<std::string> ReadKeyFile(const std::string& path) {
+  constexpr size_t kKeyFileBytesMax = 64 << 10;
+  std::ifstream file(path, std::ios::binary);
+  std::string text(kKeyFileBytesMax + 1, '\0');
+  if (!file.is_open() || file.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) {
+    return SystemError(path);
+  }
+  text.resize(static_cast<size_t>(file.gcount()));
+  if (text.size() <= kKeyFileBytesMax) return text;
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "{} is too large for a key file", path);
+}
+
+absl::StatusOr<std::vector<Key>> ReadKeys(const std::string& path) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string bytes, ReadKeyFile(path));
+  // It may have been kept in a password manager, or on another system.
+  std::istringstream lines(FromUtf16(bytes).value_or(bytes));
+  std::vector<Key> keys;
+  std::string line;
+  for (int number = 1; std::getline(lines, line); ++number) {
+    if (line.starts_with("\uFEFF")) line.erase(0, 3);
+    if (line.ends_with('\r')) line.pop_back();
+    const std::string_view text = Trimmed(line);
+    if (text.empty() || text.starts_with('#') || ParseSecretsKey(text, &keys.emplace_back()))
+      continue;
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "line {} of {} is not a key of 64 hexadecimal digits", number, path);
+  }
+  return keys;
+}
+
 }  // namespace
 
 absl::Status CreateSecretsKey(const std::string& path) {
@@ -57,9 +95,7 @@ absl::Status CreateSecretsKey(const std::string& path) {
 }
 
 absl::Status RotateSecretsKey(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file.is_open()) return SystemError(path);
-  const std::string old{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string old, ReadKeyFile(path));
   // The new key goes after the leading comments.
   size_t place = 0;
   while (place < old.size() && old[place] == '#') {
@@ -70,19 +106,33 @@ absl::Status RotateSecretsKey(const std::string& path) {
   return WriteNewFile(path, text, {.secret = true, .replace = true, .keep_rights = true});
 }
 
+absl::StatusOr<size_t> AddSecretsKeys(const std::string& source, const std::string& path) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<Key> wanted, ReadKeys(source));
+  if (wanted.empty())
+    return MakeStatus(absl::StatusCode::kInvalidArgument, "{} has no key", source);
+  const bool exists = access(path.c_str(), F_OK) == 0;
+  std::string text(kKeyFileHeader);
+  std::vector<Key> keys;
+  if (exists) {
+    HOLDFAST_ASSIGN_OR_RETURN(text, ReadKeyFile(path));
+    HOLDFAST_ASSIGN_OR_RETURN(keys, ReadKeys(path));
+    if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  }
+  const size_t before = keys.size();
+  for (const Key& key : wanted) {
+    if (std::ranges::count(keys, key) == 0) text += KeyLine(keys.emplace_back(key));
+  }
+  if (keys.size() == before) return 0;
+  const NewFileOptions options{
+      .secret = true, .replace = exists, .for_node = !exists, .keep_rights = exists};
+  HOLDFAST_RETURN_IF_ERROR(WriteNewFile(path, text, options));
+  return keys.size() - before;
+}
+
 absl::StatusOr<std::vector<std::string>> SecretsKeyNames(const std::string& path) {
-  std::ifstream file(path);
-  if (!file.is_open()) return SystemError(path);
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<Key> keys, ReadKeys(path));
   std::vector<std::string> names;
-  std::string line;
-  for (int number = 1; std::getline(file, line); ++number) {
-    const std::string_view text = Trimmed(line);
-    if (text.empty() || text.starts_with('#')) continue;
-    Key key{};
-    if (!ParseSecretsKey(text, &key)) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "line {} of {} is not a key of 64 hexadecimal digits", number, path);
-    }
+  for (const Key& key : keys) {
     std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
     SHA256(key.data(), key.size(), digest.data());
     names.push_back(format("{:02x}{:02x}{:02x}{:02x}", digest[0], digest[1], digest[2], digest[3]));

@@ -17,6 +17,9 @@ namespace holdfast::cli {
 absl::Status CreateSecretsKey(const std::string& path);
 // Inserts a new key before the existing ones.
 absl::Status RotateSecretsKey(const std::string& path);
+// Appends those keys of the file `source` that `path` lacks, and returns their number. It creates
+// `path` if necessary, and never removes a key.
+absl::StatusOr<size_t> AddSecretsKeys(const std::string& source, const std::string& path);
 // The ids of the keys in a file, in its order: eight digits of their SHA-256, which reveal nothing
 // about a key.
 absl::StatusOr<std::vector<std::string>> SecretsKeyNames(const std::string& path);

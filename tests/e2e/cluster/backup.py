@@ -176,7 +176,10 @@ def another_key_is_refused_by_name(world: World) -> str:
     expect(f"needs the secrets key {name}" in said, said)
     expect("users" not in str(world.new.nodes[1].cli_json("user", "list").get("users") or ""), "nothing was restored")
     for node in world.new.nodes:
-        shutil.copy(world.key, node.directory / KEY_FILE)
+        if node is world.new.nodes[-1]:
+            lacking = refusal(world.new.nodes[1], "restore", str(world.backup))
+            expect("node 3 has a different one" in lacking, lacking)
+        holdfast("secret", "key", "add", world.key, "--file", node.directory / KEY_FILE)
     return said
 
 

@@ -97,8 +97,11 @@ def a_new_key_takes_over(cluster: cluster_module.Cluster) -> str:
     # It learns of the new key with the next heartbeat.
     cases.wait_until(lambda: "node 1 has a newer secrets key" in last.cli("secret", "renew", check=False).stderr, 20,
                      "a node without the new key refuses to re-encrypt", poll=0.3)
-    for node in cluster.nodes[1:]:
-        shutil.copy(key_of(first), key_of(node))
+    shutil.copy(key_of(first), key_of(cluster.nodes[1]))
+    refused = first.cli("secret", "renew", check=False)
+    cases.expect(refused.returncode == 1 and "but node 3 has a different one" in refused.stderr, f"{refused}")
+    cases.expect(not last.cli_json("secret", "list")["unreadable"], "the refused command has changed something")
+    shutil.copy(key_of(first), key_of(last))
     before = secrets_of(first)["ses"]
     said = first.cli("secret", "renew").stdout.strip()
     after = secrets_of(first)["ses"]
@@ -124,6 +127,8 @@ def a_node_without_the_key_takes_no_mail(cluster: cluster_module.Cluster) -> str
     why = " ".join(node.status()["warnings"])
     cases.expect("copy the file from another node" in why, why)
     cases.expect("no secrets key" in secrets_of(node)["ses"]["problem"], str(secrets_of(node)))
+    refused = node.cli("secret", "discard", "secret/ses", check=False)
+    cases.expect("another node has the key" in refused.stderr and "discard" not in why, f"{refused} {why}")
     other = cluster.nodes[0].status()
     cases.expect(other["ready"], f"another one takes no mail either: {other.get('not_ready_reason')}")
     key_of(node).write_bytes(kept)

@@ -120,15 +120,16 @@ class Trial:
         first, _, third = self.nodes
         importing = ("tls", "import", *map(str, self.own))
         wait_says(first, "but node 3 has none", *importing)
-        first.cli("user", "add", "billing")
+        wait_says(first, "but node 3 has none", "user", "add", "billing")
+        third.cli("secret", "key", "create", "--file", str(third.key))
+        wait_says(first, "but node 3 has a different one", *importing)
+        shutil.copy(first.key, third.key)
+        wait_until(lambda: first.cli("user", "add", "billing", check=False).returncode == 0, SECONDS, "the user")
         with smtplib.SMTP("127.0.0.1", first.mixed, "client.test", SECONDS) as client:
             client.ehlo()
             expect_equal(client.docmd("AUTH PLAIN")[0], 454, "AUTH")
             client.mail("a@shop.test")
             expect_equal(client.rcpt("b@one.test")[0], 454, "relaying by a client that could not authenticate")
-        third.cli("secret", "key", "create", "--file", str(third.key))
-        wait_says(first, "but node 3 has a different one", *importing)
-        shutil.copy(first.key, third.key)
         wait_says(first, "relay.test was imported", *importing)
 
     def one_import_serves_all_nodes(self):
@@ -182,10 +183,10 @@ class Trial:
         first.cli("secret", "key", "rotate", "--file", str(first.key))
         for node in self.nodes[1:]:
             shutil.copy(first.key, node.key)
+        wait_says(first, "re-encrypted", "secret", "renew")
         self.nodes[2].kill()
         first.kill()
         first.start()
-        wait_says(first, "re-encrypted", "secret", "renew")
         wait_served(self.nodes[:2], SHOP, self.shop, self.ca)
 
     def an_unheard_node_blocks_a_new_name_but_no_renewal(self):

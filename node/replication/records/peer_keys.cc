@@ -1,0 +1,73 @@
+#include "node/replication/records/peer_keys.h"
+
+#include <absl/time/clock.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <optional>
+
+namespace holdfast::node {
+namespace {
+
+constexpr uint32_t kKeyReportsLevel = 4;
+constexpr absl::Duration kKeyReportAgeMax = absl::Seconds(5);
+// Three heartbeats.
+constexpr int kKeyChecksMax = 30;
+constexpr absl::Duration kKeyCheckInterval = absl::Milliseconds(100);
+
+bool ListsKey(const peer_call::Beat& beat, const std::string& key_id) {
+  return std::ranges::count(beat.secrets_key_ids(), key_id) > 0;
+}
+
+std::optional<HeardBeat> RecentBeat(const Peers& peers, NodeId peer, const Clock& clock) {
+  std::optional<HeardBeat> heard = peers.beats().Of(peer);
+  if (heard && clock.SinceBoot() - heard->heard > kKeyReportAgeMax) heard.reset();
+  return heard;
+}
+
+}  // namespace
+
+absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable& beats,
+                               const std::string& key_id) {
+  std::vector<std::string> problems;
+  for (const NodeId peer : peers) {
+    const std::optional<HeardBeat> heard = beats.Of(peer);
+    if (!heard) {
+      problems.push_back(format("node {} does not answer (start or remove it)", peer.value()));
+    } else if (!heard->beat.store_only() && !ListsKey(heard->beat, key_id)) {
+      problems.push_back(
+          format("node {} has {} (copy secrets.key to it)", peer.value(),
+                 heard->beat.secrets_key_ids().empty() ? "none" : "a different one"));
+    }
+  }
+  if (problems.empty()) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                    "every node needs the secrets key before a secret is stored, but {}",
+                    fmt::join(problems, ", and "));
+}
+
+absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, SilentPeers silent,
+                               const Clock& clock) {
+  for (int checks = 1;; ++checks) {
+    std::vector<NodeId> asked = peers.peers();
+    std::erase_if(asked, [&](NodeId peer) {
+      const std::optional<HeardBeat> heard =
+          silent == SilentPeers::kIgnore ? RecentBeat(peers, peer, clock) : peers.beats().Of(peer);
+      return heard ? heard->beat.feature_level_max() < kKeyReportsLevel
+                   : silent == SilentPeers::kIgnore;
+    });
+    absl::Status status = CheckPeersHaveKey(asked, peers.beats(), key_id);
+    if (status.ok() || checks == kKeyChecksMax) return status;
+    absl::SleepFor(kKeyCheckInterval);
+  }
+}
+
+bool NoPeerHasKey(const Peers& peers, const std::string& key_id, const Clock& clock) {
+  return std::ranges::all_of(peers.peers(), [&](NodeId peer) {
+    const std::optional<HeardBeat> heard = RecentBeat(peers, peer, clock);
+    return heard && heard->beat.feature_level_max() >= kKeyReportsLevel &&
+           !ListsKey(heard->beat, key_id);
+  });
+}
+
+}  // namespace holdfast::node

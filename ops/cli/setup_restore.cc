@@ -1,0 +1,76 @@
+#include "ops/cli/setup_restore.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "ops/cli/output/table_print.h"
+#include "ops/cli/setup/secrets_key.h"
+
+namespace holdfast::cli {
+
+SetupRestore::SetupRestore(Steps& steps, std::string backup_file, std::string key_file)
+    : steps_(steps),
+      session_(steps.session()),
+      backup_file_(std::move(backup_file)),
+      key_file_(std::move(key_file)) {}
+
+bool SetupRestore::Prepare() {
+  if (empty()) return true;
+  if (!VerifyBackupFile(session_, backup_file_, &backup_)) return false;
+  const absl::StatusOr<std::vector<std::string>> keys =
+      key_file_.empty() ? std::vector<std::string>() : SecretsKeyNames(key_file_);
+  if (!session_.Check(keys.status())) return false;
+  for (const std::string& needed : backup_.secrets_keys()) {
+    if (std::ranges::count(*keys, needed) > 0) continue;
+    session_.Fail(format("this backup needs the secrets key {}{}; nothing was changed", needed,
+                         key_file_.empty() ? ": give the old secrets.key with --secrets-key"
+                                           : format(", which {} lacks", key_file_)));
+    return false;
+  }
+  return true;
+}
+
+std::string SetupRestore::postmaster() const {
+  return backup_.policies().empty() ? "" : PostmasterOf(backup_.policies(0).text());
+}
+
+bool SetupRestore::InstallKeys(const std::string& path) {
+  return key_file_.empty() || session_.Check(AddSecretsKeys(key_file_, path).status());
+}
+
+bool SetupRestore::WasRestored() {
+  if (backup_.policies().empty()) return false;
+  const admin::BackupPolicy& restored = backup_.policies(0);
+  admin::PolicyHistoryResponse history;
+  if (!session_.Ask(&admin::Admin::Stub::PolicyHistory, admin::PolicyHistoryRequest(), &history)
+           .ok()) {
+    return false;
+  }
+  // The newest comes first.
+  for (int i = 1; i < history.versions_size(); ++i) {
+    const admin::PolicyVersion& version = history.versions(i);
+    if (version.actor() == restored.actor() && version.comment().starts_with(restored.comment()) &&
+        version.applied().seconds() == restored.applied_us() / 1'000'000) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool SetupRestore::Restore() {
+  if (empty()) return true;
+  if (WasRestored()) {
+    steps_.Say("Restore", "done by an earlier run");
+    return true;
+  }
+  admin::BackupRestoreResponse restored;
+  const double seconds = session_.options().timeout_seconds;
+  if (!RestoreBackupFile(session_, backup_file_, "holdfast setup", &restored)) return false;
+  session_.AllowSeconds(seconds);
+  steps_.Say("Restore", format("the backup of {} is in effect", TimeText(backup_.made())));
+  for (const std::string& line : restored.left_to_do()) steps_.Say("To do", line, /*ok=*/false);
+  return true;
+}
+
+}  // namespace holdfast::cli

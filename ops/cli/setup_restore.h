@@ -1,0 +1,44 @@
+// ops/cli/setup_restore.h
+// The part of `holdfast setup --restore` that is about the backup and its key.
+// Threads: one. Errors: printed through Session::Fail(); the functions then return false.
+#pragma once
+
+#include <string>
+
+#include "ops/cli/setup_steps.h"
+#include "proto/backup.pb.h"
+
+namespace holdfast::cli {
+
+class SetupRestore {
+ public:
+  // Empty paths: there is nothing to restore, and every step succeeds.
+  SetupRestore(Steps& steps, std::string backup_file, std::string key_file);
+
+  bool empty() const { return backup_file_.empty(); }
+  // Reads both files, before anything is written.
+  bool Prepare();
+  // That of the backup's policy; may be empty.
+  std::string postmaster() const;
+  // Adds the backup's keys to the node's key file. Keys that are there stay.
+  bool InstallKeys(const std::string& path);
+  // Into the running node. It does nothing if an earlier run has restored this backup.
+  bool Restore();
+
+ private:
+  // The cluster has had the backup's policy, and has changed it since.
+  bool WasRestored();
+
+  Steps& steps_;
+  Session& session_;
+  const std::string backup_file_;
+  const std::string key_file_;
+  admin::Backup backup_;
+};
+
+// Defined in backup.cc. The first checks the whole file, and returns what precedes its tables.
+bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* backup);
+bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
+                       admin::BackupRestoreResponse* restored);
+
+}  // namespace holdfast::cli
