@@ -74,7 +74,8 @@ std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services() {
   services.push_back(MakeDkimService({parts_.records, keys_, parts_.clock}));
   services.push_back(MakeDomainService({parts_.records, keys_, checks_}));
   services.push_back(MakeTlsService({stored_certificates_, identities_, parts_.clock}));
-  services.push_back(MakeAcmeService({acme_, parts_.records, stored_certificates_, parts_.clock}));
+  services.push_back(
+      MakeAcmeService({acme_, parts_.records, stored_certificates_, parts_.clock, parts_.level}));
   return services;
 }
 

@@ -72,7 +72,8 @@ void PrintAcme(Session& session, const admin::AcmeStatusResponse& status) {
   table.Print(session.out());
   for (const admin::AcmeName& one : status.names()) {
     if (one.problem().empty()) continue;
-    session.out() << format("{}: {}\n", Shown(one.name()), Shown(one.problem()));
+    session.out() << format("{}: {}\n", Shown(one.name()),
+                            Shown(one.problem(), one.problem().size()));
   }
   for (const std::string& warning : status.warnings()) {
     session.err() << "warning: " << Shown(warning) << '\n';

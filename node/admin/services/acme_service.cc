@@ -21,6 +21,7 @@ namespace {
 constexpr const char* kLetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
 constexpr size_t kSharedNamesMax = 100;
 constexpr int kAcmeChangeTriesMax = 5;
+constexpr uint32_t kAcmeReturnLevel = 5;  // Of AcmeOrder.previous_directory.
 constexpr absl::Duration kRegistrationTimeout = absl::Seconds(15);
 
 absl::Status SetAcmeDirectory(const admin::AcmeEnableRequest& request,
@@ -82,19 +83,24 @@ absl::StatusOr<record::AcmeAccount> EnabledAccount(record::AcmeAccount account,
 
 // The order records that change with the account.
 std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& before,
-                                                           const record::AcmeAccount& account) {
+                                                           const record::AcmeAccount& account,
+                                                           const FeatureLevel& level) {
   std::map<std::string, record::AcmeOrder> orders = before.orders;
   const bool other_ca = account.directory() != before.account.directory();
+  for (const AcmeCertificate& one : before.certificates) {
+    if (!other_ca || one.ordered_for.empty()) continue;
+    record::AcmeOrder& order = orders[one.ordered_for];
+    if (!order.requested() && level.Speaks(kAcmeReturnLevel)) {
+      order.set_previous_directory(before.account.directory());
+    }
+  }
   for (auto& [name, order] : orders) {
     order.clear_retry_us();  // The new settings may have removed the cause.
     if (other_ca || account.thumbprint() != before.account.thumbprint()) order.clear_url();
     if (!other_ca) continue;
-    order.set_requested(true);
+    order.set_requested(order.previous_directory() != account.directory());
     order.clear_retry_after_us();
     order.clear_invalid_us();
-  }
-  for (const AcmeCertificate& one : before.certificates) {
-    if (other_ca && !one.ordered_for.empty()) orders[one.ordered_for].set_requested(true);
   }
   return orders;
 }
@@ -189,7 +195,8 @@ class AcmeService final : public admin::Acme::Service {
     return Retried([&]() -> absl::Status {
       const std::shared_ptr<const RecordSnapshot> latest = parts_.records.Current();
       std::vector<RecordEdit> edits = {edit};
-      for (const auto& [name, order] : OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account)) {
+      for (const auto& [name, order] :
+           OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account, parts_.level)) {
         HOLDFAST_ASSIGN_OR_RETURN(edits.emplace_back(),
                                   AcmeEditOf(parts_.records, *latest, kAcmeOrderKind, name));
         edits.back().open = order.SerializeAsString();

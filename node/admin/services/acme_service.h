@@ -18,6 +18,7 @@ struct AcmeServiceParts {
   RecordStore& records;
   const CertificateStore& certificates;
   const Clock& clock;
+  const FeatureLevel& level;
 };
 
 std::unique_ptr<grpc::Service> MakeAcmeService(const AcmeServiceParts& parts);

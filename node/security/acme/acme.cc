@@ -28,6 +28,22 @@ AcmeCertificate ParseCertificate(const RecordRow& row) {
           std::move(stored.facts), stored.author.changed};
 }
 
+// The certificate that clients would lose if `issued` took its place. A staging CA is recognized by
+// its URL too, because a private CA's certificates are trusted by its clients only.
+std::optional<std::string> BetterCertificate(const RecordSnapshot& records, const std::string& name,
+                                             const CertifiedKey& issued, absl::Time now) {
+  if (IsPubliclyTrusted(issued.chain_pem, now)) return std::nullopt;
+  const bool is_staging = AcmeAccountOf(records).directory().find("staging") != std::string::npos;
+  for (const RecordRow& row : records.All(kCertificateKind)) {
+    const StoredCertificate stored = StoredCertificateOf(row);
+    if (!stored.facts.Covers(name) || !stored.facts.ValidAt(now)) continue;
+    const bool is_other_cas =
+        !stored.facts.self_signed && stored.facts.issuer != issued.facts.issuer;
+    if ((is_staging && is_other_cas) || IsPubliclyTrusted(stored.chain_pem, now)) return row.name;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::function<std::optional<std::string>(const std::string&)> Acme::Responder() {
@@ -303,6 +319,13 @@ absl::Status Acme::Store(RecordEdit order, const std::string& chain) {
   if (!issued.facts.Covers(name)) return absl::InvalidArgumentError("it does not cover the name");
   if (now < issued.facts.not_before) {
     return absl::UnavailableError("it is not valid yet by this node's clock");
+  }
+  if (const auto kept = BetterCertificate(*parts_.records.Current(), name, issued, now)) {
+    return MakeStatus(absl::StatusCode::kInvalidArgument,
+                      "the order has succeeded, but clients would not trust its certificate, so "
+                      "{0} stays in use. Return to the previous --acme-directory, or remove {0} to "
+                      "use this CA",
+                      *kept);
   }
   if (parts_.records.EditOf(order.kind, name).expected_version != order.expected_version) {
     return absl::AbortedError("the order was changed concurrently");

@@ -55,7 +55,7 @@ std::string ErrorTypeOf(const JsonValue& problem) {
 std::string ProblemText(const JsonValue& problem) {
   if (!problem.has_struct_value()) return "no reason given";
   std::string text = ErrorTypeOf(problem);
-  // RFC 8555 7.3.3. The URL comes first, because a long text is cut.
+  // RFC 8555 7.3.3.
   const std::string instance = TextOf(problem, "instance");
   if (text == "userActionRequired" && !instance.empty()) text += format(" (visit {})", instance);
   text += format(": {}", TextOf(problem, "detail"));
@@ -65,8 +65,22 @@ std::string ProblemText(const JsonValue& problem) {
   return text;
 }
 
+// A link may be the only way to resolve the problem, so the first one at the cut stays whole.
+std::string CutBetweenUrls(std::string_view text) {
+  const std::string_view head = CutUtf8(text, kProblemBytesMax);
+  for (size_t at = text.find("https://"); at != std::string_view::npos;) {
+    const size_t end = std::min(text.find_first_of(" \t\r\n", at), text.size());
+    if (end > head.size() && end - at <= kUrlBytesMax) {
+      return at > head.size() ? format("{}... {}", head, text.substr(at, end - at))
+                              : std::string(text.substr(0, end));
+    }
+    at = text.find("https://", end);
+  }
+  return std::string(head);
+}
+
 std::string ReasonLine(std::string_view reason) {
-  std::string text(CutUtf8(MendUtf8(reason), kProblemBytesMax));
+  std::string text = CutBetweenUrls(MendUtf8(reason));
   for (size_t at = 0; at < text.size(); ++at) {
     const size_t control = ControlCharacterBytes(std::string_view(text).substr(at));
     if (control != 0) text.replace(at, control, " ");
@@ -129,6 +143,9 @@ AcmeClient::Reply AcmeClient::Send(const std::string& url, std::optional<std::st
   reply.error = ErrorTypeOf(reply.json);
   reply.failure = Failure(KindOfError(code, reply.error),
                           format("the CA answered {}: {}", code, ProblemText(reply.json)));
+  if (reply.error == "rateLimited" && reply.retry_after == absl::UnixEpoch()) {
+    reply.failure->text += " (the CA names no end of this limit; if it gives a link, follow it)";
+  }
   reply.failure->retry_after = reply.retry_after;
   reply.failure->for_all_names = code == 503;
   if (account_.registered() && reply.error == "accountDoesNotExist") {

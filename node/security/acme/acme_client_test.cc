@@ -116,6 +116,18 @@ TEST_F(AcmeClientTest, ChangedTermsNameThePageToVisit) {
             "the CA answered 403: userActionRequired (visit https://ca.test/t): New terms");
 }
 
+TEST_F(AcmeClientTest, ALinkInALongProblemStaysWhole) {
+  const std::string link = "https://portal.ca.test/unpause?jwt=" + std::string(600, 'j');
+  for (const size_t before : {10, 900}) {
+    const std::string detail =
+        format("{} visit {} {}", std::string(before, 'x'), link, std::string(5000, 'y'));
+    const std::string text =
+        Continue(429, format(R"({{"type":"x:rateLimited","detail":"{}"}})", detail)).text;
+    EXPECT_NE(text.find(link + " (the CA names no end"), std::string::npos) << text;
+    EXPECT_LT(text.size(), 1500u);
+  }
+}
+
 TEST_F(AcmeClientTest, AChainMayContainOnlyCertificates) {
   const auto download = [this](const std::string& label) {
     answers_["c"] = {200, "", "-----BEGIN CERTIFICATE-----\n-----BEGIN " + label + "-----\n"};

@@ -32,6 +32,9 @@ struct FreeOpenSsl {
   void operator()(X509* object) const { X509_free(object); }
   void operator()(EVP_PKEY* object) const { EVP_PKEY_free(object); }
   void operator()(BIO* object) const { BIO_free(object); }
+  void operator()(X509_STORE* object) const { X509_STORE_free(object); }
+  void operator()(X509_STORE_CTX* object) const { X509_STORE_CTX_free(object); }
+  void operator()(STACK_OF(X509) * object) const { sk_X509_free(object); }
   void operator()(GENERAL_NAMES* object) const { GENERAL_NAMES_free(object); }
 };
 template <typename Object>
@@ -102,6 +105,7 @@ class PemContent {
   absl::StatusOr<std::vector<X509*>> Chain() const;
 
   X509* first() const { return certificates_.empty() ? nullptr : certificates_.front().get(); }
+  const auto& certificates() const { return certificates_; }
   EVP_PKEY* key() const { return key_.get(); }
 
  private:
@@ -262,6 +266,22 @@ absl::StatusOr<CertifiedKey> ReadCertificatePem(const std::vector<PemFile>& file
   const auto loaded = smtp::TlsContext::ServerFromPem(read.chain_pem + read.key_pem);
   if (!loaded.ok()) return unusable(Message(loaded.status()));
   return read;
+}
+
+bool IsPubliclyTrusted(std::string_view chain_pem, absl::Time now) {
+  const absl::Cleanup clear_errors = [] { ERR_clear_error(); };
+  PemContent content;
+  if (!content.Add({"", std::string(chain_pem)}).ok() || content.first() == nullptr) return false;
+  const Owned<STACK_OF(X509)> chain(sk_X509_new_null());
+  for (const auto& one : content.certificates()) sk_X509_push(chain.get(), one.get());
+  const Owned<X509_STORE> roots(X509_STORE_new());
+  const Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
+  if (X509_STORE_set_default_paths(roots.get()) != 1 ||
+      X509_STORE_CTX_init(check.get(), roots.get(), content.first(), chain.get()) != 1) {
+    return false;
+  }
+  X509_STORE_CTX_set_time(check.get(), 0, absl::ToTimeT(now));
+  return X509_verify_cert(check.get()) == 1;
 }
 
 std::optional<CertificateFacts> ReadCertificateFacts(std::string_view pem) {

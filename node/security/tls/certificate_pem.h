@@ -35,6 +35,9 @@ struct CertifiedKey {
 // Certificates outside its chain are dropped. Dates are not checked.
 absl::StatusOr<CertifiedKey> ReadCertificatePem(const std::vector<PemFile>& files);
 
+// Whether the chain is valid at `now`, and leads to one of the system's certificate authorities.
+bool IsPubliclyTrusted(std::string_view chain_pem, absl::Time now);
+
 // Of the first certificate; nullopt if there is none.
 std::optional<CertificateFacts> ReadCertificateFacts(std::string_view pem);
 std::optional<CertificateFacts> ReadCertificateFacts(const smtp::TlsContext& tls);

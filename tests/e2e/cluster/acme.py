@@ -31,7 +31,7 @@ class Nodes(cluster_module.Cluster):
     """Node N answers challenges on 127.0.0.N. Node 1 cannot reach the CA: its HTTPS proxy is a closed port."""
 
     def __init__(self, key):
-        self.challenge_port, self.made = harness.free_port(), 0
+        self.challenge_port, self.made, self.roots = harness.free_port(), 0, key.with_name("roots.pem")
         super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n',
                                                 **cluster_module.STEADY_LEADERS))
 
@@ -39,7 +39,7 @@ class Nodes(cluster_module.Cluster):
         self.made += 1
         return harness.Node(dataclasses.replace(
             options, node_extra=f'{options.node_extra}acme_addresses: "127.0.0.{self.made}:{self.challenge_port}"\n',
-            environment={"https_proxy": f"http://127.0.0.1:{harness.free_port()}",
+            environment={"SSL_CERT_FILE": str(self.roots), "https_proxy": f"http://127.0.0.1:{harness.free_port()}",
                          "no_proxy": "none.test" if self.made == 1 else "*"}))
 
 
@@ -206,6 +206,23 @@ def lost_account(world):
             world.served(SHARED)
 
 
+def staging(world):
+    """The nodes' system CAs have the first CA, and not the second."""
+    (world.folder / "roots.pem").write_bytes(world.ca.root().read_bytes())
+    before, orders = world.served(SHARED), world.front.orders()
+    with pebble.Pebble(world.folder / "trial", world.cluster.challenge_port, world.dns) as ca:
+        said = world.acme("enable", "--acme-directory", ca.directory, "--acme-authority", ca.authority,
+                          "--accept-terms",
+                          "--wait", "60s", code=1)
+    expect("clients would not trust" in said and "clients would not trust" in str(world.node.status()["warnings"]),
+           said)
+    expect_equal(world.served(SHARED), before, "the certificate after the trial")
+    world.acme("enable", "--acme-directory", world.front.directory, "--acme-authority", world.front.authority,
+               "--accept-terms", "--wait", "60s")
+    expect_equal((world.served(SHARED), world.front.orders()), (before, orders), "after the return")
+    (world.folder / "roots.pem").unlink()
+
+
 def renewal(world):
     with pebble.Pebble(world.folder / "short", world.cluster.challenge_port, world.dns, lifetime_seconds=12) as ca:
         world.ca = ca
@@ -236,6 +253,7 @@ def main():
                     ("a replacement serves the stored certificate", replacement),
                     ("an imported certificate is left alone", imported),
                     ("an account that the CA has lost is replaced, with a new key", lost_account),
+                    ("a trial with an untrusted CA replaces no trusted certificate", staging),
                     ("another CA replaces the certificates, which are then renewed unattended", renewal)]:
                 if not counter.run(name, case, world):
                     cluster.print_logs()
