@@ -72,8 +72,7 @@ void PrintAcme(Session& session, const admin::AcmeStatusResponse& status) {
   table.Print(session.out());
   for (const admin::AcmeName& one : status.names()) {
     if (one.problem().empty()) continue;
-    session.out() << format("{}: {}\n", Shown(one.name()),
-                            Shown(one.problem(), one.problem().size()));
+    session.out() << format("{}: {}\n", Shown(one.name()), Shown(one.problem()));
   }
   for (const std::string& warning : status.warnings()) {
     session.err() << "warning: " << Shown(warning) << '\n';

@@ -87,13 +87,24 @@ asio::awaitable<void> SearchForHost(Resolver* dns, std::string host, const MxPla
   }
 }
 
+bool IsConfiguredName(const Route& route) {
+  return route.is_explicit && route.kind != Route::Kind::kAddress;
+}
+
 }  // namespace
+
+void NoteNotReached(Resolver& resolver, const Route& route) {
+  if (IsConfiguredName(route)) resolver.ForgetConfiguredHosts();
+}
 
 asio::awaitable<RoutePlan> PlanRoute(Resolver& resolver, Route route, MxPlanOptions options,
                                      uint64_t seed) {
   const bool uses_dane = !route.is_explicit && !route.is_trusting;
-  Resolver& dns = uses_dane ? resolver : resolver.Unvalidated();
-  if (route.is_explicit && route.kind != Route::Kind::kAddress) {
+  const bool is_configured = IsConfiguredName(route);
+  Resolver& dns = is_configured ? resolver.ForConfiguredHosts()
+                  : uses_dane   ? resolver
+                                : resolver.Unvalidated();
+  if (is_configured) {
     options.addresses_in_hosts_file = resolver.AddressesInHostsFile(route.host);
   }
   MxPlan plan(std::move(route), options, seed);
@@ -111,6 +122,7 @@ asio::awaitable<RoutePlan> PlanRoute(Resolver& resolver, Route route, MxPlanOpti
     plan.OnAddresses(answers.ipv4, answers.ipv6);
   }
   RoutePlan found = plan.Finish();
+  if (found.hops.empty()) NoteNotReached(resolver, plan.route());
   if (uses_dane) co_await AskWhatHostsWant(&dns, plan.route().host, &found);
   co_return found;
 }

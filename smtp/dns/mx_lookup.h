@@ -19,4 +19,7 @@ namespace holdfast::smtp {
 asio::awaitable<RoutePlan> PlanRoute(Resolver& resolver, Route route, MxPlanOptions options,
                                      uint64_t seed);
 
+// After a failure to connect to a host of the plan. A configured name is then looked up anew.
+void NoteNotReached(Resolver& resolver, const Route& route);
+
 }  // namespace holdfast::smtp

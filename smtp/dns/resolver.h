@@ -48,6 +48,11 @@ class Resolver {
   // The same name servers, whose answers are believed as they come: for where a person said to go.
   virtual Resolver& Unvalidated() { return *this; }
 
+  // The same with a cache of its own, for configured next hops and primaries. Their addresses may
+  // change at any time whatever the TTL, as those of containers do.
+  virtual Resolver& ForConfiguredHosts() { return Unvalidated(); }
+  // Empties that cache in all resolvers of the process. For when such a host was not reached.
+  virtual void ForgetConfiguredHosts() {}
   // What this machine's own hosts file says of the name; empty: nothing, or there is none. Only for
   // names that a person wrote into the configuration.
   virtual std::vector<IpAddress> AddressesInHostsFile(const std::string& name) {

@@ -1,6 +1,7 @@
 #include "smtp/dns/unbound_resolver.h"
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -103,6 +104,7 @@ struct UnboundResolver::Impl : std::enable_shared_from_this<UnboundResolver::Imp
   FollowedFile conf_file;
   FollowedFile hosts;
   std::optional<ResolvConf> conf;
+  ResolvConf used;  // Of `set`.
   std::shared_ptr<const ServerSet> set;
   std::set<Lookup*> lookups;
   size_t turn = 0;  // Of `rotate`.
@@ -150,6 +152,7 @@ absl::Status UnboundResolver::Impl::Use(const ResolvConf& wanted) {
       std::min(wanted.timeout, options.timeout / static_cast<int64_t>(wanted.servers.size()));
   made->rotate = wanted.rotate;
   set = std::move(made);
+  used = wanted;
   if (options.on_servers) options.on_servers(text);
   return absl::OkStatus();
 }
@@ -263,6 +266,41 @@ absl::StatusOr<std::unique_ptr<UnboundResolver>> UnboundResolver::Create(
   auto impl = std::make_shared<Impl>(std::move(executor), options);
   HOLDFAST_RETURN_IF_ERROR(impl->FollowServers());
   return std::unique_ptr<UnboundResolver>(new UnboundResolver(std::move(impl)));
+}
+
+namespace {
+
+// For the whole process, because the next attempt may run on another thread.
+std::atomic<uint64_t>& TimesForgotten() {
+  static std::atomic<uint64_t> times = 0;
+  return times;
+}
+
+}  // namespace
+
+void UnboundResolver::ForgetConfiguredHosts() { ++TimesForgotten(); }
+
+Resolver& UnboundResolver::ForConfiguredHosts() {
+  // libunbound cannot drop an entry, so its contexts are replaced. That takes a few milliseconds.
+  constexpr absl::Duration kRenewalIntervalMin = absl::Milliseconds(100);
+  constexpr size_t kConfiguredCacheBytesMax = 4 << 20;
+  const uint64_t forgotten = TimesForgotten();
+  if (configured_ == nullptr) {
+    UnboundResolverOptions options = impl_->options;
+    options.cache_bytes_max = std::min(options.cache_bytes_max, kConfiguredCacheBytesMax);
+    options.on_servers = nullptr;
+    auto made = Create(impl_->executor, options);
+    if (!made.ok()) return *this;
+    configured_ = *std::move(made);
+    forgotten_seen_ = forgotten;
+  }
+  if (forgotten != forgotten_seen_ && SteadyNow() - renewed_ >= kRenewalIntervalMin) {
+    Impl& impl = *configured_->impl_;
+    impl.Use(impl.used).IgnoreError();  // The present servers then stay.
+    forgotten_seen_ = forgotten;
+    renewed_ = SteadyNow();
+  }
+  return *configured_;
 }
 
 size_t UnboundResolver::lookups_in_progress() const { return impl_->lookups.size(); }

@@ -61,6 +61,8 @@ class UnboundResolver final : public Resolver {
   asio::awaitable<TlsaAnswer> LookupTlsa(std::string name) override;
   asio::awaitable<NameAnswer> LookupPtr(IpAddress address) override;
   asio::awaitable<NameAnswer> LookupNs(std::string name) override;
+  Resolver& ForConfiguredHosts() override;
+  void ForgetConfiguredHosts() override;
   std::vector<IpAddress> AddressesInHostsFile(const std::string& name) override;
   std::vector<std::string> SearchNames(const std::string& name) override;
 
@@ -70,6 +72,9 @@ class UnboundResolver final : public Resolver {
   struct Impl;
   explicit UnboundResolver(std::shared_ptr<Impl> impl);
   std::shared_ptr<Impl> impl_;
+  std::unique_ptr<UnboundResolver> configured_;  // Made on first use.
+  uint64_t forgotten_seen_ = 0;
+  absl::Duration renewed_ = -absl::InfiniteDuration();
 };
 
 }  // namespace holdfast::smtp

@@ -41,6 +41,8 @@ class ValidatedResolver final : public Resolver {
   std::vector<IpAddress> AddressesInHostsFile(const std::string& name) override;
   std::vector<std::string> SearchNames(const std::string& name) override;
   Resolver& Unvalidated() override { return *plain_; }
+  Resolver& ForConfiguredHosts() override { return plain_->ForConfiguredHosts(); }
+  void ForgetConfiguredHosts() override { plain_->ForgetConfiguredHosts(); }
 
  private:
   ValidatedResolver(asio::any_io_executor executor, const UnboundResolverOptions& options,

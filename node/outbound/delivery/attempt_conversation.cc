@@ -333,6 +333,8 @@ boost::asio::awaitable<bool> AttemptConversation::FindConnection() {
     const smtp::NextHop hop = *next;
     const bool connected = co_await Connect(hop);
     if (connected) co_return true;
+    if (const auto route = RouteOf(route_, task_->destination))
+      smtp::NoteNotReached(place_.resolver, *route);
     asked_.insert(hop.endpoint);
     if (aborted_ || !host_failover_.WantsNextHost(runner_.clock_.Now())) co_return false;
     GoOnToNextHost();

@@ -47,6 +47,7 @@ boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask 
       co_await opened.connection->Quit();
       co_return true;
     }
+    smtp::NoteNotReached(target.resolver, *route);
     const smtp::SessionFailure& failure = opened.failures.back().failure;
     if (!IsSilence(failure.outcome, failure.phase, failure.answer)) co_return true;
   }

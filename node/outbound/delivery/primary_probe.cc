@@ -69,6 +69,7 @@ boost::asio::awaitable<void> ConnectToPrimary(ProbeTarget target, PrimaryProbeTa
       co_await smtp::Connection::Open(target.executor, std::move(plan.hops), target.options);
   state->connection = std::move(opened.connection);
   if (state->connection != nullptr) co_return;
+  smtp::NoteNotReached(target.resolver, *route);
   state->report.failure = smtp::DecidingFailure(opened.failures).failure.answer.ToString();
 }
 
