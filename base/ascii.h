@@ -14,6 +14,9 @@
 namespace holdfast {
 
 // Without blanks, tabs and line ends in front and at the end; a view into `text`.
+// C0 and DEL. Whether `char` is signed depends on the architecture.
+inline bool IsAsciiControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
+
 inline std::string_view Trimmed(std::string_view text) {
   return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
 }

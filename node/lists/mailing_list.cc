@@ -264,8 +264,7 @@ ListProblems ReadMailingList(std::string_view bytes, const MailingListOptions& o
 
 std::string SpreadsheetCell(std::string_view text) {
   std::string cell(text);
-  std::replace_if(
-      cell.begin(), cell.end(), [](char c) { return (c >= 0 && c < ' ') || c == '\x7F'; }, ' ');
+  std::replace_if(cell.begin(), cell.end(), IsAsciiControl, ' ');
   constexpr std::string_view kFormulaStarts = "=+-@";
   // A spreadsheet that splits at semicolons begins a cell after each, even within double quotes
   // that do not enclose that whole cell.

@@ -102,6 +102,8 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         dev("image", "image --from-source", counts_cases=False),
         *(dev(suite, suite, packages=("test", "image", "deploy")) for suite in ("containers", "chart")),
         dev("each file on its own", "soak per-file"),
+        dev("unsigned char", "soak unsigned-char"),
+        dev("Arm and Windows", "soak platforms", packages=()),
         dev("fuzzing", f"fuzz {max(10, minutes * 4)}"),  # Seconds for each target.
     ]
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <initializer_list>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "smtp/protocol/address.h"
 
@@ -39,8 +40,7 @@ std::string ForClause(const std::string& mailbox) {
     const PathResult parsed = ParseMailbox(mailbox, rules);
     shown = parsed.path ? AsciiMailbox(*parsed.path).value_or("") : "";
   }
-  const bool controls = std::any_of(shown.begin(), shown.end(),
-                                    [](char c) { return (c >= 0 && c < 0x20) || c == 0x7F; });
+  const bool controls = std::any_of(shown.begin(), shown.end(), IsAsciiControl);
   if (shown.empty() || shown.size() > kForBytesMax || controls) return "";
   return fmt::format(FMT_COMPILE("\r\n\tfor <{}>"), shown);
 }

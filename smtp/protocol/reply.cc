@@ -53,8 +53,7 @@ std::optional<EnhancedCode> ParseEnhancedCode(std::string_view text, size_t* con
 std::string Printable(std::string_view text, size_t bytes_max) {
   std::string shown;
   shown.reserve(std::min(text.size(), bytes_max));
-  // Others are controls, and with signed char everything beyond ASCII.
-  const auto is_plain = [](char c) { return c >= 0x20 && c != 0x7F; };
+  const auto is_plain = [](char c) { return c >= 0x20 && c < 0x7F; };
   while (!text.empty()) {
     const size_t plain = std::find_if_not(text.begin(), text.end(), is_plain) - text.begin();
     const size_t room = bytes_max - shown.size();

@@ -1,5 +1,6 @@
 #include "smtp/server/session_core.h"
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "smtp/protocol/esmtp_params.h"
@@ -13,7 +14,7 @@ constexpr size_t kEhloNameBytesMax = 255;
 // Bytes beyond ASCII are left to the command's grammar.
 bool HasControls(std::string_view line) {
   for (char c : line) {
-    if ((c >= 0 && c < 0x20 && c != '\t') || c == 0x7F) return true;
+    if (IsAsciiControl(c) && c != '\t') return true;
   }
   return false;
 }

@@ -194,7 +194,7 @@ std::optional<ApiProblem> ReadNewSuppressions(const ApiRequest& request,
 // A remote's reply may have several lines, but a note has one.
 std::string NoteOf(std::string error) {
   std::replace_if(
-      error.begin(), error.end(), [](char c) { return c >= 0 && c < ' '; }, ' ');
+      error.begin(), error.end(), [](char c) { return static_cast<unsigned char>(c) < ' '; }, ' ');
   return std::string(CutUtf8(error, kSuppressionNoteBytesMax));
 }
 
