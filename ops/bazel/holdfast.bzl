@@ -22,12 +22,6 @@ _WARNINGS = [
 
 _GTEST_MAIN = "//ops/bazel:gtest_main"
 
-# For code that runs once for each operator's command: it compiles faster, and its speed does not matter.
-LIGHT_OPTIMIZATION = select({
-    "//ops/bazel:optimised": ["-O1"],
-    "//conditions:default": [],
-})
-
 def unity_srcs(name, srcs):
     """The `srcs` attribute of target `name`, in which all .cc files are one source.
 

@@ -1,7 +1,7 @@
 """proto3 files to C++ by the system's protoc: a genrule and a library. Generated code is exempt from -Werror."""
 
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
-load(":holdfast.bzl", "LIGHT_OPTIMIZATION", "unity_srcs")
+load(":holdfast.bzl", "unity_srcs")
 
 def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = None):
     """Compiles the messages of NAME.proto. `deps` are names of other targets of this macro in the package.
@@ -42,7 +42,7 @@ def holdfast_grpc_stubs(name, protos, deps = [], visibility = None):
         name = name,
         srcs = unity_srcs(name, [proto + ".grpc.pb.cc" for proto in protos]),
         hdrs = [proto + ".grpc.pb.h" for proto in protos],
-        copts = ["-w"] + LIGHT_OPTIMIZATION,
+        copts = ["-w"] + precompiled_copts("common"),
         visibility = visibility,
-        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"] + deps,
+        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"] + deps + precompiled_deps("common"),
     )
