@@ -83,9 +83,9 @@ class MailingColumns {
   // A shorter row lacks a value that the template uses.
   size_t cells_min() const { return cells_min_; }
 
-  admin::MailingRecipient Recipient(const MailingRow& row) const {
+  admin::MailingRecipient Recipient(std::string address, const MailingRow& row) const {
     admin::MailingRecipient recipient;
-    recipient.set_address(row.address->path.mailbox());
+    recipient.set_address(std::move(address));
     if (name_column_ && *name_column_ < row.cells.size())
       recipient.set_name(row.cells[*name_column_]);
     std::string json;
@@ -166,7 +166,8 @@ class MailingRecipientsReader {
     const auto [seen, is_new] = seen_.emplace(row.address->Key(), false);
     if (!is_new) return result_.set_duplicates(result_.duplicates() + 1);
     if (row.cells.size() < list_.columns.size()) short_rows_.Add(row.line);
-    entries_.push_back({columns_->Recipient(row), row.line, &*seen});
+    entries_.push_back(
+        {columns_->Recipient(std::string(row.address->path.mailbox()), row), row.line, &*seen});
     bytes_ += entries_.back().recipient.ByteSizeLong() + kFramingBytes;
     if (bytes_ <= bytes_max_) return;
     refusals_.Add(row.line, format("the recipients and their values exceed {} MiB; split the list, "
@@ -215,7 +216,38 @@ class MailingRecipientsReader {
   admin::ParseListResponse result_;
 };
 
+std::string_view AddressAsWritten(std::string_view cell) {
+  const size_t open = cell.rfind('<');
+  if (open != std::string_view::npos && cell.ends_with('>')) {
+    const std::string_view name = Trimmed(cell.substr(0, open));
+    const std::string_view inside = Trimmed(cell.substr(open + 1, cell.size() - open - 2));
+    if (name.find('@') == std::string_view::npos || name == inside) cell = inside;
+  }
+  constexpr std::string_view kScheme = "mailto:";
+  return StartsWithIgnoringCase(cell, kScheme) ? cell.substr(kScheme.size()) : cell;
+}
+
 }  // namespace
+
+void VisitRecipientsAsWritten(const admin::ParseListRequest& request,
+                              const std::function<void(const admin::MailingRecipient&)>& visit) {
+  MailingList list;
+  ListProblems ignored;
+  std::optional<MailingColumns> columns;
+  std::unordered_set<std::string> seen;
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const auto take = [&](const MailingRow& row) {
+    if (list.address_column >= row.cells.size()) return;
+    if (!columns) columns.emplace(list, request.content(), &ignored);
+    const std::string_view address = AddressAsWritten(row.cells[list.address_column]);
+    const std::optional<smtp::Path> path = smtp::ParseMailbox(address, rules).path;
+    if (path && !path->domain.empty() && seen.insert(smtp::WrittenAddress{*path}.Key()).second) {
+      visit(columns->Recipient(std::string(address), row));
+    }
+  };
+  ReadMailingList(request.list(), {request.column()}, take, &list);
+}
 
 admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
                                                size_t bytes_max) {

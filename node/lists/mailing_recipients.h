@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "proto/mailing.pb.h"
 
@@ -17,5 +18,11 @@ namespace holdfast::lists {
 // The list is refused if its recipients take more than `bytes_max`.
 admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
                                                size_t bytes_max = SIZE_MAX);
+
+// The recipients as releases up to 0.3.0 read them: with each address as it is written, and with
+// unsubscribed rows. A mailing's idempotency key is a hash of its recipients, so a command that is
+// repeated after an upgrade finds its mailing only this way.
+void VisitRecipientsAsWritten(const admin::ParseListRequest& request,
+                              const std::function<void(const admin::MailingRecipient&)>& visit);
 
 }  // namespace holdfast::lists

@@ -27,6 +27,20 @@ std::string ParsedText(const admin::ParseListRequest& request) {
   return text;
 }
 
+// A mailing's idempotency key is a hash of these. After a change, a command that is repeated across
+// the upgrade sends its list again, unless `mailing send` still computes the earlier key too.
+TEST(MailingRecipientsTest, ReleasedReadingsDoNotChange) {
+  const admin::ParseListRequest request = ListRequest(
+      "email,Code,status\nA <mailto:a@x.test>,1,\nA@X.test,2,\nb@x.test,3,unsubscribed\n",
+      "{{code}}");
+  EXPECT_EQ(ParsedText(request), R"(a@x.test{"code":"1"} )");
+  std::string as_written;
+  VisitRecipientsAsWritten(request, [&](const admin::MailingRecipient& one) {
+    as_written += format("{}{} ", one.address(), one.variables());
+  });
+  EXPECT_EQ(as_written, R"(a@x.test{"code":"1"} b@x.test{"code":"3"} )");
+}
+
 // The first five are from Ghost, Substack, Shopify, Mailchimp and listmonk.
 TEST(MailingRecipientsTest, RowsThatAnExportMarksAsUnsubscribedAreSkippedAndNoted) {
   for (const char* const file : {

@@ -55,8 +55,10 @@ class MailingInputHash {
     for (const char c : bytes) hash_ = (hash_ ^ static_cast<unsigned char>(c)) * kPrime;
     hash_ = (hash_ ^ bytes.size()) * kPrime;
   }
-  std::string Text() const {
-    return format("{:016x}{:016x}", absl::Uint128High64(hash_), absl::Uint128Low64(hash_));
+  // The idempotency key of the input's mailing with this number. Later releases must find it.
+  std::string Key(int number) const {
+    return format("list-{:016x}{:016x}-{}", absl::Uint128High64(hash_), absl::Uint128Low64(hash_),
+                  number);
   }
 
  private:
@@ -225,6 +227,12 @@ class MailingSender {
     request.set_include_unsubscribed(arguments_.include_unsubscribed);
     *request.mutable_content() = request_.content();
     list_ = lists::ReadMailingRecipients(request);
+    if (!arguments_.again && !arguments_.dry_run && !list_.refused()) {
+      earlier_hash_.emplace().Add(request_.content().SerializeAsString());
+      lists::VisitRecipientsAsWritten(request, [this](const admin::MailingRecipient& one) {
+        earlier_hash_->Add(one.SerializeAsString());
+      });
+    }
     for (const std::string& note : list_.notes()) {
       Warn(format("{}: {}", ListLocation(arguments_.list, 0), note));
     }
@@ -317,6 +325,27 @@ class MailingSender {
     }
   }
 
+  // Sets the result's mailing if an earlier release started one for this input. Whether to go on.
+  bool FindEarlierMailing() {
+    admin::GetMailingRequest request;
+    request.set_idempotency_key(earlier_hash_->Key(1));
+    request.set_user(request_.user());
+    admin::MailingResponse response;
+    session_.AllowSeconds(session_.options().timeout_seconds);
+    const grpc::Status status = session_.Ask(&MailingStub::GetMailing, request, &response);
+    if (status.ok() && response.mailing().state() != "draft") {
+      result_.set_repeated(true);
+      *result_.mutable_mailing() = response.mailing();
+    }
+    // A node before 0.5.0 misses the ID.
+    if (status.ok() || status.error_code() == grpc::StatusCode::NOT_FOUND ||
+        status.error_code() == grpc::StatusCode::INVALID_ARGUMENT) {
+      return true;
+    }
+    session_.Fail(format("{}; nothing was sent", status.error_message()));
+    return false;
+  }
+
   // Creates the draft for this input, or finds the mailing that an earlier run created. With
   // --again, the input's mailings are numbered, so that an interrupted repetition resumes too.
   bool FindDraft() {
@@ -325,6 +354,10 @@ class MailingSender {
     for (const auto& batch : list_.batches()) {
       for (const auto& one : batch.recipients()) hash.Add(one.SerializeAsString());
     }
+    if (earlier_hash_ && earlier_hash_->Key(1) != hash.Key(1)) {
+      if (!FindEarlierMailing()) return false;
+      if (result_.repeated()) return true;
+    }
     admin::CreateMailingRequest request = request_;
     request.set_draft(true);
     request.set_no_warnings(true);
@@ -332,7 +365,7 @@ class MailingSender {
     request.clear_start_at();
     request.clear_not_after();
     for (int number = 1;; ++number) {
-      request.set_idempotency_key(format("list-{}-{}", hash.Text(), number));
+      request.set_idempotency_key(hash.Key(number));
       admin::MailingResponse response;
       session_.AllowSeconds(session_.options().timeout_seconds);
       const grpc::Status status = session_.Ask(&MailingStub::CreateMailing, request, &response);
@@ -432,6 +465,7 @@ class MailingSender {
   const MailingSendArguments arguments_;
   admin::CreateMailingRequest request_;  // Without recipients.
   admin::ParseListResponse list_;
+  std::optional<MailingInputHash> earlier_hash_;  // As releases up to 0.3.0 computed it.
   uint32_t stored_batches_ = 0;
   size_t skips_shown_ = 0;
   admin::MailingResponse result_;

@@ -127,7 +127,11 @@ absl::StatusOr<queue::MailingStatus> FindCurrentMailing(
 
 absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingRequest& request,
                            admin::MailingResponse* response) const {
-  HOLDFAST_ASSIGN_OR_RETURN(const queue::QueueId id, ParseMailingId(request.id()));
+  std::string name = request.id();
+  if (name.empty() && !request.idempotency_key().empty()) {
+    name = IdOf(caller.user.value_or(UserName(request.user())), request.idempotency_key());
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const queue::QueueId id, ParseMailingId(name));
   HOLDFAST_ASSIGN_OR_RETURN(
       const queue::MailingStatus status,
       FindCurrentMailing(*store_, caller, id, response->mutable_late_groups()));

@@ -114,6 +114,10 @@ def second_run(world):
     command = (world, list_of(["again@x.example"]), "again")
     ids = [send(*command, *flags)["mailing"]["id"] for flags in ([], [], ["--again"])]
     expect_equal((ids[0] == ids[1], ids[0] == ids[2], len(world.arrived("again@x.example"))), (True, False, 2), "again")
+    # Releases up to 0.3.0 sent to unsubscribed rows too, so this is the mailing that they made of the list.
+    command = (world, "email,status\nstays@x.example,subscribed\nleft@x.example,unsubscribed\n", "upgrade")
+    ids = [send(*command, *flags)["mailing"]["id"] for flags in (["--include-unsubscribed"], [])]
+    expect_equal((ids[0], len(world.arrived("stays@x.example"))), (ids[1], 1), "after an upgrade")
 
 
 def failures_and_progress(world):
