@@ -245,4 +245,36 @@ std::string CsvCell(std::string_view text) {
   return cell;
 }
 
+namespace {
+
+// A spreadsheet that splits at semicolons or tabs begins a cell after each, even within double
+// quotes that do not enclose that whole cell. Apostrophes before a formula count as part of it, so
+// that those of the text can be told from the guard.
+std::string ChangeFormulaGuards(std::string_view text, bool add) {
+  std::string changed;
+  bool at_start = true;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    const size_t first = at_start ? text.find_first_not_of('\'', i) : text.size();
+    const bool is_formula =
+        first < text.size() && std::string_view("=+-@").find(text[first]) != std::string_view::npos;
+    if (is_formula && add) changed += '\'';
+    if (!is_formula || add || c != '\'') changed += c;
+    at_start = c == ';' || IsAsciiControl(c) || (at_start && (c == ' ' || c == '"'));
+  }
+  return changed;
+}
+
+}  // namespace
+
+std::string WithFormulaGuards(std::string_view text) { return ChangeFormulaGuards(text, true); }
+
+std::string WithoutFormulaGuards(std::string_view text) { return ChangeFormulaGuards(text, false); }
+
+std::string SpreadsheetCell(std::string_view text) {
+  std::string cell(text);
+  std::replace_if(cell.begin(), cell.end(), IsAsciiControl, ' ');
+  return CsvCell(WithFormulaGuards(cell));
+}
+
 }  // namespace holdfast::lists

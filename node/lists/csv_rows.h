@@ -68,4 +68,11 @@ void ReadCsvRows(std::string_view text, const CsvLayout& layout, const TakeCsvRo
 // A cell for a comma-separated file, quoted if necessary.
 std::string CsvCell(std::string_view text);
 
+// Puts an apostrophe before each part of `text` that a spreadsheet would evaluate as a formula.
+std::string WithFormulaGuards(std::string_view text);
+// The exact inverse.
+std::string WithoutFormulaGuards(std::string_view text);
+// CsvCell() with formula guards, and with blanks for control characters.
+std::string SpreadsheetCell(std::string_view text);
+
 }  // namespace holdfast::lists

@@ -186,7 +186,8 @@ class DomainFileReader {
       const std::optional<size_t> column = columns_.at(field);
       return !fields.at(field).empty() || (is_csv_ && column && *column < cells.size());
     };
-    Add({line, domain, ReadPrimary(line, domain, fields[1]), fields[2], fields[3], has(2), has(3)});
+    Add({line, domain, ReadPrimary(line, domain, fields[1]), WithoutFormulaGuards(fields[2]),
+         WithoutFormulaGuards(fields[3]), has(2), has(3)});
   }
 
   std::string ReadPrimary(size_t line, const std::string& domain, const std::string& value) {
@@ -242,8 +243,8 @@ DomainFile ReadDomainFile(std::string_view bytes, DomainPairs pairs) {
 }
 
 std::string DomainFileLine(const DomainRow& row) {
-  return format("{},{},{},{}\n", CsvCell(row.domain), CsvCell(row.primary), CsvCell(row.profile),
-                CsvCell(row.contact));
+  return format("{},{},{},{}\n", CsvCell(row.domain), CsvCell(row.primary),
+                SpreadsheetCell(row.profile), SpreadsheetCell(row.contact));
 }
 
 }  // namespace holdfast::lists

@@ -99,9 +99,16 @@ class MailingListReader {
     for (size_t i = 0; i < list_.columns.size(); ++i) {
       if (const auto mark = OptOutMarkOf(list_.columns[i])) marks_.emplace_back(i, *mark);
     }
-    has_guards_ = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns;
+    list_.has_guards = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns ||
+                       std::ranges::count(list_.columns, kGuardedColumn) > 0;
+    const auto unguarded = [](std::vector<std::string> cells) {
+      for (std::string& cell : cells) cell = WithoutFormulaGuards(cell);
+      return cells;
+    };
+    if (list_.has_guards) list_.columns = unguarded(list_.columns);
     const auto read = [&](size_t line, const std::vector<std::string>& cells) {
-      IsComment(cells) ? comments_.Add(line) : take(ReadRow(line, cells));
+      if (IsComment(cells)) return comments_.Add(line);
+      list_.has_guards ? take(ReadRow(line, unguarded(cells))) : take(ReadRow(line, cells));
     };
     ReadCsvRows(text_, layout_, read, &problems_);
     layout_.NoteTitles(&list_.notes);
@@ -227,7 +234,7 @@ class MailingListReader {
     }
     std::string_view cell;
     if (list_.address_column < cells.size()) cell = cells[list_.address_column];
-    MailingRow row{line, cells, smtp::ReadAddress(has_guards_ ? WithoutFormulaGuard(cell) : cell)};
+    MailingRow row{line, cells, smtp::ReadAddress(cell)};
     if (row.address.ok() && row.address->had_invisible) invisible_.Add(line);
     for (const auto& [column, mark] : marks_) {
       if (column < cells.size()) {
@@ -247,7 +254,6 @@ class MailingListReader {
   std::string text_;
   CsvLayout layout_;
   std::vector<std::pair<size_t, OptOutMark>> marks_;
-  bool has_guards_ = false;
   LineCount comments_;
   LineCount doubtful_;
   LineCount invisible_;
@@ -260,28 +266,6 @@ ListProblems ReadMailingList(std::string_view bytes, const MailingListOptions& o
                              const std::function<void(const MailingRow&)>& take,
                              MailingList* list) {
   return MailingListReader(options, list).Read(bytes, take);
-}
-
-std::string SpreadsheetCell(std::string_view text) {
-  std::string cell(text);
-  std::replace_if(cell.begin(), cell.end(), IsAsciiControl, ' ');
-  constexpr std::string_view kFormulaStarts = "=+-@";
-  // A spreadsheet that splits at semicolons begins a cell after each, even within double quotes
-  // that do not enclose that whole cell.
-  std::string safe;
-  bool at_start = true;
-  for (const char c : cell) {
-    if (at_start && kFormulaStarts.find(c) != std::string_view::npos) safe += '\'';
-    at_start = c == ';' || (at_start && (c == ' ' || c == '"'));
-    safe += c;
-  }
-  return CsvCell(safe);
-}
-
-std::string_view WithoutFormulaGuard(std::string_view cell) {
-  const bool is_guarded = cell.size() > 1 && cell.front() == '\'' &&
-                          std::string_view("=+-@").find(cell[1]) != std::string_view::npos;
-  return cell.substr(is_guarded ? 1 : 0);
 }
 
 }  // namespace holdfast::lists

@@ -1,6 +1,5 @@
 // node/lists/mailing_list.h
-// Reads a list of addresses with further columns, as spreadsheets and scripts save it, and writes
-// cells that are safe to open in a spreadsheet.
+// Reads a list of addresses with further columns, as spreadsheets and scripts save it.
 //
 // The separator (comma, semicolon, tab or bar), the header and the address column are detected. A
 // file with one address in each line needs no header. The encoding is UTF-8, UTF-16 or, with a
@@ -23,6 +22,8 @@ namespace holdfast::lists {
 
 // The header of `holdfast mailing failures --csv`, whose cells are from SpreadsheetCell().
 inline constexpr std::string_view kFailureColumns = "email,outcome,reason,reply,time,queue_id";
+// A list with this column has cells from WithFormulaGuards().
+inline constexpr std::string_view kGuardedColumn = "holdfast:guarded";
 
 struct MailingListOptions {
   std::string address_column;  // A name, or a number from 1. Empty: it is detected.
@@ -36,6 +37,7 @@ struct MailingList {
   size_t address_column = 0;
   size_t header_line = 0;          // Without a header: the first row.
   std::vector<std::string> notes;  // What was skipped or assumed.
+  bool has_guards = false;         // The file has formula guards, which were removed.
 };
 
 struct MailingRow {
@@ -50,11 +52,5 @@ struct MailingRow {
 // problems that may affect more than one row, such as an ambiguous header or an unclosed quote.
 ListProblems ReadMailingList(std::string_view bytes, const MailingListOptions& options,
                              const std::function<void(const MailingRow&)>& take, MailingList* list);
-
-// A cell for a comma-separated file. Control characters become blanks, and an apostrophe is put
-// before text that a spreadsheet would evaluate as a formula.
-std::string SpreadsheetCell(std::string_view text);
-// Removes that apostrophe from a cell that was read.
-std::string_view WithoutFormulaGuard(std::string_view cell);
 
 }  // namespace holdfast::lists

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text.h"
+#include "node/lists/csv_rows.h"
 
 namespace holdfast::lists {
 namespace {
@@ -81,6 +82,15 @@ TEST(MailingListTest, ACellForASpreadsheetBeginsNoFormula) {
       {"550 no;-2", "550 no;'-2"},  {"a,\r\n+b", "\"a,  +b\""},
   };
   for (const auto& [text, cell] : cases) EXPECT_EQ(SpreadsheetCell(text), cell);
+}
+
+TEST(MailingListTest, FormulaGuardsAreRemovedExactly) {
+  for (const char* text : {"=1", "'=1", "''-1", "'a", "a;\"@b\n+c", "'", ""}) {
+    EXPECT_EQ(WithoutFormulaGuards(WithFormulaGuards(text)), text);
+  }
+  EXPECT_EQ(MailingRowsIn("email,sum,holdfast:guarded\n'+a@x.test,'-5,\n"),
+            "+a@x.test=+a@x.test|-5| ");
+  EXPECT_EQ(MailingRowsIn("email,sum\na@x.test,'-5\n"), "a@x.test=a@x.test|'-5 ");
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include <unordered_set>
 #include "base/text.h"
 #include "node/config/sender_key.h"
+#include "node/lists/csv_rows.h"
 #include "node/lists/mailing_list.h"
 #include "ops/cli/confirmation.h"
 #include "ops/cli/list_input.h"
@@ -175,11 +176,12 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
   NoteLateMailingGroups(session, all.late_groups());
 }
 
-// Unlike lists::SpreadsheetCell(), it keeps every value as it is.
-std::string QuotedCsvRow(const std::vector<std::string>& cells) {
+// Writes the values as `list` had them.
+std::string QuotedCsvRow(const lists::MailingList& list, const std::vector<std::string>& cells) {
   std::string row;
   for (const std::string& cell : cells) {
-    row += format("{}\"{}\"", row.empty() ? "" : ",", absl::StrReplaceAll(cell, {{"\"", "\"\""}}));
+    const std::string text = list.has_guards ? lists::WithFormulaGuards(cell) : cell;
+    row += format("{}\"{}\"", row.empty() ? "" : ",", absl::StrReplaceAll(text, {{"\"", "\"\""}}));
   }
   return row + '\n';
 }
@@ -204,16 +206,18 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   } while (!request.after().empty());
   if (request.removed()) CheckCancelled(session, request.id(), removed);
   std::string rows;
-  const auto take = [&](const lists::MailingRow& row) {
-    if (row.address.ok() && failed.erase(row.address->Key()) > 0) rows += QuotedCsvRow(row.cells);
-  };
   lists::MailingList list;
+  const auto take = [&](const lists::MailingRow& row) {
+    if (row.address.ok() && failed.erase(row.address->Key()) > 0) {
+      rows += QuotedCsvRow(list, row.cells);
+    }
+  };
   const lists::ListProblems problems = lists::ReadMailingList(*bytes, options, take, &list);
   for (const lists::ListProblem& problem : problems.first()) {
     session.Fail(format("{}: {}", ListLocation(path, problem.line), problem.text));
   }
   if (!problems.empty()) return;
-  session.out() << QuotedCsvRow(list.columns) << rows;
+  session.out() << QuotedCsvRow(list, list.columns) << rows;
   if (!session.out().flush()) session.Fail("the list could not be written completely");
   if (failed.empty()) return;
   session.Fail(format("{} lacks {}; give the list that the mailing was sent to",

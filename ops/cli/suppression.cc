@@ -432,10 +432,6 @@ class SuppressionImport {
   static constexpr size_t kRowsPerCall = 10'000;
   static constexpr size_t kBytesPerCall = 2 << 20;
 
-  static std::string Unguarded(const std::string& cell) {
-    return std::string(lists::WithoutFormulaGuard(cell));
-  }
-
   static bool ReadTime(const std::string& cell, google::protobuf::Timestamp* out) {
     absl::Time time;
     if (!absl::ParseTime(absl::RFC3339_full, cell, &time, nullptr)) return false;
@@ -447,12 +443,12 @@ class SuppressionImport {
 
   // The cells are in the order of kSuppressionColumns.
   static bool ReadExported(const std::vector<std::string>& cells, admin::SuppressionEntry* entry) {
-    entry->set_address(Unguarded(cells[0]));
+    entry->set_address(lists::WithoutFormulaGuards(cells[0]));
     entry->set_hash(cells[1]);
-    entry->set_owner(Unguarded(cells[2]));
-    entry->set_stream(Unguarded(cells[3]));
+    entry->set_owner(lists::WithoutFormulaGuards(cells[2]));
+    entry->set_stream(lists::WithoutFormulaGuards(cells[3]));
     entry->set_reason(cells[4]);
-    entry->set_note(Unguarded(cells[7]));
+    entry->set_note(lists::WithoutFormulaGuards(cells[7]));
     entry->set_forgotten(cells[8] == "yes");
     entry->set_only_stream(cells.size() > 9 && cells[9] == "yes");
     return ReadTime(cells[5], entry->mutable_since()) &&

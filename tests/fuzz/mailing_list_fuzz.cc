@@ -37,6 +37,7 @@ void CheckMailingList(std::string_view bytes, const std::string& column) {
 void CheckSpreadsheetCell(std::string_view bytes) {
   const std::vector<std::string> cells = SplitCsvLine(SpreadsheetCell(bytes), ',');
   HOLDFAST_CHECK(cells.size() <= 1);
+  HOLDFAST_CHECK(WithoutFormulaGuards(WithFormulaGuards(bytes)) == bytes);
   HOLDFAST_CHECK(cells.empty() || cells.front().find_first_of("=+-@") != 0);
 }
 

@@ -6,6 +6,8 @@
 
 #include "base/text.h"
 #include "node/inbound/api/json_writer.h"
+#include "node/lists/csv_rows.h"
+#include "node/lists/mailing_list.h"
 #include "smtp/compose/variables.h"
 
 namespace holdfast::node {
@@ -47,7 +49,7 @@ std::string CsvRow(const std::vector<std::string>& cells) {
   std::string row;
   for (const std::string& cell : cells) {
     row += row.empty() ? "\"" : ",\"";
-    for (const char c : cell) row.append(c == '"' ? 2 : 1, c);
+    for (const char c : lists::WithFormulaGuards(cell)) row.append(c == '"' ? 2 : 1, c);
     row += '"';
   }
   return row;
@@ -92,6 +94,12 @@ void SalvagedLists::Add(const std::string& mailing, const std::string& suffix,
   }
   if (!recipient.metadata().empty()) set("holdfast:metadata", recipient.metadata());
   cells[0] = recipient.address();
+  const auto needs_guard = [](const std::string& cell) {
+    return lists::WithFormulaGuards(cell) != cell;
+  };
+  if (std::ranges::any_of(cells, needs_guard) || std::ranges::any_of(list.columns, needs_guard)) {
+    set(lists::kGuardedColumn, "");
+  }
   const std::string row = CsvRow(cells);
   files_.Append(PendingRowsName(name), format("{} {}{}", cells.size(), row.size(), row));
   ++list.rows;

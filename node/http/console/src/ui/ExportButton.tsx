@@ -1,6 +1,6 @@
 import { Download } from "lucide-react";
 import { useEffect, useState } from "react";
-import { type Cell, count, csv, download, plural } from "@/lib";
+import { BYTE_ORDER_MARK, type Cell, count, csv, download, plural } from "@/lib";
 import { Button } from "./Button";
 import { closeDialog, Dialog, openDialog } from "./Dialog";
 import { ErrorNotice } from "./Notice";
@@ -26,7 +26,7 @@ export function ExportButton({ label = "Export CSV", file, header, pages }: Expo
     const task = new AbortController();
     setRunning(task);
     try {
-      const parts = [csv([header])];
+      const parts = [BYTE_ORDER_MARK, csv([header])];
       let total = 0;
       for await (const rows of pages(task.signal)) {
         total += rows.length;

@@ -1,11 +1,11 @@
 import { ShieldCheck } from "lucide-react";
 import { href, useParams } from "@/lib";
 import { Empty, ErrorNotice, Page } from "@/ui";
+import { MessagePanel } from "../messages/MessagePanel";
 import { attempt, FilterBar } from "../queue/FilterBar";
 import { QUEUE_FIELDS } from "../queue/fields";
 import { checkNames, conditionsOf, filterOf } from "../queue/filter";
 import { QueuedMessages } from "../queue/QueuedMessages";
-import { MessagePanel } from "../messages/MessagePanel";
 
 export default function QuarantinePage() {
   const params = useParams();

@@ -12,8 +12,8 @@ import {
   outcomeTone,
   replyOf,
   type Step,
-  worstFirst,
   stateOf,
+  worstFirst,
 } from "./outcomes";
 
 const RECIPIENTS_AT_ONCE = 10;

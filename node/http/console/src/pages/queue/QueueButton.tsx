@@ -53,7 +53,9 @@ const Skipped = ({ sum }: { sum: Tally }) => (
 
 function outcome(verb: Verb, sum: Tally) {
   const kept = sum.keptSeconds ? ` Dead letters are kept for ${duration(sum.keptSeconds)}.` : "";
-  const left = sum.skippedQuarantined ? ` Left ${count(sum.skippedQuarantined)} in quarantine.` : "";
+  const left = sum.skippedQuarantined
+    ? ` Left ${count(sum.skippedQuarantined)} in quarantine.`
+    : "";
   const text = `${VERBS[verb].done} ${amount(sum)}.${kept}${left}`;
   if (sum.lateGroups.length + sum.refused.length === 0) return text;
   return (
@@ -89,7 +91,9 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
       submit={label(verb)}
       danger={destroys}
       // With a group missing, the count could be far below what is destroyed.
-      disabled={!counted || !(applies || quarantined) || (destroys && counted.lateGroups.length > 0)}
+      disabled={
+        !counted || !(applies || quarantined) || (destroys && counted.lateGroups.length > 0)
+      }
       confirm={destroys && counted ? confirmation(counted) : undefined}
       fields={{
         via: {

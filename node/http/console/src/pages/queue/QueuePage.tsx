@@ -1,11 +1,11 @@
 import { here, href, navigate, to, useParams } from "@/lib";
 import { Empty, ErrorNotice, Page, Segments } from "@/ui";
+import { MessagePanel } from "../messages/MessagePanel";
 import { AgeTable } from "./AgeTable";
 import { attempt, FilterBar } from "./FilterBar";
 import { QUEUE_FIELDS } from "./fields";
 import { checkNames, conditionsOf, filterOf } from "./filter";
 import { QueuedMessages } from "./QueuedMessages";
-import { MessagePanel } from "../messages/MessagePanel";
 import { VERBS, type Verb } from "./verbs";
 
 const STATES = {

@@ -4,7 +4,17 @@ import { Chart } from "@/charts/Chart";
 import { OutcomeFigure } from "@/charts/figures";
 import { DELIVERIES, MEASURES } from "@/charts/series";
 import { PeriodSwitch, useSeries } from "@/charts/useSeries";
-import { type Cell, csv, download, here, href, isoTime, type Params, useParams } from "@/lib";
+import {
+  BYTE_ORDER_MARK,
+  type Cell,
+  csv,
+  download,
+  here,
+  href,
+  isoTime,
+  type Params,
+  useParams,
+} from "@/lib";
 import { Button, Card, Loaded, Page, Time } from "@/ui";
 import { localTimes } from "../overview/localTimes";
 import { Breakdown, criteriaOf, DIMENSIONS, type Dimension, outcomesOf, rowsOf } from "./Breakdown";
@@ -87,7 +97,8 @@ export default function StatisticsPage() {
   const name = (by && params.name) || undefined;
   const criteria = by && name ? criteriaOf(by, name) : undefined;
   const query = useSeries(by && { by: DIMENSIONS[by], name, rowsMax: 200 });
-  const save = () => query.data && download("statistics.csv", csv(cellsOf(query.data, by, name)));
+  const save = () =>
+    query.data && download("statistics.csv", BYTE_ORDER_MARK, csv(cellsOf(query.data, by, name)));
   return (
     <Page
       title={name ?? "Statistics"}

@@ -10,7 +10,10 @@ export function SetAside({ webhook: { name, setAside } }: { webhook: Webhook }) 
   if (!setAside || setAside.events.length + Number(setAside.earlier) === 0) return null;
   const { events, earlier, earlierSince } = setAside;
   return (
-    <Notice tone="attention" title={`${plural(events.length + Number(earlier), "event")} set aside`}>
+    <Notice
+      tone="attention"
+      title={`${plural(events.length + Number(earlier), "event")} set aside`}
+    >
       {events.map(({ id, type, time, problem }) => (
         <p key={id}>
           {id}, {type}, <Time at={time} full />: <Text>{problem}</Text>
