@@ -86,6 +86,7 @@ absl::StatusOr<SnapshotRecord> DecodeRows(snapshot::Rows& from) {
   rows.reserve(from.rows_size());
   for (snapshot::Row& row : *from.mutable_rows()) {
     HOLDFAST_RETURN_IF_ERROR(CheckKnown(row));
+    if (row.key().empty()) return Malformed("an empty key");
     if (row.key().size() > kStateKeyBytesMax) return Malformed("a key that is too long");
     if (!rows.empty() && row.key() <= rows.back().key) return Malformed("keys out of order");
     rows.push_back({std::move(*row.mutable_key()), std::move(*row.mutable_value())});

@@ -127,6 +127,7 @@ TEST(SnapshotCodecTest, RecordsAgainstTheRulesEndTheStream) {
   EXPECT_EQ(code_of(BytesOf({Rows{{"a", ""}, {"a", ""}}})), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of(BytesOf({Rows{{std::string(kStateKeyBytesMax + 1, 'k'), ""}}})),
             absl::StatusCode::kInvalidArgument);
+  EXPECT_EQ(code_of(BytesOf({Rows{{"", "1"}}})), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of(BytesOf({ElidedRecord{0, 0}})), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of(BytesOf({StateView::Mark{}})), absl::StatusCode::kInvalidArgument);
   StateView::Mark nobody = MakeMark();

@@ -98,6 +98,10 @@ rocksdb::DBOptions DatabaseOptions(const StoreOptions& options,
 constexpr size_t kLogRunBytes = 5;     // Up to the group.
 constexpr size_t kBodyRunBytes = 13;   // The same.
 constexpr size_t kStateRunBytes = 14;  // Up to the kind of row.
+// Before RocksDB 9.2, a range tombstone that shares an insert hint with a row corrupts the memtable
+// (its pull request 12558). A tombstone's hint is a bare StatePrefix(). A row's hint is one byte
+// longer, because its key is never empty. No batch has both.
+static_assert(kStateRunBytes == kStatePrefixBytes + 1);
 
 rocksdb::ColumnFamilyOptions FamilyOptions(uint64_t memtable_bytes,
                                            const std::shared_ptr<rocksdb::Cache>& cache,

@@ -79,7 +79,7 @@ class RocksDbInstall final : public StateInstall {
   absl::Status PutRows(const std::vector<StateView::Row>& rows) override {
     rocksdb::WriteBatch batch;
     for (const StateView::Row& row : rows) {
-      HOLDFAST_CHECK(row.key.size() <= kStateKeyBytesMax)
+      HOLDFAST_CHECK(!row.key.empty() && row.key.size() <= kStateKeyBytesMax)
           << "state key of " << row.key.size() << " bytes";
       rocksdb::Status put =
           batch.Put(engine_->state, ToSlice(prefix_ + row.key), ToSlice(EncodeStateRow(row.value)));
@@ -135,6 +135,8 @@ absl::Status DropGenerations(const Engine& engine, GroupId group, uint64_t from,
   rows->Seek(ToSlice(begin));
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(rows->status(), "looking for garbage among rows"));
   if (!rows->Valid()) return absl::OkStatus();
+  // See kStateRunBytes in rocksdb_engine.cc. Rows are written by puts and single deletes.
+  HOLDFAST_CHECK(begin.size() == kStatePrefixBytes && !batch.HasPut() && !batch.HasDelete());
   rocksdb::Status gone = batch.DeleteRange(engine.state, ToSlice(begin), end_slice);
   HOLDFAST_CHECK(gone.ok()) << gone.ToString();
   return absl::OkStatus();

@@ -174,10 +174,14 @@ absl::StatusOr<ScanEnd> RocksDbBatch::Scan(std::string_view from, std::string_vi
 }
 
 void RocksDbBatch::Put(std::string_view key, std::string_view value) {
+  HOLDFAST_CHECK(!key.empty());  // See kStateRunBytes in rocksdb_engine.cc.
   Put(engine_->state, RowKey(key), EncodeStateRow(value));
 }
 
-void RocksDbBatch::Delete(std::string_view key) { Delete(engine_->state, RowKey(key)); }
+void RocksDbBatch::Delete(std::string_view key) {
+  HOLDFAST_CHECK(!key.empty());
+  Delete(engine_->state, RowKey(key));
+}
 
 void RocksDbBatch::DeleteBody(const BodyKey& key) {
   HOLDFAST_CHECK(key.group == group_) << "a body of group " << key.group;

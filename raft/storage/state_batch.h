@@ -55,7 +55,7 @@ class StateReader {
 // Errors:   the first read error sticks, and CommitState() refuses the batch and ends the process
 //           like a failed write: what was decided from unreadable rows must not become state.
 // Limits:   memory grows with the changes; the host bounds how many entries share a batch. Keys are
-//           at most kStateKeyBytesMax long (CHECK). A visitor must not change the batch it scans.
+//           1 to kStateKeyBytesMax bytes (CHECK). A visitor must not change the batch it scans.
 class StateBatch : public StateReader {
  public:
   virtual void Put(std::string_view key, std::string_view value) = 0;

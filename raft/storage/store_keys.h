@@ -49,6 +49,7 @@ std::string BodyDiskKey(uint64_t incarnation, const BodyKey& key);
 // The key of a body of that replica; false for every other key.
 bool ParseBodyDiskKey(std::string_view disk_key, uint64_t incarnation, BodyKey& key);
 
+inline constexpr size_t kStatePrefixBytes = 13;
 std::string StatePrefix(GroupId group, uint64_t generation);
 // Group and generation of a row's key; false for every other key.
 bool ParseStateKey(std::string_view key, GroupId& group, uint64_t& generation);
