@@ -312,6 +312,20 @@ void AddPolicyEdit(CLI::App* policy, Session& session) {
   session.OnRun(verb, [&session, request] { EditPolicy(session, *request); });
 }
 
+// A failed `policy show > FILE` leaves an empty file. False: do not apply.
+bool CheckNotEmptied(Session& session, const std::string& file, std::string_view text) {
+  const std::optional<ConfigSettings> wanted = PolicySettingsOf(text);
+  if (!wanted || !wanted->empty()) return true;
+  admin::PolicyShowResponse current;
+  if (!session.Call(&Stub::PolicyShow, admin::PolicyShowRequest(), &current)) return false;
+  const std::optional<ConfigSettings> present = PolicySettingsOf(current.policy_text());
+  if (present && present->empty()) return true;
+  session.Fail(format(
+      "not applied: {} has no settings; to reset the whole policy to the defaults, use --force",
+      file == "-" ? "the input" : file));
+  return false;
+}
+
 void AddApply(CLI::App* policy, Session& session) {
   CLI::App* const verb =
       policy->add_subcommand("apply", "Apply a policy file to the whole cluster");
@@ -324,6 +338,7 @@ void AddApply(CLI::App* policy, Session& session) {
       "--expected-version",
       [request](const uint64_t& version) { request->set_expected_version(version); },
       "refuse if this version is no longer the current one");
+  verb->add_flag("--force")->description("apply a file without settings, which resets the policy");
   AddYesFlag(verb);
   verb->footer(
       "The file replaces the whole policy, and removed settings are listed. On a terminal, a file\n"
@@ -337,6 +352,8 @@ void AddApply(CLI::App* policy, Session& session) {
                                                     request->mutable_policy_text())) {
       return;
     }
+    if (verb->count("--force") == 0 && !CheckNotEmptied(session, *file, request->policy_text()))
+      return;
     const bool may_ask =
         ShouldAsk(session, *verb) && *file != "-" && request->expected_version() == 0;
     if (!may_ask || ConfirmIfStale(session, *file, request.get())) Apply(session, *request, *file);

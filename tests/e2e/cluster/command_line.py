@@ -102,6 +102,16 @@ def setup_does_not_revert_later_changes(node, _):
     expect(run.returncode == 1 and "remove these" in run.stderr and "198.51.100.0/24" in run.stderr, f"{run}")
 
 
+def an_empty_policy_file_needs_force(node, _):
+    before = policy(node)
+    for text in ("", "\ufeff# nothing\r\n"):
+        run = node.cli("policy", "apply", "-", input_text=text, check=False)
+        expect(run.returncode == 1 and "--force" in run.stderr and policy(node) == before, f"{run}")
+    node.cli("policy", "apply", "-", "--force", input_text="")
+    expect_equal(policy(node), "", "the policy")
+    node.cli("policy", "apply", "-", input_text=before)
+
+
 def an_option_for_an_edited_file_fails(node, _):
     file = node.directory / "policy.textproto"
     file.write_text(policy(node))
@@ -229,7 +239,7 @@ def main():
                      setup_applies_nothing_once_the_node_file_is_edited,
                      setup_does_not_revert_later_changes, an_option_for_an_edited_file_fails,
                      a_stale_policy_file_needs_confirmation, queue_cat_keeps_tabs_on_a_terminal,
-                     blank_lines_after_a_secret_are_ignored,
+                     blank_lines_after_a_secret_are_ignored, an_empty_policy_file_needs_force,
                      regular_spellings_are_accepted, ending_mail_by_a_selection_needs_confirmation,
                      mail_that_arrives_during_the_question_is_spared, other_irreversible_commands_ask):
             counter.run(case.__name__.replace("_", " "), case, node, sink)
