@@ -139,7 +139,8 @@ void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
   }
   for (const JsonField& item : root["attachments"].Items(smtp::kDraftAttachmentsMax)) {
     // The clients' examples have a "name", which is not used, and types such as "jpg".
-    item.AllowOnly({"content", "type", "filename", "name", "disposition", "content_id"});
+    item.AllowOnly(
+        {"content", "type", "filename", "name", "disposition", "content_id", "contentId"});
     smtp::Attachment& attachment = draft->attachments.emplace_back();
     if (!absl::Base64Unescape(item["content"].Required().Text(kApiBodyBytesMax),
                               &attachment.content)) {
@@ -149,7 +150,9 @@ void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
     if (attachment.content_type.find('/') == std::string::npos) attachment.content_type.clear();
     attachment.filename = item["filename"].Line(kSendGridLabelBytesMax);
     if (item["disposition"].Line(kSendGridLabelBytesMax) != "inline") continue;
-    const std::string id = item["content_id"].Line(kSendGridLabelBytesMax);
+    // The Node.js client sends the spelling of its TypeScript type.
+    const std::string id =
+        item[item["contentId"].present() ? "contentId" : "content_id"].Line(kSendGridLabelBytesMax);
     const bool has_brackets = id.size() > 2 && id.front() == '<' && id.back() == '>';
     attachment.content_id = has_brackets ? id.substr(1, id.size() - 2) : id;
   }

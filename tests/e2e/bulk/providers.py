@@ -216,7 +216,7 @@ def sendgrid_library(world):
          "text": "Grüße {{x}}", "html": '<img src="cid:logo">', "substitutions": {"offer": "50% off"},
          "headers": {"X-Order": "17"}, "categories": ["sample"], "trackingSettings": {"openTracking": {"enable": True}},
          "attachments": [{"filename": "Übersicht.pdf", "content": base64.b64encode(b"\0\xff\r\n").decode()},
-                         {"filename": "logo.png", "content": "", "disposition": "inline", "content_id": "logo"}]},
+                         {"filename": "logo.png", "content": "", "disposition": "inline", "contentId": "logo"}]},
         batch, {**plain, "mailSettings": {"sandboxMode": {"enable": True}}},
         {**plain, "sendAt": int(time.time()) + 3600}, {**plain, "templateId": "d-1"}, {**plain, "to": "nobody"},
         {**plain, "asm": {"groupId": 1}}, {**plain, "from": "a@bank.example"})
