@@ -1,5 +1,6 @@
 #include "node/security/outbound_auth/tokens.h"
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 #include <utility>
@@ -12,6 +13,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kStoresMax = 1000;
+constexpr size_t kPredecessorsMax = 32;
 constexpr int kPausesBetweenStores = 20;
 constexpr std::chrono::milliseconds kPause(50);
 
@@ -50,7 +52,8 @@ void Tokens::Ask(const LoginSettings& login, const Want& want, Done done) {
       Token& token = tokens_[KeyOf(login)];
       step = token.life.OnWanted(parts_.clock.SinceBoot(),
                                  {secrets->versions, want.refused, want.by_person});
-      if (token.predecessors.contains(secrets->values.refresh_token)) {
+      token.stored = secrets->values.refresh_token;
+      if (std::ranges::count(token.predecessors, token.stored) > 0) {
         secrets->values.refresh_token = token.refresh;
       } else if (step.fetch) {
         token.predecessors.clear();
@@ -113,13 +116,21 @@ void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
       told = LoginSecret{token.value, token.life.Number(now)};
       if (!answer->refresh_token.empty() && !stopping_) {
         token.refresh = answer->refresh_token;
-        token.predecessors.insert(secrets.values.refresh_token);
+        token.predecessors.push_back(secrets.values.refresh_token);
+        if (token.predecessors.size() > kPredecessorsMax) {
+          const auto unused = std::ranges::find_if(token.predecessors, [&](const std::string& one) {
+            return one != token.stored && one != token.proposed;
+          });
+          token.predecessors.erase(unused == token.predecessors.end() ? unused - 1 : unused);
+        }
         if (storing_ == nullptr) {
           storing_ = std::make_unique<ThreadContext>("hf-tokens", kStoresMax);
         }
-        storing_->TryPost([this, name = login.oauth->refresh_token,
-                           predecessors = token.predecessors,
-                           value = answer->refresh_token] { Store(name, predecessors, value); });
+        token.is_storing =
+            token.is_storing ||
+            storing_->TryPost([this, key = KeyOf(login), name = login.oauth->refresh_token] {
+              Store(key, name);
+            });
       }
     } else {
       told = answer.status();
@@ -135,15 +146,26 @@ void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
   for (Done& done : waiting) done(told);
 }
 
-void Tokens::Store(const std::string& name, const std::set<std::string>& predecessors,
-                   const std::string& value) {
+void Tokens::Store(const std::string& key, const std::string& name) {
   std::string said;
+  std::string committed;
   while (!stopping_) {
     const absl::StatusOr<LoginSecret> current = parts_.read(name);
-    // What an operator or another node has done to the secret takes precedence.
-    if (!current.ok() || !predecessors.contains(current->value)) return;
+    std::string value;
+    {
+      MutexLock lock(mutex_);
+      Token& token = tokens_[key];
+      value = token.proposed = token.refresh;
+      // What an operator or another node has done to the secret takes precedence.
+      token.is_storing = value != committed && current.ok() &&
+                         std::ranges::count(token.predecessors, current->value) > 0;
+      if (!token.is_storing) return;
+    }
     const absl::Status stored = parts_.replace(name, current->version, value);
-    if (stored.ok()) return;
+    if (stored.ok()) {
+      committed = value;
+      continue;
+    }
     if (!absl::IsAborted(stored) && said != Message(stored)) {
       said = Message(stored);
       Log(LogLevel::kWarn, "refresh_token_not_stored", {{"secret", name}, {"reason", said}});

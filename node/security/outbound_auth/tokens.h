@@ -16,10 +16,10 @@
 #include <absl/time/time.h>
 
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -66,15 +66,19 @@ class Tokens final : public TokenSource {
     std::vector<Done> waiting;
     // The newest refresh token, which is used while the stored one is among its predecessors.
     std::string refresh;
-    std::set<std::string> predecessors;
+    std::deque<std::string> predecessors;  // Oldest first, and limited in number.
+    bool is_storing = false;
+    // These stay among the predecessors: the secret's value, and the one that may replace it.
+    std::string stored;
+    std::string proposed;
   };
 
   absl::StatusOr<Secrets> Read(const OAuthSettings& oauth) const;
   void Fetch(const LoginSettings& login, const Secrets& secrets);
   void OnAnswer(const LoginSettings& login, const Secrets& secrets,
                 const absl::StatusOr<TokenAnswer>& answer);
-  void Store(const std::string& name, const std::set<std::string>& predecessors,
-             const std::string& value);
+  // Runs until the newest refresh token of `key` is the value of the secret `name`.
+  void Store(const std::string& key, const std::string& name);
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};

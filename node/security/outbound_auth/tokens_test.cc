@@ -52,6 +52,7 @@ class TokensTest : public testing::Test {
   std::promise<std::string> replaced_;
   std::future<void> delayed_commit_;
   std::vector<std::unique_ptr<Answer>> answers_;
+  std::promise<void> commit_began_;
   LoginSettings login_;
   Tokens tokens_{{clock_,
                   [this](HttpsRequest request, HttpsClient::Done done) {
@@ -64,6 +65,7 @@ class TokensTest : public testing::Test {
                   },
                   [this](const std::string& name, uint64_t version, const std::string& value) {
                     if (delayed_commit_.valid()) {
+                      commit_began_.set_value();
                       delayed_commit_.get();
                       secrets_[name] = {value, version + 1};
                     } else {
@@ -153,6 +155,7 @@ TEST_F(TokensTest, ARefreshTokenThatRotatesTwiceBeforeACommitIsKept) {
   for (const char* next : {"second", "third"}) {
     Ask();
     Reply(200, format(R"({{"access_token": "t", "expires_in": 10, "refresh_token": "{}"}})", next));
+    if (std::string_view(next) == "second") commit_began_.get_future().wait();
     clock_.Advance(absl::Seconds(10));
   }
   quorum.set_value();
@@ -160,6 +163,20 @@ TEST_F(TokensTest, ARefreshTokenThatRotatesTwiceBeforeACommitIsKept) {
   Ask();
   ASSERT_EQ(asked_.size(), 1u);
   EXPECT_NE(asked_[0].first.body->find("refresh_token=third"), std::string::npos);
+}
+
+TEST_F(TokensTest, RotationsWithoutAQuorumLeaveOneCommitToMake) {
+  login_.oauth->refresh_token = "r";
+  std::promise<void> quorum;
+  for (int i = 0; i <= 1100; ++i) {
+    Ask();
+    if (i == 0) delayed_commit_ = quorum.get_future();
+    Reply(200, format(R"({{"access_token": "t", "expires_in": 10, "refresh_token": "n{}"}})", i));
+    if (i == 0) commit_began_.get_future().wait();
+    clock_.Advance(absl::Seconds(10));
+  }
+  quorum.set_value();
+  EXPECT_EQ(replaced_.get_future().get(), "r 3 n1100");
 }
 
 TEST_F(TokensTest, AMissingSecretIsTheReason) {
