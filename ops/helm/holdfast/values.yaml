@@ -139,6 +139,8 @@ resources:
 # RollingUpdate or OnDelete.
 updateStrategy: RollingUpdate
 clusterDomain: cluster.local
+# IPv4 or IPv6: the cluster's only or primary address family, on which the nodes listen.
+ipFamily: IPv4
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -56,6 +56,11 @@ def pod_monitor(plane: ControlPlane) -> None:
     expect_equal(ports[monitor["spec"]["podMetricsEndpoints"][0]["port"]], 7080, "the port")
 
 
+def ipv6_cluster(plane: ControlPlane) -> None:
+    text = str(render(plane, "ipFamily=IPv6,api.enabled=true,metrics.enabled=true"))
+    expect("0.0.0.0" not in text and all(f'"[::]:{port}"' in text for port in (7080, 7081, 8443)), text)
+
+
 def node_pod(plane: ControlPlane, settings: str) -> Any:
     return next(each for each in render(plane, settings) if each["kind"] == "StatefulSet")["spec"]["template"]["spec"]
 
@@ -86,5 +91,6 @@ def run(counter: cases.Cases, plane: ControlPlane) -> None:
     counter.run("the schema refuses unsafe values", schema_refuses, plane)
     counter.run("with existing Secrets, rendering generates no keys", existing_secrets, plane)
     counter.run("the PodMonitor selects the metrics port", pod_monitor, plane)
+    counter.run("on an IPv6 cluster, nothing listens on IPv4 only", ipv6_cluster, plane)
     counter.run("a terminating pod keeps serving for the shutdown delay", shutdown_delay, plane)
     counter.run("extra containers, volumes, variables and the host's network", pod_additions, plane)

@@ -1,9 +1,10 @@
 {{/* The template from which `holdfast enroll` writes the node file. */}}
 {{- define "holdfast.nodeFile" -}}
+{{- $any := ternary "[::]" "0.0.0.0" (eq (.Values.ipFamily | default "IPv4") "IPv6") -}}
 secrets_key_file: "/etc/holdfast/keys/secrets.key"
 policy_file: "/etc/holdfast/config/policy.textproto"
-http_address: "{{ ternary "0.0.0.0" "127.0.0.1" (or .Values.dashboard.enabled .Values.metrics.enabled) }}:7080"
-ready_address: "0.0.0.0:7081"
+http_address: "{{ ternary $any "127.0.0.1" (or .Values.dashboard.enabled .Values.metrics.enabled) }}:7080"
+ready_address: "{{ $any }}:7081"
 tls {
   certificate_file: "/etc/holdfast/tls/tls.crt"
   key_file: "/etc/holdfast/tls/tls.key"
@@ -11,7 +12,7 @@ tls {
 {{- range $kind, $port := .Values.smtp.ports }}
 {{- if int $port }}
 listeners {
-  address: "0.0.0.0:{{ include "holdfast.smtpPort" $kind }}"
+  address: "{{ $any }}:{{ include "holdfast.smtpPort" $kind }}"
   roles: [{{ if eq $kind "smtp" }}MX, {{ end }}SUBMISSION]
   tls: {{ ternary "IMPLICIT" "STARTTLS" (eq $kind "submissions") }}
   ignore_trusted_networks: {{ not $.Values.smtp.useTrustedNetworks }}
@@ -23,7 +24,7 @@ listeners {
 {{- end }}
 {{- if .Values.api.enabled }}
 api {
-  address: "0.0.0.0:8443"
+  address: "{{ $any }}:8443"
   {{- range .Values.api.proxyFrom }}
   proxy_from: {{ quote . }}
   {{- end }}
@@ -31,7 +32,7 @@ api {
 {{- end }}
 {{- if (.Values.console).enabled }}
 console {
-  address: "0.0.0.0:7443"
+  address: "{{ $any }}:7443"
   url: {{ quote .Values.console.url }}
   {{- range .Values.console.proxyFrom }}
   proxy_from: {{ quote . }}
