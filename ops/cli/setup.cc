@@ -272,6 +272,8 @@ class Setup {
     node_.path = request_.config();
     policy_.path = request_.policy();
     if (!ReadExisting(node_)) return false;
+    if (!node_.existing.empty() && !restore_.CheckOwnNode(SecretsKeyFileOf(node_.existing)))
+      return false;
     if (RecordsLatestOptions()) node_.appended = AppendedText(node_.existing);
     const bool node_runs = FindRunningNode(session_, node_.existing);
     if (!services_.Prepare(node_runs)) return false;
@@ -299,6 +301,14 @@ class Setup {
     if (!CanHoldOptions(node_) || !policy_fits) return false;
     if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
     const std::string key = answers.directory + "/secrets.key";
+    if (!FileExists(key) && node_.existing.find(key) != std::string::npos) {
+      session_.Fail(
+          format("{} is missing, and a new key could not decrypt the node's secrets. Restore it "
+                 "from a copy with `holdfast secret key add`, or "
+                 "start over with `holdfast secret key create`",
+                 key));
+      return false;
+    }
     // The node file is written last: its presence means that the set is complete.
     return session_.Check(MakeNodeDirectory(answers.directory)) && restore_.InstallKeys(key) &&
            (FileExists(key) || session_.Check(CreateSecretsKey(key))) && Write(policy_) &&

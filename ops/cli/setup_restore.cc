@@ -31,6 +31,18 @@ bool SetupRestore::Prepare() {
   return true;
 }
 
+bool SetupRestore::CheckOwnNode(const std::string& key_path) {
+  const std::vector<std::string> keys =
+      SecretsKeyNames(key_path).value_or(std::vector<std::string>());
+  const auto is_there = [&](const std::string& key) { return std::ranges::count(keys, key) > 0; };
+  if (std::ranges::all_of(backup_.secrets_keys(), is_there)) return true;
+  session_.Fail(format(
+      "this machine already has a node; nothing was changed. To restore into its cluster, run "
+      "`holdfast secret key add {}` on each node, and then `holdfast restore {}`",
+      key_file_, backup_file_));
+  return false;
+}
+
 std::string SetupRestore::postmaster() const {
   return backup_.policies().empty() ? "" : PostmasterOf(backup_.policies(0).text());
 }
@@ -66,7 +78,12 @@ bool SetupRestore::Restore() {
   }
   admin::BackupRestoreResponse restored;
   const double seconds = session_.options().timeout_seconds;
-  if (!RestoreBackupFile(session_, backup_file_, "holdfast setup", &restored)) return false;
+  if (!RestoreBackupFile(session_, backup_file_, "holdfast setup", &restored)) {
+    session_.Fail(format(
+        "the backup was not restored; --force and --dry-run are options of `holdfast restore {}`",
+        backup_file_));
+    return false;
+  }
   session_.AllowSeconds(seconds);
   steps_.Say("Restore", format("the backup of {} is in effect", TimeText(backup_.made())));
   for (const std::string& line : restored.left_to_do()) steps_.Say("To do", line, /*ok=*/false);

@@ -18,6 +18,8 @@ class SetupRestore {
   bool empty() const { return backup_file_.empty(); }
   // Reads both files, before anything is written.
   bool Prepare();
+  // For a node that exists already. Refuses it, unless an earlier run has given it the keys.
+  bool CheckOwnNode(const std::string& key_path);
   // That of the backup's policy; may be empty.
   std::string postmaster() const;
   // Adds the backup's keys to the node's key file. Keys that are there stay.

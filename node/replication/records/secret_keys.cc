@@ -152,8 +152,8 @@ absl::StatusOr<SecretKeys::Key> SecretKeys::Find(std::string_view sealed) {
   });
   if (found == keys_.end()) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "{} does not contain the key that encrypted the cluster's secrets: copy the "
-                      "file from another node",
+                      "{} does not contain the key that encrypted the cluster's secrets: add it "
+                      "from another node's file or a copy, with `holdfast secret key add FILE`",
                       file_.path());
   }
   return *found;

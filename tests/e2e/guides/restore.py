@@ -104,6 +104,15 @@ def wrong_files_change_nothing(site):
             expect(words in said and not list(node.directory.iterdir()), f"{options}: {said}")
 
 
+def a_missing_key_is_not_replaced(site):
+    with site.machine() as node:
+        options = ("--role", "smarthost", "--hostname", NEW, "--postmaster", "admin@example.org", "--yes")
+        site.setup(node, *options)
+        (node.directory / "secrets.key").unlink()
+        said = site.setup(node, *options, code=1)
+        expect("secret key add" in said and not (node.directory / "secrets.key").exists(), said)
+
+
 def restored(site, hostname):
     with site.machine() as node:
         options = site.restore_options(hostname)
@@ -121,6 +130,10 @@ def an_overwritten_key_is_named_with_its_remedy(site):
     with site.machine() as node:
         site.install_as_in_the_production_guide(node, NEW)
         node.cli("acme", "status", "--wait", f"{SECONDS}s")
+        before = node.config.read_text(), (node.directory / "secrets.key").read_text()
+        said = site.setup(node, *site.restore_options(OLD), *site.acme, code=1)
+        expect("already has a node" in said, said)
+        expect_equal((node.config.read_text(), (node.directory / "secrets.key").read_text()), before, "the files")
         shutil.copy(site.key, node.directory / "secrets.key")
         said = tools.refusal(node, "restore", str(site.backup), "--force")
         expect("no node has the secrets key" in said and "holdfast secret list" in said, said)
@@ -145,6 +158,7 @@ def main():
         site = Site(stack)
         if counter.run("the first cluster", the_first_cluster, site):
             counter.run("wrong files change nothing", wrong_files_change_nothing, site)
+            counter.run("a missing key is not replaced", a_missing_key_is_not_replaced, site)
             counter.run("restored under a new host name", restored, site, NEW)
             counter.run("restored under the old host name", restored, site, OLD)
             counter.run("an overwritten key is named, with its remedy",
