@@ -148,8 +148,12 @@ std::vector<WebhookWindow::Requests::iterator> WebhookWindow::Candidates(absl::D
       --free;  // It keeps its connection, so that a short failure leaves the order as it is.
     }
   }
-  // Events that fail may come in a row, so every other try is made from the far end.
-  if (failed_rounds_ > 0 && failed_rounds_ % 2 == 0) std::ranges::reverse(unsent);
+  // Events that fail may come in a row, so the tries alternate between the far end and chance.
+  if (failed_rounds_ > 0 && failed_rounds_ % 2 == 0) {
+    std::ranges::reverse(unsent);
+  } else if (failed_rounds_ >= kRoundsOfOutage && !unsent.empty()) {
+    std::swap(unsent.front(), unsent[random_.Below(unsent.size())]);
+  }
   std::ranges::stable_sort(retries, {}, [](const auto& one) { return one->second.time; });
   retries.insert(retries.end(), unsent.begin(), unsent.end());
   retries.resize(std::min(retries.size(), free));
@@ -164,7 +168,16 @@ std::vector<WebhookWindow::Post> WebhookWindow::Start(absl::Duration now) {
   } else if (now >= next_attempt_) {
     MakeBatch();
   }
-  for (const Requests::iterator one : Candidates(now)) {
+  for (Requests::iterator one : Candidates(now)) {
+    // A batch fails for any one of its events, so only a single one shows that the receiver works.
+    if (const size_t size = one->second.batch.size();
+        size > 1 && one->second.failures == 0 && failed_rounds_ >= kRoundsOfOutage) {
+      if (const size_t at = failed_rounds_ % 2 == 0 ? size - 1 : random_.Below(size); at > 0) {
+        Split(one, at);
+        ++one;
+      }
+      if (one->second.batch.size() > 1) Split(one, 1);
+    }
     if (one->second.batch.size() > batch_max_) Split(one, batch_max_);
     one->second.in_flight = true;
     one->second.time = now;

@@ -11,7 +11,7 @@
 // Retry-After delays all requests, for an hour at most. From its second failure on, a batch is
 // halved, and a single event lets later ones pass. An event that goes on failing although the
 // receiver has accepted a later request is set aside. While the receiver accepts nothing, nothing
-// is set aside, and requests that were never sent follow each other at growing intervals.
+// is set aside, and single events that were never sent follow each other at growing intervals.
 //
 // Threads: thread-compatible and pure. Times are those of a monotonic clock.
 // Limits:  it runs at most kWebhookRequestsAhead ahead of the cursor, which bounds the repeats

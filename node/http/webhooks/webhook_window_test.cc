@@ -196,6 +196,24 @@ TEST(WebhookWindowTest, ALongRunOfFailingEventsIsPassed) {
   }
 }
 
+TEST(WebhookWindowTest, EventsBetweenFailingOnesArrive) {
+  for (const std::string_view pattern :
+       {"BBBBBBBBBBBB..........B", "BBBBBBBBBBBB..........BBBB.....B.",
+        "B.B.B.B.B.B.B.B.B.B.B.B"}) {
+    const auto status = [&](const std::string& content, absl::Duration) {
+      for (size_t i = 0; i < pattern.size(); ++i) {
+        if (pattern[i] == 'B' && Exchange::Has(content, i)) return 500;
+      }
+      return 200;
+    };
+    const Exchange run(WebhookFormat::kStandard, static_cast<int>(pattern.size()), status,
+                       absl::Minutes(5));
+    for (size_t i = 0; i < pattern.size(); ++i) {
+      EXPECT_EQ(Exchange::Has(run.received, i), pattern[i] == '.') << pattern << ' ' << i;
+    }
+  }
+}
+
 TEST(WebhookWindowTest, AnOutageSetsNothingAsideAndCostsFewRequests) {
   for (const WebhookFormat kind : kFormatsWithIds) {
     for (const absl::Duration begin : {absl::ZeroDuration(), absl::Milliseconds(120)}) {
