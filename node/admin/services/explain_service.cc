@@ -127,6 +127,10 @@ absl::Status ExplainService::AddQueueLines(const AdminCall& call, const ExplainQ
 
 absl::Status ExplainService::Recipient(const AdminCall& call, const admin::ExplainRequest& request,
                                        admin::ExplainResponse* response) const {
+  constexpr size_t kAddressBytesMax = 4096;
+  if (request.recipient().size() > kAddressBytesMax || request.sender().size() > kAddressBytesMax) {
+    return absl::InvalidArgumentError("the address is longer than 4096 bytes");
+  }
   ExplainQuestion question;
   HOLDFAST_ASSIGN_OR_RETURN(question.destination, ReadDestination(request.recipient()));
   HOLDFAST_ASSIGN_OR_RETURN(question.sender, ReadSender(request.sender()));

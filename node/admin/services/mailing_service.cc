@@ -14,6 +14,23 @@
 namespace holdfast::node {
 namespace {
 
+// Finding the layout reads the first lines many times, and each invalid row costs a message.
+absl::Status CheckListLines(std::string_view list) {
+  constexpr size_t kLineBytesMax = 1 << 20;
+  constexpr ptrdiff_t kLinesMax = 1'000'000;
+  if (std::max(std::ranges::count(list, '\n'), std::ranges::count(list, '\r')) > kLinesMax) {
+    return absl::InvalidArgumentError(
+        "the list has more than 1,000,000 lines; split it, or use `holdfast mailing send`");
+  }
+  size_t length = 0;
+  for (const char c : list) {
+    length = c == '\n' || c == '\r' ? 0 : length + 1;
+    if (length > kLineBytesMax)
+      return absl::InvalidArgumentError("a line of the list is longer than 1 MiB");
+  }
+  return absl::OkStatus();
+}
+
 class MailingService final : public admin::Mailings::Service {
  public:
   MailingService(Mailings& mailings, Groups& groups, const Clock& clock)
@@ -35,6 +52,8 @@ class MailingService final : public admin::Mailings::Service {
       return ToGrpc(absl::InvalidArgumentError(
           "the list is larger than 8 MiB; split it, or use `holdfast mailing send`"));
     }
+    if (const absl::Status lines = CheckListLines(request->list()); !lines.ok())
+      return ToGrpc(lines);
     *response = lists::ReadMailingRecipients(*request, kRecipientBytesMax);
     return Answer(absl::OkStatus(), response);
   }

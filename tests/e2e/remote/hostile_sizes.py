@@ -113,11 +113,12 @@ def every_method_counts_before_it_parses(node):
 
 
 def a_wide_row_is_refused(node):
-    for content in (b"," * 8_000_000, b"email" + b"," * 8_000_000 + b"\na@p.example",
-                    b"email\na@p.example" + b"," * 8_000_000):
+    for content, code, words in ((b"," * 8_000_000, 400, b"longer than 1 MiB"), (b"a\n" * 4_000_000, 400, b"lines"),
+                                 (b"email\na@p.example" + b"," * 1_000_000, 200, b"more than 16384 cells")):
         status, answer = node.post("Mailings/ParseList", field(1, content), "application/proto")
-        expect_equal(status, 200, f"the status of {answer[:200]}")
-    expect(b"more than 16384 cells" in answer, answer)
+        expect(status == code and words in answer, f"{status} {answer[:200]}")
+    code, text = node.call("/holdfast.admin.Explain/ExplainRecipient", field(1, b"[1," * 2_000_000))
+    expect("longer than 4096" in text, f"{code} {text[:200]}")
 
 
 def a_costly_template_is_refused(node):
