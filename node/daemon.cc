@@ -79,7 +79,8 @@ void LogMemoryBudgets(const NodeSettings& settings) {
 }
 
 // What a running node can take over from a changed file; the rest is named.
-void Reload(Node& node, const NodeSettings& running, const std::string& config_file) {
+void Reload(Node& node, const NodeSettings& running, const std::string& running_text,
+            const std::string& config_file) {
   if (absl::Status status = node.ReloadCertificates(); !status.ok()) {
     Log(LogLevel::kError, "reload_failed", {{"what", "certificates"}, {"reason", Message(status)}});
   }
@@ -96,7 +97,7 @@ void Reload(Node& node, const NodeSettings& running, const std::string& config_f
   }
   LogWarnings(config, config_file);
   SetLogLevel(config.settings.log_level);
-  const std::string restart = SettingsThatNeedRestart(running, config.settings);
+  const std::string restart = SettingsThatNeedRestart(running_text, file.text);
   Log(LogLevel::kInfo, "reloaded",
       {{"applied", "certificates, log level"},
        {"needs_restart", restart.empty() ? "nothing" : restart}});
@@ -104,8 +105,9 @@ void Reload(Node& node, const NodeSettings& running, const std::string& config_f
 
 }  // namespace
 
-int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_file,
-              LevelRange levels, std::span<const ConsoleFile> console_files) {
+int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
+              const std::string& config_file, LevelRange levels,
+              std::span<const ConsoleFile> console_files) {
   const NodeSettings& settings = config.settings;
   const sigset_t signals = BlockSignals();
   LetThreadsFinishFirst();
@@ -156,7 +158,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
     int number = 0;
     if (sigwait(&signals, &number) != 0) continue;
     if (number != SIGHUP) break;
-    Reload(node, settings, config_file);
+    Reload(node, settings, config_text, config_file);
   }
   (void)NotifySystemd("STOPPING=1");
   Log(LogLevel::kInfo, "stopping");

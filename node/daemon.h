@@ -14,9 +14,11 @@ namespace holdfast::node {
 
 // Runs until SIGTERM or SIGINT. 0: stopped; 1: fatal at run time, or an address is in use or
 // missing; 2: the configuration can't be used here (a data directory that is locked or of another
-// format); 75: an operator requested a restart. `config_file` is read again on SIGHUP; empty when
-// there is none. `levels`: what the build speaks.
-int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_file,
-              LevelRange levels, std::span<const ConsoleFile> console_files);
+// format); 75: an operator requested a restart. `config` was read from `config_text`, which
+// came from `config_file`. That file is read again on SIGHUP; it is empty when there is none.
+// `levels`: what the build speaks.
+int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
+              const std::string& config_file, LevelRange levels,
+              std::span<const ConsoleFile> console_files);
 
 }  // namespace holdfast::node

@@ -161,6 +161,6 @@ int main(int argc, char** argv) {
   if (recover->parsed()) {
     return holdfast::node::RunRecover(config.settings, recovery, {std::cin, std::cout, std::cerr});
   }
-  return holdfast::node::RunDaemon(config, config_file, kLevels,
+  return holdfast::node::RunDaemon(config, file.text, config_file, kLevels,
                                    holdfast::node::EmbeddedConsoleFiles());
 }

@@ -68,7 +68,9 @@ class Node {
   std::unique_ptr<Impl> impl_;
 };
 
-// Names the settings that differ and need a restart to take effect, comma separated; "" if none.
-std::string SettingsThatNeedRestart(const NodeSettings& running, const NodeSettings& wanted);
+// Compares two valid node files. Names the top-level settings that differ and need a restart to
+// take effect, comma separated; "" if none.
+std::string SettingsThatNeedRestart(const std::string& running_text,
+                                    const std::string& wanted_text);
 
 }  // namespace holdfast::node

@@ -8,6 +8,7 @@ import signal
 import sys
 
 import cases
+import cluster as cluster_module
 import harness
 
 LATE = 'hostname: "192.0.2.1"\n'
@@ -54,10 +55,33 @@ def a_node_in_use_runs_on() -> str:
         return node.log_text()[mark:].splitlines()[0]
 
 
+def needs_restart(node: harness.Node, text: str) -> str:
+    """What the node says needs a restart when it reloads a node file with this text."""
+    node.config.write_text(text)
+    mark = len(node.log_text())
+    node.process.send_signal(signal.SIGHUP)
+    cases.wait_until(lambda: "event=reloaded" in node.log_text()[mark:], 20, lambda: f"reload:\n{node.log_tail()}")
+    return node.log_text()[mark:].split("needs_restart=")[1].splitlines()[0].strip('"')
+
+
+def reload_names_changed_sections() -> None:
+    with cluster_module.Cluster(3, harness.NodeOptions(routes={"*": "[127.0.0.1]:9"})) as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        text = node.config.read_text()
+        for what, changed, expected in (
+                ("a peer's address", text.replace(f"127.0.0.1:{cluster.ports[2]}", "127.0.0.1:9"), "cluster"),
+                ("the own address", text.replace(f"127.0.0.1:{cluster.ports[1]}", "127.0.0.1:9"), "cluster"),
+                ("a comment and the log level", text + "# A comment.\nlog { level: INFO }\n", "nothing"),
+                ("two sections", text + "backup { keep: 3 }\nhistory { keep: false }\n", "history, backup")):
+            cases.expect_equal(needs_restart(node, changed), expected, what)
+
+
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     counter.run("files of other systems mean the same", files_of_other_systems)
     counter.run("a node in use runs on with what is found wrong later", a_node_in_use_runs_on)
+    counter.run("SIGHUP names the changed sections", reload_names_changed_sections)
     return counter.finish()
 
 
