@@ -87,13 +87,12 @@ void AddAccountAdd(CLI::App* group, Session& session) {
       "  holdfast admin add anna --role helpdesk\n"
       "  holdfast admin add reports --role viewer --no-password");
   session.OnChange(verb, [&session, request] {
-    admin::AccountAddResponse response;
-    if (!session.Call(&AccountsStub::AccountAdd, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    if (response.has_invitation()) {
-      return PrintInvitation(session, request->name(), response.invitation());
-    }
-    session.out() << request->name() << " was added\n";
+    session.Show(&AccountsStub::AccountAdd, *request, [&](const auto& response) {
+      if (response.has_invitation()) {
+        return PrintInvitation(session, request->name(), response.invitation());
+      }
+      session.out() << request->name() << " was added\n";
+    });
   });
 }
 
@@ -133,11 +132,10 @@ void AddAccountChange(CLI::App* group, Session& session) {
   AddAccountRole(verb, request);
   verb->footer("Examples:\n  holdfast admin change anna --role operator");
   session.OnChange(verb, [&session, request] {
-    admin::AccountChangeResponse response;
-    if (!session.Call(&AccountsStub::AccountChange, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << format("{} has the role {}\n", request->name(),
-                            AccountRoleText(request->role()));
+    session.Show(&AccountsStub::AccountChange, *request, [&](const auto&) {
+      session.out() << format("{} has the role {}\n", request->name(),
+                              AccountRoleText(request->role()));
+    });
   });
 }
 
@@ -155,10 +153,9 @@ void AddAccountReset(CLI::App* group, Session& session) {
                  format("Delete the password, TOTP secret and tokens of {}", request->name()))) {
       return;
     }
-    admin::AccountResetResponse response;
-    if (!session.Call(&AccountsStub::AccountReset, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintInvitation(session, request->name(), response.invitation());
+    session.Show(&AccountsStub::AccountReset, *request, [&](const auto& response) {
+      PrintInvitation(session, request->name(), response.invitation());
+    });
   });
 }
 
@@ -171,10 +168,8 @@ void AddAccountRemove(CLI::App* group, Session& session) {
   session.OnChange(verb, [&session, verb, request] {
     if (ShouldAsk(session, *verb) && !Confirm(session, format("Remove {}", request->name())))
       return;
-    admin::AccountRemoveResponse response;
-    if (!session.Call(&AccountsStub::AccountRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name() << " was removed\n";
+    session.Show(&AccountsStub::AccountRemove, *request,
+                 [&](const auto&) { session.out() << request->name() << " was removed\n"; });
   });
 }
 
@@ -193,10 +188,8 @@ void RevokeAccountToken(Session& session, const admin::AccountTokenAddRequest& a
   request.set_name(arguments.name());
   request.set_reason(arguments.reason());
   request.set_id(id);
-  admin::AccountTokenRemoveResponse response;
-  if (!session.Call(&AccountsStub::AccountTokenRemove, request, &response)) return;
-  if (session.json()) return session.PrintJson(response);
-  session.out() << format("token {} was revoked\n", id);
+  session.Show(&AccountsStub::AccountTokenRemove, request,
+               [&](const auto&) { session.out() << format("token {} was revoked\n", id); });
 }
 
 void AddAccountToken(CLI::App* group, Session& session) {
@@ -218,12 +211,11 @@ void AddAccountToken(CLI::App* group, Session& session) {
       "  holdfast admin token reports --revoke 3fa85f64");
   session.OnChange(verb, [&session, verb, request, id] {
     if (verb->count("--revoke") > 0) return RevokeAccountToken(session, *request, *id);
-    admin::AccountTokenAddResponse response;
-    if (!session.Call(&AccountsStub::AccountTokenAdd, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.err() << format("Token {} expires {}, and is shown only once:\n", response.id(),
-                            TimeText(response.expires()));
-    session.out() << response.token() << '\n';
+    session.Show(&AccountsStub::AccountTokenAdd, *request, [&](const auto& response) {
+      session.err() << format("Token {} expires {}, and is shown only once:\n", response.id(),
+                              TimeText(response.expires()));
+      session.out() << response.token() << '\n';
+    });
   });
 }
 

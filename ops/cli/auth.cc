@@ -23,15 +23,15 @@ void AddBlockList(CLI::App* blocks, Session& session) {
       blocks->add_subcommand("list", "List the networks and users that are blocked");
   verb->footer("Examples:\n  holdfast auth blocks list");
   session.OnRun(verb, [&session] {
-    admin::BlockListResponse response;
-    if (!session.Call(&BlocksStub::BlockList, admin::BlockListRequest(), &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    Table table({{"NETWORK"}, {"USER"}, {"FAILURES", Align::kRight}, {"LAST"}, {"BLOCKED UNTIL"}});
-    for (const admin::LoginBlock& one : response.blocks()) {
-      table.AddRow({one.network(), UserText(one), CountText(one.failures()),
-                    TimeText(one.last_failure()), TimeText(one.until())});
-    }
-    table.Print(session.out());
+    session.Show(&BlocksStub::BlockList, admin::BlockListRequest(), [&](const auto& response) {
+      Table table(
+          {{"NETWORK"}, {"USER"}, {"FAILURES", Align::kRight}, {"LAST"}, {"BLOCKED UNTIL"}});
+      for (const admin::LoginBlock& one : response.blocks()) {
+        table.AddRow({one.network(), UserText(one), CountText(one.failures()),
+                      TimeText(one.last_failure()), TimeText(one.until())});
+      }
+      table.Print(session.out());
+    });
   });
 }
 
@@ -45,10 +45,9 @@ void AddBlockClear(CLI::App* blocks, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the log");
   verb->footer("Examples:\n  holdfast auth blocks clear 192.0.2.1");
   session.OnRun(verb, [&session, request] {
-    admin::BlockClearResponse response;
-    if (!session.Call(&BlocksStub::BlockClear, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << format("cleared {}\n", CountOf(response.cleared(), "block"));
+    session.Show(&BlocksStub::BlockClear, *request, [&](const auto& response) {
+      session.out() << format("cleared {}\n", CountOf(response.cleared(), "block"));
+    });
   });
 }
 

@@ -234,14 +234,10 @@ void AddTransfer(CLI::App& cluster, Session& session) {
       "Examples:\n"
       "  holdfast cluster transfer --group 3 --node 2");
   session.OnRun(transfer, [&session, request] {
-    admin::ClusterTransferResponse response;
-    if (!session.Call(&admin::Admin::Stub::ClusterTransfer, *request, &response)) return;
-    if (session.json()) {
-      session.PrintJson(response);
-    } else {
+    session.Show(&admin::Admin::Stub::ClusterTransfer, *request, [&](const auto& response) {
       session.out() << format("node {} leads group {}\n", response.leader_node_id(),
                               request->group());
-    }
+    });
   });
 }
 
@@ -350,10 +346,8 @@ void AddNodeList(CLI::App& node, Session& session) {
       "`holdfast cluster status` also shows the groups, and has the same JSON output.\n"
       "Examples:\n  holdfast node list");
   session.OnRun(list, [&session] {
-    admin::ClusterStatusResponse response;
-    if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintNodes(response, session.out());
+    session.Show(&admin::Admin::Stub::ClusterStatus, {},
+                 [&](const auto& response) { PrintNodes(response, session.out()); });
   });
 }
 

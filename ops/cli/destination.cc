@@ -122,12 +122,11 @@ void AddPause(CLI::App* destination, Session& session) {
       "  holdfast destination pause big.example --sender @shop.example --for 1d --reason \"no "
       "SPF\"");
   session.OnChange(verb, [&session, request] {
-    admin::PauseBeginResponse response;
-    if (!session.Call(&PauseStub::PauseBegin, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << TargetText(request->place()) << " is paused until "
-                  << TimeText(response.until())
-                  << " on all nodes; new mail is still accepted and queued\n";
+    session.Show(&PauseStub::PauseBegin, *request, [&](const auto& response) {
+      session.out() << TargetText(request->place()) << " is paused until "
+                    << TimeText(response.until())
+                    << " on all nodes; new mail is still accepted and queued\n";
+    });
   });
 }
 
@@ -146,10 +145,9 @@ void AddResume(CLI::App* destination, Session& session) {
       "  holdfast destination resume big.example --source 192.0.2.41\n"
       "  holdfast destination resume --user billing");
   session.OnChange(verb, [&session, request] {
-    admin::PauseEndResponse response;
-    if (!session.Call(&PauseStub::PauseEnd, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << format("Delivery of {} has resumed.\n", MailText(request->place()));
+    session.Show(&PauseStub::PauseEnd, *request, [&](const auto&) {
+      session.out() << format("Delivery of {} has resumed.\n", MailText(request->place()));
+    });
   });
 }
 
@@ -172,13 +170,8 @@ void AddDestination(CLI::App& app, Session& session) {
           "number of rows to show, delayed and busy ones first; default: 50")
       ->check(CLI::Range(1, 1000));
   session.OnRun(list, [&session, request] {
-    admin::DestinationListResponse response;
-    if (!session.Call(&admin::Admin::Stub::DestinationList, *request, &response)) return;
-    if (session.json()) {
-      session.PrintJson(response);
-    } else {
-      PrintDestinations(response, session.out());
-    }
+    session.Show(&admin::Admin::Stub::DestinationList, *request,
+                 [&](const auto& response) { PrintDestinations(response, session.out()); });
   });
   AddPause(destination, session);
   AddResume(destination, session);

@@ -10,6 +10,7 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/formats/key_table.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/pages.h"
 #include "ops/cli/session.h"
 #include "ops/cli/time_span.h"
 #include "proto/dkim.grpc.pb.h"
@@ -94,10 +95,8 @@ void AddDkimAdd(CLI::App* dkim, Session& session) {
       "  holdfast dkim add example.com\n"
       "  holdfast dkim add customer.example --cname dkim.example.com");
   session.OnChange(verb, [&session, request] {
-    admin::DkimAddResponse response;
-    if (!session.Call(&DkimStub::DkimAdd, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintNewKey(session, response.key());
+    session.Show(&DkimStub::DkimAdd, *request,
+                 [&](const auto& response) { PrintNewKey(session, response.key()); });
   });
 }
 
@@ -107,10 +106,8 @@ void AddDkimList(CLI::App* dkim, Session& session) {
   verb->add_option("DOMAIN", *request->mutable_domain(), "only the keys of this domain");
   verb->footer("Examples:\n  holdfast dkim list");
   session.OnRun(verb, [&session, request] {
-    admin::DkimListResponse response;
-    if (!session.Call(&DkimStub::DkimList, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintKeys(session, response.keys());
+    session.Show(&DkimStub::DkimList, *request,
+                 [&](const auto& response) { PrintKeys(session, response.keys()); });
   });
 }
 
@@ -197,44 +194,37 @@ void AddDkimRemove(CLI::App* dkim, Session& session) {
       "also remove the active signing key; the domain's mail is then sent unsigned");
   verb->footer("Examples:\n  holdfast dkim remove example.com --selector hf2606");
   session.OnChange(verb, [&session, request] {
-    admin::DkimRemoveResponse response;
-    if (!session.Call(&DkimStub::DkimRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << CountOf(response.removed(), "key") << " removed\n";
+    session.Show(&DkimStub::DkimRemove, *request, [&](const auto& response) {
+      session.out() << CountOf(response.removed(), "key") << " removed\n";
+    });
   });
 }
 
 void RotateOne(Session& session, const admin::DkimRotateRequest& request) {
-  admin::DkimRotateResponse response;
-  if (!session.Call(&DkimStub::DkimRotate, request, &response)) return;
-  if (session.json()) return session.PrintJson(response);
-  for (const admin::DkimKey& key : response.keys()) PrintNewKey(session, key);
-  if (response.keys_size() > 0) return;
-  session.Fail(response.skipped_size() > 0
-                   ? Shown(response.skipped(0))
-                   : format("{} has a newer key: nothing was changed", request.domain()));
+  session.Show(&DkimStub::DkimRotate, request, [&](const auto& response) {
+    for (const admin::DkimKey& key : response.keys()) PrintNewKey(session, key);
+    if (response.keys_size() > 0) return;
+    session.Fail(response.skipped_size() > 0
+                     ? Shown(response.skipped(0))
+                     : format("{} has a newer key: nothing was changed", request.domain()));
+  });
 }
 
 // Prints each record as soon as its key is there: a thousand keys take minutes.
-void RotateAll(Session& session, admin::DkimRotateRequest request) {
+void RotateAll(Session& session, const admin::DkimRotateRequest& request) {
   admin::DkimRotateResponse all;
   uint64_t made = 0;
-  do {
-    admin::DkimRotateResponse response;
-    if (!session.Call(&DkimStub::DkimRotate, request, &response)) return;
-    request.set_after(response.next());
+  const auto take = [&](const admin::DkimRotateResponse& response) {
     made += static_cast<uint64_t>(response.keys_size());
-    if (session.json()) {
-      all.MergeFrom(response);
-      continue;
-    }
+    if (session.json()) return all.MergeFrom(response);
     for (const std::string& text : response.skipped()) {
       session.err() << "note: " << Shown(text) << "\n";
     }
     for (const admin::DkimKey& key : response.keys()) {
       session.out() << ZoneLine(key.records(key.records_size() - 1)) << std::flush;
     }
-  } while (!request.after().empty());
+  };
+  if (!ForEachPage(session, &DkimStub::DkimRotate, request, TimeLimit::kAllPages, take)) return;
   all.clear_next();
   if (session.json()) return session.PrintJson(all);
   session.err() << CountOf(made, "new key")

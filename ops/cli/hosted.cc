@@ -376,10 +376,8 @@ void AddHostedShow(CLI::App* hosted, Session& session) {
   verb->add_option("DOMAIN", *request->mutable_domain(), "see `holdfast hosted list`")->required();
   verb->footer("Examples:\n  holdfast hosted show example.com");
   session.OnRun(verb, [&session, request] {
-    admin::HostedShowResponse response;
-    if (!session.Call(&HostedStub::HostedShow, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintHostedDomain(session, response);
+    session.Show(&HostedStub::HostedShow, *request,
+                 [&](const auto& response) { PrintHostedDomain(session, response); });
   });
 }
 

@@ -1,4 +1,5 @@
 #include "ops/cli/list_input.h"
+#include "ops/cli/pages.h"
 
 #include <fmt/ranges.h>
 
@@ -8,6 +9,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <utility>
 
 namespace holdfast::cli {
 
@@ -54,14 +56,12 @@ void AllowTimeForLists(const CLI::App& app, Session& session) {
 
 bool FetchHostedList(Session& session, admin::HostedListRequest request,
                      admin::HostedListResponse* all) {
-  do {
-    admin::HostedListResponse page;
-    if (!session.Call(&HostedStub::HostedList, request, &page)) return false;
-    request.set_after(page.next());
-    page.clear_next();
+  const auto add = [all](const admin::HostedListResponse& page) {
     all->MergeFrom(page);
-  } while (!request.after().empty());
-  return true;
+    all->clear_next();
+  };
+  return ForEachPage(session, &HostedStub::HostedList, std::move(request), TimeLimit::kAllPages,
+                     add);
 }
 
 void SkippedDomains::Add(const std::string& domain, size_t line, std::string_view why,

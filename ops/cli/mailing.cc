@@ -18,6 +18,7 @@
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/pages.h"
 
 namespace holdfast::cli {
 namespace {
@@ -97,14 +98,14 @@ void AddMailingList(CLI::App& mailing, Session& session) {
   verb->add_option("--after", *request->mutable_after(), "continue a previous list");
   verb->footer("Examples:\n  holdfast mailing list\n  holdfast mailing list --user shop");
   session.OnRun(verb, [&session, request] {
-    admin::ListMailingsResponse response;
-    if (!session.Call(&MailingStub::ListMailings, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintMailings(response, session.out());
-    NoteLateMailingGroups(session, response.late_groups());
-    if (!response.next().empty()) {
-      session.err() << format("note: there are more; continue with --after {}\n", response.next());
-    }
+    session.Show(&MailingStub::ListMailings, *request, [&](const auto& response) {
+      PrintMailings(response, session.out());
+      NoteLateMailingGroups(session, response.late_groups());
+      if (!response.next().empty()) {
+        session.err() << format("note: there are more; continue with --after {}\n",
+                                response.next());
+      }
+    });
   });
 }
 
@@ -148,12 +149,9 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
   Table table({{"ADDRESS"}, {"OUTCOME"}, {"REASON"}, {"REPLY"}});
   size_t rows = 0;
   uint64_t removed = 0;
-  do {
-    admin::ListMailingFailuresResponse page;
-    session.AllowSeconds(session.options().timeout_seconds);
-    if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
-    if (csv && request.after().empty()) session.out() << lists::kFailureColumns << '\n';
-    request.set_after(page.next());
+  bool needs_header = csv;
+  const auto add = [&](admin::ListMailingFailuresResponse& page) {
+    if (std::exchange(needs_header, false)) session.out() << lists::kFailureColumns << '\n';
     all.mutable_late_groups()->MergeFrom(page.late_groups());
     for (admin::MailingFailure& one : *page.mutable_failures()) {
       ++rows;
@@ -168,7 +166,9 @@ void PrintMailingFailures(Session& session, admin::ListMailingFailuresRequest re
         table.AddRow({Shown(one.address()), one.outcome(), one.reason(), ReasonText(one.reply())});
       }
     }
-  } while (!request.after().empty());
+  };
+  if (!ForEachPage(session, &MailingStub::ListMailingFailures, request, TimeLimit::kEachPage, add))
+    return;
   if (request.removed()) CheckCancelled(session, request.id(), removed);
   if (!csv && session.json()) return session.PrintJson(all);
   if (!csv && rows == 0) session.out() << "no failures\n";
@@ -193,17 +193,15 @@ void PrintFailedRows(Session& session, admin::ListMailingFailuresRequest request
   if (!bytes) return;
   std::unordered_set<std::string> failed;
   uint64_t removed = 0;
-  do {
-    admin::ListMailingFailuresResponse page;
-    session.AllowSeconds(session.options().timeout_seconds);
-    if (!session.Call(&MailingStub::ListMailingFailures, request, &page)) return;
+  const auto add = [&](admin::ListMailingFailuresResponse& page) {
     NoteLateMailingGroups(session, page.late_groups());
     for (const admin::MailingFailure& one : page.failures()) {
       removed += one.outcome() == "removed";
       failed.insert(node::SenderKey(one.address()).value_or(one.address()));
     }
-    request.set_after(page.next());
-  } while (!request.after().empty());
+  };
+  if (!ForEachPage(session, &MailingStub::ListMailingFailures, request, TimeLimit::kEachPage, add))
+    return;
   if (request.removed()) CheckCancelled(session, request.id(), removed);
   std::string rows;
   lists::MailingList list;

@@ -91,11 +91,10 @@ void AddPool(CLI::App& app, Session& session) {
       "  holdfast pool list\n"
       "  holdfast pool list --limit 100 --output json");
   session.OnRun(verb, [&session, request] {
-    admin::PoolListResponse response;
-    if (!session.Call(&admin::Pools::Stub::PoolList, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    PrintPoolAddresses(response, session.out());
-    PrintPoolReceivers(response, session.out());
+    session.Show(&admin::Pools::Stub::PoolList, *request, [&](const auto& response) {
+      PrintPoolAddresses(response, session.out());
+      PrintPoolReceivers(response, session.out());
+    });
   });
 }
 

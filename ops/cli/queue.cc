@@ -164,14 +164,10 @@ void AddSummary(CLI::App* queue, Session& session) {
   verb->footer(
       "Examples:\n  holdfast queue summary\n  holdfast queue summary --state held --limit 10");
   session.OnRun(verb, [&session, request] {
-    admin::QueueSummaryResponse response;
-    if (!session.Call(&Stub::QueueSummary, *request, &response)) return;
-    if (session.json()) {
-      session.PrintJson(response);
-    } else {
+    session.Show(&Stub::QueueSummary, *request, [&](const auto& response) {
       PrintSummary(response, request->by_sender(), session.out());
       session.NoteLate(response.late_groups());
-    }
+    });
   });
 }
 
@@ -305,14 +301,10 @@ void AddQueueShow(CLI::App* queue, Session& session) {
   verb->add_option("ID", *request->mutable_queue_id(), "queue id")->required();
   verb->footer("Examples:\n  holdfast queue show 01J9ABCDEFGHJKMN");
   session.OnRun(verb, [&session, request] {
-    admin::QueueShowResponse response;
-    if (!session.Call(&Stub::QueueShow, *request, &response)) return;
-    if (session.json()) {
-      session.PrintJson(response);
-    } else {
+    session.Show(&Stub::QueueShow, *request, [&](const auto& response) {
       PrintMessage(response, session.out());
       session.NoteLate(response.late_groups());
-    }
+    });
   });
 }
 

@@ -50,12 +50,11 @@ void AddSet(CLI::App* secret, Session& session) {
     if (request->value().starts_with(' ') || request->value().ends_with(' ')) {
       session.err() << "note: the value begins or ends with a space, which is kept\n";
     }
-    admin::SecretSetResponse response;
-    if (!session.Call(&SecretStub::SecretSet, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name()
-                  << (response.replaced() ? " has a new value: the next connection uses it\n"
-                                          : " is set\n");
+    session.Show(&SecretStub::SecretSet, *request, [&](const auto& response) {
+      session.out() << request->name()
+                    << (response.replaced() ? " has a new value: the next connection uses it\n"
+                                            : " is set\n");
+    });
   });
 }
 
@@ -102,10 +101,9 @@ void AddSecretDiscard(CLI::App* secret, Session& session) {
       "  holdfast secret discard certificate/acme:relay.example.com");
   session.OnChange(verb, [&session, request, items] {
     request->mutable_items()->Assign(items->begin(), items->end());
-    admin::SecretRemoveResponse response;
-    if (!session.Call(&SecretStub::SecretDiscard, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    for (const std::string& item : *items) session.out() << Shown(item) << " was removed\n";
+    session.Show(&SecretStub::SecretDiscard, *request, [&](const auto&) {
+      for (const std::string& item : *items) session.out() << Shown(item) << " was removed\n";
+    });
   });
 }
 
@@ -119,10 +117,8 @@ void AddSecretRemove(CLI::App* secret, Session& session) {
       "remove it even if the policy uses it; the affected mail is deferred");
   verb->footer("Examples:\n  holdfast secret remove ses-eu --reason \"contract ended\"");
   session.OnChange(verb, [&session, request] {
-    admin::SecretRemoveResponse response;
-    if (!session.Call(&SecretStub::SecretRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name() << " was removed\n";
+    session.Show(&SecretStub::SecretRemove, *request,
+                 [&](const auto&) { session.out() << request->name() << " was removed\n"; });
   });
 }
 
@@ -133,10 +129,9 @@ void AddRenew(CLI::App* secret, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast secret renew --reason \"a machine was stolen\"");
   session.OnChange(verb, [&session, request] {
-    admin::SecretRenewResponse response;
-    if (!session.Call(&SecretStub::SecretRenew, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << CountOf(response.renewed(), "record") << " re-encrypted\n";
+    session.Show(&SecretStub::SecretRenew, *request, [&](const auto& response) {
+      session.out() << CountOf(response.renewed(), "record") << " re-encrypted\n";
+    });
   });
 }
 

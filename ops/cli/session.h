@@ -85,6 +85,15 @@ class Session {
     return Accept((stub.*method)(&context, request, response));
   }
 
+  // Calls the method and prints its response: as JSON if that was asked for, else with `print`.
+  template <typename Stub, typename Request, typename Response, typename Print>
+  void Show(Method<Stub, Request, Response> method, const Request& request, const Print& print) {
+    Response response;
+    if (!Call(method, request, &response)) return;
+    if (json()) return PrintJson(response);
+    print(response);
+  }
+
   // Of a method that answers with a stream.
   template <typename Stub, typename Request, typename Response>
   using Streaming = std::unique_ptr<grpc::ClientReader<Response>> (Stub::*)(grpc::ClientContext*,

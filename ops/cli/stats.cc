@@ -92,11 +92,10 @@ uint32_t DefaultStatsStep(const admin::SeriesRequest& request) {
 void RunStats(admin::SeriesRequest request, Session& session) {
   const bool by_name = request.by() != admin::SeriesRequest::BY_UNSET && !request.has_name();
   if (request.step_seconds() == 0 && !by_name) request.set_step_seconds(DefaultStatsStep(request));
-  admin::SeriesResponse response;
-  if (!session.Call(&admin::Overview::Stub::Series, request, &response)) return;
-  if (session.json()) return session.PrintJson(response);
-  (by_name ? StatsByName : StatsByTime)(request, response).Print(session.out());
-  for (const std::string& note : response.notes()) session.err() << Shown(note) << '\n';
+  session.Show(&admin::Overview::Stub::Series, request, [&](const auto& response) {
+    (by_name ? StatsByName : StatsByTime)(request, response).Print(session.out());
+    for (const std::string& note : response.notes()) session.err() << Shown(note) << '\n';
+  });
 }
 
 }  // namespace

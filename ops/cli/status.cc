@@ -59,14 +59,10 @@ void AddStatus(CLI::App& app, Session& session) {
   CLI::App* const status = app.add_subcommand("status", "Show the status of this node");
   status->footer("Examples:\n  holdfast status\n  holdfast status --output json");
   session.OnRun(status, [&session] {
-    admin::StatusResponse response;
-    if (!session.Call(&admin::Admin::Stub::Status, admin::StatusRequest(), &response)) return;
-    if (session.json()) {
-      session.PrintJson(response);
-    } else {
+    session.Show(&admin::Admin::Stub::Status, admin::StatusRequest(), [&](const auto& response) {
       PrintStatus(response, session.out());
       session.NoteVersion(response.version());
-    }
+    });
   });
 }
 

@@ -16,6 +16,7 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/pages.h"
 #include "ops/cli/session.h"
 #include "ops/cli/time_span.h"
 #include "proto/suppression.grpc.pb.h"
@@ -125,17 +126,10 @@ void WarnOfPolicySuppression(Session& session, const admin::SuppressionRemoveRes
   session.err() << "warning: " << PolicySuppressionText(response.policy_entry()) << '\n';
 }
 
-// False when a call failed. `take` ends the list by clearing the token of the next page.
-bool ForEachSuppressionPage(Session& session, admin::SuppressionListRequest request,
+bool ForEachSuppressionPage(Session& session, const admin::SuppressionListRequest& request,
                             const std::function<void(admin::SuppressionListResponse&)>& take) {
-  do {
-    session.AllowSeconds(session.options().timeout_seconds);
-    admin::SuppressionListResponse page;
-    if (!session.Call(&SuppressionStub::SuppressionList, request, &page)) return false;
-    take(page);
-    request.set_page_token(page.next_page_token());
-  } while (!request.page_token().empty());
-  return true;
+  return ForEachPage(session, &SuppressionStub::SuppressionList, request, TimeLimit::kEachPage,
+                     take);
 }
 
 void RunSuppressionAdd(Session& session, const admin::SuppressionSelection& scope,
@@ -584,10 +578,9 @@ void AddSuppressionRotateKey(CLI::App* group, Session& session) {
       "The cluster creates the first key itself. Links in mail that was sent stay valid.\n"
       "Examples:\n  holdfast suppression rotate-key");
   session.OnChange(verb, [&session] {
-    admin::SuppressionRotateKeyResponse response;
-    if (!session.Call(&SuppressionStub::SuppressionRotateKey, {}, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << "mail that is accepted from now on uses a new key\n";
+    session.Show(&SuppressionStub::SuppressionRotateKey, {}, [&](const auto&) {
+      session.out() << "mail that is accepted from now on uses a new key\n";
+    });
   });
 }
 

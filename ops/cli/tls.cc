@@ -57,15 +57,14 @@ void ImportTlsFiles(Session& session, TlsImportOptions& options) {
     file.set_name(path == "-" ? "standard input" : Shown(path));
     if (!session.ReadBytes(path, file.mutable_content())) return;
   }
-  admin::TlsImportResponse response;
-  if (!session.Call(&TlsStub::TlsImport, options.request, &response)) return;
-  if (session.json()) return session.PrintJson(response);
-  const admin::TlsCertificate& stored = response.certificate();
-  session.out() << format("{} was {}: it covers {} and expires {}\n", stored.name(),
-                          response.replaced() ? "replaced" : "imported",
-                          fmt::join(stored.hosts(), ", "), TimeText(stored.not_after()));
-  for (const std::string& warning : response.warnings())
-    session.err() << "warning: " << warning << '\n';
+  session.Show(&TlsStub::TlsImport, options.request, [&](const auto& response) {
+    const admin::TlsCertificate& stored = response.certificate();
+    session.out() << format("{} was {}: it covers {} and expires {}\n", stored.name(),
+                            response.replaced() ? "replaced" : "imported",
+                            fmt::join(stored.hosts(), ", "), TimeText(stored.not_after()));
+    for (const std::string& warning : response.warnings())
+      session.err() << "warning: " << warning << '\n';
+  });
 }
 
 void AddTlsImport(CLI::App* tls, Session& session) {
@@ -125,10 +124,8 @@ void AddTlsRemove(CLI::App* tls, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast tls remove mail.shop.example");
   session.OnChange(verb, [&session, request] {
-    admin::TlsRemoveResponse response;
-    if (!session.Call(&TlsStub::TlsRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name() << " was removed\n";
+    session.Show(&TlsStub::TlsRemove, *request,
+                 [&](const auto&) { session.out() << request->name() << " was removed\n"; });
   });
 }
 

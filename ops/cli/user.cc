@@ -139,13 +139,12 @@ void AddChange(CLI::App* user, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user change billing --senders @shop.example,@shop.test");
   session.OnChange(verb, [&session, request] {
-    admin::UserChangeResponse response;
-    if (!session.Call(&UserStub::UserChange, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << format("{} may send as {}, from {}{}\n", request->name(),
-                            ListOr(response.rights().senders(), "anybody"),
-                            ListOr(response.rights().networks(), "anywhere"),
-                            LimitsText(response.rights()));
+    session.Show(&UserStub::UserChange, *request, [&](const auto& response) {
+      session.out() << format("{} may send as {}, from {}{}\n", request->name(),
+                              ListOr(response.rights().senders(), "anybody"),
+                              ListOr(response.rights().networks(), "anywhere"),
+                              LimitsText(response.rights()));
+    });
   });
 }
 
@@ -266,10 +265,8 @@ void AddUserRemove(CLI::App* user, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user remove billing --reason \"replaced by shop2\"");
   session.OnChange(verb, [&session, request] {
-    admin::UserRemoveResponse response;
-    if (!session.Call(&UserStub::UserRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name() << " was removed\n";
+    session.Show(&UserStub::UserRemove, *request,
+                 [&](const auto&) { session.out() << request->name() << " was removed\n"; });
   });
 }
 
@@ -305,10 +302,8 @@ void AddStart(CLI::App* user, Session& session) {
       "  holdfast user resume billing\n"
       "  holdfast queue release --user billing     # if its mail was held");
   session.OnChange(verb, [&session, request] {
-    admin::UserStartResponse response;
-    if (!session.Call(&UserStub::UserStart, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << request->name() << " may send again\n";
+    session.Show(&UserStub::UserStart, *request,
+                 [&](const auto&) { session.out() << request->name() << " may send again\n"; });
   });
 }
 
@@ -322,13 +317,12 @@ void AddApiKeyAdd(CLI::App* key, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user key add shop --scopes send,events");
   session.OnChange(verb, [&session, request] {
-    admin::ApiKeyAddResponse response;
-    if (!session.Call(&admin::ApiKeys::Stub::ApiKeyAdd, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << response.key() << '\n';
-    session.err() << "note: the key is shown only once; its id is " << response.id() << '\n';
-    for (const std::string& text : response.warnings())
-      session.err() << "note: " << Shown(text) << '\n';
+    session.Show(&admin::ApiKeys::Stub::ApiKeyAdd, *request, [&](const auto& response) {
+      session.out() << response.key() << '\n';
+      session.err() << "note: the key is shown only once; its id is " << response.id() << '\n';
+      for (const std::string& text : response.warnings())
+        session.err() << "note: " << Shown(text) << '\n';
+    });
   });
 }
 
@@ -359,10 +353,9 @@ void AddApiKeyRemove(CLI::App* key, Session& session) {
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user key remove shop 7kq2m9xw4hbn --reason \"leaked\"");
   session.OnChange(verb, [&session, request] {
-    admin::ApiKeyRemoveResponse response;
-    if (!session.Call(&admin::ApiKeys::Stub::ApiKeyRemove, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << "key " << request->id() << " was removed\n";
+    session.Show(&admin::ApiKeys::Stub::ApiKeyRemove, *request, [&](const auto&) {
+      session.out() << "key " << request->id() << " was removed\n";
+    });
   });
 }
 

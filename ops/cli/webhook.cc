@@ -304,10 +304,9 @@ void AddWebhookChange(CLI::App* webhook, const WebhookAction& action, Session& s
   verb->footer(format("Examples:\n  holdfast webhook {} crm{}", action.name,
                       is_replay ? " --since 2d" : ""));
   session.OnChange(verb, [&session, request, result = action.result] {
-    admin::WebhookChangeResponse response;
-    if (!session.Call(&WebhookStub::WebhookChange, *request, &response)) return;
-    if (session.json()) return session.PrintJson(response);
-    session.out() << format("webhook {} {}\n", request->name(), result);
+    session.Show(&WebhookStub::WebhookChange, *request, [&](const auto&) {
+      session.out() << format("webhook {} {}\n", request->name(), result);
+    });
   });
 }
 
