@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "node/admin/accounts/account_service.h"
 #include "node/admin/accounts/session_service.h"
+#include "node/admin/core/admin_rpc.h"
 #include "node/admin/core/attention_gauges.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
@@ -72,7 +73,7 @@ absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates,
   dashboard_auth_ = std::make_unique<DashboardAuth>(
       DashboardAuth::Parts{state_.policy,
                            [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
-                             if (backend_answers_.load()) return StoredSecret(node_->records, name);
+                             if (answers_.load()) return StoredSecret(node_->records, name);
                              return absl::UnavailableError("this node is starting");
                            },
                            logins.guard(), clock_});
@@ -93,7 +94,7 @@ absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates,
         bind("ready_address", *settings_.ready_address, MakeMonitorPages(sources)));
   }
   sources.files = files;
-  sources.overview_json = [this] { return backend_answers_.load() ? overview_->Json() : ""; };
+  sources.overview_json = [this] { return answers_.load() ? overview_->Json() : ""; };
   if (settings_.console) HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, certificates.console_tls()));
   if (!settings_.http_address) return absl::OkStatus();
   sources.metrics_text = [this] { return state_.registry.Render(); };
@@ -132,8 +133,8 @@ void AdminServices::AnswerAcmeChallenges(FindAcmeChallenge find) {
 
 std::string AdminServices::StatusJson() {
   admin::StatusResponse status;
-  if (backend_answers_.load()) {
-    (void)backend_->GetStatus({}, &status);  // A partial status is still shown.
+  if (answers_.load()) {
+    (void)status_->Get(&status);  // A partial status is still shown.
   } else {
     status.set_node_id(settings_.node_id.value());
     status.set_hostname(settings_.hostname);
@@ -178,7 +179,7 @@ void AdminServices::AddMetrics() {
   node_->domains.AddGauges(state_.registry);
   node_->sts.AddMetrics(state_.registry);
   node_->peers.AddCounters(state_.registry);
-  backend_->AddGauges(state_.registry);
+  status_->AddGauges(state_.registry);
   overview_->AddMetrics(state_.registry);
   node_->relay.queues().AddGauges(state_.registry);
   AddClusterGauges(state_.registry, clock_, [this](admin::ClusterStatusResponse* status) {
@@ -194,42 +195,46 @@ FreshRows AdminServices::MakeFreshRows() const {
 
 void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
   node_.emplace(node);
-  backend_ = std::make_unique<NodeBackend>(NodeBackend::Parts{
-      node_->host,
-      node_->relay.groups(),
-      node_->cluster,
-      node_->store,
-      node_->relay.control(),
-      state_.policy,
-      state_.records,
-      state_.health,
-      state_.metrics,
-      clock_,
-      settings_.node_id,
-      settings_.hostname,
-      settings_.BeyondLoopback(),
-      settings_.ProxiesAtOpenDoors(),
-      [this] { return node_->relay.submit().NextQueueId(); },
-      [this] { return node_->listener.sessions(); },
-      node_->relay.queues(),
-      node_->apply,
-      node_->own_hosts,
-      MakeFreshRows(),
-      state_.dead_letters,
-      node_->certificates,
-      node_->dnssec.get(),
-      node_->history,
-      [this] {
-        std::vector<std::string> all = state_.outages.Warnings();
-        for (std::string& one : node_->domains.acme().Warnings()) all.push_back(std::move(one));
-        return all;
-      },
-      [this] {
-        return NoMemberServes(peer_call::Port::API, settings_, node_->peers, clock_.SinceBoot());
-      }});
+  const AdminParts parts{node_->host,
+                         node_->relay.groups(),
+                         node_->cluster,
+                         node_->store,
+                         node_->relay.control(),
+                         state_.policy,
+                         state_.records,
+                         state_.health,
+                         state_.metrics,
+                         clock_,
+                         settings_.node_id,
+                         settings_.hostname,
+                         settings_.BeyondLoopback(),
+                         settings_.ProxiesAtOpenDoors(),
+                         [this] { return node_->relay.submit().NextQueueId(); },
+                         [this] { return node_->listener.sessions(); },
+                         node_->relay.queues(),
+                         node_->apply,
+                         node_->own_hosts,
+                         MakeFreshRows(),
+                         state_.dead_letters,
+                         node_->certificates,
+                         node_->dnssec.get(),
+                         node_->history,
+                         [this] {
+                           std::vector<std::string> all = state_.outages.Warnings();
+                           for (std::string& one : node_->domains.acme().Warnings())
+                             all.push_back(std::move(one));
+                           return all;
+                         },
+                         [this] {
+                           return NoMemberServes(peer_call::Port::API, settings_, node_->peers,
+                                                 clock_.SinceBoot());
+                         }};
+  status_ = std::make_unique<NodeStatus>(parts);
+  queue_ = std::make_unique<QueueHandlers>(parts);
+  services_.push_back(MakeAdminRpc(parts, *status_, *queue_));
   AddDoctor();
   overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
-      OverviewMaker::Parts{*backend_, node_->relay.groups(), node_->relay.queues(), node_->apply,
+      OverviewMaker::Parts{*status_, node_->relay.groups(), node_->relay.queues(), node_->apply,
                            state_.policy, state_.records, node_->statistics, clock_,
                            settings_.hostname, PortsOf(settings_).console_url(),
                            node_->cluster.beats(), state_.outages, state_.dead_letters,
@@ -241,7 +246,7 @@ void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
                                                          state_.registry, clock_});
   ServeScrubCalls(node_->peers.gate(), *scrubber_);
   AddMetrics();
-  backend_answers_.store(true);
+  answers_.store(true);
   AnswerAcmeChallenges(node_->domains.acme().Responder());
   AddServices();
   bulk.Serve(&services_);
@@ -258,7 +263,7 @@ void AdminServices::AddDoctor() {
   };
   doctor_ = std::make_unique<Doctor>(
       Doctor::Parts{
-          settings_, *backend_, state_.policy, state_.health, node_->peers, node_->relay.queues(),
+          settings_, *status_, state_.policy, state_.health, node_->peers, node_->relay.queues(),
           node_->certificates,
           DomainServiceParts{node_->records, node_->domains.keys(), node_->domains.checks()},
           clock_, [this] { return node_->relay.control().leads(); }, local_warnings,
@@ -287,7 +292,7 @@ void AdminServices::AddAccounts() {
 }
 
 void AdminServices::AddBackups() {
-  const BackupServiceParts parts{*backend_,       node_->relay.control(), state_.policy,
+  const BackupServiceParts parts{node_->cluster,  node_->relay.control(), state_.policy,
                                  state_.records,  node_->secret_keys,     node_->relay.groups(),
                                  state_.level,    state_.health,          clock_,
                                  MakeFreshRows(), node_->relay.tables(),  node_->records,
@@ -315,7 +320,7 @@ void AdminServices::AddServices() {
   AddAccounts();
   AddBackups();
   questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
-  AddDiagnosticServices({*backend_, node_->relay, node_->host, node_->store, node_->peers,
+  AddDiagnosticServices({*queue_, node_->relay, node_->host, node_->store, node_->peers,
                          node_->apply, *questions_context_, state_.policy, state_.level,
                          node_->dkim_keys, state_.records, clock_, settings_.node_id, state_.health,
                          settings_.storage.compress_bodies, node_->history, node_->rejections},
@@ -343,8 +348,8 @@ CallAuthorizer AdminServices::MakeAuthorizer() const {
 absl::Status AdminServices::ServeGrpc() {
   std::vector<grpc::Service*> services;
   for (const auto& service : services_) services.push_back(service.get());
-  HOLDFAST_ASSIGN_OR_RETURN(
-      admin_, AdminService::Start(settings_.admin, *backend_, services, MakeAuthorizer()));
+  HOLDFAST_ASSIGN_OR_RETURN(admin_,
+                            AdminService::Start(settings_.admin, services, MakeAuthorizer()));
   bridge_.Start(admin_->InProcessChannel(), authenticate_web_);
   admin_->SetServing(true);
   admin_started_.store(true);

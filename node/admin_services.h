@@ -17,7 +17,8 @@
 
 #include "node/admin/bridge/rpc_bridge.h"
 #include "node/admin/core/admin_service.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/node_status.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/admin/core/web_call.h"
 #include "node/admin/doctor/doctor.h"
 #include "node/admin/maintenance/nightly_backup.h"
@@ -78,10 +79,11 @@ class AdminServices {
   RelayState& state_;
   IoPool& io_;
   const Clock& clock_;
-  std::optional<NodeParts> node_;  // Set by Start(), before `backend_answers_`.
+  std::optional<NodeParts> node_;  // Set by Start(), before `answers_`.
   // Serves operators' requests from other nodes.
   std::unique_ptr<ThreadContext> questions_context_;
-  std::unique_ptr<NodeBackend> backend_;
+  std::unique_ptr<NodeStatus> status_;
+  std::unique_ptr<QueueHandlers> queue_;
   std::unique_ptr<Doctor> doctor_;
   std::unique_ptr<OverviewCache> overview_;
   std::unique_ptr<Scrubber> scrubber_;
@@ -94,9 +96,9 @@ class AdminServices {
   std::string console_url_;           // Empty without a console.
   FindAcmeChallenge find_challenge_;  // Set before `answers_challenges_`.
   std::atomic<bool> answers_challenges_{false};
-  std::vector<std::unique_ptr<grpc::Service>> services_;  // In addition to backend_'s service.
+  std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<AdminService> admin_;
-  std::atomic<bool> backend_answers_{false};
+  std::atomic<bool> answers_{false};
   std::atomic<bool> admin_started_{false};
   std::atomic<bool> caught_up_{false};
 };

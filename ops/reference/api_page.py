@@ -15,7 +15,7 @@ WEB_NOTES = {"option (web) = WITHOUT_LOGIN;": "; none over HTTP", "option (web) 
 VALUES_MAX = re.compile(r"option \(values_max\) = (\d+);")
 ROLE = re.compile(r"option \(role\) = (\w+);")
 FIELD = re.compile(r"(?:((?:repeated |optional )?(?:[\w.]+|map<.*>)) )?(\w+) = \d+;")
-IGNORED = re.compile(r"((syntax|package|import|reserved) .*)?")
+IGNORED = re.compile(r"((syntax|package|import|reserved|option \((since_level|reason_check|audit_action)\)) .*)?")
 INTRODUCTION = """\
 The `holdfast` command is a client of this API, and its `--output json` prints these messages in protobuf's JSON
 mapping. All services are in the package `holdfast.admin`.

@@ -13,12 +13,12 @@
 #include "node/admin/core/admin_service.h"
 #include "node/common/version.h"
 #include "ops/cli/cli.h"
-#include "tests/testing/admin/fake_admin_backend.h"
+#include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast {
 namespace {
 
-using testing::FakeAdminBackend;
+using testing::FakeAdmin;
 
 struct Ran {
   int code = -1;
@@ -39,7 +39,7 @@ class CliTest : public ::testing::Test {
     setenv("HOLDFAST_SOCKET", settings_.socket.c_str(), 1);
     setenv("XDG_CONFIG_HOME", directory_.c_str(), 1);
     setenv("SUDO_USER", "alice", 1);
-    auto service = node::AdminService::Start(settings_, backend_);
+    auto service = node::AdminService::Start(settings_, {&backend_});
     EXPECT_TRUE(service.ok()) << Message(service.status());
     service_ = *std::move(service);
   }
@@ -77,7 +77,7 @@ class CliTest : public ::testing::Test {
 
   std::string directory_;
   node::AdminSettings settings_;
-  FakeAdminBackend backend_;
+  FakeAdmin backend_;
   std::unique_ptr<node::AdminService> service_;
 };
 
@@ -273,7 +273,7 @@ TEST_F(CliTest, ReroutingNamesWhereTo) {
             "{\"messages_touched\":\"1\",\"recipients_touched\":\"1\",\"queue_ids\":["
             "\"01AAAAAAAAAAAA10\"],\"refused\":[],\"next_cursor\":\"\",\"late_groups\":[],"
             "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"mailings\":[]}\n");
-  EXPECT_EQ(backend_.calls().back().verb, "reroute");
+  EXPECT_EQ(backend_.calls().back().verb, "queue reroute");
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--reason", "x"}).code, 2) << "without --to";
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--to", "c.example"}).code, 2) << "unconfirmed";
   EXPECT_EQ(Run({"queue", "remove", "--all", "--reason", "--dry-run"}).code, 2);

@@ -10,7 +10,7 @@
 #include "base/status.h"
 #include "node/admin/core/admin_service.h"
 #include "ops/cli/cli.h"
-#include "tests/testing/admin/fake_admin_backend.h"
+#include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast {
 namespace {
@@ -22,7 +22,7 @@ class NodeRestartTest : public ::testing::Test {
     directory_ = "/tmp/holdfast-cliXXXXXX";
     EXPECT_NE(mkdtemp(directory_.data()), nullptr);
     settings_.socket = directory_ + "/admin.sock";
-    auto service = node::AdminService::Start(settings_, backend_);
+    auto service = node::AdminService::Start(settings_, {&backend_});
     EXPECT_TRUE(service.ok()) << Message(service.status());
     service_ = *std::move(service);
     setenv("PATH", (directory_ + ":/usr/bin:/bin").c_str(), 1);
@@ -65,7 +65,7 @@ class NodeRestartTest : public ::testing::Test {
 
   std::string directory_;
   node::AdminSettings settings_;
-  testing::FakeAdminBackend backend_;
+  testing::FakeAdmin backend_;
   std::unique_ptr<node::AdminService> service_;
   std::string out_;
   std::string err_;

@@ -17,7 +17,6 @@
 
 namespace holdfast::node {
 
-inline constexpr uint32_t kAccountsLevel = 4;
 inline constexpr std::string_view kUsedCodeKind = "account-code";
 // Precedes a name in the audit log and in AuthThrottle.
 inline constexpr std::string_view kWebActorPrefix = "web:";

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "node/admin/accounts/account.h"
 #include "node/admin/core/access_rules.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/replication/records/peer_keys.h"
@@ -64,16 +64,22 @@ void ShowAccount(const Account& account, admin::Account* shown) {
   }
 }
 
-class AccountService final : public admin::Accounts::Service {
+class AccountService final : public AdminMethods<admin::Accounts> {
  public:
-  explicit AccountService(AccountServiceParts parts) : parts_(std::move(parts)) {}
+  explicit AccountService(AccountServiceParts parts)
+      : AdminMethods(&parts.level), parts_(std::move(parts)) {}
 
-  grpc::Status AccountAdd(grpc::ServerContext* context, const admin::AccountAddRequest* request,
-                          admin::AccountAddResponse* response) override {
-    return Answer(Add(CallOf(*context), *request, response), response);
-  }
-  grpc::Status AccountList(grpc::ServerContext*, const admin::AccountListRequest*,
-                           admin::AccountListResponse* response) override {
+  HOLDFAST_ADMIN_METHOD(AccountAdd, Add);
+  HOLDFAST_ADMIN_METHOD(AccountList, List);
+  HOLDFAST_ADMIN_METHOD(AccountChange, Change);
+  HOLDFAST_ADMIN_METHOD(AccountReset, Reset);
+  HOLDFAST_ADMIN_METHOD(AccountRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(AccountTokenAdd, AddToken);
+  HOLDFAST_ADMIN_METHOD(AccountTokenRemove, RemoveToken);
+
+ private:
+  absl::Status List(const AdminCall&, const admin::AccountListRequest&,
+                    admin::AccountListResponse* response) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     for (const RecordRow& row : records->All(kAccountKind)) {
       Account account = AccountOf(row);
@@ -81,40 +87,12 @@ class AccountService final : public admin::Accounts::Service {
       ShowAccount(account, response->add_accounts());
     }
     response->set_totp_required(parts_.requires_totp());
-    return Answer(absl::OkStatus(), response);
-  }
-  grpc::Status AccountChange(grpc::ServerContext* context,
-                             const admin::AccountChangeRequest* request,
-                             admin::AccountChangeResponse*) override {
-    return ToGrpc(Change(CallOf(*context), *request));
-  }
-  grpc::Status AccountReset(grpc::ServerContext* context, const admin::AccountResetRequest* request,
-                            admin::AccountResetResponse* response) override {
-    return Answer(Reset(CallOf(*context), *request, response), response);
-  }
-  grpc::Status AccountRemove(grpc::ServerContext* context,
-                             const admin::AccountRemoveRequest* request,
-                             admin::AccountRemoveResponse*) override {
-    return ToGrpc(Remove(CallOf(*context), *request));
-  }
-  grpc::Status AccountTokenAdd(grpc::ServerContext* context,
-                               const admin::AccountTokenAddRequest* request,
-                               admin::AccountTokenAddResponse* response) override {
-    return Answer(AddToken(CallOf(*context), *request, response), response);
-  }
-  grpc::Status AccountTokenRemove(grpc::ServerContext* context,
-                                  const admin::AccountTokenRemoveRequest* request,
-                                  admin::AccountTokenRemoveResponse*) override {
-    return ToGrpc(RemoveToken(CallOf(*context), *request));
+    return absl::OkStatus();
   }
 
- private:
   // `detail` follows the account's name in the audit log.
-  absl::Status Save(const AdminCall& call, const Account& account, const char* verb,
-                    const std::string& reason, const std::string& detail) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(reason, /*required=*/false));
-    return SaveAccount(parts_.records, account,
-                       {call.Audited(), verb, reason, account.name + detail}, call.deadline);
+  absl::Status Save(const AdminCall& call, const Account& account, const std::string& detail) {
+    return SaveAccount(parts_.records, account, NoteOf(call, account.name + detail), call.deadline);
   }
 
   admin::ConsoleLink Invite(Account* account) const {
@@ -132,7 +110,6 @@ class AccountService final : public admin::Accounts::Service {
 
   absl::Status Add(const AdminCall& call, const admin::AccountAddRequest& request,
                    admin::AccountAddResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kAccountsLevel));
     Account account;
     account.name = AccountName(request.name());
     if (account.name.empty()) {
@@ -157,17 +134,17 @@ class AccountService final : public admin::Accounts::Service {
     account.open.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
     account.EndSessions();
     if (!request.no_password()) *response->mutable_invitation() = Invite(&account);
-    return Save(call, account, "admin add", request.reason(),
-                format(" as {}", RoleName(request.role())));
+    return Save(call, account, format(" as {}", RoleName(request.role())));
   }
 
-  absl::Status Change(const AdminCall& call, const admin::AccountChangeRequest& request) {
+  absl::Status Change(const AdminCall& call, const admin::AccountChangeRequest& request,
+                      admin::AccountChangeResponse*) {
     HOLDFAST_RETURN_IF_ERROR(CheckAccountRole(request.role()));
     HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.records, request.name()));
     const std::string detail =
         format(" from {} to {}", RoleName(account.role()), RoleName(request.role()));
     account.open.set_role(request.role());
-    return Save(call, account, "admin change", request.reason(), detail);
+    return Save(call, account, detail);
   }
 
   absl::Status Reset(const AdminCall& call, const admin::AccountResetRequest& request,
@@ -179,11 +156,11 @@ class AccountService final : public admin::Accounts::Service {
     account.open.clear_tokens();
     account.EndSessions();
     *response->mutable_invitation() = Invite(&account);
-    return Save(call, account, "admin reset", request.reason(), "");
+    return Save(call, account, "");
   }
 
-  absl::Status Remove(const AdminCall& call, const admin::AccountRemoveRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Remove(const AdminCall& call, const admin::AccountRemoveRequest& request,
+                      admin::AccountRemoveResponse*) {
     HOLDFAST_ASSIGN_OR_RETURN(const Account account,
                               FindAccount(*parts_.records.Current(), request.name()));
     std::vector<RecordEdit> edits;
@@ -192,8 +169,7 @@ class AccountService final : public admin::Accounts::Service {
       edit.remove = true;
       if (edit.expected_version != 0) edits.push_back(std::move(edit));
     }
-    return parts_.records.Change(
-        edits, {call.Audited(), "admin remove", request.reason(), account.name}, call.deadline);
+    return parts_.records.Change(edits, NoteOf(call, account.name), call.deadline);
   }
 
   absl::Status AddToken(const AdminCall& call, const admin::AccountTokenAddRequest& request,
@@ -226,10 +202,11 @@ class AccountService final : public admin::Accounts::Service {
     token.set_comment(comment);
     token.set_added_us(absl::ToUnixMicros(now));
     token.set_expires_us(absl::ToUnixMicros(expires));
-    return Save(call, account, "admin token", request.reason(), format(" {}", token.id()));
+    return Save(call, account, format(" {}", token.id()));
   }
 
-  absl::Status RemoveToken(const AdminCall& call, const admin::AccountTokenRemoveRequest& request) {
+  absl::Status RemoveToken(const AdminCall& call, const admin::AccountTokenRemoveRequest& request,
+                           admin::AccountTokenRemoveResponse*) {
     HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.records, request.name()));
     auto& tokens = *account.open.mutable_tokens();
     const auto found = std::find_if(tokens.begin(), tokens.end(), [&request](const auto& one) {
@@ -242,8 +219,7 @@ class AccountService final : public admin::Accounts::Service {
                         account.name);
     }
     tokens.erase(found);
-    return Save(call, account, "admin token", request.reason(),
-                format(" --revoke {}", request.id()));
+    return Save(call, account, format(" --revoke {}", request.id()));
   }
 
   const AccountServiceParts parts_;

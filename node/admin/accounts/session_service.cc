@@ -9,7 +9,7 @@
 #include "node/admin/accounts/password_login.h"
 #include "node/admin/accounts/totp.h"
 #include "node/admin/core/access_rules.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/inbound/api/form.h"
 #include "node/security/auth/password.h"
 #include "proto/accounts.grpc.pb.h"
@@ -27,58 +27,30 @@ AuthThrottle::Try ClientOf(const WebRequest& request) {
   return {request.client.value_or(request.peer), /*unnamed=*/!request.client, "", 0};
 }
 
-class SessionService final : public admin::Sessions::Service {
+class SessionService final : public AdminMethods<admin::Sessions> {
  public:
   explicit SessionService(SessionServiceParts parts)
       : parts_(std::move(parts)),
         sessions_(*parts_.sessions),
         passwords_({parts_.records, parts_.throttle, parts_.clock}) {}
 
-  grpc::Status SessionLink(grpc::ServerContext* context, const admin::SessionLinkRequest* request,
-                           admin::SessionLinkResponse* response) override {
-    return Answer(Link(*context, *request, response), response);
-  }
-  grpc::Status SessionShow(grpc::ServerContext* context, const admin::SessionShowRequest*,
-                           admin::SessionShowResponse* response) override {
-    return OverHttp(*context, response, [&](WebCall& web) { return Show(web, response); });
-  }
-  grpc::Status SessionLogin(grpc::ServerContext* context, const admin::SessionLoginRequest* request,
-                            admin::SessionLoginResponse* response) override {
-    return ForLogin(*context, response, [&](WebCall& web) {
-      return request->link_token().empty() ? Login(web, *request, response)
-                                           : LoginWithLink(web, request->link_token(), response);
-    });
-  }
-  grpc::Status SessionLogout(grpc::ServerContext* context, const admin::SessionLogoutRequest*,
-                             admin::SessionLogoutResponse* response) override {
-    return OverHttp(*context, response, [&](WebCall& web) { return Logout(web, response); });
-  }
-  grpc::Status InvitationShow(grpc::ServerContext* context,
-                              const admin::InvitationShowRequest* request,
-                              admin::InvitationShowResponse* response) override {
-    return ForLogin(*context, response, [&](WebCall&) { return Describe(*request, response); });
-  }
-  grpc::Status InvitationAccept(grpc::ServerContext* context,
-                                const admin::InvitationAcceptRequest* request,
-                                admin::InvitationAcceptResponse* response) override {
-    return ForLogin(*context, response,
-                    [&](WebCall& web) { return Accept(web, *request, response); });
-  }
+  HOLDFAST_ADMIN_METHOD(SessionLink, Link);
+  HOLDFAST_ADMIN_METHOD(SessionShow, Show);
+  HOLDFAST_ADMIN_METHOD(SessionLogin, Login);
+  HOLDFAST_ADMIN_METHOD(SessionLogout, Logout);
+  HOLDFAST_ADMIN_METHOD(InvitationShow, Describe);
+  HOLDFAST_ADMIN_METHOD(InvitationAccept, Accept);
 
  private:
-  static grpc::Status OverHttp(const grpc::ServerContext& context,
-                               google::protobuf::Message* response,
-                               const std::function<absl::Status(WebCall&)>& serve) {
-    if (context.IsCancelled()) return grpc::Status::CANCELLED;
-    if (const std::shared_ptr<WebCall> web = WebCallOf(context))
-      return Answer(serve(*web), response);
-    return ToGrpc(absl::FailedPreconditionError("this method is served only over HTTP"));
+  static absl::StatusOr<std::shared_ptr<WebCall>> OverHttp(const AdminCall& call) {
+    if (call.context->IsCancelled()) return absl::CancelledError("");
+    if (std::shared_ptr<WebCall> web = WebCallOf(*call.context)) return web;
+    return absl::FailedPreconditionError("this method is served only over HTTP");
   }
 
-  grpc::Status ForLogin(const grpc::ServerContext& context, google::protobuf::Message* response,
-                        const std::function<absl::Status(WebCall&)>& serve) const {
-    const absl::Status member = sessions_.CheckMember();
-    return member.ok() ? OverHttp(context, response, serve) : ToGrpc(member);
+  absl::StatusOr<std::shared_ptr<WebCall>> ForLogin(const AdminCall& call) const {
+    HOLDFAST_RETURN_IF_ERROR(sessions_.CheckMember());
+    return OverHttp(call);
   }
 
   absl::StatusOr<ByteBudget::Reservation> TakeLoginSlot() {
@@ -107,15 +79,14 @@ class SessionService final : public admin::Sessions::Service {
     };
   }
 
-  absl::Status Link(const grpc::ServerContext& context, const admin::SessionLinkRequest& request,
+  absl::Status Link(const AdminCall& call, const admin::SessionLinkRequest& request,
                     admin::SessionLinkResponse* response) {
-    const AdminCall call = CallOf(context);
     ConsoleAddresses addresses = parts_.addresses;
     if (request.local()) addresses.console_url.clear();
     response->set_name(call.actor.substr(call.actor.find(':') + 1));
     response->set_role(call.role == admin::MEMBER ? admin::OPERATOR : call.role);
     const std::string token =
-        sessions_.NewLink(response->name(), response->role(), AdmissionOf(context));
+        sessions_.NewLink(response->name(), response->role(), AdmissionOf(*call.context));
     *response->mutable_link() =
         MakeConsoleLink(addresses, "login", token, parts_.clock.Now() + kLoginLinkLifetime);
     if (response->link().url().empty()) {
@@ -128,8 +99,10 @@ class SessionService final : public admin::Sessions::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Show(const WebCall& web, admin::SessionShowResponse* response) {
-    const absl::StatusOr<admin::ConsoleSession> session = sessions_.Identify(web.request());
+  absl::Status Show(const AdminCall& call, const admin::SessionShowRequest&,
+                    admin::SessionShowResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto web, OverHttp(call));
+    const absl::StatusOr<admin::ConsoleSession> session = sessions_.Identify(web->request());
     if (session.ok()) {
       *response->mutable_session() = *session;
     } else if (!absl::IsNotFound(session.status())) {
@@ -150,35 +123,40 @@ class SessionService final : public admin::Sessions::Service {
     return session.status();
   }
 
-  absl::Status Login(WebCall& web, const admin::SessionLoginRequest& request,
+  absl::Status Login(const AdminCall& call, const admin::SessionLoginRequest& request,
                      admin::SessionLoginResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto web, ForLogin(call));
+    if (!request.link_token().empty()) return LoginWithLink(*web, request.link_token(), response);
     HOLDFAST_ASSIGN_OR_RETURN(const auto slot, TakeLoginSlot());
-    HOLDFAST_ASSIGN_OR_RETURN(Account account, passwords_.Check(request, ClientOf(web.request())));
+    HOLDFAST_ASSIGN_OR_RETURN(Account account, passwords_.Check(request, ClientOf(web->request())));
     if (request.change_credentials() || (!account.open.has_totp() && sessions_.requires_totp())) {
       response->set_invitation_token(account.Invite(parts_.clock.Now() + kOwnInvitationLifetime));
       return Annotate(SaveAccount(parts_.records, account, UpkeepNote(account), WriteDeadline()),
                       "cannot set a password or TOTP secret now");
     }
-    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, web));
-    LogLogin(web, response->session(), account.open.has_totp() ? "password+totp" : "password");
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, *web));
+    LogLogin(*web, response->session(), account.open.has_totp() ? "password+totp" : "password");
     return absl::OkStatus();
   }
 
-  absl::Status Logout(WebCall& web, admin::SessionLogoutResponse* response) {
-    if (const absl::Status ended = sessions_.End(web, WriteDeadline()); !ended.ok()) {
+  absl::Status Logout(const AdminCall& call, const admin::SessionLogoutRequest&,
+                      admin::SessionLogoutResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto web, OverHttp(call));
+    if (const absl::Status ended = sessions_.End(*web, WriteDeadline()); !ended.ok()) {
       response->set_warning(
           format("only this browser's cookie was cleared, and the account's sessions may stay "
                  "valid until they expire: {}",
                  Message(ended)));
     }
-    if (const std::optional<WebCaller>& caller = web.caller()) {
+    if (const std::optional<WebCaller>& caller = web->caller()) {
       Log(LogLevel::kInfo, "console_logout", {{"actor", caller->actor}});
     }
     return absl::OkStatus();
   }
 
-  absl::Status Describe(const admin::InvitationShowRequest& request,
+  absl::Status Describe(const AdminCall& call, const admin::InvitationShowRequest& request,
                         admin::InvitationShowResponse* response) const {
+    HOLDFAST_RETURN_IF_ERROR(ForLogin(call).status());
     HOLDFAST_ASSIGN_OR_RETURN(const Account account, passwords_.Invited(request.token()));
     response->set_name(account.name);
     response->set_role(account.role());
@@ -193,15 +171,16 @@ class SessionService final : public admin::Sessions::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Accept(WebCall& web, const admin::InvitationAcceptRequest& request,
+  absl::Status Accept(const AdminCall& call, const admin::InvitationAcceptRequest& request,
                       admin::InvitationAcceptResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const auto web, ForLogin(call));
     HOLDFAST_ASSIGN_OR_RETURN(const auto slot, TakeLoginSlot());
     // The deadline also covers the hashing.
     HOLDFAST_ASSIGN_OR_RETURN(
         const Account account,
         passwords_.Accept(request, sessions_.requires_totp(), WriteDeadline() + absl::Seconds(10)));
-    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, web));
-    LogLogin(web, response->session(), "invitation");
+    HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_session(), sessions_.Begin(account, *web));
+    LogLogin(*web, response->session(), "invitation");
     return absl::OkStatus();
   }
 

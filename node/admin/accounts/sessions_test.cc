@@ -19,7 +19,7 @@ constexpr const char* kProxySecret = "the proxy's own secret";
 class ConsoleSessionsTest : public ::testing::Test {
  protected:
   ConsoleSessionsTest() {
-    level_.Agree(kAccountsLevel);
+    level_.Agree(kBuildLevels.max);
     anna_.name = "anna";
     anna_.open.set_role(admin::HELPDESK);
     anna_.EndSessions();
@@ -76,7 +76,7 @@ class ConsoleSessionsTest : public ::testing::Test {
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   RecordHolder records_;
   ApplyingGroups groups_{records_};
-  FeatureLevel level_{LevelRange{1, kAccountsLevel}, [](const absl::Status&) {}};
+  FeatureLevel level_{kBuildLevels, [](const absl::Status&) {}};
   SecretKeys keys_{FileWith("key", std::string(64, '7')), clock_};
   RecordStore store_{{records_, keys_, groups_, level_, clock_, [] { return absl::OkStatus(); }}};
   AuthThrottle throttle_;

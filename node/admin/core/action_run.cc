@@ -65,24 +65,6 @@ std::string ActionRun::Detail(const std::string& choice, uint64_t unsure) const 
                 unsure == 0 ? "" : format(", and up to {} more", CountOf(unsure, "message")));
 }
 
-std::string_view NameOf(QueueAction action) {
-  switch (action) {
-    case QueueAction::kRetry:
-      return "retry";
-    case QueueAction::kHold:
-      return "hold";
-    case QueueAction::kRelease:
-      return "release";
-    case QueueAction::kRemove:
-      return "remove";
-    case QueueAction::kBounce:
-      return "bounce";
-    case QueueAction::kReroute:
-      return "reroute";
-  }
-  return "";
-}
-
 std::string ChoiceText(const admin::QueueActionRequest& request) {
   std::string text;
   const auto add = [&text](std::string_view option, const std::string& value) {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/admin/core/admin_backend.h"
+#include "proto/admin.pb.h"
 
 namespace holdfast::node {
 
@@ -27,8 +27,6 @@ struct ActionRun {
   std::string Detail(const std::string& choice, uint64_t unsure) const;
 };
 
-// "hold", "remove".
-std::string_view NameOf(QueueAction action);
 // The selection as command line options: "--sender a@b.test --older-than 3600s".
 std::string ChoiceText(const admin::QueueActionRequest& request);
 

@@ -1,16 +1,19 @@
 #include "node/admin/core/admin_call.h"
 
+#include <grpcpp/grpcpp.h>
+
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_socket_listener.h"
 #include "node/admin/core/admin_tcp.h"
-#include "node/admin/core/utf8_sanitizer.h"
 #include "node/admin/core/web_call.h"
 #include "node/common/guarded_clock.h"
+#include "node/replication/records/record_store.h"
 
 namespace holdfast::node {
 namespace {
@@ -51,20 +54,6 @@ grpc::StatusCode GrpcCode(absl::StatusCode code) {
   }
 }
 
-}  // namespace
-
-grpc::Status ToGrpc(const absl::Status& status) {
-  if (status.ok()) return grpc::Status::OK;
-  return grpc::Status(GrpcCode(status.code()), std::string(Message(status)));
-}
-
-grpc::Status Answer(const absl::Status& status, google::protobuf::Message* response) {
-  SanitizeStrings(response);
-  return ToGrpc(status);
-}
-
-namespace {
-
 std::string_view View(const grpc::string_ref& text) { return {text.data(), text.size()}; }
 
 // Over TCP, the certificate identifies the caller. On the Unix socket the caller states a name,
@@ -83,7 +72,19 @@ std::string ActorOf(const grpc::ServerContext& context) {
          CleanActor(said == context.client_metadata().end() ? "unnamed" : View(said->second));
 }
 
+admin::AccessRole CallerRoleOf(const grpc::ServerContext& context) {
+  if (const std::shared_ptr<WebCall> web = WebCallOf(context)) {
+    return web->caller().value_or(WebCaller()).role;
+  }
+  const auto auth = context.auth_context();
+  return auth != nullptr && auth->IsPeerAuthenticated() ? RoleOf(CallerOf(*auth)) : admin::MEMBER;
+}
+
 }  // namespace
+
+ChangeNote NoteOf(const AdminCall& call, std::string detail) {
+  return {call.Audited(), call.action, call.reason, std::move(detail)};
+}
 
 absl::Duration TimeLeft(const grpc::ServerContextBase& context) {
   const auto deadline = context.deadline();
@@ -96,18 +97,16 @@ AdminCall CallOf(const grpc::ServerContext& context) {
   AdminCall call;
   call.actor = ActorOf(context);
   call.uid = UserOfPeer(context.peer());
-  call.role = RoleOf(context);
+  call.role = CallerRoleOf(context);
+  call.context = &context;
   call.deadline = ProcessClock().Now();
   if (!context.IsCancelled()) call.deadline += TimeLeft(context);
   return call;
 }
 
-admin::AccessRole RoleOf(const grpc::ServerContext& context) {
-  if (const std::shared_ptr<WebCall> web = WebCallOf(context)) {
-    return web->caller().value_or(WebCaller()).role;
-  }
-  const auto auth = context.auth_context();
-  return auth != nullptr && auth->IsPeerAuthenticated() ? RoleOf(CallerOf(*auth)) : admin::MEMBER;
+grpc::Status ToGrpc(const absl::Status& status) {
+  if (status.ok()) return grpc::Status::OK;
+  return grpc::Status(GrpcCode(status.code()), std::string(Message(status)));
 }
 
 }  // namespace holdfast::node

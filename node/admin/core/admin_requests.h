@@ -10,13 +10,16 @@
 #include <string>
 #include <string_view>
 
-#include "node/admin/core/admin_backend.h"
+#include "proto/admin.pb.h"
 
 namespace holdfast::node {
 
 inline constexpr int kQueueIdsPerCallMax = 1000;
 inline constexpr uint32_t kQueuePageMax = 1000;
 inline constexpr size_t kReasonBytesMax = 500;
+
+// What an operator can do to queued messages.
+enum class QueueAction { kRetry, kHold, kRelease, kRemove, kBounce, kReroute };
 
 // 16 characters of Crockford's base32, made upper case.
 absl::Status CheckQueueId(std::string* queue_id);

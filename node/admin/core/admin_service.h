@@ -1,12 +1,10 @@
 // node/admin/core/admin_service.h
 // AdminService listens for the command line: gRPC over the Unix socket admin.sock (mode 0600) and,
-// when configured, over TCP with client certificates. Beside holdfast.admin.Admin it answers
+// when configured, over TCP with client certificates. Besides the given services, it answers
 // grpc.health.v1 and server reflection.
-// It checks what can be checked without knowing the queue, names the caller, bounds the time, and
-// hands the rest to AdminBackend.
 //
 // Threads:  Start() and Stop() from one thread. Calls run on gRPC's threads (call_limits.h).
-// Lifetime: `backend`, `others` and `records` outlive it.
+// Lifetime: the services outlive it.
 // Limits:   settings.message_bytes_max a message, and a call's time as in admin_call.h.
 // Errors:   Start() says what is wrong with which address.
 #pragma once
@@ -18,7 +16,6 @@
 #include <memory>
 #include <vector>
 
-#include "node/admin/core/admin_backend.h"
 #include "node/admin/core/admin_tcp.h"
 #include "node/config/settings.h"
 
@@ -33,10 +30,9 @@ class AdminService {
  public:
   // Binds and begins to answer. Start it behind the lock on the data directory, for a socket left
   // there by a node that died is replaced, and as the user that will run, for the socket is open to
-  // that user alone. `others`: further services there. `authorize` checks calls over TCP; by
-  // default, only for the role.
+  // that user alone. `authorize` checks calls over TCP; by default, only for the role.
   static absl::StatusOr<std::unique_ptr<AdminService>> Start(
-      const AdminSettings& settings, AdminBackend& backend, std::vector<grpc::Service*> others = {},
+      const AdminSettings& settings, const std::vector<grpc::Service*>& services,
       const CallAuthorizer& authorize = nullptr);
   ~AdminService();  // Stop().
 

@@ -15,14 +15,16 @@
 #include <vector>
 
 #include "base/status.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
+#include "node/replication/control/feature_level.h"
 #include "proto/admin.grpc.pb.h"
-#include "tests/testing/admin/fake_admin_backend.h"
+#include "proto/maintenance.grpc.pb.h"
+#include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast::node {
 namespace {
 
-using testing::FakeAdminBackend;
+using testing::FakeAdmin;
 
 constexpr char kServiceId[] = "01J9ABCDEFGHJKMN";
 
@@ -42,7 +44,7 @@ class AdminServiceTest : public ::testing::Test {
   }
 
   void Start() {
-    auto service = AdminService::Start(settings_, backend_);
+    auto service = AdminService::Start(settings_, {&backend_});
     ASSERT_TRUE(service.ok()) << Message(service.status());
     service_ = *std::move(service);
   }
@@ -60,7 +62,7 @@ class AdminServiceTest : public ::testing::Test {
 
   std::string directory_;
   AdminSettings settings_;
-  FakeAdminBackend backend_;
+  FakeAdmin backend_;
   std::unique_ptr<AdminService> service_;
 };
 
@@ -118,16 +120,6 @@ TEST_F(AdminServiceTest, StopsReadingARequestThatIsFarTooLarge) {
   EXPECT_TRUE(Client()->Status(Context().get(), {}, &response).ok());
 }
 
-TEST_F(AdminServiceTest, RefusesABadRequestBeforeTheBackendSeesIt) {
-  Start();
-  admin::QueueActionRequest request;
-  admin::QueueActionResponse response;
-  const grpc::Status status = Client()->QueueRemove(Context().get(), request, &response);
-  EXPECT_EQ(status.error_code(), grpc::StatusCode::INVALID_ARGUMENT);
-  EXPECT_EQ(status.error_message(), "give queue ids, or a filter with at least one condition");
-  EXPECT_TRUE(backend_.calls().empty());
-}
-
 TEST_F(AdminServiceTest, BytesOfOthersDoNotKeepAnAnswerFromBeingRead) {
   backend_.AddMessage("01J9ABCDEFGHJKMP", "b\xFC@a.example", "b@b.example", admin::DEFERRED);
   Start();
@@ -157,7 +149,41 @@ TEST_F(AdminServiceTest, TheLevelIsRaisedForAReasonOnly) {
   EXPECT_EQ(backend_.calls()[0].verb, "cluster raise-level 3 all nodes are new");
 }
 
-TEST_F(AdminServiceTest, EachVerbReachesTheBackend) {
+// CertificateRevoke declares level 3, an optional reason and an audit action.
+class EchoingRevocations final : public AdminMethods<admin::Revocations> {
+ public:
+  explicit EchoingRevocations(const FeatureLevel* level) : AdminMethods(level) {}
+
+  HOLDFAST_ADMIN_METHOD(CertificateRevoke, Echo);
+
+ private:
+  static absl::Status Echo(const AdminCall& call, const admin::CertificateRevokeRequest&,
+                           admin::RevocationListResponse*) {
+    return absl::AbortedError(call.action + ": " + call.reason);
+  }
+};
+
+TEST_F(AdminServiceTest, TheDeclaredLevelAndTheReasonAreCheckedBeforeTheHandlerRuns) {
+  FeatureLevel level(kBuildLevels, nullptr);
+  EchoingRevocations revocations(&level);
+  const auto service = AdminService::Start(settings_, {&revocations}).value();
+  const auto revoke = [&](const std::string& reason) {
+    admin::CertificateRevokeRequest request;
+    request.set_reason(reason);
+    admin::RevocationListResponse response;
+    return admin::Revocations::NewStub(service->InProcessChannel())
+        ->CertificateRevoke(Context().get(), request, &response)
+        .error_message();
+  };
+  level.Agree(2);
+  EXPECT_EQ(revoke("lost"), "needs feature level 3: holdfast cluster raise-level");
+  level.Agree(3);
+  EXPECT_EQ(revoke("a\nb"), "a reason must be printable text");
+  EXPECT_EQ(revoke(""), "cert revoke: ");
+  EXPECT_EQ(revoke("lost"), "cert revoke: lost");
+}
+
+TEST_F(AdminServiceTest, AHandlerGetsTheDeclaredAuditActionAndTheReason) {
   Start();
   const auto client = Client();
   admin::QueueActionRequest request;
@@ -173,11 +199,12 @@ TEST_F(AdminServiceTest, EachVerbReachesTheBackend) {
   ASSERT_EQ(response.refused_size(), 1);
   std::vector<std::string> verbs;
   for (const auto& call : backend_.calls()) verbs.push_back(call.verb + ":" + call.reason);
-  EXPECT_EQ(verbs, (std::vector<std::string>{"retry:test", "hold:test", "release:test",
-                                             "bounce:test", "remove:test"}));
+  EXPECT_EQ(verbs,
+            (std::vector<std::string>{"queue retry:test", "queue hold:test", "queue release:test",
+                                      "queue bounce:test", "queue remove:test"}));
 }
 
-TEST_F(AdminServiceTest, PassesOnWhatTheBackendSays) {
+TEST_F(AdminServiceTest, PassesOnTheStatusOfAHandler) {
   Start();
   const std::pair<absl::StatusCode, grpc::StatusCode> codes[] = {
       {absl::StatusCode::kNotFound, grpc::StatusCode::NOT_FOUND},
@@ -222,7 +249,7 @@ TEST_F(AdminServiceTest, ReplacesTheSocketOfANodeThatDied) {
 
 TEST_F(AdminServiceTest, SaysWhichAddressCannotBeHad) {
   settings_.socket = directory_ + "/none/admin.sock";
-  const auto service = AdminService::Start(settings_, backend_);
+  const auto service = AdminService::Start(settings_, {&backend_});
   EXPECT_EQ(Message(service.status()), "cannot listen on the admin socket " + directory_ +
                                            "/none/admin.sock: No such file or directory");
 }
@@ -346,7 +373,7 @@ TEST_F(AdminTcpTest, AnswersOnlyCallersWithACertificateOfOurAuthority) {
 TEST_F(AdminTcpTest, SaysWhichFileIsMissing) {
   MakeCertificates();
   settings_.tcp->tls.key_file = Path("none.key");
-  const auto service = AdminService::Start(settings_, backend_);
+  const auto service = AdminService::Start(settings_, {&backend_});
   EXPECT_EQ(Message(service.status()),
             Path("none.key") + " cannot be read: No such file or directory");
 }

@@ -13,7 +13,7 @@
 #include "node/admin/core/web_call.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/history.grpc.pb.h"
-#include "tests/testing/admin/fake_admin_backend.h"
+#include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast::node {
 namespace {
@@ -30,7 +30,8 @@ class BlockedHistory final : public admin::History::Service {
   // Reports its caller as an error.
   grpc::Status Events(grpc::ServerContext* context, const admin::EventsRequest*,
                       grpc::ServerWriter<admin::MailEvent>*) override {
-    return {grpc::StatusCode::ABORTED, CallOf(*context).actor + " " + RoleName(RoleOf(*context))};
+    const AdminCall call = CallOf(*context);
+    return {grpc::StatusCode::ABORTED, call.actor + " " + RoleName(call.role)};
   }
 
   std::atomic<int> entered{0};
@@ -45,7 +46,7 @@ class CallLimitsTest : public ::testing::Test {
     AdminSettings settings;
     settings.socket = format("/tmp/holdfast-limits-{}.sock", getpid());
     settings.threads_max = 2;
-    service_ = AdminService::Start(settings, backend_, {&history_}).value();
+    service_ = AdminService::Start(settings, {&backend_, &history_}).value();
     channel_ = grpc::CreateChannel("unix:" + settings.socket, grpc::InsecureChannelCredentials());
   }
 
@@ -61,7 +62,7 @@ class CallLimitsTest : public ::testing::Test {
     return admin::History::NewStub(channel_)->Events(&context, {})->Finish().error_message();
   }
 
-  testing::FakeAdminBackend backend_;
+  testing::FakeAdmin backend_;
   BlockedHistory history_;
   std::unique_ptr<AdminService> service_;
   std::shared_ptr<grpc::Channel> channel_;

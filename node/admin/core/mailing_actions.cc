@@ -1,7 +1,6 @@
 #include "node/admin/core/mailing_actions.h"
 
 #include "base/text.h"
-#include "node/admin/core/action_run.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/core/queue_selection.h"
 #include "node/bulk/expansion/user_mailings.h"
@@ -37,7 +36,7 @@ absl::Status ActOnSelectedMailings(Groups& groups, uint32_t queue_groups, const 
   for (const queue::MailingStatus& one : changed) response->add_mailings(one.definition.id());
   if (changed.empty() || wanted.dry_run) return absl::OkStatus();
   const AuditNote note{
-      call.Audited(), format("queue {}", NameOf(action)), request.reason(),
+      call.Audited(), call.action, request.reason(),
       format("--user {}: mailings {}", wanted.user, fmt::join(response->mailings(), " "))
           .substr(0, 500),
       clock.Now()};

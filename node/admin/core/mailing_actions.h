@@ -7,7 +7,8 @@
 #include <cstdint>
 
 #include "base/clock.h"
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_requests.h"
 
 namespace holdfast::node {
 

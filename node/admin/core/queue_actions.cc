@@ -1,4 +1,4 @@
-// The part of NodeBackend that changes queued mail.
+// The part of QueueHandlers that changes queued mail.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -13,7 +13,7 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/core/mailing_actions.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/admin/core/queue_position.h"
 #include "node/admin/core/queue_selection.h"
 #include "node/outbound/bounce/backscatter.h"
@@ -93,10 +93,10 @@ std::vector<std::span<const FoundMessage>> SplitIntoCommands(std::span<const Fou
 
 }  // namespace
 
-absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
-                                         const admin::QueueActionRequest& request,
-                                         QueueAction action, std::vector<FoundMessage>* chosen,
-                                         admin::QueueActionResponse* response) const {
+absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
+                                           const admin::QueueActionRequest& request,
+                                           QueueAction action, std::vector<FoundMessage>* chosen,
+                                           admin::QueueActionResponse* response) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.cursor()));
   const queue::QueueFilter filter = FilterOf(request.filter());
   const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
@@ -113,7 +113,7 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
       ++position.group;
       continue;
     }
-    const AttemptMakers makers = Makers();  // After the wait, which may span an election.
+    const AttemptMakers makers = parts_.Makers();  // After the wait, which may span an election.
     const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(group);
     HOLDFAST_ASSIGN_OR_RETURN(
         queue::QueuePage page,
@@ -138,9 +138,9 @@ absl::Status NodeBackend::ChooseByFilter(const AdminCall& call,
   return absl::OkStatus();
 }
 
-command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCall& call,
-                                      const std::string& reason,
-                                      std::vector<raft::Body>* bodies) const {
+command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const AdminCall& call,
+                                        const std::string& reason,
+                                        std::vector<raft::Body>* bodies) const {
   const absl::Time now = parts_.clock.Now();
   command::Bounce bounce;
   bounce.set_queue_id(message.view.queue_id.ToString());
@@ -180,10 +180,10 @@ command::Bounce NodeBackend::BounceOf(const FoundMessage& message, const AdminCa
   return bounce;
 }
 
-std::string NodeBackend::ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
-                                       const AdminCall& call,
-                                       const admin::QueueActionRequest& request,
-                                       std::vector<raft::Body>* bodies) const {
+std::string QueueHandlers::ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
+                                         const AdminCall& call,
+                                         const admin::QueueActionRequest& request,
+                                         std::vector<raft::Body>* bodies) const {
   const std::string& reason = request.reason();
   const FoundMessage& message = messages.front();
   const absl::Time now = parts_.clock.Now();
@@ -227,10 +227,9 @@ std::string NodeBackend::ActionCommand(QueueAction action, std::span<const Found
   return *std::move(bytes);
 }
 
-absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
-                                   const admin::QueueActionRequest& asked,
-                                   admin::QueueActionResponse* response) {
-  admin::QueueActionRequest request = asked;
+absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest request,
+                                admin::QueueActionResponse* response, QueueAction action) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckQueueAction(action, &request));
   ActionRun run = ActionRun::Take(request.mutable_cursor());
   if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   // First, so that the mailings add no messages behind the scan. The scan reports late groups.
@@ -249,7 +248,7 @@ absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   const bool changes = std::any_of(chosen.begin(), chosen.end(),
                                    [action](const auto& one) { return Changes(action, one.view); });
-  AuditNote note{call.Audited(), format("queue {}", NameOf(action)), request.reason(), "", {}};
+  AuditNote note{call.Audited(), call.action, request.reason(), "", {}};
   if (changes && parts_.cluster.feature_level() >= kAuditNotesLevel) {
     if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
     note.begun = absl::FromUnixMicros(run.begun_us);
@@ -287,10 +286,10 @@ absl::Status NodeBackend::QueueAct(const AdminCall& call, QueueAction action,
   return unknown;
 }
 
-absl::Status NodeBackend::Choose(const AdminCall& call, QueueAction action,
-                                 const admin::QueueActionRequest& request,
-                                 std::vector<FoundMessage>* chosen,
-                                 admin::QueueActionResponse* response) const {
+absl::Status QueueHandlers::Choose(const AdminCall& call, QueueAction action,
+                                   const admin::QueueActionRequest& request,
+                                   std::vector<FoundMessage>* chosen,
+                                   admin::QueueActionResponse* response) const {
   if (request.queue_ids().empty()) return ChooseByFilter(call, request, action, chosen, response);
   std::optional<std::vector<LateGroup>> late;
   for (const std::string& id : request.queue_ids()) {
@@ -309,16 +308,16 @@ absl::Status NodeBackend::Choose(const AdminCall& call, QueueAction action,
   return absl::OkStatus();
 }
 
-void NodeBackend::Count(const FoundMessage& message, admin::QueueActionResponse* response) {
+void QueueHandlers::Count(const FoundMessage& message, admin::QueueActionResponse* response) {
   response->set_messages_touched(response->messages_touched() + 1);
   response->set_recipients_touched(response->recipients_touched() + message.view.recipients_open);
   response->add_queue_ids(message.view.queue_id.ToString());
 }
 
-absl::Status NodeBackend::CarryOut(const AdminCall& call, QueueAction action,
-                                   const admin::QueueActionRequest& request,
-                                   const std::vector<FoundMessage>& chosen,
-                                   admin::QueueActionResponse* response, uint64_t* unsure) const {
+absl::Status QueueHandlers::CarryOut(const AdminCall& call, QueueAction action,
+                                     const admin::QueueActionRequest& request,
+                                     const std::vector<FoundMessage>& chosen,
+                                     admin::QueueActionResponse* response, uint64_t* unsure) const {
   // One command per message, so that the result is exact. The log batches them into few syncs.
   // A retry by filter competes with the deliveries that it starts, so its commands are larger. It
   // may count a message that was delivered a moment before.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/warnings.h"
 #include "node/admin/doctor/awaited.h"
 #include "node/admin/explain/route_question.h"
@@ -37,14 +37,11 @@ void AddNotInspected(uint64_t node_id, std::string_view why, Diagnosis* out) {
            "holdfast cluster status");
 }
 
-class DoctorService final : public admin::Doctor::Service {
+class DoctorService final : public AdminMethods<admin::Doctor> {
  public:
   explicit DoctorService(Doctor& doctor) : doctor_(doctor) {}
 
-  grpc::Status Diagnose(grpc::ServerContext* context, const admin::DiagnoseRequest* request,
-                        admin::DiagnoseResponse* response) override {
-    return Answer(doctor_.Diagnose(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(Diagnose, doctor_.Diagnose);
 
  private:
   Doctor& doctor_;
@@ -87,7 +84,7 @@ void Doctor::Tick() {
 
 std::vector<MemberFacts> Doctor::Members() const {
   admin::ClusterStatusResponse cluster;
-  parts_.backend.ClusterStatus({}, &cluster).IgnoreError();  // Only its list of nodes is needed.
+  parts_.status.GetCluster(&cluster).IgnoreError();  // Only its list of nodes is needed.
   std::vector<MemberFacts> members;
   for (const admin::ClusterNode& node : cluster.nodes()) {
     MemberFacts member{node.node_id(),    node.hostname(),
@@ -115,8 +112,8 @@ void Doctor::CheckSettings(Diagnosis* out) const {
 absl::Status Doctor::CheckState(Diagnosis* out) const {
   admin::StatusResponse status;
   admin::ClusterStatusResponse cluster;
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.GetStatus({}, &status));
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.ClusterStatus({}, &cluster));
+  HOLDFAST_RETURN_IF_ERROR(parts_.status.Get(&status));
+  HOLDFAST_RETURN_IF_ERROR(parts_.status.GetCluster(&cluster));
   if (status.removed()) return absl::FailedPreconditionError(RemovedHeadline().text);
   const std::vector<std::string> local = parts_.local_warnings();
   for (admin::ClusterNode& node : *cluster.mutable_nodes()) {

@@ -22,7 +22,7 @@
 
 #include "base/context.h"
 #include "base/mutex.h"
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/node_status.h"
 #include "node/admin/doctor/findings.h"
 #include "node/admin/services/domain_service.h"
 #include "node/replication/peers/peer_gate.h"
@@ -39,7 +39,7 @@ class Doctor {
 
   struct Parts {
     const NodeSettings& settings;
-    AdminBackend& backend;
+    const NodeStatus& status;
     const PolicyHolder& policy;
     const NodeHealth& health;
     Peers& peers;

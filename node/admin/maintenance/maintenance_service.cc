@@ -11,8 +11,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/installed_program.h"
@@ -50,44 +49,40 @@ auto MembershipOf(const NodeSettings& node) {
                   node.timing.election_min);
 }
 
-class MaintenanceService final : public admin::Maintenance::Service {
+class MaintenanceService final : public AdminMethods<admin::Maintenance> {
  public:
-  explicit MaintenanceService(MaintenanceParts parts) : parts_(std::move(parts)) {}
+  explicit MaintenanceService(MaintenanceParts parts)
+      : AdminMethods(&parts.level), parts_(std::move(parts)) {}
 
-  grpc::Status RestartLock(grpc::ServerContext* context, const admin::RestartLockRequest* request,
-                           admin::RestartLockResponse* response) override {
-    return Answer(Lock(CallOf(*context), *request, response), response);
-  }
-  grpc::Status RestartCheck(grpc::ServerContext*, const admin::RestartCheckRequest* request,
-                            admin::RestartCheckResponse*) override {
-    return ToGrpc(request->supervisor_only() ? CheckSupervised() : WouldStart(request->version()));
-  }
-  grpc::Status NodeRestart(grpc::ServerContext* context, const admin::NodeRestartRequest* request,
-                           admin::NodeRestartResponse*) override {
-    return ToGrpc(Restart(CallOf(*context), *request));
-  }
-  grpc::Status NodeFiles(grpc::ServerContext* context, const admin::NodeFilesRequest*,
-                         admin::NodeFilesResponse* response) override {
-    return Answer(ReadFiles(CallOf(*context), response), response);
-  }
-  grpc::Status ScrubStart(grpc::ServerContext* context, const admin::ScrubRequest* request,
-                          admin::ScrubResponse* response) override {
-    const absl::Status status = AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, *request,
-                                             /*start=*/true, response);
-    AdminCall call = CallOf(*context);
-    call.deadline = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
-    // A scrub must also work without a quorum, when the audit log cannot be written.
-    if (status.ok()) (void)Audit(call, "cluster scrub", "");
-    return Answer(status, response);
-  }
-  grpc::Status ScrubStatus(grpc::ServerContext*, const admin::ScrubRequest* request,
-                           admin::ScrubResponse* response) override {
-    return Answer(AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, *request,
-                               /*start=*/false, response),
-                  response);
-  }
+  HOLDFAST_ADMIN_METHOD(RestartLock, Lock);
+  HOLDFAST_ADMIN_METHOD(RestartCheck, CheckRestart);
+  HOLDFAST_ADMIN_METHOD(NodeRestart, Restart);
+  HOLDFAST_ADMIN_METHOD(NodeFiles, ReadFiles);
+  HOLDFAST_ADMIN_METHOD(ScrubStart, StartScrub);
+  HOLDFAST_ADMIN_METHOD(ScrubStatus, ShowScrub);
 
  private:
+  absl::Status CheckRestart(const AdminCall&, const admin::RestartCheckRequest& request,
+                            admin::RestartCheckResponse*) {
+    return request.supervisor_only() ? CheckSupervised() : WouldStart(request.version());
+  }
+
+  absl::Status StartScrub(AdminCall call, const admin::ScrubRequest& request,
+                          admin::ScrubResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, request,
+                                          /*start=*/true, response));
+    call.deadline = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
+    // A scrub must also work without a quorum, when the audit log cannot be written.
+    (void)Audit(call);
+    return absl::OkStatus();
+  }
+
+  absl::Status ShowScrub(const AdminCall&, const admin::ScrubRequest& request,
+                         admin::ScrubResponse* response) {
+    return AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, request,
+                        /*start=*/false, response);
+  }
+
   absl::Status TryLock(const AdminCall& call, const admin::RestartLockRequest& request,
                        admin::RestartLockResponse* response) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
@@ -107,7 +102,6 @@ class MaintenanceService final : public admin::Maintenance::Service {
 
   absl::Status Lock(const AdminCall& call, const admin::RestartLockRequest& request,
                     admin::RestartLockResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRestartLockLevel));
     const absl::Time until = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
     while (true) {
       // kAborted: this node has not applied the latest change of the record yet.
@@ -192,16 +186,16 @@ class MaintenanceService final : public admin::Maintenance::Service {
                       left.groups_led(), left.attempts_running(), left.sessions());
   }
 
-  absl::Status Audit(const AdminCall& call, const std::string& verb, const std::string& reason) {
+  absl::Status Audit(const AdminCall& call) {
     if (!parts_.level.Speaks(kAuditNotesLevel)) return absl::OkStatus();
     return WriteAudit(parts_.groups, parts_.clock,
-                      {call.Audited(), verb, reason,
+                      {call.Audited(), call.action, call.reason,
                        format("node {}", parts_.settings.node_id.value()), parts_.clock.Now()},
                       call.deadline);
   }
 
-  absl::Status Restart(const AdminCall& call, const admin::NodeRestartRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Restart(const AdminCall& call, const admin::NodeRestartRequest& request,
+                       admin::NodeRestartResponse*) {
     if (request.node_id() != parts_.settings.node_id.value()) {
       return MakeStatus(absl::StatusCode::kInvalidArgument, "this is node {}, not node {}",
                         parts_.settings.node_id.value(), request.node_id());
@@ -211,7 +205,7 @@ class MaintenanceService final : public admin::Maintenance::Service {
     HOLDFAST_RETURN_IF_ERROR(CheckOthers());
     absl::Status status = Drain(call, request.deadline_seconds());
     // Its commit also shows that the cluster still has a quorum.
-    if (status.ok()) status = Audit(call, "node restart", request.reason());
+    if (status.ok()) status = Audit(call);
     if (!status.ok()) {
       (void)parts_.cluster.Undrain();  // Fails only if the node is stopping anyway.
       return status;
@@ -221,11 +215,12 @@ class MaintenanceService final : public admin::Maintenance::Service {
     return absl::OkStatus();
   }
 
-  absl::Status ReadFiles(const AdminCall& call, admin::NodeFilesResponse* files) {
+  absl::Status ReadFiles(const AdminCall& call, const admin::NodeFilesRequest&,
+                         admin::NodeFilesResponse* files) {
     const std::string& config = parts_.config_file;
     if (config.empty()) return absl::FailedPreconditionError("this node has no node file");
     HOLDFAST_RETURN_IF_ERROR(CheckMember(call));
-    HOLDFAST_RETURN_IF_ERROR(Audit(call, "node files", ""));
+    HOLDFAST_RETURN_IF_ERROR(Audit(call));
     HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_node_file(),
                               ContentOf(config, ReadConfigFile(config)));
     std::error_code error;

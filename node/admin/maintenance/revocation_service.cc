@@ -4,29 +4,23 @@
 
 #include "base/ascii.h"
 #include "node/admin/core/access_rules.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kRevocationLevel = 3;
-
-class RevocationService final : public admin::Revocations::Service {
+class RevocationService final : public AdminMethods<admin::Revocations> {
  public:
   RevocationService(RecordStore& records, const FeatureLevel& level)
-      : records_(records), level_(level) {}
+      : AdminMethods(&level), records_(records) {}
 
-  grpc::Status CertificateRevoke(grpc::ServerContext* context,
-                                 const admin::CertificateRevokeRequest* request,
-                                 admin::RevocationListResponse* response) override {
-    const absl::Status status = Revoke(CallOf(*context), *request);
-    return status.ok() ? RevocationList(context, nullptr, response) : ToGrpc(status);
-  }
+  HOLDFAST_ADMIN_METHOD(CertificateRevoke, Revoke);
+  HOLDFAST_ADMIN_METHOD(RevocationList, List);
 
-  grpc::Status RevocationList(grpc::ServerContext*, const admin::RevocationListRequest*,
-                              admin::RevocationListResponse* response) override {
+ private:
+  absl::Status List(const AdminCall&, const admin::RevocationListRequest&,
+                    admin::RevocationListResponse* response) {
     const std::shared_ptr<const RecordSnapshot> records = records_.Current();
     for (const RecordRow& row : records->All(kRevocationKind)) {
       const RecordAuthor author = RecordStore::AuthorOf(row);
@@ -35,13 +29,11 @@ class RevocationService final : public admin::Revocations::Service {
       one.set_actor(author.actor);
       one.mutable_revoked()->set_seconds(absl::ToUnixSeconds(author.changed));
     }
-    return Answer(absl::OkStatus(), response);
+    return absl::OkStatus();
   }
 
- private:
-  absl::Status Revoke(const AdminCall& call, const admin::CertificateRevokeRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kRevocationLevel));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Revoke(const AdminCall& call, const admin::CertificateRevokeRequest& request,
+                      admin::RevocationListResponse* response) {
     std::string_view given = Trimmed(request.name());
     if (given.starts_with("tls:")) given.remove_prefix(4);  // Copied from the audit log.
     if (given.empty() || given.ends_with(".bundle") || given.ends_with(".pem")) {
@@ -57,14 +49,13 @@ class RevocationService final : public admin::Revocations::Service {
     if (edit.remove && edit.expected_version == 0) {
       return MakeStatus(absl::StatusCode::kNotFound, "{} is not revoked", edit.name);
     }
-    return records_.Change({edit},
-                           {call.Audited(), edit.remove ? "cert revoke --undo" : "cert revoke",
-                            request.reason(), edit.name},
-                           call.deadline);
+    ChangeNote note = NoteOf(call, edit.name);
+    if (edit.remove) note.verb += " --undo";
+    HOLDFAST_RETURN_IF_ERROR(records_.Change({edit}, note, call.deadline));
+    return List(call, {}, response);
   }
 
   RecordStore& records_;
-  const FeatureLevel& level_;
 };
 
 }  // namespace

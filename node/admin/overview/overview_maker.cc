@@ -273,7 +273,7 @@ void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
 
 void OverviewMaker::NoteTraffic() {
   admin::ClusterStatusResponse cluster;
-  if (!parts_.backend.ClusterStatus({}, &cluster).ok()) return;
+  if (!parts_.status.GetCluster(&cluster).ok()) return;
   rates_.Sample(cluster, parts_.clock.SinceBoot());
   NoteLeaders(cluster);
   // The queue of a node that lags or has no quorum is that of an earlier time.
@@ -318,8 +318,8 @@ void OverviewMaker::FillRates(const admin::ClusterStatusResponse& cluster, absl:
 absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestination& queue) {
   admin::StatusResponse status;
   admin::ClusterStatusResponse cluster;
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.GetStatus({}, &status));
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.ClusterStatus({}, &cluster));
+  HOLDFAST_RETURN_IF_ERROR(parts_.status.Get(&status));
+  HOLDFAST_RETURN_IF_ERROR(parts_.status.GetCluster(&cluster));
   const absl::Time now = parts_.clock.Now();
   admin::OverviewResponse response;
   const std::string& name = parts_.policy.Current()->settings().mail_name;

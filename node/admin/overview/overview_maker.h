@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/node_status.h"
 #include "node/admin/overview/destination_findings.h"
 #include "node/admin/overview/node_rates.h"
 #include "node/admin/overview/queue_by_destination.h"
@@ -38,7 +38,7 @@ class OverviewMaker {
   static constexpr uint32_t kDestinationsMax = 200;
 
   struct Parts {
-    AdminBackend& backend;
+    const NodeStatus& status;
     Groups& groups;
     QueueGroups& queues;
     Context& apply;

@@ -1,7 +1,7 @@
 // The gRPC service of the overview (proto/overview.proto).
 #include <algorithm>
 
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/overview/overview_cache.h"
 #include "proto/overview.grpc.pb.h"
 
@@ -11,20 +11,19 @@ namespace {
 // The answer needs time to travel before the caller's own deadline.
 constexpr absl::Duration kAnswerTime = absl::Milliseconds(200);
 
-class OverviewService final : public admin::Overview::Service {
+class OverviewService final : public AdminMethods<admin::Overview> {
  public:
   OverviewService(OverviewCache& cache, const Clock& clock) : cache_(cache), clock_(clock) {}
 
-  grpc::Status Look(grpc::ServerContext* context, const admin::OverviewRequest* request,
-                    admin::OverviewResponse* response) override {
-    return Answer(Make(CallOf(*context), *request, response), response);
-  }
-  grpc::Status Series(grpc::ServerContext* /*context*/, const admin::SeriesRequest* request,
-                      admin::SeriesResponse* response) override {
-    return Answer(cache_.Series(*request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(Look, Make);
+  HOLDFAST_ADMIN_METHOD(Series, ReadSeries);
 
  private:
+  absl::Status ReadSeries(const AdminCall&, const admin::SeriesRequest& request,
+                          admin::SeriesResponse* response) {
+    return cache_.Series(request, response);
+  }
+
   absl::Status Make(const AdminCall& call, const admin::OverviewRequest& request,
                     admin::OverviewResponse* response) {
     if (request.destinations_max() > OverviewMaker::kDestinationsMax) {

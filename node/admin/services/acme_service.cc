@@ -8,8 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/security/acme/acme_records.h"
 #include "proto/acme.grpc.pb.h"
 #include "smtp/protocol/address.h"
@@ -105,39 +104,45 @@ std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& be
   return orders;
 }
 
-class AcmeService final : public admin::Acme::Service {
+class AcmeService final : public AdminMethods<admin::Acme> {
  public:
   explicit AcmeService(const AcmeServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status AcmeEnable(grpc::ServerContext* context, const admin::AcmeEnableRequest* request,
-                          admin::AcmeStatusResponse* response) override {
-    return Respond(Enable(CallOf(*context), *request, response), response);
-  }
-  grpc::Status AcmeDisable(grpc::ServerContext* context, const admin::AcmeDisableRequest* request,
-                           admin::AcmeStatusResponse* response) override {
-    return Respond(Disable(CallOf(*context), *request), response);
-  }
-  grpc::Status AcmeStatus(grpc::ServerContext*, const admin::AcmeStatusRequest*,
-                          admin::AcmeStatusResponse* response) override {
-    return Respond(absl::OkStatus(), response);
-  }
-  grpc::Status AcmeRenew(grpc::ServerContext* context, const admin::AcmeRenewRequest* request,
-                         admin::AcmeStatusResponse* response) override {
-    const AdminCall call = CallOf(*context);
-    return Respond(Retried([&] { return Renew(call, *request); }), response);
-  }
+  HOLDFAST_ADMIN_METHOD(AcmeEnable, Enable);
+  HOLDFAST_ADMIN_METHOD(AcmeDisable, Disable);
+  HOLDFAST_ADMIN_METHOD(AcmeStatus, Show);
+  HOLDFAST_ADMIN_METHOD(AcmeRenew, Renew);
 
  private:
+  absl::Status Show(const AdminCall&, const admin::AcmeStatusRequest&,
+                    admin::AcmeStatusResponse* response) const {
+    response->MergeFrom(parts_.acme.Status());
+    return absl::OkStatus();
+  }
+
+  absl::Status Enable(const AdminCall& call, const admin::AcmeEnableRequest& request,
+                      admin::AcmeStatusResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(EnableAccount(call, request, response));
+    return Show(call, {}, response);
+  }
+
+  absl::Status Disable(const AdminCall& call, const admin::AcmeDisableRequest& request,
+                       admin::AcmeStatusResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(DisableAccount(call, request));
+    return Show(call, {}, response);
+  }
+
+  absl::Status Renew(const AdminCall& call, const admin::AcmeRenewRequest& request,
+                     admin::AcmeStatusResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(Retried([&] { return RequestOrders(call, request); }));
+    return Show(call, {}, response);
+  }
+
   // The ordering node changes the same records.
   static absl::Status Retried(const std::function<absl::Status()>& change) {
     absl::Status status = change();
     for (int i = 1; i < kAcmeChangeTriesMax && absl::IsAborted(status); ++i) status = change();
     return status;
-  }
-
-  grpc::Status Respond(const absl::Status& status, admin::AcmeStatusResponse* response) const {
-    response->MergeFrom(parts_.acme.Status());
-    return Answer(status, response);
   }
 
   // Fails for settings that cannot work. An outage is only a warning: it may pass, or concern only
@@ -168,9 +173,8 @@ class AcmeService final : public admin::Acme::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Enable(const AdminCall& call, const admin::AcmeEnableRequest& request,
-                      admin::AcmeStatusResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status EnableAccount(const AdminCall& call, const admin::AcmeEnableRequest& request,
+                             admin::AcmeStatusResponse* response) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     HOLDFAST_ASSIGN_OR_RETURN(record::AcmeAccount account,
                               EnabledAccount(AcmeAccountOf(*records), request));
@@ -187,11 +191,11 @@ class AcmeService final : public admin::Acme::Service {
     account.set_thumbprint(key.Thumbprint());
     HOLDFAST_RETURN_IF_ERROR(Register(account, key, call, response));
     edit.open = account.SerializeAsString();
-    const ChangeNote note{
-        call.Audited(), "acme enable", request.reason(),
-        format("{}{}{}{}{}", account.directory(), request.accept_terms() ? ", terms accepted" : "",
-               request.new_key() ? ", new key" : "", request.names().empty() ? "" : ", ",
-               fmt::join(request.names(), " "))};
+    const ChangeNote note =
+        NoteOf(call, format("{}{}{}{}{}", account.directory(),
+                            request.accept_terms() ? ", terms accepted" : "",
+                            request.new_key() ? ", new key" : "",
+                            request.names().empty() ? "" : ", ", fmt::join(request.names(), " ")));
     return Retried([&]() -> absl::Status {
       const std::shared_ptr<const RecordSnapshot> latest = parts_.records.Current();
       std::vector<RecordEdit> edits = {edit};
@@ -205,8 +209,7 @@ class AcmeService final : public admin::Acme::Service {
     });
   }
 
-  absl::Status Disable(const AdminCall& call, const admin::AcmeDisableRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status DisableAccount(const AdminCall& call, const admin::AcmeDisableRequest& request) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     record::AcmeAccount account = AcmeAccountOf(*records);
     if (request.names().empty()) {
@@ -225,14 +228,11 @@ class AcmeService final : public admin::Acme::Service {
     HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
                               AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
     edit.open = account.SerializeAsString();
-    return parts_.records.Change({edit},
-                                 {call.Audited(), "acme disable", request.reason(),
-                                  format("{}", fmt::join(request.names(), " "))},
-                                 call.deadline);
+    return parts_.records.Change(
+        {edit}, NoteOf(call, format("{}", fmt::join(request.names(), " "))), call.deadline);
   }
 
-  absl::Status Renew(const AdminCall& call, const admin::AcmeRenewRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status RequestOrders(const AdminCall& call, const admin::AcmeRenewRequest& request) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     if (!AcmeAccountOf(*records).enabled()) {
       return absl::FailedPreconditionError("ACME is off; see `holdfast acme enable --help`");
@@ -272,8 +272,7 @@ class AcmeService final : public admin::Acme::Service {
     if (edits.empty()) return absl::OkStatus();
     const std::string detail = format("{}{}{}", names.empty() ? "all names" : "",
                                       fmt::join(names, " "), request.new_key() ? ", new key" : "");
-    return parts_.records.Change(edits, {call.Audited(), "acme renew", request.reason(), detail},
-                                 call.deadline);
+    return parts_.records.Change(edits, NoteOf(call, detail), call.deadline);
   }
 
   const AcmeServiceParts parts_;

@@ -8,7 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/inbound/api/api_keys.h"
@@ -20,7 +20,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kApiKeysLevel = 3;
 constexpr size_t kKeyCommentBytesMax = 256;
 
 absl::StatusOr<record::User> OwnerOfKeys(const RecordSnapshot& records, const std::string& text) {
@@ -45,33 +44,18 @@ absl::StatusOr<std::set<std::string>> ScopesOf(const admin::ApiKeyAddRequest& re
   return scopes;
 }
 
-class ApiKeyService final : public admin::ApiKeys::Service {
+class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
  public:
-  explicit ApiKeyService(const ApiKeyServiceParts& parts) : parts_(parts) {}
+  explicit ApiKeyService(const ApiKeyServiceParts& parts)
+      : AdminMethods(&parts.level), parts_(parts) {}
 
-  grpc::Status ApiKeyAdd(grpc::ServerContext* context, const admin::ApiKeyAddRequest* request,
-                         admin::ApiKeyAddResponse* response) override {
-    if (parts_.lacks_port()) {
-      response->add_warnings(
-          "the key cannot be used yet, because no node file has `api`; run `holdfast setup --api` "
-          "on each node");
-    }
-    return Answer(Add(CallOf(*context), *request, response), response);
-  }
-  grpc::Status ApiKeyList(grpc::ServerContext*, const admin::ApiKeyListRequest* request,
-                          admin::ApiKeyListResponse* response) override {
-    return Answer(List(*request, response), response);
-  }
-  grpc::Status ApiKeyRemove(grpc::ServerContext* context, const admin::ApiKeyRemoveRequest* request,
-                            admin::ApiKeyRemoveResponse*) override {
-    return ToGrpc(Remove(CallOf(*context), *request));
-  }
+  HOLDFAST_ADMIN_METHOD(ApiKeyAdd, Add);
+  HOLDFAST_ADMIN_METHOD(ApiKeyList, List);
+  HOLDFAST_ADMIN_METHOD(ApiKeyRemove, Remove);
 
  private:
   absl::Status Add(const AdminCall& call, const admin::ApiKeyAddRequest& request,
                    admin::ApiKeyAddResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kApiKeysLevel));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::string& comment = request.comment();
     if (comment.size() > kKeyCommentBytesMax || !CheckReason(comment, /*required=*/false).ok()) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
@@ -95,15 +79,19 @@ class ApiKeyService final : public admin::ApiKeys::Service {
     key.set_comment(comment);
     key.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
     const RecordEdit edit{std::string(kApiKeyKind), made.id, 0, false, key.SerializeAsString(), ""};
-    HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
-        {edit}, {call.Audited(), "user key add", request.reason(), format("{} {}", name, made.id)},
-        call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(
+        parts_.records.Change({edit}, NoteOf(call, format("{} {}", name, made.id)), call.deadline));
     response->set_id(made.id);
     response->set_key(made.key);
+    if (parts_.lacks_port()) {
+      response->add_warnings(
+          "the key cannot be used yet, because no node file has `api`; run `holdfast setup --api` "
+          "on each node");
+    }
     return absl::OkStatus();
   }
 
-  absl::Status List(const admin::ApiKeyListRequest& request,
+  absl::Status List(const AdminCall&, const admin::ApiKeyListRequest& request,
                     admin::ApiKeyListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const std::string& user = request.user();
@@ -130,15 +118,13 @@ class ApiKeyService final : public admin::ApiKeys::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Remove(const AdminCall& call, const admin::ApiKeyRemoveRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Remove(const AdminCall& call, const admin::ApiKeyRemoveRequest& request,
+                      admin::ApiKeyRemoveResponse*) {
     const std::string name = UserName(request.user());
     for (const RecordEdit& edit : ApiKeyRemovals(*parts_.records.Current(), name)) {
       if (edit.name != request.id()) continue;
-      return parts_.records.Change(
-          {edit},
-          {call.Audited(), "user key remove", request.reason(), format("{} {}", name, edit.name)},
-          call.deadline);
+      return parts_.records.Change({edit}, NoteOf(call, format("{} {}", name, edit.name)),
+                                   call.deadline);
     }
     // The id is not repeated, because it may be a whole key.
     return MakeStatus(absl::StatusCode::kNotFound,

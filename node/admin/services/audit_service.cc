@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/replication/control/audit.h"
 #include "proto/audit.grpc.pb.h"
@@ -45,14 +45,11 @@ bool IsVerb(const admin::AuditLine& line, const std::string& verb) {
   return verb.empty() || line.verb() == verb || line.verb().starts_with(verb + " ");
 }
 
-class AuditService final : public admin::Audit::Service {
+class AuditService final : public AdminMethods<admin::Audit> {
  public:
   explicit AuditService(const AuditServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status AuditList(grpc::ServerContext* context, const admin::AuditListRequest* request,
-                         admin::AuditListResponse* response) override {
-    return Answer(List(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(AuditList, List);
 
  private:
   absl::Status List(const AdminCall& call, const admin::AuditListRequest& request,

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/services/audit_service.h"
@@ -63,32 +63,29 @@ std::string BackupText(const admin::Backup& backup) {
                                  absl::UTCTimeZone()));
 }
 
-class BackupService final : public admin::Backups::Service {
+class BackupService final : public AdminMethods<admin::Backups> {
  public:
   explicit BackupService(const BackupServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status BackupMake(grpc::ServerContext* context, const admin::BackupMakeRequest* request,
-                          grpc::ServerWriter<admin::BackupPiece>* writer) override {
-    return ToGrpc(Make(CallOf(*context), request->with_tables(), *writer));
-  }
-
-  grpc::Status BackupRestore(grpc::ServerContext* context,
-                             grpc::ServerReader<admin::BackupRestoreRequest>* reader,
-                             admin::BackupRestoreResponse* response) override {
-    if (restoring_.exchange(true)) {
-      return ToGrpc(absl::UnavailableError("another restore is in progress on this node"));
-    }
-    const absl::Status done = ReadAndRestore(CallOf(*context), *reader, response);
-    restoring_.store(false);
-    return Answer(done, response);
-  }
+  HOLDFAST_ADMIN_METHOD(BackupMake, Make);
+  HOLDFAST_ADMIN_METHOD(BackupRestore, RestoreAlone);
 
   // All but the rows of the tables. Notes in `piece` whether this node may be out of date.
-  absl::StatusOr<admin::Backup> Collect(const AdminCall& call, bool with_tables,
-                                        admin::BackupPiece& piece) const;
+  absl::StatusOr<admin::Backup> Collect(bool with_tables, admin::BackupPiece& piece) const;
 
  private:
-  absl::Status Make(const AdminCall& call, bool with_tables,
+  absl::Status RestoreAlone(const AdminCall& call,
+                            grpc::ServerReader<admin::BackupRestoreRequest>& reader,
+                            admin::BackupRestoreResponse* response) {
+    if (restoring_.exchange(true)) {
+      return absl::UnavailableError("another restore is in progress on this node");
+    }
+    const absl::Status done = ReadAndRestore(call, reader, response);
+    restoring_.store(false);
+    return done;
+  }
+
+  absl::Status Make(const AdminCall&, const admin::BackupMakeRequest& request,
                     grpc::ServerWriter<admin::BackupPiece>& writer) const;
   void FillPolicies(admin::Backup* backup) const;
   void FillAudit(admin::Backup* backup) const;
@@ -111,7 +108,7 @@ class BackupService final : public admin::Backups::Service {
   std::atomic<bool> restoring_{false};
 };
 
-absl::StatusOr<admin::Backup> BackupService::Collect(const AdminCall& call, bool with_tables,
+absl::StatusOr<admin::Backup> BackupService::Collect(bool with_tables,
                                                      admin::BackupPiece& piece) const {
   if (!parts_.policy.known()) {
     return absl::UnavailableError(
@@ -124,7 +121,7 @@ absl::StatusOr<admin::Backup> BackupService::Collect(const AdminCall& call, bool
   }
   const absl::Time now = parts_.clock.Now();
   admin::ClusterStatusResponse cluster;
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.ClusterStatus(call, &cluster));
+  HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
   admin::Backup backup;
   backup.set_cluster_id(cluster.cluster_id());
   SetTimestamp(now, backup.mutable_made());
@@ -151,10 +148,10 @@ absl::StatusOr<admin::Backup> BackupService::Collect(const AdminCall& call, bool
   return backup;
 }
 
-absl::Status BackupService::Make(const AdminCall& call, bool with_tables,
+absl::Status BackupService::Make(const AdminCall&, const admin::BackupMakeRequest& request,
                                  grpc::ServerWriter<admin::BackupPiece>& writer) const {
   admin::BackupPiece piece;
-  HOLDFAST_ASSIGN_OR_RETURN(const admin::Backup backup, Collect(call, with_tables, piece));
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::Backup backup, Collect(request.with_tables(), piece));
   const std::string bytes = backup.SerializeAsString();
   for (size_t sent = 0; sent < bytes.size(); sent += kBackupPieceBytes) {
     piece.set_content(bytes.substr(sent, kBackupPieceBytes));
@@ -251,7 +248,7 @@ absl::Status BackupService::Restore(const AdminCall& call,
                       FirstNames(plan.conflicts));
   }
   admin::ClusterStatusResponse status;
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.ClusterStatus(call, &status));
+  HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&status));
   std::vector<std::string> hosts;
   for (const admin::ClusterNode& node : status.nodes()) hosts.push_back(node.hostname());
   *response = std::move(plan.summary);
@@ -273,7 +270,7 @@ absl::Status BackupService::Restore(const AdminCall& call,
   }
   if (request.dry_run()) return absl::OkStatus();
   HOLDFAST_RETURN_IF_ERROR(CarryOut(call, request.reason(), plan, backup));
-  return Annotate(tables.Commit({call.Audited(), "restore", request.reason(),
+  return Annotate(tables.Commit({call.Audited(), call.action, request.reason(),
                                  format("tables of the {}", BackupText(backup))}),
                   "the tables were not restored; repeat the command");
 }
@@ -331,7 +328,7 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
                                      const RestorePlan& plan, const admin::Backup& backup) const {
   command::SetRecords head;
   head.set_actor(call.Audited());
-  head.set_verb("restore");
+  head.set_verb(call.action);
   head.set_reason(reason);
   head.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   const std::string what = BackupText(backup);
@@ -366,7 +363,7 @@ std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts
 absl::Status ProduceBackupFile(const BackupServiceParts& parts, const AppendToFile& append) {
   admin::BackupPiece lateness;  // An out-of-date backup is better than none.
   HOLDFAST_ASSIGN_OR_RETURN(const admin::Backup backup,
-                            BackupService(parts).Collect({}, /*with_tables=*/true, lateness));
+                            BackupService(parts).Collect(/*with_tables=*/true, lateness));
   BackupFileWriter file;
   const bool has_rows = !backup.tables().empty();
   HOLDFAST_RETURN_IF_ERROR(append(file.Content(backup.SerializeAsString(), has_rows)));

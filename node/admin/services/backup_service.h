@@ -9,7 +9,6 @@
 #include <memory>
 
 #include "base/clock.h"
-#include "node/admin/core/node_backend.h"
 #include "node/common/new_file.h"
 #include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
@@ -20,6 +19,7 @@
 #include "node/replication/records/record_store.h"
 #include "node/replication/records/secret_keys.h"
 #include "node/replication/tables/table_store.h"
+#include "node/runtime/cluster/cluster_verbs.h"
 #include "node/runtime/cluster/control_machine.h"
 
 namespace grpc {
@@ -29,7 +29,7 @@ class Service;
 namespace holdfast::node {
 
 struct BackupServiceParts {
-  NodeBackend& backend;
+  const ClusterVerbs& cluster;
   const ControlMachine& control;
   const PolicyHolder& policy;
   const RecordHolder& records;

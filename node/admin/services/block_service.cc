@@ -6,8 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/admin/accounts/account.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/config/network_hint.h"
 #include "node/security/auth/users.h"
@@ -26,22 +25,16 @@ std::optional<uint64_t> ThrottledVersion(const RecordSnapshot& records, std::str
   return account->open.password_set_us();
 }
 
-class BlockService final : public admin::LoginBlocks::Service {
+class BlockService final : public AdminMethods<admin::LoginBlocks> {
  public:
   explicit BlockService(const BlockServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status BlockList(grpc::ServerContext*, const admin::BlockListRequest*,
-                         admin::BlockListResponse* response) override {
-    List(response);
-    return Answer(absl::OkStatus(), response);
-  }
-  grpc::Status BlockClear(grpc::ServerContext* context, const admin::BlockClearRequest* request,
-                          admin::BlockClearResponse* response) override {
-    return Answer(Clear(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(BlockList, List);
+  HOLDFAST_ADMIN_METHOD(BlockClear, Clear);
 
  private:
-  void List(admin::BlockListResponse* response) const {
+  absl::Status List(const AdminCall&, const admin::BlockListRequest&,
+                    admin::BlockListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     for (const AuthThrottle::Block& block : parts_.guard.Blocks(parts_.clock.Now())) {
       const std::optional<uint64_t> version = ThrottledVersion(*records, block.user);
@@ -54,11 +47,11 @@ class BlockService final : public admin::LoginBlocks::Service {
       SetTimestamp(block.failed, shown.mutable_last_failure());
       SetTimestamp(block.until, shown.mutable_until());
     }
+    return absl::OkStatus();
   }
 
   absl::Status Clear(const AdminCall& call, const admin::BlockClearRequest& request,
                      admin::BlockClearResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::optional<Network> network;
     if (!request.network().empty()) {
       network = Network::Parse(request.network());

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/audit_note.h"
 #include "proto/looks.grpc.pb.h"
@@ -17,36 +17,32 @@ namespace {
 // Far below the admin socket's message limit.
 constexpr size_t kPieceBytes = 256 << 10;
 
-class ContentService final : public admin::Looks::Service {
+class ContentService final : public AdminMethods<admin::Looks> {
  public:
-  explicit ContentService(const ContentServiceParts& parts) : parts_(parts) {}
+  explicit ContentService(const ContentServiceParts& parts)
+      : AdminMethods(&parts.level), parts_(parts) {}
 
-  grpc::Status QueueCat(grpc::ServerContext* context, const admin::QueueCatRequest* request,
-                        grpc::ServerWriter<admin::QueueCatPart>* writer) override {
-    return ToGrpc(Cat(CallOf(*context), *request, *writer));
-  }
-
-  grpc::Status QueueImport(grpc::ServerContext* context,
-                           grpc::ServerReader<admin::QueueImportRequest>* reader,
-                           admin::QueueImportResponse* response) override {
-    const auto read = [reader](admin::QueueImportRequest* next) { return reader->Read(next); };
-    const absl::Status status = import_.Import(CallOf(*context), read, response);
-    if (!absl::IsInvalidArgument(status)) return Answer(status, response);
-    response->set_result(admin::QueueImportResponse::REFUSED);
-    response->set_refusal(std::string(Message(status)));
-    return Answer(absl::OkStatus(), response);
-  }
+  HOLDFAST_ADMIN_METHOD(QueueCat, Cat);
+  HOLDFAST_ADMIN_METHOD(QueueImport, Import);
 
  private:
+  absl::Status Import(const AdminCall& call, grpc::ServerReader<admin::QueueImportRequest>& reader,
+                      admin::QueueImportResponse* response) {
+    const auto read = [&reader](admin::QueueImportRequest* next) { return reader.Read(next); };
+    const absl::Status status = import_.Import(call, read, response);
+    if (!absl::IsInvalidArgument(status)) return status;
+    response->set_result(admin::QueueImportResponse::REFUSED);
+    response->set_refusal(std::string(Message(status)));
+    return absl::OkStatus();
+  }
+
   absl::Status Cat(const AdminCall& call, admin::QueueCatRequest request,
                    grpc::ServerWriter<admin::QueueCatPart>& writer) const {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kAuditNotesLevel));
     HOLDFAST_RETURN_IF_ERROR(CheckQueueId(request.mutable_queue_id()));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::vector<LateGroup> late;
     HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
-                              parts_.backend.FindFresh(call, request.queue_id(), &late));
-    const AuditNote note{call.Audited(), "queue cat", request.reason(),
+                              parts_.queue.FindFresh(call, request.queue_id(), &late));
+    const AuditNote note{call.Audited(), call.action, request.reason(),
                          format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
                          parts_.clock.Now()};
     HOLDFAST_RETURN_IF_ERROR(

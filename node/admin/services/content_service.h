@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "base/clock.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/admin/services/mail_import.h"
 #include "node/admin/services/stored_mail.h"
 #include "node/replication/control/feature_level.h"
@@ -20,7 +20,7 @@ class Service;
 namespace holdfast::node {
 
 struct ContentServiceParts {
-  const NodeBackend& backend;
+  const QueueHandlers& queue;
   StoredMail mail;
   Groups& groups;
   const FeatureLevel& level;

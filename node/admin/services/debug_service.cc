@@ -11,8 +11,7 @@
 
 #include "base/random.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
 #include "node/runtime/history/mail_events.h"
 #include "proto/debug.grpc.pb.h"
@@ -21,7 +20,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kDebugLevel = 3;
 constexpr uint32_t kDebugSecondsMax = 600;
 constexpr std::chrono::milliseconds kDebugPollInterval(200);
 constexpr absl::Duration kDebugPollTimeout = absl::Seconds(2);
@@ -130,20 +128,16 @@ class DebugViewer {
   std::map<NodeId, FollowedNode> nodes_;
 };
 
-class DebugService final : public admin::Debug::Service {
+class DebugService final : public AdminMethods<admin::Debug> {
  public:
-  explicit DebugService(const DebugServiceParts& parts) : parts_(parts) {}
+  explicit DebugService(const DebugServiceParts& parts)
+      : AdminMethods(&parts.level), parts_(parts) {}
 
-  grpc::Status Dialogues(grpc::ServerContext* context, const admin::DialoguesRequest* request,
-                         grpc::ServerWriter<admin::DialogueLine>* writer) override {
-    return ToGrpc(Follow(*context, *request, *writer));
-  }
+  HOLDFAST_ADMIN_METHOD(Dialogues, Follow);
 
  private:
-  absl::Status Follow(const grpc::ServerContext& context, const admin::DialoguesRequest& request,
+  absl::Status Follow(const AdminCall& call, const admin::DialoguesRequest& request,
                       grpc::ServerWriter<admin::DialogueLine>& writer) const {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kDebugLevel));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     if (request.seconds() > kDebugSecondsMax) {
       return absl::InvalidArgumentError("dialogues can be followed for at most ten minutes");
     }
@@ -152,14 +146,14 @@ class DebugService final : public admin::Debug::Service {
     poll.set_client(request.client());
     poll.set_destination(request.destination());
     HOLDFAST_ASSIGN_OR_RETURN(const DialogueWatches::Selector selector, DebugSelectorOf(poll));
-    HOLDFAST_RETURN_IF_ERROR(Audit(CallOf(context), request, selector));
+    HOLDFAST_RETURN_IF_ERROR(Audit(call, selector));
     // This also limits the number of gRPC threads that wait here.
     HOLDFAST_RETURN_IF_ERROR(parts_.watches.Poll(poll.watch_id(), selector).status());
     const absl::Duration end =
         parts_.clock.SinceBoot() +
         absl::Seconds(request.seconds() == 0 ? kDebugSecondsMax : request.seconds());
     DebugViewer viewer(parts_, writer);
-    while (!context.IsCancelled() && parts_.clock.SinceBoot() < end) {
+    while (!call.context->IsCancelled() && parts_.clock.SinceBoot() < end) {
       viewer.PollAll(poll);
       std::this_thread::sleep_for(kDebugPollInterval);
     }
@@ -168,9 +162,8 @@ class DebugService final : public admin::Debug::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Audit(const AdminCall& call, const admin::DialoguesRequest& request,
-                     const DialogueWatches::Selector& selector) const {
-    const AuditNote note{call.Audited(), "debug", request.reason(),
+  absl::Status Audit(const AdminCall& call, const DialogueWatches::Selector& selector) const {
+    const AuditNote note{call.Audited(), call.action, call.reason,
                          selector.client ? format("--client {}", selector.client->ToString())
                                          : format("--destination {}", selector.destination),
                          parts_.clock.Now()};

@@ -25,16 +25,15 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
   services->push_back(MakeAuditService({parts.relay.control(), parts.clock, fresh}));
   const MailImport::Parts import{
       {groups, parts.room, parts.clock, parts.node, parts.relay.queues().size()},
-      parts.level,
       parts.policy,
       parts.health,
       [&relay = parts.relay] { return relay.submit().NextQueueId(); },
       parts.compress_bodies,
       parts.store.identity().cluster_id};
   services->push_back(
-      MakeContentService({parts.backend, mail, groups, parts.level, parts.clock, import}));
+      MakeContentService({parts.queue, mail, groups, parts.level, parts.clock, import}));
   services->push_back(MakeExplainService(
-      {parts.backend, explainer, mail, groups, parts.room, parts.questions, parts.clock},
+      {parts.queue, explainer, mail, groups, parts.room, parts.questions, parts.clock},
       parts.room.gate()));
 }
 

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/context.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/peers/peer_room.h"
@@ -26,7 +26,7 @@ class Service;
 namespace holdfast::node {
 
 struct DiagnosticParts {
-  NodeBackend& backend;
+  const QueueHandlers& queue;
   Relay& relay;
   raft::GroupHost& host;
   const raft::Store& store;

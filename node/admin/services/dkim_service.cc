@@ -9,8 +9,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/security/dkim/dkim_making.h"
 #include "node/security/dkim/dkim_publish.h"
@@ -47,34 +46,16 @@ void FillRecords(const smtp::DkimName& name, const record::DkimKey& key, admin::
   }
 }
 
-class DkimService final : public admin::Dkim::Service {
+class DkimService final : public AdminMethods<admin::Dkim> {
  public:
   explicit DkimService(const DkimServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status DkimAdd(grpc::ServerContext* context, const admin::DkimAddRequest* request,
-                       admin::DkimAddResponse* response) override {
-    return Answer(Add(CallOf(*context), *request, response), response);
-  }
-  grpc::Status DkimList(grpc::ServerContext*, const admin::DkimListRequest* request,
-                        admin::DkimListResponse* response) override {
-    return Answer(List(*request, response), response);
-  }
-  grpc::Status DkimCheck(grpc::ServerContext* context, const admin::DkimCheckRequest* request,
-                         admin::DkimCheckResponse* response) override {
-    return Answer(Check(CallOf(*context), *request, response), response);
-  }
-  grpc::Status DkimRemove(grpc::ServerContext* context, const admin::DkimRemoveRequest* request,
-                          admin::DkimRemoveResponse* response) override {
-    return Answer(Remove(CallOf(*context), *request, response), response);
-  }
-  grpc::Status DkimRotate(grpc::ServerContext* context, const admin::DkimRotateRequest* request,
-                          admin::DkimRotateResponse* response) override {
-    return Answer(Rotate(CallOf(*context), *request, response), response);
-  }
-  grpc::Status DkimImport(grpc::ServerContext* context, const admin::DkimImportRequest* request,
-                          admin::DkimImportResponse* response) override {
-    return Answer(Import(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(DkimAdd, Add);
+  HOLDFAST_ADMIN_METHOD(DkimList, List);
+  HOLDFAST_ADMIN_METHOD(DkimCheck, Check);
+  HOLDFAST_ADMIN_METHOD(DkimRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(DkimRotate, Rotate);
+  HOLDFAST_ADMIN_METHOD(DkimImport, Import);
 
  private:
   // A key to be generated.
@@ -157,7 +138,6 @@ class DkimService final : public admin::Dkim::Service {
   absl::Status Add(const AdminCall& call, const admin::DkimAddRequest& request,
                    admin::DkimAddResponse* response) const {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string domain, CleanDomain(request.domain()));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::vector<Wish> wishes(1);
     Wish& wish = wishes.front();
     wish.domain = domain;
@@ -174,8 +154,7 @@ class DkimService final : public admin::Dkim::Service {
     HOLDFAST_ASSIGN_OR_RETURN(wish.key.selector,
                               SelectorFor(domain, wish.others, wanted, request.selector()));
     const std::string name = DkimRecordName({domain, wish.key.selector});
-    HOLDFAST_RETURN_IF_ERROR(
-        Make(wishes, {call.Audited(), "dkim add", request.reason(), name}, call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(Make(wishes, NoteOf(call, name), call.deadline));
     Show(domain, wish.others, wish.key, /*with_records=*/true, response->mutable_key());
     return absl::OkStatus();
   }
@@ -214,7 +193,7 @@ class DkimService final : public admin::Dkim::Service {
                       domain, domain);
   }
 
-  absl::Status List(const admin::DkimListRequest& request,
+  absl::Status List(const AdminCall&, const admin::DkimListRequest& request,
                     admin::DkimListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::string only;
@@ -269,7 +248,6 @@ class DkimService final : public admin::Dkim::Service {
   absl::Status Remove(const AdminCall& call, const admin::DkimRemoveRequest& request,
                       admin::DkimRemoveResponse* response) const {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string domain, CleanDomain(request.domain()));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::string selector;
     if (!request.selector().empty()) {
       HOLDFAST_ASSIGN_OR_RETURN(selector, CleanSelector(request.selector()));
@@ -300,8 +278,7 @@ class DkimService final : public admin::Dkim::Service {
                  : MakeStatus(absl::StatusCode::kNotFound, "{} has no key {}", domain, selector);
     }
     response->set_removed(static_cast<uint32_t>(edits.size()));
-    return parts_.records.Change(edits, {call.Audited(), "dkim remove", request.reason(), domain},
-                                 call.deadline);
+    return parts_.records.Change(edits, NoteOf(call, domain), call.deadline);
   }
 
   // The next keys of `domain`, one for each algorithm that it has. If there are none, `why` has the
@@ -339,7 +316,6 @@ class DkimService final : public admin::Dkim::Service {
 
   absl::Status Rotate(const AdminCall& call, const admin::DkimRotateRequest& request,
                       admin::DkimRotateResponse* response) const {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::vector<std::string> domains;
     if (request.domain().empty()) {
@@ -374,8 +350,7 @@ class DkimService final : public admin::Dkim::Service {
     const std::string detail =
         format("{} and others: {}",
                DkimRecordName({wishes.front().domain, wishes.front().key.selector}), wishes.size());
-    HOLDFAST_RETURN_IF_ERROR(
-        Make(wishes, {call.Audited(), "dkim rotate", request.reason(), detail}, call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(Make(wishes, NoteOf(call, detail), call.deadline));
     for (const Wish& wish : wishes) {
       Show(wish.domain, wish.others, wish.key, /*with_records=*/true, response->add_keys());
     }
@@ -406,7 +381,6 @@ class DkimService final : public admin::Dkim::Service {
 
   absl::Status Import(const AdminCall& call, const admin::DkimImportRequest& request,
                       admin::DkimImportResponse* response) const {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     if (request.keys_size() > kDkimPerCallMax) {
       return MakeStatus(absl::StatusCode::kInvalidArgument, "at most {} keys in one call",
                         kDkimPerCallMax);
@@ -422,8 +396,7 @@ class DkimService final : public admin::Dkim::Service {
     if (!good || request.check_only() || edits.empty()) return absl::OkStatus();
     response->set_imported(static_cast<uint32_t>(edits.size()));
     const std::string detail = format("{} and others: {}", edits.front().name, edits.size());
-    return parts_.records.Change(edits, {call.Audited(), "dkim import", request.reason(), detail},
-                                 call.deadline);
+    return parts_.records.Change(edits, NoteOf(call, detail), call.deadline);
   }
 
   const DkimServiceParts parts_;

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_signer.h"
@@ -32,14 +32,11 @@ void Fill(const Finding& finding, admin::DomainFinding* out) {
   for (const DnsRecord& record : finding.publish) *out->add_publish() = DomainRecordOf(record);
 }
 
-class DomainService final : public admin::Domains::Service {
+class DomainService final : public AdminMethods<admin::Domains> {
  public:
   explicit DomainService(const DomainServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status DomainCheck(grpc::ServerContext* context, const admin::DomainCheckRequest* request,
-                           admin::DomainCheckResponse* response) override {
-    return Answer(Check(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(DomainCheck, Check);
 
  private:
   absl::Status Check(const AdminCall& call, const admin::DomainCheckRequest& request,

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/admin_call.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/dkim/dkim_watch.h"
 #include "node/security/domains/domain_watch.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/queue_position.h"
 #include "node/admin/explain/route_question.h"
@@ -57,29 +57,24 @@ std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& vi
   return format("the mailing {} is paused", mailing);
 }
 
-class ExplainService final : public admin::Explain::Service {
+class ExplainService final : public AdminMethods<admin::Explain> {
  public:
   explicit ExplainService(const ExplainServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status ExplainRecipient(grpc::ServerContext* context, const admin::ExplainRequest* request,
-                                admin::ExplainResponse* response) override {
-    return Answer(Recipient(CallOf(*context), *request, response), response);
-  }
-  grpc::Status QueueWhy(grpc::ServerContext* context, const admin::WhyRequest* request,
-                        admin::WhyResponse* response) override {
-    return Answer(Why(CallOf(*context), *request, response), response);
-  }
-  grpc::Status ExplainReply(grpc::ServerContext* /*context*/,
-                            const admin::ExplainReplyRequest* request,
-                            admin::ExplainReplyResponse* response) override {
-    return Answer(parts_.explainer.ExplainReply(*request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(ExplainRecipient, Recipient);
+  HOLDFAST_ADMIN_METHOD(QueueWhy, Why);
+  HOLDFAST_ADMIN_METHOD(ExplainReply, DescribeReply);
 
   using Reply = std::function<void(absl::StatusOr<peer_call::Answer>)>;
   // Serves a forwarded request about a message whose group this node leads.
   void OnPeer(peer_call::Request request, Reply reply) const;
 
  private:
+  absl::Status DescribeReply(const AdminCall&, const admin::ExplainReplyRequest& request,
+                             admin::ExplainReplyResponse* response) {
+    return parts_.explainer.ExplainReply(request, response);
+  }
+
   absl::Status WhyHere(const AdminCall& call, const admin::WhyRequest& request,
                        admin::WhyResponse* response) const;
   absl::Status Recipient(const AdminCall& call, const admin::ExplainRequest& request,
@@ -107,7 +102,7 @@ absl::Status ExplainService::AddQueueLines(const AdminCall& call, const ExplainQ
       list.mutable_filter()->set_destination(question.destination);
     }
     admin::QueueListResponse waiting;
-    HOLDFAST_RETURN_IF_ERROR(parts_.backend.QueueList(call, list, &waiting));
+    HOLDFAST_RETURN_IF_ERROR(parts_.queue.ListUnchecked(call, list, &waiting));
     if (waiting.messages().empty()) continue;
     const auto latest = std::max_element(
         waiting.messages().begin(), waiting.messages().end(), [](const auto& a, const auto& b) {
@@ -156,13 +151,13 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
                                      admin::WhyResponse* response) const {
   std::vector<LateGroup> late;
   HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
-                            parts_.backend.FindFresh(call, request.queue_id(), &late));
+                            parts_.queue.FindFresh(call, request.queue_id(), &late));
   TellLate(late, response->mutable_late_groups());
   response->set_queue_id(request.queue_id());
   admin::QueueShowRequest show;
   show.set_queue_id(request.queue_id());
   admin::QueueShowResponse shown;
-  HOLDFAST_RETURN_IF_ERROR(parts_.backend.QueueShow(call, show, &shown));
+  HOLDFAST_RETURN_IF_ERROR(parts_.queue.Show(call, show, &shown));
   const command::Envelope& envelope = found.view.row.envelope();
   std::string header;
   const absl::Status read = parts_.mail.ReadHeader(found, call.deadline, &header);
@@ -230,7 +225,7 @@ absl::Status ExplainService::Why(const AdminCall& call, admin::WhyRequest reques
   HOLDFAST_RETURN_IF_ERROR(CheckQueueId(request.mutable_queue_id()));
   std::vector<LateGroup> late;
   HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
-                            parts_.backend.FindFresh(call, request.queue_id(), &late));
+                            parts_.queue.FindFresh(call, request.queue_id(), &late));
   const KnownLeader leader = parts_.groups.LeaderOf(found.group);
   if (leader.here || leader.node == NodeId{}) return WhyHere(call, request, response);
   const absl::Status asked = AskLeader(leader.node, call, request, response);

@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/context.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/admin/services/route_explainer.h"
 #include "node/admin/services/stored_mail.h"
 #include "node/replication/groups/groups.h"
@@ -24,7 +24,7 @@ class Service;
 namespace holdfast::node {
 
 struct ExplainServiceParts {
-  NodeBackend& backend;
+  const QueueHandlers& queue;
   RouteExplainer explainer;
   StoredMail mail;
   Groups& groups;

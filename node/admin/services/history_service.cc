@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/runtime/history/event_feed.h"
 #include "node/runtime/history/event_reader.h"
@@ -41,19 +41,12 @@ std::string SearchDelimiters(const admin::TraceRequest& request, const PolicySna
                                 : home->profile->recipient_delimiter);
 }
 
-class HistoryService final : public admin::History::Service {
+class HistoryService final : public AdminMethods<admin::History> {
  public:
   explicit HistoryService(HistoryServiceParts parts) : parts_(std::move(parts)) {}
 
-  grpc::Status Trace(grpc::ServerContext* context, const admin::TraceRequest* request,
-                     admin::TraceResponse* response) override {
-    return Answer(Find(CallOf(*context), *request, response), response);
-  }
-
-  grpc::Status Events(grpc::ServerContext* context, const admin::EventsRequest* request,
-                      grpc::ServerWriter<admin::MailEvent>* writer) override {
-    return ToGrpc(Follow(*context, *request, *writer));
-  }
+  HOLDFAST_ADMIN_METHOD(Trace, Find);
+  HOLDFAST_ADMIN_METHOD(Events, Follow);
 
  private:
   absl::Status CheckHistory() const {
@@ -139,7 +132,7 @@ class HistoryService final : public admin::History::Service {
     }
   }
 
-  absl::Status Follow(const grpc::ServerContext& context, const admin::EventsRequest& request,
+  absl::Status Follow(const AdminCall& call, const admin::EventsRequest& request,
                       grpc::ServerWriter<admin::MailEvent>& writer) const {
     HOLDFAST_RETURN_IF_ERROR(CheckHistory());
     for (const std::string& type : request.types()) HOLDFAST_RETURN_IF_ERROR(CheckEventType(type));
@@ -156,7 +149,7 @@ class HistoryService final : public admin::History::Service {
       feed.emplace(history, EventFeed::FromNow(history));
     }
     uint64_t seen = 0;
-    while (!context.IsCancelled()) {
+    while (!call.context->IsCancelled()) {
       seen = history.WaitForMore(seen, absl::ZeroDuration());
       HOLDFAST_ASSIGN_OR_RETURN(const std::vector<admin::MailEvent> events, feed->Next());
       for (const admin::MailEvent& event : events) {

@@ -7,7 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/backup_mx/hosted/domain_editor.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
@@ -87,7 +87,7 @@ void JudgeUnhosted(const PolicySnapshot& policy, const smtp::Path& address,
   }
 }
 
-class HostedService final : public admin::Hosted::Service {
+class HostedService final : public AdminMethods<admin::Hosted> {
  public:
   HostedService(HostedRecipients& recipients, const Clock& clock)
       : recipients_(recipients),
@@ -95,64 +95,35 @@ class HostedService final : public admin::Hosted::Service {
         clock_(clock),
         editor_(parts_.tables, parts_.policy) {}
 
-  grpc::Status HostedAdd(grpc::ServerContext* context, const admin::HostedAddRequest* request,
-                         admin::HostedChangeResponse* response) override {
-    const absl::StatusOr<HostedCall> call = BeginChange(*context, request->reason());
-    return Answer(call.ok() ? editor_.Add(*call, *request, response) : call.status(), response);
-  }
-  grpc::Status HostedRemove(grpc::ServerContext* context, const admin::HostedRemoveRequest* request,
-                            admin::HostedChangeResponse* response) override {
-    return Answer(Remove(*context, *request, response), response);
-  }
-  grpc::Status HostedLoad(grpc::ServerContext* context, const admin::HostedLoadRequest* request,
-                          admin::HostedChangeResponse* response) override {
-    const absl::StatusOr<HostedCall> call = BeginChange(*context, request->reason());
-    return Answer(call.ok() ? editor_.Load(*call, *request, response) : call.status(), response);
-  }
-  grpc::Status HostedList(grpc::ServerContext*, const admin::HostedListRequest* request,
-                          admin::HostedListResponse* response) override {
-    return Answer(List(*request, response), response);
-  }
-  grpc::Status HostedShow(grpc::ServerContext* context, const admin::HostedShowRequest* request,
-                          admin::HostedShowResponse* response) override {
-    return Answer(Show(CallOf(*context), *request, response), response);
-  }
-  grpc::Status HostedExport(grpc::ServerContext*, const admin::HostedExportRequest*,
-                            grpc::ServerWriter<admin::HostedExportResponse>* writer) override {
-    return ToGrpc(ExportDomains(*writer));
-  }
-  grpc::Status RecipientsLoad(grpc::ServerContext* context,
-                              grpc::ServerReader<admin::RecipientsLoadRequest>* reader,
-                              admin::RecipientsChangeResponse* response) override {
-    return Answer(LoadLists(*context, *reader, response), response);
-  }
-  grpc::Status RecipientsAdd(grpc::ServerContext* context,
-                             const admin::RecipientsEditRequest* request,
-                             admin::RecipientsChangeResponse* response) override {
-    return Answer(Edit(*context, *request, /*add=*/true, response), response);
-  }
-  grpc::Status RecipientsRemove(grpc::ServerContext* context,
-                                const admin::RecipientsEditRequest* request,
-                                admin::RecipientsChangeResponse* response) override {
-    return Answer(Edit(*context, *request, /*add=*/false, response), response);
-  }
-  grpc::Status RecipientsExport(grpc::ServerContext*, const admin::RecipientsExportRequest* request,
-                                grpc::ServerWriter<admin::RecipientList>* writer) override {
-    return ToGrpc(ExportLists(*request, *writer));
-  }
-  grpc::Status RecipientsCheck(grpc::ServerContext*, const admin::RecipientsCheckRequest* request,
-                               admin::RecipientsCheckResponse* response) override {
-    return Answer(Check(*request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(HostedAdd, Add);
+  HOLDFAST_ADMIN_METHOD(HostedRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(HostedLoad, Load);
+  HOLDFAST_ADMIN_METHOD(HostedList, List);
+  HOLDFAST_ADMIN_METHOD(HostedShow, Show);
+  HOLDFAST_ADMIN_METHOD(HostedExport, ExportDomains);
+  HOLDFAST_ADMIN_METHOD(RecipientsLoad, LoadLists);
+  HOLDFAST_ADMIN_METHOD(RecipientsAdd, Edit, /*add=*/true);
+  HOLDFAST_ADMIN_METHOD(RecipientsRemove, Edit, /*add=*/false);
+  HOLDFAST_ADMIN_METHOD(RecipientsExport, ExportLists);
+  HOLDFAST_ADMIN_METHOD(RecipientsCheck, Check);
 
  private:
+  absl::Status Add(const AdminCall& call, const admin::HostedAddRequest& request,
+                   admin::HostedChangeResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
+    return editor_.Add(change, request, response);
+  }
+
+  absl::Status Load(const AdminCall& call, const admin::HostedLoadRequest& request,
+                    admin::HostedChangeResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
+    return editor_.Load(change, request, response);
+  }
+
   // Changes are validated against this node's copy of the tables, which must be current.
-  absl::StatusOr<HostedCall> BeginChange(const grpc::ServerContext& context,
-                                         const std::string& reason) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(reason, /*required=*/false));
+  absl::StatusOr<HostedCall> BeginChange(const AdminCall& call, const std::string& reason) {
     HOLDFAST_RETURN_IF_ERROR(WaitForCurrentTables(parts_.tables));
     HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kTablesLevel));
-    const AdminCall call = CallOf(context);
     return HostedCall{call.Audited(), reason, call.deadline};
   }
 
@@ -162,9 +133,9 @@ class HostedService final : public admin::Hosted::Service {
     return parts_.policy.Current();
   }
 
-  absl::Status Remove(const grpc::ServerContext& context, const admin::HostedRemoveRequest& request,
+  absl::Status Remove(const AdminCall& call, const admin::HostedRemoveRequest& request,
                       admin::HostedChangeResponse* response) {
-    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall call, BeginChange(context, request.reason()));
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     std::set<std::string> names;
     for (const std::string& written : request.domains()) {
@@ -179,7 +150,7 @@ class HostedService final : public admin::Hosted::Service {
       names.insert(domain->name);
     }
     response->set_removed(static_cast<uint32_t>(names.size()));
-    return editor_.Remove(call, {names.begin(), names.end()});
+    return editor_.Remove(change, {names.begin(), names.end()});
   }
 
   admin::HostedDomainState Summary(const HostedDomain& domain) const {
@@ -201,7 +172,8 @@ class HostedService final : public admin::Hosted::Service {
     return absl::OkStatus();
   }
 
-  absl::Status List(const admin::HostedListRequest& request, admin::HostedListResponse* response) {
+  absl::Status List(const AdminCall&, const admin::HostedListRequest& request,
+                    admin::HostedListResponse* response) {
     std::string primary;
     if (!request.primary().empty()) {
       HOLDFAST_ASSIGN_OR_RETURN(const auto address, PrimaryAddress::Parse(request.primary()));
@@ -249,7 +221,8 @@ class HostedService final : public admin::Hosted::Service {
     return writer.Write(message) ? absl::OkStatus() : absl::CancelledError("the client has gone");
   }
 
-  absl::Status ExportDomains(grpc::ServerWriter<admin::HostedExportResponse>& writer) {
+  absl::Status ExportDomains(const AdminCall&, const admin::HostedExportRequest&,
+                             grpc::ServerWriter<admin::HostedExportResponse>& writer) {
     HOLDFAST_RETURN_IF_ERROR(WaitForCurrentTables(parts_.tables));
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     admin::HostedExportResponse page;
@@ -263,7 +236,7 @@ class HostedService final : public admin::Hosted::Service {
     return Send(writer, page);
   }
 
-  absl::Status ExportLists(const admin::RecipientsExportRequest& request,
+  absl::Status ExportLists(const AdminCall&, const admin::RecipientsExportRequest& request,
                            grpc::ServerWriter<admin::RecipientList>& writer) {
     HOLDFAST_RETURN_IF_ERROR(WaitForCurrentTables(parts_.tables));
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
@@ -307,14 +280,15 @@ class HostedService final : public admin::Hosted::Service {
     return Send(writer, list);
   }
 
-  absl::Status LoadLists(grpc::ServerContext& context,
+  absl::Status LoadLists(const AdminCall& call,
                          grpc::ServerReader<admin::RecipientsLoadRequest>& reader,
                          admin::RecipientsChangeResponse* response) {
     admin::RecipientsLoadRequest request;
     if (!reader.Read(&request)) return absl::InvalidArgumentError("the request is empty");
-    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall call, BeginChange(context, request.reason()));
+    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
     if (!CheckReason(request.source(), /*required=*/false).ok()) request.clear_source();
-    ListLoad load(parts_.tables, parts_.policy.Current(), call, request, response);
+    ListLoad load(parts_.tables, parts_.policy.Current(), change, request, response);
     bool complete = false;
     do {
       for (const admin::RecipientList& list : request.lists()) {
@@ -329,14 +303,14 @@ class HostedService final : public admin::Hosted::Service {
     return load.Finish(clock_.Now() + kAdminCallTimeoutMax);
   }
 
-  absl::Status Edit(const grpc::ServerContext& context, const admin::RecipientsEditRequest& request,
-                    bool add, admin::RecipientsChangeResponse* response) {
-    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall call, BeginChange(context, request.reason()));
-    return EditRecipients(parts_.tables, *parts_.policy.Current(), call, request, add, response,
+  absl::Status Edit(const AdminCall& call, const admin::RecipientsEditRequest& request,
+                    admin::RecipientsChangeResponse* response, bool add) {
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
+    return EditRecipients(parts_.tables, *parts_.policy.Current(), change, request, add, response,
                           parts_.hooks.verifier());
   }
 
-  absl::Status Check(const admin::RecipientsCheckRequest& request,
+  absl::Status Check(const AdminCall&, const admin::RecipientsCheckRequest& request,
                      admin::RecipientsCheckResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const smtp::WrittenAddress address,
                               smtp::ReadAddress(request.address()));

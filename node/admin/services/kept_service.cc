@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
@@ -55,7 +55,7 @@ uint64_t CountTold(const SelectedMail& mail) {
   return static_cast<uint64_t>(std::ranges::count_if(mail.copies, is_told));
 }
 
-class KeptService final : public admin::Kept::Service, public HostedStateSource {
+class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSource {
  public:
   explicit KeptService(const KeptServiceParts& parts)
       : parts_(parts),
@@ -68,36 +68,13 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     parts.state.hosted_hooks.AddStateSource(this);
   }
 
-  grpc::Status KeptShow(grpc::ServerContext*, const admin::KeptShowRequest* request,
-                        admin::KeptShowResponse* response) override {
-    return Answer(Show(*request, response), response);
-  }
-  grpc::Status KeptList(grpc::ServerContext*, const admin::KeptListRequest* request,
-                        admin::KeptListResponse* response) override {
-    return Answer(ListKept(*request, response), response);
-  }
-  grpc::Status RedeliverBegin(grpc::ServerContext* context,
-                              const admin::RedeliverBeginRequest* request,
-                              admin::RedeliverBeginResponse* response) override {
-    return Answer(Begin(CallOf(*context), *request, response), response);
-  }
-  grpc::Status RedeliverStep(grpc::ServerContext* context,
-                             const admin::RedeliverStepRequest* request,
-                             admin::RedeliveryJob* response) override {
-    return Answer(Step(CallOf(*context), request->job(), response), response);
-  }
-  grpc::Status RedeliverList(grpc::ServerContext*, const admin::RedeliverListRequest*,
-                             admin::RedeliverListResponse* response) override {
-    return Answer(List(response), response);
-  }
-  grpc::Status KeptPurge(grpc::ServerContext* context, const admin::KeptPurgeRequest* request,
-                         admin::KeptPurgeResponse* response) override {
-    return Answer(Purge(CallOf(*context), *request, response), response);
-  }
-  grpc::Status QueueExport(grpc::ServerContext* context, const admin::QueueExportRequest* request,
-                           grpc::ServerWriter<admin::QueueExportPart>* writer) override {
-    return ToGrpc(Export(CallOf(*context), *request, *writer));
-  }
+  HOLDFAST_ADMIN_METHOD(KeptShow, Show);
+  HOLDFAST_ADMIN_METHOD(KeptList, ListKept);
+  HOLDFAST_ADMIN_METHOD(RedeliverBegin, Begin);
+  HOLDFAST_ADMIN_METHOD(RedeliverStep, Step);
+  HOLDFAST_ADMIN_METHOD(RedeliverList, List);
+  HOLDFAST_ADMIN_METHOD(KeptPurge, Purge);
+  HOLDFAST_ADMIN_METHOD(QueueExport, Export);
 
   void Describe(const HostedDomain& domain, absl::Time /*deadline*/,
                 admin::HostedDomainState* state, std::vector<std::string>* notes) override {
@@ -194,7 +171,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return now + std::min(kKeptWorkPerCall, (call.deadline - now) / 2);
   }
 
-  absl::Status Show(const admin::KeptShowRequest& request, admin::KeptShowResponse* response) {
+  absl::Status Show(const AdminCall&, const admin::KeptShowRequest& request,
+                    admin::KeptShowResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_ASSIGN_OR_RETURN(
         const MailSelection selection,
@@ -224,7 +202,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return selection;
   }
 
-  absl::Status ListKept(const admin::KeptListRequest& request,
+  absl::Status ListKept(const AdminCall&, const admin::KeptListRequest& request,
                         admin::KeptListResponse* response) const {
     HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
     const uint32_t wanted = request.page_size() == 0
@@ -318,7 +296,6 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
 
   absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
                      admin::RedeliverBeginResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
     const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
@@ -339,7 +316,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     const std::string detail = format("job {}: {}{}{}", job.job(), SelectionText(job.selection()),
                                       job.to().empty() ? "" : " --to ", job.to());
     HOLDFAST_RETURN_IF_ERROR(
-        Audit(call, {call.Audited(), "redeliver", request.reason(), detail, parts_.clock.Now()}));
+        Audit(call, {call.Audited(), call.action, request.reason(), detail, parts_.clock.Now()}));
     command::Command command;
     command::BeginRedelivery& begin = *command.mutable_kept_copies()->mutable_begin();
     begin.set_job(job.job());
@@ -424,8 +401,9 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return absl::OkStatus();
   }
 
-  absl::Status Step(const AdminCall& call, const std::string& typed, admin::RedeliveryJob* job) {
-    const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(typed);
+  absl::Status Step(const AdminCall& call, const admin::RedeliverStepRequest& request,
+                    admin::RedeliveryJob* job) {
+    const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(request.job());
     if (!id) return absl::InvalidArgumentError("invalid job; `holdfast kept jobs` lists the jobs");
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
@@ -453,7 +431,8 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     return absl::OkStatus();
   }
 
-  absl::Status List(admin::RedeliverListResponse* response) const {
+  absl::Status List(const AdminCall&, const admin::RedeliverListRequest&,
+                    admin::RedeliverListResponse* response) const {
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     const std::vector<queue::QueueId> ids =
         queue::ListRedeliveryJobs(KeptRows(groups_, ids_.front()).reader);
@@ -473,7 +452,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
       return absl::InvalidArgumentError("waiting mail is removed with `holdfast queue remove`");
     }
     HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
-    AuditNote note{call.Audited(), "kept purge", request.reason(),
+    AuditNote note{call.Audited(), call.action, request.reason(),
                    SelectionText(request.selection()), parts_.clock.Now()};
     if (!request.dry_run()) HOLDFAST_RETURN_IF_ERROR(Audit(call, note));
     const auto drop = [&](GroupId group, const MailPage& page) {
@@ -497,7 +476,6 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
 
   absl::Status Export(const AdminCall& call, const admin::QueueExportRequest& request,
                       grpc::ServerWriter<admin::QueueExportPart>& writer) const {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const bool is_undelivered =
         request.selection().failed() || SelectsDeadLetters(request.selection());
     if (request.selection().recipient().empty() && !is_undelivered) {
@@ -505,7 +483,7 @@ class KeptService final : public admin::Kept::Service, public HostedStateSource 
     }
     HOLDFAST_ASSIGN_OR_RETURN(MailSelection selection, ResolveCopies(request.selection()));
     if (request.single()) return Cat(call, selection, request.reason(), writer);
-    HOLDFAST_RETURN_IF_ERROR(Audit(call, {call.Audited(), "queue export", request.reason(),
+    HOLDFAST_RETURN_IF_ERROR(Audit(call, {call.Audited(), call.action, request.reason(),
                                           SelectionText(request.selection()), parts_.clock.Now()}));
     selection.with_mailings = true;
     std::set<std::string> sent;

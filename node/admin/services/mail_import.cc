@@ -230,7 +230,6 @@ command::Enqueue ImportedMessage(const salvage::Mail& mail, const PolicySettings
 
 absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
                                 admin::QueueImportResponse* response) {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kImportLevel));
   admin::QueueImportRequest request;
   if (!read(&request)) return absl::InvalidArgumentError("the request is empty");
   if (const absl::Status reason = CheckReason(request.reason(), /*required=*/false); !reason.ok()) {
@@ -388,7 +387,7 @@ absl::Status MailImport::Propose(GroupId group, command::Command command, raft::
 // A record for each message would displace the rest of the audit log.
 absl::Status MailImport::Audit(const AdminCall& call, const std::string& reason) {
   const IdempotencyKeys::Parts& cluster = parts_.cluster;
-  const AuditNote note{call.Audited(), "queue import", reason,
+  const AuditNote note{call.Audited(), call.action, reason,
                        format("salvaged mail, through node {}", cluster.self.value()),
                        cluster.clock.Now()};
   MutexLock lock(mutex_);

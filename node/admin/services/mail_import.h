@@ -16,11 +16,10 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/admin_call.h"
 #include "node/admin/core/audit_note.h"
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/health/node_health.h"
-#include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "proto/looks.pb.h"
 #include "proto/salvage.pb.h"
@@ -40,7 +39,6 @@ class MailImport {
  public:
   struct Parts {
     IdempotencyKeys::Parts cluster;
-    const FeatureLevel& level;
     const PolicyHolder& policy;
     NodeHealth& health;
     std::function<std::string()> next_queue_id;

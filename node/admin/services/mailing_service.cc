@@ -5,7 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
 #include "node/bulk/mailing/mailings.h"
 #include "node/lists/mailing_recipients.h"
@@ -31,94 +31,94 @@ absl::Status CheckListLines(std::string_view list) {
   return absl::OkStatus();
 }
 
-class MailingService final : public admin::Mailings::Service {
+class MailingService final : public AdminMethods<admin::Mailings> {
  public:
   MailingService(Mailings& mailings, Groups& groups, const Clock& clock)
       : mailings_(mailings), groups_(groups), clock_(clock) {}
 
-  grpc::Status CreateMailing(grpc::ServerContext* context,
-                             const admin::CreateMailingRequest* request,
-                             admin::MailingResponse* response) override {
-    const absl::Status status = mailings_.Create(OperatorOf(*context), *request, response);
-    if (status.ok() && !request->draft()) Audit(*context, "send", "", *response);
-    return AnswerWithProblems(status, response);
-  }
-
-  grpc::Status ParseList(grpc::ServerContext*, const admin::ParseListRequest* request,
-                         admin::ParseListResponse* response) override {
-    constexpr size_t kListBytesMax = 8 << 20;
-    constexpr size_t kRecipientBytesMax = 15 << 20;  // Within the default limit of a message.
-    if (request->list().size() > kListBytesMax) {
-      return ToGrpc(absl::InvalidArgumentError(
-          "the list is larger than 8 MiB; split it, or use `holdfast mailing send`"));
-    }
-    if (const absl::Status lines = CheckListLines(request->list()); !lines.ok())
-      return ToGrpc(lines);
-    *response = lists::ReadMailingRecipients(*request, kRecipientBytesMax);
-    return Answer(absl::OkStatus(), response);
-  }
-
-  grpc::Status AddMailingBatch(grpc::ServerContext* context,
-                               const admin::AddMailingBatchRequest* request,
-                               admin::MailingResponse* response) override {
-    return AnswerWithProblems(mailings_.AddBatch(OperatorOf(*context), *request, response),
-                              response);
-  }
-
-  grpc::Status StartMailing(grpc::ServerContext* context, const admin::StartMailingRequest* request,
-                            admin::MailingResponse* response) override {
-    const absl::Status status = mailings_.Start(OperatorOf(*context), *request, response);
-    if (status.ok()) Audit(*context, "send", "", *response);
-    return Answer(status, response);
-  }
-
-  grpc::Status ChangeMailing(grpc::ServerContext* context,
-                             const admin::ChangeMailingRequest* request,
-                             admin::MailingResponse* response) override {
-    const absl::Status status = mailings_.Change(OperatorOf(*context), *request, response);
-    if (status.ok()) {
-      Audit(*context,
-            absl::AsciiStrToLower(admin::ChangeMailingRequest::Action_Name(request->action())),
-            request->reason(), *response);
-    }
-    return Answer(status, response);
-  }
-
-  grpc::Status GetMailing(grpc::ServerContext* context, const admin::GetMailingRequest* request,
-                          admin::MailingResponse* response) override {
-    return Answer(mailings_.Get(OperatorOf(*context), *request, response), response);
-  }
-
-  grpc::Status ListMailings(grpc::ServerContext* context, const admin::ListMailingsRequest* request,
-                            admin::ListMailingsResponse* response) override {
-    return Answer(mailings_.List(OperatorOf(*context), *request, response), response);
-  }
-
-  grpc::Status ListMailingFailures(grpc::ServerContext* context,
-                                   const admin::ListMailingFailuresRequest* request,
-                                   admin::ListMailingFailuresResponse* response) override {
-    return Answer(mailings_.Failures(OperatorOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(CreateMailing, Create);
+  HOLDFAST_ADMIN_METHOD(ParseList, Parse);
+  HOLDFAST_ADMIN_METHOD(AddMailingBatch, AddBatch);
+  HOLDFAST_ADMIN_METHOD(StartMailing, Start);
+  HOLDFAST_ADMIN_METHOD(ChangeMailing, Change);
+  HOLDFAST_ADMIN_METHOD(GetMailing, Get);
+  HOLDFAST_ADMIN_METHOD(ListMailings, List);
+  HOLDFAST_ADMIN_METHOD(ListMailingFailures, ListFailures);
 
  private:
-  static MailingCaller OperatorOf(const grpc::ServerContext& context) {
-    const AdminCall call = CallOf(context);
+  absl::Status Create(const AdminCall& call, const admin::CreateMailingRequest& request,
+                      admin::MailingResponse* response) {
+    const absl::Status status = mailings_.Create(OperatorOf(call), request, response);
+    if (status.ok() && !request.draft()) Audit(call, call.action, *response);
+    return UnlessRefused(status, *response);
+  }
+
+  absl::Status Parse(const AdminCall&, const admin::ParseListRequest& request,
+                     admin::ParseListResponse* response) {
+    constexpr size_t kListBytesMax = 8 << 20;
+    constexpr size_t kRecipientBytesMax = 15 << 20;  // Within the default limit of a message.
+    if (request.list().size() > kListBytesMax) {
+      return absl::InvalidArgumentError(
+          "the list is larger than 8 MiB; split it, or use `holdfast mailing send`");
+    }
+    HOLDFAST_RETURN_IF_ERROR(CheckListLines(request.list()));
+    *response = lists::ReadMailingRecipients(request, kRecipientBytesMax);
+    return absl::OkStatus();
+  }
+
+  absl::Status AddBatch(const AdminCall& call, const admin::AddMailingBatchRequest& request,
+                        admin::MailingResponse* response) {
+    return UnlessRefused(mailings_.AddBatch(OperatorOf(call), request, response), *response);
+  }
+
+  absl::Status Start(const AdminCall& call, const admin::StartMailingRequest& request,
+                     admin::MailingResponse* response) {
+    const absl::Status status = mailings_.Start(OperatorOf(call), request, response);
+    if (status.ok()) Audit(call, call.action, *response);
+    return status;
+  }
+
+  absl::Status Change(const AdminCall& call, const admin::ChangeMailingRequest& request,
+                      admin::MailingResponse* response) {
+    const absl::Status status = mailings_.Change(OperatorOf(call), request, response);
+    if (status.ok()) {
+      const std::string& action = admin::ChangeMailingRequest::Action_Name(request.action());
+      Audit(call, "mailing " + absl::AsciiStrToLower(action), *response);
+    }
+    return status;
+  }
+
+  absl::Status Get(const AdminCall& call, const admin::GetMailingRequest& request,
+                   admin::MailingResponse* response) {
+    return mailings_.Get(OperatorOf(call), request, response);
+  }
+
+  absl::Status List(const AdminCall& call, const admin::ListMailingsRequest& request,
+                    admin::ListMailingsResponse* response) {
+    return mailings_.List(OperatorOf(call), request, response);
+  }
+
+  absl::Status ListFailures(const AdminCall& call, const admin::ListMailingFailuresRequest& request,
+                            admin::ListMailingFailuresResponse* response) {
+    return mailings_.Failures(OperatorOf(call), request, response);
+  }
+
+  static MailingCaller OperatorOf(const AdminCall& call) {
     return {std::nullopt, call.actor, "", call.deadline};
   }
 
   // gRPC sends no response with an error, and the client needs the list of invalid recipients.
-  static grpc::Status AnswerWithProblems(const absl::Status& status,
-                                         admin::MailingResponse* response) {
-    return Answer(response->refused() ? absl::OkStatus() : status, response);
+  static absl::Status UnlessRefused(const absl::Status& status,
+                                    const admin::MailingResponse& response) {
+    return response.refused() ? absl::OkStatus() : status;
   }
 
-  void Audit(const grpc::ServerContext& context, const std::string& verb, const std::string& reason,
+  void Audit(const AdminCall& call, const std::string& action,
              const admin::MailingResponse& response) const {
     constexpr absl::Duration kWaitMax = absl::Seconds(2);
     if (!response.has_mailing() || response.repeated()) return;
-    const AdminCall call = CallOf(context);
     const admin::Mailing& mailing = response.mailing();
-    const AuditNote note{call.Audited(), format("mailing {}", verb), reason,
+    const AuditNote note{call.Audited(), action, call.reason,
                          format("{} from {}", mailing.id(), mailing.from()), clock_.Now()};
     // The change is committed, and the mailing's state names the actor too.
     (void)WriteAudit(groups_, clock_, note,

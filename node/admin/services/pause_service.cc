@@ -8,7 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/config/config_values.h"
@@ -115,24 +115,32 @@ absl::Status Repeated(Change change) {
   return status;
 }
 
-class PauseService final : public admin::Pauses::Service {
+class PauseService final : public AdminMethods<admin::Pauses> {
  public:
   PauseService(RecordStore& records, const FeatureLevel& level, const PolicyHolder& policy,
                const Clock& clock, AutomaticActions& actions)
       : records_(records), level_(level), policy_(policy), clock_(clock), actions_(actions) {}
 
-  grpc::Status PauseBegin(grpc::ServerContext* context, const admin::PauseBeginRequest* request,
-                          admin::PauseBeginResponse* response) override {
-    return Answer(Repeated([&] { return Begin(CallOf(*context), *request, response); }), response);
+  HOLDFAST_ADMIN_METHOD(PauseBegin, Begin);
+  HOLDFAST_ADMIN_METHOD(PauseEnd, End);
+  HOLDFAST_ADMIN_METHOD(PauseList, List);
+  HOLDFAST_ADMIN_METHOD(ActionList, ListActions);
+
+ private:
+  absl::Status Begin(const AdminCall& call, const admin::PauseBeginRequest& request,
+                     admin::PauseBeginResponse* response) {
+    return Repeated([&] { return TryBegin(call, request, response); });
   }
-  grpc::Status PauseEnd(grpc::ServerContext* context, const admin::PauseEndRequest* request,
-                        admin::PauseEndResponse*) override {
-    return ToGrpc(Repeated([&] { return End(CallOf(*context), *request); }));
+
+  absl::Status End(const AdminCall& call, const admin::PauseEndRequest& request,
+                   admin::PauseEndResponse*) {
+    return Repeated([&] { return TryEnd(call, request); });
   }
-  grpc::Status PauseList(grpc::ServerContext*, const admin::PauseListRequest*,
-                         admin::PauseListResponse* response) override {
+
+  absl::Status List(const AdminCall&, const admin::PauseListRequest&,
+                    admin::PauseListResponse* response) {
     const std::shared_ptr<const Pauses> pauses = policy_.Current()->pauses();
-    if (pauses == nullptr) return grpc::Status::OK;
+    if (pauses == nullptr) return absl::OkStatus();
     for (const Pause& pause : pauses->records()) {
       if (pause.actor == kPausedByNode || !pause.Holds(clock_.Now())) continue;
       admin::OperatorPause& one = *response->add_pauses();
@@ -149,11 +157,11 @@ class PauseService final : public admin::Pauses::Service {
       one.set_reason(pause.reason);
       one.set_actor(pause.actor);
     }
-    return Answer(absl::OkStatus(), response);
+    return absl::OkStatus();
   }
 
-  grpc::Status ActionList(grpc::ServerContext*, const admin::ActionListRequest*,
-                          admin::ActionListResponse* response) override {
+  absl::Status ListActions(const AdminCall&, const admin::ActionListRequest&,
+                           admin::ActionListResponse* response) {
     for (const AutomaticAction& action : actions_.List()) {
       admin::AutomaticAction& one = *response->add_actions();
       one.set_kind(action.kind());
@@ -164,13 +172,13 @@ class PauseService final : public admin::Pauses::Service {
       if (action.next_trial_us() == 0) continue;
       SetTimestamp(absl::FromUnixMicros(action.next_trial_us()), one.mutable_next_trial());
     }
-    return Answer(absl::OkStatus(), response);
+    return absl::OkStatus();
   }
 
- private:
-  absl::Status Begin(const AdminCall& call, const admin::PauseBeginRequest& request,
-                     admin::PauseBeginResponse* response) {
+  absl::Status TryBegin(const AdminCall& call, const admin::PauseBeginRequest& request,
+                        admin::PauseBeginResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
+    // This is not a `reason_check` option, because a wrong target is reported first.
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
     if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
       HOLDFAST_RETURN_IF_ERROR(level_.Needs(kPortPausesLevel));
@@ -199,11 +207,10 @@ class PauseService final : public admin::Pauses::Service {
     const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
     SetTimestamp(now + *duration, response->mutable_until());
     return Change(*records, {{name, NewPause(former, now, *duration, request.reason())}}, call,
-                  {call.Audited(), "destination pause", request.reason(),
-                   format("{} for {}", name, DurationText(*duration))});
+                  NoteOf(call, format("{} for {}", name, DurationText(*duration))));
   }
 
-  absl::Status End(const AdminCall& call, const admin::PauseEndRequest& request) {
+  absl::Status TryEnd(const AdminCall& call, const admin::PauseEndRequest& request) {
     HOLDFAST_ASSIGN_OR_RETURN(PausedMail mail, ReadMail(request.place()));
     if (!request.source_address().empty()) {
       const std::string_view address = WithoutNode(request.source_address());
@@ -211,7 +218,6 @@ class PauseService final : public admin::Pauses::Service {
       if (!source) return absl::InvalidArgumentError("invalid source: expected an IP address");
       mail.source = source->ToString() + request.source_address().substr(address.size());
     }
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = records_.Current();
     const std::string name = mail.RecordName();
     std::vector<std::string> ended = {name};
@@ -227,8 +233,7 @@ class PauseService final : public admin::Pauses::Service {
       pause.set_until_us(absl::ToUnixMicros(clock_.Now()));
       changes.emplace_back(one, pause.SerializeAsString());
     }
-    return Change(*records, changes, call,
-                  {call.Audited(), "destination resume", request.reason(), name});
+    return Change(*records, changes, call, NoteOf(call, name));
   }
 
   absl::Status NotPaused(const RecordSnapshot& records, const PausedMail& mail) const {

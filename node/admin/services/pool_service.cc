@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/pools/pools.h"
@@ -41,17 +41,20 @@ admin::PoolReceiverState PoolReceiverOf(const queue::rows::SourceRow& usage,
   return state;
 }
 
-class PoolService final : public admin::Pools::Service {
+class PoolService final : public AdminMethods<admin::Pools> {
  public:
   explicit PoolService(const PoolServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status PoolList(grpc::ServerContext* /*context*/, const admin::PoolListRequest* request,
-                        admin::PoolListResponse* response) override {
+  HOLDFAST_ADMIN_METHOD(PoolList, List);
+
+ private:
+  absl::Status List(const AdminCall&, const admin::PoolListRequest& request,
+                    admin::PoolListResponse* response) {
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     const PoolSettings none;
     const PoolSettings& pools = policy->settings().pools ? *policy->settings().pools : none;
     const std::shared_ptr<const AddressClaims> claims = parts_.queues.pools().holders().Current();
-    const uint32_t asked = request->receivers_max();
+    const uint32_t asked = request.receivers_max();
     const uint32_t most = asked == 0 ? kPoolReceiversDefault : std::min(asked, kPoolReceiversMax);
     const auto add = [&](const std::string& name, const IpPool& pool,
                          const AddressClaims::Map& holders) {
@@ -69,10 +72,9 @@ class PoolService final : public admin::Pools::Service {
       own.addresses.push_back({ip, holders.front().hostname, std::nullopt});
     }
     add("", own, claims->own);
-    return Answer(absl::OkStatus(), response);
+    return absl::OkStatus();
   }
 
- private:
   static void AddStreams(const PolicySettings& policy, admin::PoolState* state) {
     if (policy.streams == nullptr) return;
     for (const auto& [name, stream] : policy.streams->by_name) {

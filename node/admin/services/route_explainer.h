@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
-#include "node/admin/core/admin_backend.h"
+#include "node/admin/core/admin_call.h"
 #include "node/admin/explain/wait_text.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/route_probe.h"

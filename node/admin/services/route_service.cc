@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/explain/route_question.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "proto/routes.grpc.pb.h"
@@ -12,14 +12,11 @@
 namespace holdfast::node {
 namespace {
 
-class RouteService final : public admin::Routes::Service {
+class RouteService final : public AdminMethods<admin::Routes> {
  public:
   explicit RouteService(const RouteServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status RouteTest(grpc::ServerContext* context, const admin::RouteTestRequest* request,
-                         admin::RouteTestResponse* response) override {
-    return Answer(Test(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(RouteTest, Test);
 
  private:
   absl::Status Test(const AdminCall& call, const admin::RouteTestRequest& request,

@@ -10,8 +10,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/warnings.h"
 #include "node/config/config_values.h"
@@ -59,32 +58,15 @@ std::vector<std::string> UsesOf(const PolicySettings& policy, const std::string&
   return uses;
 }
 
-class SecretService final : public admin::Secrets::Service {
+class SecretService final : public AdminMethods<admin::Secrets> {
  public:
   explicit SecretService(const SecretServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status SecretSet(grpc::ServerContext* context, const admin::SecretSetRequest* request,
-                         admin::SecretSetResponse* response) override {
-    return Answer(Set(CallOf(*context), *request, response), response);
-  }
-  grpc::Status SecretList(grpc::ServerContext*, const admin::SecretListRequest*,
-                          admin::SecretListResponse* response) override {
-    List(response);
-    return Answer(absl::OkStatus(), response);
-  }
-  grpc::Status SecretRemove(grpc::ServerContext* context, const admin::SecretRemoveRequest* request,
-                            admin::SecretRemoveResponse*) override {
-    return ToGrpc(Remove(CallOf(*context), *request));
-  }
-  grpc::Status SecretDiscard(grpc::ServerContext* context,
-                             const admin::SecretDiscardRequest* request,
-                             admin::SecretRemoveResponse* response) override {
-    return Answer(Discard(CallOf(*context), *request), response);
-  }
-  grpc::Status SecretRenew(grpc::ServerContext* context, const admin::SecretRenewRequest* request,
-                           admin::SecretRenewResponse* response) override {
-    return Answer(Renew(CallOf(*context), *request, response), response);
-  }
+  HOLDFAST_ADMIN_METHOD(SecretSet, Set);
+  HOLDFAST_ADMIN_METHOD(SecretList, List);
+  HOLDFAST_ADMIN_METHOD(SecretRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(SecretDiscard, Discard);
+  HOLDFAST_ADMIN_METHOD(SecretRenew, Renew);
 
  private:
   absl::Status Set(const AdminCall& call, const admin::SecretSetRequest& request,
@@ -93,7 +75,6 @@ class SecretService final : public admin::Secrets::Service {
       return absl::InvalidArgumentError(
           "invalid secret name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
     }
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     HOLDFAST_RETURN_IF_ERROR(CheckValue(request.value()));
     record::Secret open;
     if (request.has_expires()) {
@@ -107,12 +88,11 @@ class SecretService final : public admin::Secrets::Service {
     edit.open = open.SerializeAsString();
     edit.secret = request.value();
     response->set_replaced(edit.expected_version != 0);
-    return parts_.records.Change({std::move(edit)},
-                                 {call.Audited(), "secret set", request.reason(), request.name()},
-                                 call.deadline);
+    return parts_.records.Change({std::move(edit)}, NoteOf(call, request.name()), call.deadline);
   }
 
-  void List(admin::SecretListResponse* response) const {
+  absl::Status List(const AdminCall&, const admin::SecretListRequest&,
+                    admin::SecretListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     for (const UnreadableRecord& one : parts_.records.Unreadable()) {
@@ -135,10 +115,11 @@ class SecretService final : public admin::Secrets::Service {
       const absl::Status opened = parts_.records.Secret(row).status();
       if (!opened.ok()) secret.set_problem(std::string(Message(opened)));
     }
+    return absl::OkStatus();
   }
 
-  absl::Status Remove(const AdminCall& call, const admin::SecretRemoveRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Remove(const AdminCall& call, const admin::SecretRemoveRequest& request,
+                      admin::SecretRemoveResponse*) {
     RecordEdit edit = parts_.records.EditOf(kSecretKind, request.name());
     if (edit.expected_version == 0) {
       return MakeStatus(absl::StatusCode::kNotFound, "no secret `{}`", request.name());
@@ -150,9 +131,7 @@ class SecretService final : public admin::Secrets::Service {
                         uses.front());
     }
     edit.remove = true;
-    return parts_.records.Change(
-        {std::move(edit)}, {call.Audited(), "secret remove", request.reason(), request.name()},
-        call.deadline);
+    return parts_.records.Change({std::move(edit)}, NoteOf(call, request.name()), call.deadline);
   }
 
   // A node that missed a rotation would re-encrypt with the key that is about to be deleted.
@@ -175,9 +154,9 @@ class SecretService final : public admin::Secrets::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Discard(const AdminCall& call, const admin::SecretDiscardRequest& request) {
+  absl::Status Discard(const AdminCall& call, const admin::SecretDiscardRequest& request,
+                       admin::SecretRemoveResponse*) {
     constexpr int kItemsMax = 100;
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     if (request.items().empty() || request.items_size() > kItemsMax) {
       return MakeStatus(absl::StatusCode::kInvalidArgument, "name 1 to {} items", kItemsMax);
     }
@@ -202,14 +181,11 @@ class SecretService final : public admin::Secrets::Service {
       edits.back().remove = true;
     }
     const std::string detail = format("{}", fmt::join(items, " "));
-    return parts_.records.Change(
-        edits, {call.Audited(), "secret discard", request.reason(), detail.substr(0, 900)},
-        call.deadline);
+    return parts_.records.Change(edits, NoteOf(call, detail.substr(0, 900)), call.deadline);
   }
 
-  absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest& request,
+  absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest&,
                      admin::SecretRenewResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     HOLDFAST_RETURN_IF_ERROR(CheckNoPeerHasNewerKey());
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::vector<RecordEdit> edits;
@@ -217,9 +193,7 @@ class SecretService final : public admin::Secrets::Service {
     const auto change = [&]() -> absl::Status {
       if (edits.empty()) return absl::OkStatus();
       HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
-          edits,
-          {call.Audited(), "secret renew", request.reason(), format("records: {}", edits.size())},
-          call.deadline));
+          edits, NoteOf(call, format("records: {}", edits.size())), call.deadline));
       response->set_renewed(response->renewed() + static_cast<uint32_t>(edits.size()));
       edits.clear();
       bytes = 0;

@@ -14,7 +14,7 @@
 
 #include "base/clock.h"
 #include "base/status.h"
-#include "node/admin/core/node_backend.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/replication/groups/groups.h"
 #include "raft/host/group_host.h"
 #include "raft/storage/store.h"

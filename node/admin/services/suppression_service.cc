@@ -8,8 +8,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/access_rules.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/suppression/suppression_frontend.h"
@@ -153,35 +152,22 @@ absl::Status CheckOperatorEffect(const AdminCall& call, std::string_view effect)
   return CheckRole(call.role, admin::OPERATOR, effect, call.actor);
 }
 
-class SuppressionService final : public admin::SuppressionTable::Service {
+class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
  public:
   SuppressionService(SuppressionFrontend& frontend, const FeatureLevel& level)
-      : frontend_(frontend), table_(frontend.suppressions()), level_(level) {}
+      : AdminMethods(&level), frontend_(frontend), table_(frontend.suppressions()), level_(level) {}
 
-  grpc::Status SuppressionAdd(grpc::ServerContext* context,
-                              const admin::SuppressionAddRequest* request,
-                              admin::SuppressionAddResponse* response) override {
-    return Answer(Add(CallOf(*context), *request, response), response);
-  }
-  grpc::Status SuppressionRemove(grpc::ServerContext* context,
-                                 const admin::SuppressionRemoveRequest* request,
-                                 admin::SuppressionRemoveResponse* response) override {
-    return Answer(Remove(CallOf(*context), *request, response), response);
-  }
-  grpc::Status SuppressionList(grpc::ServerContext*, const admin::SuppressionListRequest* request,
-                               admin::SuppressionListResponse* response) override {
-    return Answer(List(*request, response), response);
-  }
-  grpc::Status SuppressionRotateKey(grpc::ServerContext* context,
-                                    const admin::SuppressionRotateKeyRequest*,
-                                    admin::SuppressionRotateKeyResponse*) override {
-    if (const absl::Status level = level_.Needs(kTablesLevel); !level.ok()) return ToGrpc(level);
-    const AdminCall call = CallOf(*context);
-    return ToGrpc(frontend_.AddKey({call.Audited(), "suppression rotate-key", "", "a new key"},
-                                   call.deadline));
-  }
+  HOLDFAST_ADMIN_METHOD(SuppressionAdd, Add);
+  HOLDFAST_ADMIN_METHOD(SuppressionRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(SuppressionList, List);
+  HOLDFAST_ADMIN_METHOD(SuppressionRotateKey, RotateKey);
 
  private:
+  absl::Status RotateKey(const AdminCall& call, const admin::SuppressionRotateKeyRequest&,
+                         admin::SuppressionRotateKeyResponse*) {
+    return frontend_.AddKey(NoteOf(call, "a new key"), call.deadline);
+  }
+
   template <typename Response>
   void AddPolicyEntry(const admin::SuppressionSelection& asked, Response* response) const {
     const absl::StatusOr<smtp::WrittenAddress> address =
@@ -216,7 +202,6 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   absl::Status Add(const AdminCall& call, const admin::SuppressionAddRequest& request,
                    admin::SuppressionAddResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckOperatorEffect(call, OperatorEffectOf(request)));
-    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
     const std::shared_ptr<const PolicySnapshot> policy = frontend_.parts().policy.Current();
     const std::shared_ptr<const RecordSnapshot> records = frontend_.parts().records.Current();
     std::vector<Suppression> rows;
@@ -238,7 +223,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     }
     std::optional<TableAudit> audit;
     if (request.source().empty()) {
-      audit = {call.Audited(), "suppression add", "",
+      audit = {call.Audited(), call.action, "",
                rows.size() == 1 ? format("hash {}", HashText(rows.front().address_hash))
                                 : format("{} addresses", rows.size())};
     } else if (!request.continued()) {
@@ -256,8 +241,6 @@ class SuppressionService final : public admin::SuppressionTable::Service {
   absl::Status Remove(const AdminCall& call, const admin::SuppressionRemoveRequest& request,
                       admin::SuppressionRemoveResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckOperatorEffect(call, OperatorEffectOf(request)));
-    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     HOLDFAST_ASSIGN_OR_RETURN(const SuppressionFilter filter,
                               ReadSuppressionFilter(request.selection()));
     if (request.keep_suppressed() && !request.forget()) {
@@ -266,7 +249,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     AddPolicyEntry(request.selection(), response);
     if (filter.address_hash.empty()) return RemoveSelected(call, request, filter, response);
     const TableAudit audit{call.Audited(),
-                           request.keep_suppressed() ? "suppression forget" : "suppression remove",
+                           request.keep_suppressed() ? "suppression forget" : call.action,
                            request.reason(), format("hash {}", HashText(filter.address_hash))};
     HOLDFAST_ASSIGN_OR_RETURN(const size_t rows,
                               request.keep_suppressed()
@@ -287,7 +270,7 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     }
     // A manual row may record an opt-out too.
     filter.only_bounces |= !filter.reason;
-    const TableAudit audit{call.Audited(), "suppression remove", request.reason(),
+    const TableAudit audit{call.Audited(), call.action, request.reason(),
                            asked.ShortDebugString().substr(0, 500)};
     HOLDFAST_ASSIGN_OR_RETURN(
         const SuppressionPage page,
@@ -297,9 +280,8 @@ class SuppressionService final : public admin::SuppressionTable::Service {
     return absl::OkStatus();
   }
 
-  absl::Status List(const admin::SuppressionListRequest& request,
+  absl::Status List(const AdminCall&, const admin::SuppressionListRequest& request,
                     admin::SuppressionListResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(level_.Needs(kTablesLevel));
     HOLDFAST_ASSIGN_OR_RETURN(SuppressionFilter filter, ReadSuppressionFilter(request.selection()));
     filter.inactive = request.inactive();
     AddPolicyEntry(request.selection(), response);

@@ -8,8 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "proto/tls.grpc.pb.h"
 
@@ -57,28 +56,17 @@ const StoredCertificate* DefaultCertificateOf(const RelayNode& node,
   return found == all.end() ? nullptr : &*found;
 }
 
-class TlsService final : public admin::Tls::Service {
+class TlsService final : public AdminMethods<admin::Tls> {
  public:
   explicit TlsService(const TlsServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status TlsImport(grpc::ServerContext* context, const admin::TlsImportRequest* request,
-                         admin::TlsImportResponse* response) override {
-    return Answer(Import(CallOf(*context), *request, response), response);
-  }
-  grpc::Status TlsList(grpc::ServerContext*, const admin::TlsListRequest*,
-                       admin::TlsListResponse* response) override {
-    List(response);
-    return Answer(absl::OkStatus(), response);
-  }
-  grpc::Status TlsRemove(grpc::ServerContext* context, const admin::TlsRemoveRequest* request,
-                         admin::TlsRemoveResponse*) override {
-    return ToGrpc(Remove(CallOf(*context), *request));
-  }
+  HOLDFAST_ADMIN_METHOD(TlsImport, Import);
+  HOLDFAST_ADMIN_METHOD(TlsList, List);
+  HOLDFAST_ADMIN_METHOD(TlsRemove, Remove);
 
  private:
   absl::Status Import(const AdminCall& call, const admin::TlsImportRequest& request,
                       admin::TlsImportResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     std::vector<PemFile> files;
     for (const auto& file : request.files()) files.push_back({file.name(), file.content()});
     HOLDFAST_ASSIGN_OR_RETURN(const CertifiedKey certified, ReadCertificatePem(files));
@@ -108,8 +96,7 @@ class TlsService final : public admin::Tls::Service {
     DescribeCertificate({name, "", facts, {call.Audited(), now}}, now,
                         response->mutable_certificate());
     return parts_.store.Put(name, certified,
-                            {call.Audited(), "tls import", request.reason(),
-                             format("{}, SHA-256 {}", name, facts.sha256)},
+                            NoteOf(call, format("{}, SHA-256 {}", name, facts.sha256)),
                             call.deadline, request.force());
   }
 
@@ -141,7 +128,8 @@ class TlsService final : public admin::Tls::Service {
     });
   }
 
-  void List(admin::TlsListResponse* response) const {
+  absl::Status List(const AdminCall&, const admin::TlsListRequest&,
+                    admin::TlsListResponse* response) const {
     const std::vector<StoredCertificate> all = parts_.store.All();
     for (const StoredCertificate& one : all)
       DescribeCertificate(one, parts_.clock.Now(), response->add_certificates());
@@ -158,6 +146,7 @@ class TlsService final : public admin::Tls::Service {
         out.set_source(node.certificates.empty() ? "none" : "file");
       }
     }
+    return absl::OkStatus();
   }
 
   // Fails if a node would lose its certificate when `name` is replaced, or removed (null).
@@ -181,12 +170,11 @@ class TlsService final : public admin::Tls::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Remove(const AdminCall& call, const admin::TlsRemoveRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Remove(const AdminCall& call, const admin::TlsRemoveRequest& request,
+                      admin::TlsRemoveResponse*) {
     const std::string name = absl::AsciiStrToLower(request.name());
     if (!request.force()) HOLDFAST_RETURN_IF_ERROR(CheckNotNeeded(name, nullptr));
-    return parts_.store.Remove(name, {call.Audited(), "tls remove", request.reason(), name},
-                               call.deadline);
+    return parts_.store.Remove(name, NoteOf(call, name), call.deadline);
   }
 
   const TlsServiceParts parts_;

@@ -9,7 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/services/api_key_service.h"
@@ -202,59 +202,45 @@ absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& n
   return absl::OkStatus();
 }
 
-class UserService final : public admin::Users::Service {
+class UserService final : public AdminMethods<admin::Users> {
  public:
   explicit UserService(const UserServiceParts& parts) : parts_(parts) {}
 
-  grpc::Status UserAdd(grpc::ServerContext* context, const admin::UserAddRequest* request,
-                       admin::UserAddResponse* response) override {
-    if (parts_.lacks_port()) {
-      response->add_warnings(
-          "the password cannot be used yet, because no node has a listener with `roles: "
-          "SUBMISSION`; run `holdfast setup --submission` on each node");
-    }
-    return ToGrpc(Add(CallOf(*context), *request));
-  }
-  grpc::Status UserChange(grpc::ServerContext* context, const admin::UserChangeRequest* request,
-                          admin::UserChangeResponse* response) override {
-    return Answer(Change(CallOf(*context), *request, response), response);
-  }
-  grpc::Status UserPassword(grpc::ServerContext* context, const admin::UserPasswordRequest* request,
-                            admin::UserPasswordResponse*) override {
-    return ToGrpc(ChangePassword(CallOf(*context), *request));
-  }
-  grpc::Status UserList(grpc::ServerContext*, const admin::UserListRequest* request,
-                        admin::UserListResponse* response) override {
-    return Answer(List(*request, response), response);
-  }
-  grpc::Status UserRemove(grpc::ServerContext* context, const admin::UserRemoveRequest* request,
-                          admin::UserRemoveResponse*) override {
-    return ToGrpc(Remove(CallOf(*context), *request));
-  }
-  grpc::Status UserStop(grpc::ServerContext* context, const admin::UserStopRequest* request,
-                        admin::UserStopResponse*) override {
-    return ToGrpc(SetStopped(CallOf(*context), request->name(), true, request->reason()));
-  }
-  grpc::Status UserStart(grpc::ServerContext* context, const admin::UserStartRequest* request,
-                         admin::UserStartResponse*) override {
-    return ToGrpc(SetStopped(CallOf(*context), request->name(), false, request->reason()));
-  }
+  HOLDFAST_ADMIN_METHOD(UserAdd, Add);
+  HOLDFAST_ADMIN_METHOD(UserChange, Change);
+  HOLDFAST_ADMIN_METHOD(UserPassword, ChangePassword);
+  HOLDFAST_ADMIN_METHOD(UserList, List);
+  HOLDFAST_ADMIN_METHOD(UserRemove, Remove);
+  HOLDFAST_ADMIN_METHOD(UserStop, Suspend);
+  HOLDFAST_ADMIN_METHOD(UserStart, Resume);
 
  private:
-  absl::StatusOr<OpenUser> Open(const std::string& text) const;
-  absl::Status Write(const AdminCall& call, OpenUser open, std::string_view verb,
-                     const std::string& reason, std::vector<RecordEdit> others = {});
+  absl::Status Suspend(const AdminCall& call, const admin::UserStopRequest& request,
+                       admin::UserStopResponse*) {
+    return SetStopped(call, request.name(), /*stopped=*/true);
+  }
 
-  absl::Status Add(const AdminCall& call, const admin::UserAddRequest& request);
+  absl::Status Resume(const AdminCall& call, const admin::UserStartRequest& request,
+                      admin::UserStartResponse*) {
+    return SetStopped(call, request.name(), /*stopped=*/false);
+  }
+
+  absl::StatusOr<OpenUser> Open(const std::string& text) const;
+  absl::Status Write(const AdminCall& call, OpenUser open, std::vector<RecordEdit> others = {});
+
+  absl::Status Add(const AdminCall& call, const admin::UserAddRequest& request,
+                   admin::UserAddResponse* response);
   absl::Status Change(const AdminCall& call, const admin::UserChangeRequest& request,
                       admin::UserChangeResponse* response);
-  absl::Status ChangePassword(const AdminCall& call, const admin::UserPasswordRequest& request);
-  absl::Status List(const admin::UserListRequest& request, admin::UserListResponse* response) const;
+  absl::Status ChangePassword(const AdminCall& call, const admin::UserPasswordRequest& request,
+                              admin::UserPasswordResponse*);
+  absl::Status List(const AdminCall&, const admin::UserListRequest& request,
+                    admin::UserListResponse* response) const;
   void FillUse(const SenderIdentity& sender, admin::User* shown) const;
   void ListClients(admin::UserListResponse* response) const;
-  absl::Status Remove(const AdminCall& call, const admin::UserRemoveRequest& request);
-  absl::Status SetStopped(const AdminCall& call, const std::string& text, bool stopped,
-                          const std::string& reason);
+  absl::Status Remove(const AdminCall& call, const admin::UserRemoveRequest& request,
+                      admin::UserRemoveResponse*);
+  absl::Status SetStopped(const AdminCall& call, const std::string& text, bool stopped);
 
   const UserServiceParts parts_;
 };
@@ -275,18 +261,17 @@ absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
   return open;
 }
 
-absl::Status UserService::Write(const AdminCall& call, OpenUser open, std::string_view verb,
-                                const std::string& reason, std::vector<RecordEdit> others) {
+absl::Status UserService::Write(const AdminCall& call, OpenUser open,
+                                std::vector<RecordEdit> others) {
   const std::string name = open.edit.name;
   open.edit.open = open.user.SerializeAsString();
   open.edit.secret = open.keys.SerializeAsString();
   others.push_back(std::move(open.edit));
-  return parts_.records.Change(others, {call.Audited(), std::string(verb), reason, name},
-                               call.deadline);
+  return parts_.records.Change(others, NoteOf(call, name), call.deadline);
 }
 
-absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest& request) {
-  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest& request,
+                              admin::UserAddResponse* response) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
   OpenUser open;
   open.edit = parts_.records.EditOf(kUserKind, name);
@@ -310,12 +295,16 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
     salts.secret = RandomBytes(kSaltsBytes);
     others.push_back(std::move(salts));
   }
-  return Write(call, std::move(open), "user add", request.reason(), std::move(others));
+  if (parts_.lacks_port()) {
+    response->add_warnings(
+        "the password cannot be used yet, because no node has a listener with `roles: "
+        "SUBMISSION`; run `holdfast setup --submission` on each node");
+  }
+  return Write(call, std::move(open), std::move(others));
 }
 
 absl::Status UserService::Change(const AdminCall& call, const admin::UserChangeRequest& request,
                                  admin::UserChangeResponse* response) {
-  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
   HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
   const admin::UserRights& rights = request.rights();
   if (rights.ByteSizeLong() == 0 && !request.any_sender() && !request.any_network()) {
@@ -331,12 +320,12 @@ absl::Status UserService::Change(const AdminCall& call, const admin::UserChangeR
   if (request.any_network()) open.user.clear_networks();
   HOLDFAST_RETURN_IF_ERROR(TakeRights(rights, &open.user));
   FillRights(open.user, response->mutable_rights());
-  return Write(call, std::move(open), "user change", request.reason());
+  return Write(call, std::move(open));
 }
 
 absl::Status UserService::ChangePassword(const AdminCall& call,
-                                         const admin::UserPasswordRequest& request) {
-  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+                                         const admin::UserPasswordRequest& request,
+                                         admin::UserPasswordResponse*) {
   if (request.keep_old_seconds() > kKeepOldSecondsMax) {
     return absl::InvalidArgumentError("old passwords can be kept for at most 90 days");
   }
@@ -345,7 +334,7 @@ absl::Status UserService::ChangePassword(const AdminCall& call,
   HOLDFAST_RETURN_IF_ERROR(
       SetPassword(request.password(), parts_.clock.Now(),
                   absl::Seconds(static_cast<int64_t>(request.keep_old_seconds())), &open.keys));
-  return Write(call, std::move(open), "user passwd", request.reason());
+  return Write(call, std::move(open));
 }
 
 void UserService::FillUse(const SenderIdentity& sender, admin::User* shown) const {
@@ -368,7 +357,7 @@ void UserService::ListClients(admin::UserListResponse* response) const {
   }
 }
 
-absl::Status UserService::List(const admin::UserListRequest& request,
+absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& request,
                                admin::UserListResponse* response) const {
   std::string only;
   if (!request.name().empty()) {
@@ -415,8 +404,8 @@ absl::Status UserService::List(const admin::UserListRequest& request,
   return absl::OkStatus();
 }
 
-absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveRequest& request) {
-  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveRequest& request,
+                                 admin::UserRemoveResponse*) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
   RecordEdit edit = parts_.records.EditOf(kUserKind, name);
   if (edit.expected_version == 0) {
@@ -437,19 +426,16 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
   edit.remove = true;
   std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.records.Current(), name);
   edits.push_back(std::move(edit));
-  return parts_.records.Change(edits, {call.Audited(), "user remove", request.reason(), name},
-                               call.deadline);
+  return parts_.records.Change(edits, NoteOf(call, name), call.deadline);
 }
 
-absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped,
-                                     const std::string& reason) {
-  HOLDFAST_RETURN_IF_ERROR(CheckReason(reason, /*required=*/stopped));
+absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped) {
   HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(text));
   open.user.set_stopped(stopped);
   open.user.set_stopped_by_itself(false);
-  open.user.set_stopped_reason(stopped ? reason : "");
+  open.user.set_stopped_reason(stopped ? call.reason : "");
   open.user.set_stopped_us(stopped ? absl::ToUnixMicros(parts_.clock.Now()) : 0);
-  return Write(call, std::move(open), stopped ? "user stop" : "user start", reason);
+  return Write(call, std::move(open));
 }
 
 }  // namespace

@@ -9,8 +9,7 @@
 
 #include "base/random.h"
 #include "base/text.h"
-#include "node/admin/core/admin_call.h"
-#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
 #include "node/config/config_values.h"
@@ -82,33 +81,16 @@ absl::Status NoSuchWebhook(const std::string& name) {
                     smtp::Printable(name, 100));
 }
 
-class WebhookService final : public admin::Webhooks::Service {
+class WebhookService final : public AdminMethods<admin::Webhooks> {
  public:
-  explicit WebhookService(const WebhookServiceParts& parts) : parts_(parts) {}
+  explicit WebhookService(const WebhookServiceParts& parts)
+      : AdminMethods(&parts.level), parts_(parts) {}
 
-  grpc::Status WebhookAdd(grpc::ServerContext* context, const admin::WebhookAddRequest* request,
-                          admin::WebhookAddResponse* response) override {
-    return Answer(Add(CallOf(*context), *request, response), response);
-  }
-  grpc::Status WebhookList(grpc::ServerContext*, const admin::WebhookListRequest*,
-                           admin::WebhookListResponse* response) override {
-    return Answer(List(response), response);
-  }
-  grpc::Status WebhookChange(grpc::ServerContext* context,
-                             const admin::WebhookChangeRequest* request,
-                             admin::WebhookChangeResponse* response) override {
-    return Answer(Change(CallOf(*context), *request), response);
-  }
-  grpc::Status WebhookUpdate(grpc::ServerContext* context,
-                             const admin::WebhookUpdateRequest* request,
-                             admin::WebhookAddResponse* response) override {
-    return Answer(Update(CallOf(*context), *request, response), response);
-  }
-  grpc::Status WebhookResend(grpc::ServerContext* context,
-                             const admin::WebhookResendRequest* request,
-                             admin::WebhookChangeResponse* response) override {
-    return Answer(Resend(CallOf(*context), *request), response);
-  }
+  HOLDFAST_ADMIN_METHOD(WebhookAdd, Add);
+  HOLDFAST_ADMIN_METHOD(WebhookList, List);
+  HOLDFAST_ADMIN_METHOD(WebhookChange, Change);
+  HOLDFAST_ADMIN_METHOD(WebhookUpdate, Update);
+  HOLDFAST_ADMIN_METHOD(WebhookResend, Resend);
 
  private:
   // Also brings the settings into their canonical form.
@@ -168,12 +150,10 @@ class WebhookService final : public admin::Webhooks::Service {
 
   absl::Status Add(const AdminCall& call, const admin::WebhookAddRequest& request,
                    admin::WebhookAddResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(queue::kFeedbackStateVersion));
     if (!IsPlainName(request.name())) {
       return absl::InvalidArgumentError(
           "invalid webhook name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
     }
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     admin::WebhookRecord webhook;
     *webhook.mutable_settings() = request.settings();
     if (parts_.records.EditOf(kWebhookKind, request.name()).expected_version != 0) {
@@ -188,9 +168,8 @@ class WebhookService final : public admin::Webhooks::Service {
     }
     const std::string secret = request.secret().empty() ? NewWebhookSecret() : request.secret();
     BeginEpoch(parts_.clock.Now(), webhook);
-    HOLDFAST_RETURN_IF_ERROR(
-        Store(request.name(), 0, webhook, {secret, "", request.basic_auth()},
-              {call.Audited(), "webhook add", request.reason(), request.name()}, call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(Store(request.name(), 0, webhook, {secret, "", request.basic_auth()},
+                                   NoteOf(call, request.name()), call.deadline));
     response->set_name(request.name());
     if (request.secret().empty()) response->set_secret(secret);
     return absl::OkStatus();
@@ -198,7 +177,6 @@ class WebhookService final : public admin::Webhooks::Service {
 
   absl::Status Update(const AdminCall& call, const admin::WebhookUpdateRequest& request,
                       admin::WebhookAddResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
@@ -223,17 +201,16 @@ class WebhookService final : public admin::Webhooks::Service {
     if (rotates) {
       HOLDFAST_RETURN_IF_ERROR(RotateWebhookSecret(request, parts_.clock.Now(), webhook, secrets));
     }
-    const char* const verb =
-        rotates && request.fields_size() == 1 ? "webhook rotate" : "webhook change";
-    HOLDFAST_RETURN_IF_ERROR(Store(row->name, row->version, webhook, secrets,
-                                   {call.Audited(), verb, request.reason(), row->name},
-                                   call.deadline));
+    ChangeNote note = NoteOf(call, row->name);
+    if (rotates && request.fields_size() == 1) note.verb = "webhook rotate";
+    HOLDFAST_RETURN_IF_ERROR(Store(row->name, row->version, webhook, secrets, note, call.deadline));
     response->set_name(row->name);
     if (rotates && request.secret().empty()) response->set_secret(secrets.signing);
     return absl::OkStatus();
   }
 
-  absl::Status List(admin::WebhookListResponse* response) const {
+  absl::Status List(const AdminCall&, const admin::WebhookListRequest&,
+                    admin::WebhookListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     for (const RecordRow& row : records->All(kWebhookKind)) {
       const admin::WebhookRecord stored = WebhookOf(row);
@@ -266,8 +243,8 @@ class WebhookService final : public admin::Webhooks::Service {
     return absl::OkStatus();
   }
 
-  absl::Status Change(const AdminCall& call, const admin::WebhookChangeRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Change(const AdminCall& call, const admin::WebhookChangeRequest& request,
+                      admin::WebhookChangeResponse*) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
@@ -313,8 +290,8 @@ class WebhookService final : public admin::Webhooks::Service {
                                 {actor, std::string(kUpkeepVerb), "", ""}, deadline);
   }
 
-  absl::Status Resend(const AdminCall& call, const admin::WebhookResendRequest& request) {
-    HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
+  absl::Status Resend(const AdminCall& call, const admin::WebhookResendRequest& request,
+                      admin::WebhookChangeResponse*) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
@@ -332,7 +309,7 @@ class WebhookService final : public admin::Webhooks::Service {
           ResendEvent(parts_.records, *row, *parts_.history, id, parts_.clock));
     }
     const AuditNote note{call.Audited(),
-                         "webhook resend",
+                         call.action,
                          request.reason(),
                          format("{} {}{}", row->name, id, request.discard() ? " --discard" : ""),
                          {}};

@@ -1,12 +1,13 @@
-// NodeBackend's policy operations.
+#include "node/admin/core/policy_handlers.h"
+
 #include <algorithm>
 #include <chrono>
 #include <thread>
 #include <utility>
 
 #include "base/text.h"
+#include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/core/node_backend.h"
 #include "node/config/config_reader.h"
 #include "node/inbound/streams/streams.h"
 #include "node/replication/control/hosted_domains.h"
@@ -41,8 +42,8 @@ void FillVersion(const PolicyVersionRow& row, admin::PolicyVersion* out) {
 
 // Adds a new policy's problems to `response`, and returns its text in the form to replicate.
 template <typename Response>
-std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const std::string& text,
-                  bool is_earlier, Response* response) {
+std::string ValidatePolicy(const AdminParts& parts, const AdminCall& call, const std::string& text,
+                           bool is_earlier, Response* response) {
   FileText plain = PlainConfigText(text);
   AddProblems(plain.problems, response->mutable_problems());
   if (!plain.problems.empty()) return "";
@@ -82,15 +83,16 @@ std::string Check(const NodeBackend::Parts& parts, const AdminCall& call, const 
 
 }  // namespace
 
-absl::Status NodeBackend::PolicyCheck(const AdminCall& call,
-                                      const admin::PolicyCheckRequest& request,
-                                      admin::PolicyCheckResponse* response) {
-  (void)Check(parts_, call, request.policy_text(), /*is_earlier=*/false, response);
+absl::Status PolicyHandlers::Check(const AdminCall& call, const admin::PolicyCheckRequest& request,
+                                   admin::PolicyCheckResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckPolicyText(request.policy_text()));
+  (void)ValidatePolicy(parts_, call, request.policy_text(), /*is_earlier=*/false, response);
   return absl::OkStatus();
 }
 
-absl::Status NodeBackend::PolicyDiff(const AdminCall& call, const admin::PolicyDiffRequest& request,
-                                     admin::PolicyDiffResponse* response) {
+absl::Status PolicyHandlers::Diff(const AdminCall& call, const admin::PolicyDiffRequest& request,
+                                  admin::PolicyDiffResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckPolicyText(request.policy_text()));
   const auto text_of = [this](uint64_t version) -> absl::StatusOr<std::string> {
     if (version == 0) return std::string();
     const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(version);
@@ -109,16 +111,18 @@ absl::Status NodeBackend::PolicyDiff(const AdminCall& call, const admin::PolicyD
   }
   // Stored versions are not validated.
   if (!request.policy_text().empty()) {
-    to_text = Check(parts_, call, to_text, /*is_earlier=*/false, response);
+    to_text = ValidatePolicy(parts_, call, to_text, /*is_earlier=*/false, response);
   }
-  response->set_diff(node::PolicyDiff(from_text, format("version {}", from), to_text, to_name));
+  response->set_diff(PolicyDiff(from_text, format("version {}", from), to_text, to_name));
   return absl::OkStatus();
 }
 
-absl::Status NodeBackend::PolicyApply(const AdminCall& call,
-                                      const admin::PolicyApplyRequest& request,
-                                      admin::PolicyApplyResponse* response) {
-  const std::string text = Check(parts_, call, request.policy_text(), request.earlier(), response);
+absl::Status PolicyHandlers::Apply(const AdminCall& call, const admin::PolicyApplyRequest& request,
+                                   admin::PolicyApplyResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckPolicyText(request.policy_text()));
+  HOLDFAST_RETURN_IF_ERROR(CheckReason(request.comment(), /*required=*/false));
+  const std::string text =
+      ValidatePolicy(parts_, call, request.policy_text(), request.earlier(), response);
   if (response->problems_size() > 0) return absl::OkStatus();
   const uint64_t current = parts_.control.PolicyVersion();
   const uint64_t expected = request.expected_version() == 0 ? current : request.expected_version();
@@ -135,7 +139,7 @@ absl::Status NodeBackend::PolicyApply(const AdminCall& call,
   command::SetPolicy& set = *command.mutable_set_policy();
   set.set_expected_version(expected);
   set.set_policy_text(text);
-  set.set_actor(ActorOf(call));
+  set.set_actor(parts_.ActorOf(call));
   set.set_comment(request.comment());
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
@@ -146,9 +150,9 @@ absl::Status NodeBackend::PolicyApply(const AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status NodeBackend::PolicyShow(const AdminCall& /*call*/,
-                                     const admin::PolicyShowRequest& request,
-                                     admin::PolicyShowResponse* response) {
+absl::Status PolicyHandlers::Show(const AdminCall& /*call*/,
+                                  const admin::PolicyShowRequest& request,
+                                  admin::PolicyShowResponse* response) const {
   const uint64_t version =
       request.version() == 0 ? parts_.control.PolicyVersion() : request.version();
   response->mutable_version()->set_version(version);
@@ -160,11 +164,11 @@ absl::Status NodeBackend::PolicyShow(const AdminCall& /*call*/,
   return absl::OkStatus();
 }
 
-absl::Status NodeBackend::PolicyHistory(const AdminCall& /*call*/,
-                                        const admin::PolicyHistoryRequest& request,
-                                        admin::PolicyHistoryResponse* response) {
-  const uint32_t versions_max = request.versions_max() == 0 ? 20 : request.versions_max();
-  for (const PolicyVersionRow& row : parts_.control.PolicyHistory(versions_max)) {
+absl::Status PolicyHandlers::ListVersions(const AdminCall& /*call*/,
+                                          admin::PolicyHistoryRequest request,
+                                          admin::PolicyHistoryResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckPolicyHistory(&request));
+  for (const PolicyVersionRow& row : parts_.control.PolicyHistory(request.versions_max())) {
     FillVersion(row, response->add_versions());
   }
   return absl::OkStatus();

@@ -1,5 +1,5 @@
-// The part of NodeBackend that reports why mail is delayed. Limits and backoffs belong to the apply
-// context, and are queried there.
+// The part of QueueHandlers that reports why mail is delayed. Limits and backoffs belong to the
+// apply context, and are queried there.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "node/admin/core/deferral.h"
-#include "node/admin/core/node_backend.h"
 #include "node/admin/core/peer_findings.h"
+#include "node/admin/core/queue_handlers.h"
 #include "node/admin/explain/delay_reasons.h"
 #include "node/common/ask_context.h"
 #include "node/outbound/limits/destination_limits.h"
@@ -59,13 +59,13 @@ void AddPauses(const PolicySnapshot& policy, const Clock& clock,
   }
 }
 
-RefusedLoginMap ClusterLogins(const NodeBackend::Parts& parts, const PolicySnapshot& policy) {
+RefusedLoginMap ClusterLogins(const AdminParts& parts, const PolicySnapshot& policy) {
   return RefusedLogins(parts.queues.logins(), policy, parts.cluster.beats(),
                        parts.clock.SinceBoot());
 }
 
 // Destinations with deferred mail in any group, also where this node makes no attempts.
-void AddDeferred(const NodeBackend::Parts& parts, const admin::QueueSummaryResponse& queued,
+void AddDeferred(const AdminParts& parts, const admin::QueueSummaryResponse& queued,
                  uint32_t rows_max, admin::DestinationListResponse* response) {
   std::map<std::string, Deferral> deferrals;
   for (uint32_t group = 1; group <= parts.queues.size(); ++group) {
@@ -98,8 +98,7 @@ void AddDeferred(const NodeBackend::Parts& parts, const admin::QueueSummaryRespo
 }
 
 // For a group that another node leads, only refused logins are known here.
-MessageWaits LoginWaitsOf(const NodeBackend::Parts& parts,
-                          std::span<const queue::MessageView> messages) {
+MessageWaits LoginWaitsOf(const AdminParts& parts, std::span<const queue::MessageView> messages) {
   const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
   const RefusedLoginMap logins = ClusterLogins(parts, *policy);
   MessageWaits known;
@@ -120,9 +119,10 @@ MessageWaits LoginWaitsOf(const NodeBackend::Parts& parts,
 
 }  // namespace
 
-absl::Status NodeBackend::DestinationList(const AdminCall& call,
-                                          const admin::DestinationListRequest& request,
-                                          admin::DestinationListResponse* response) {
+absl::Status QueueHandlers::ListDestinations(const AdminCall& call,
+                                             admin::DestinationListRequest request,
+                                             admin::DestinationListResponse* response) const {
+  HOLDFAST_RETURN_IF_ERROR(CheckDestinationList(&request));
   const auto views = Ask(parts_.apply, call.deadline - parts_.clock.Now(),
                          [&shares = parts_.queues.shares(), rows_max = request.rows_max()] {
                            return shares.Views(rows_max);
@@ -151,14 +151,14 @@ absl::Status NodeBackend::DestinationList(const AdminCall& call,
   largest.set_rows_max(request.rows_max());
   admin::QueueSummaryResponse queued;
   // This node's own information is useful even if the queue cannot be read.
-  if (QueueSummary(call, largest, &queued).ok()) {
+  if (Summary(call, largest, &queued).ok()) {
     AddDeferred(parts_, queued, request.rows_max(), response);
   }
   return absl::OkStatus();
 }
 
-MessageWaits NodeBackend::WaitsOf(const AdminCall& call, GroupId group,
-                                  std::span<const queue::MessageView> messages) const {
+MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
+                                    std::span<const queue::MessageView> messages) const {
   const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
   if (!status || !status->leading) return LoginWaitsOf(parts_, messages);
   std::vector<queue::QueueId> ids;
@@ -194,8 +194,8 @@ MessageWaits NodeBackend::WaitsOf(const AdminCall& call, GroupId group,
       .value_or(MessageWaits());
 }
 
-absl::Status NodeBackend::TellWaits(const AdminCall& call,
-                                    admin::QueueSummaryResponse* response) const {
+absl::Status QueueHandlers::TellWaits(const AdminCall& call,
+                                      admin::QueueSummaryResponse* response) const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const RefusedLoginMap logins = ClusterLogins(parts_, *policy);
   for (admin::QueueSummaryRow& row : *response->mutable_rows()) {

@@ -1,4 +1,4 @@
-#include "tests/testing/admin/fake_admin_backend.h"
+#include "tests/testing/admin/fake_admin.h"
 
 #include <algorithm>
 #include <map>
@@ -48,28 +48,10 @@ void SetBackoff(const std::string& next_hop, Row* row) {
   row->mutable_waits_until()->set_seconds(kAcceptedSeconds + 60);
 }
 
-const char* ActionName(node::QueueAction action) {
-  switch (action) {
-    case node::QueueAction::kRetry:
-      return "retry";
-    case node::QueueAction::kHold:
-      return "hold";
-    case node::QueueAction::kRelease:
-      return "release";
-    case node::QueueAction::kRemove:
-      return "remove";
-    case node::QueueAction::kBounce:
-      return "bounce";
-    case node::QueueAction::kReroute:
-      return "reroute";
-  }
-  return "";
-}
-
 }  // namespace
 
-void FakeAdminBackend::AddMessage(const std::string& queue_id, const std::string& sender,
-                                  const std::string& recipient, admin::MessageState state) {
+void FakeAdmin::AddMessage(const std::string& queue_id, const std::string& sender,
+                           const std::string& recipient, admin::MessageState state) {
   admin::QueueShowResponse show;
   admin::QueueEntry* const entry = show.mutable_message();
   entry->set_queue_id(queue_id);
@@ -99,12 +81,12 @@ void FakeAdminBackend::AddMessage(const std::string& queue_id, const std::string
   messages_.push_back(std::move(show));
 }
 
-void FakeAdminBackend::FailWith(absl::Status status) {
+void FakeAdmin::FailWith(absl::Status status) {
   MutexLock lock(mutex_);
   failure_ = std::move(status);
 }
 
-void FakeAdminBackend::StartBackoff(const std::string& next_hop, const std::string& destination) {
+void FakeAdmin::StartBackoff(const std::string& next_hop, const std::string& destination) {
   MutexLock lock(mutex_);
   rests_[destination] = next_hop;
   for (auto& message : messages_) {
@@ -113,43 +95,43 @@ void FakeAdminBackend::StartBackoff(const std::string& next_hop, const std::stri
   }
 }
 
-void FakeAdminBackend::SetLateGroup(uint32_t group, std::string reason) {
+void FakeAdmin::SetLateGroup(uint32_t group, std::string reason) {
   MutexLock lock(mutex_);
   admin::LateGroup& late = *late_groups_.Add();
   late.set_group(group);
   late.set_reason(std::move(reason));
 }
 
-void FakeAdminBackend::SetLevels(const Levels& levels) {
+void FakeAdmin::SetLevels(const Levels& levels) {
   MutexLock lock(mutex_);
   levels_ = levels;
 }
 
-void FakeAdminBackend::LetOtherNodeCome() {
+void FakeAdmin::LetOtherNodeCome() {
   MutexLock lock(mutex_);
   other_node_is_there_ = true;
 }
 
-std::vector<FakeAdminBackend::SeenCall> FakeAdminBackend::calls() const {
+std::vector<FakeAdmin::SeenCall> FakeAdmin::calls() const {
   MutexLock lock(mutex_);
   return calls_;
 }
 
-std::vector<std::string> FakeAdminBackend::queue_ids() const {
+std::vector<std::string> FakeAdmin::queue_ids() const {
   MutexLock lock(mutex_);
   std::vector<std::string> ids;
   for (const auto& message : messages_) ids.push_back(message.message().queue_id());
   return ids;
 }
 
-absl::Status FakeAdminBackend::Note(const node::AdminCall& call, const std::string& verb,
-                                    const std::string& reason) {
+absl::Status FakeAdmin::Note(const node::AdminCall& call, const std::string& verb,
+                             const std::string& reason) {
   calls_.push_back({verb, call.actor, reason, call.deadline - SystemClock().Now(), call.uid});
   return failure_;
 }
 
-absl::Status FakeAdminBackend::GetStatus(const node::AdminCall& call,
-                                         admin::StatusResponse* response) {
+absl::Status FakeAdmin::GetStatus(const node::AdminCall& call, const admin::StatusRequest&,
+                                  admin::StatusResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "status"));
   response->set_node_id(1);
@@ -172,8 +154,8 @@ absl::Status FakeAdminBackend::GetStatus(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::ClusterStatus(const node::AdminCall& call,
-                                             admin::ClusterStatusResponse* response) {
+absl::Status FakeAdmin::GetCluster(const node::AdminCall& call, const admin::ClusterStatusRequest&,
+                                   admin::ClusterStatusResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "cluster status"));
   response->set_cluster_id("trial");
@@ -211,8 +193,9 @@ absl::Status FakeAdminBackend::ClusterStatus(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::ClusterChecksums(const node::AdminCall& call,
-                                                admin::ClusterChecksumsResponse* response) {
+absl::Status FakeAdmin::Checksums(const node::AdminCall& call,
+                                  const admin::ClusterChecksumsRequest&,
+                                  admin::ClusterChecksumsResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "cluster checksums"));
   response->set_node_id(1);
@@ -225,18 +208,17 @@ absl::Status FakeAdminBackend::ClusterChecksums(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::ClusterTransfer(const node::AdminCall& call,
-                                               const admin::ClusterTransferRequest& request,
-                                               admin::ClusterTransferResponse* response) {
+absl::Status FakeAdmin::Transfer(const node::AdminCall& call,
+                                 const admin::ClusterTransferRequest& request,
+                                 admin::ClusterTransferResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "cluster transfer"));
   response->set_leader_node_id(request.to_node_id());
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::ClusterJoin(const node::AdminCall& call,
-                                           const admin::ClusterJoinRequest& request,
-                                           admin::ClusterMembersResponse* response) {
+absl::Status FakeAdmin::Join(const node::AdminCall& call, const admin::ClusterJoinRequest& request,
+                             admin::ClusterMembersResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(
       Note(call, format("cluster join {} {} {} {}", request.node_id(), request.address(),
@@ -248,9 +230,9 @@ absl::Status FakeAdminBackend::ClusterJoin(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::ClusterRemove(const node::AdminCall& call,
-                                             const admin::ClusterRemoveRequest& request,
-                                             admin::ClusterMembersResponse* response) {
+absl::Status FakeAdmin::Remove(const node::AdminCall& call,
+                               const admin::ClusterRemoveRequest& request,
+                               admin::ClusterMembersResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(
       Note(call, format("cluster remove {} {}", request.node_id(), request.reason())));
@@ -260,9 +242,9 @@ absl::Status FakeAdminBackend::ClusterRemove(const node::AdminCall& call,
 }
 
 // Level 9 is slow.
-absl::Status FakeAdminBackend::ClusterRaiseLevel(const node::AdminCall& call,
-                                                 const admin::ClusterRaiseLevelRequest& request,
-                                                 admin::ClusterRaiseLevelResponse* response) {
+absl::Status FakeAdmin::RaiseLevel(const node::AdminCall& call,
+                                   const admin::ClusterRaiseLevelRequest& request,
+                                   admin::ClusterRaiseLevelResponse* response) {
   MutexLock lock(mutex_);
   const std::string verb = format("cluster raise-level {} {}{}", request.level(), request.reason(),
                                   request.unreleased() ? " unreleased" : "");
@@ -275,9 +257,8 @@ absl::Status FakeAdminBackend::ClusterRaiseLevel(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::NodeDrain(const node::AdminCall& call,
-                                         const admin::NodeDrainRequest& request,
-                                         admin::NodeDrainResponse* response) {
+absl::Status FakeAdmin::Drain(const node::AdminCall& call, const admin::NodeDrainRequest& request,
+                              admin::NodeDrainResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "node drain"));
   response->set_done(request.deadline_seconds() != 1);
@@ -285,14 +266,16 @@ absl::Status FakeAdminBackend::NodeDrain(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::NodeUndrain(const node::AdminCall& call) {
+absl::Status FakeAdmin::Undrain(const node::AdminCall& call, const admin::NodeUndrainRequest&,
+                                admin::NodeUndrainResponse*) {
   MutexLock lock(mutex_);
   return Note(call, "node undrain");
 }
 
-absl::Status FakeAdminBackend::DestinationList(const node::AdminCall& call,
-                                               const admin::DestinationListRequest& request,
-                                               admin::DestinationListResponse* response) {
+absl::Status FakeAdmin::ListDestinations(const node::AdminCall& call,
+                                         admin::DestinationListRequest request,
+                                         admin::DestinationListResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(node::CheckDestinationList(&request));
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "destination list"));
   response->set_node_id(1);
@@ -322,9 +305,8 @@ absl::Status FakeAdminBackend::DestinationList(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::QueueSummary(const node::AdminCall& call,
-                                            const admin::QueueSummaryRequest&,
-                                            admin::QueueSummaryResponse* response) {
+absl::Status FakeAdmin::Summary(const node::AdminCall& call, const admin::QueueSummaryRequest&,
+                                admin::QueueSummaryResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "summary"));
   *response->mutable_late_groups() = late_groups_;
@@ -348,9 +330,9 @@ absl::Status FakeAdminBackend::QueueSummary(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::QueueList(const node::AdminCall& call,
-                                         const admin::QueueListRequest& request,
-                                         admin::QueueListResponse* response) {
+absl::Status FakeAdmin::List(const node::AdminCall& call, admin::QueueListRequest request,
+                             admin::QueueListResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(node::CheckQueueList(&request));
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "list"));
   if (request.page_token().empty()) *response->mutable_late_groups() = late_groups_;
@@ -368,9 +350,9 @@ absl::Status FakeAdminBackend::QueueList(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::QueueShow(const node::AdminCall& call,
-                                         const admin::QueueShowRequest& request,
-                                         admin::QueueShowResponse* response) {
+absl::Status FakeAdmin::Show(const node::AdminCall& call, admin::QueueShowRequest request,
+                             admin::QueueShowResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(node::CheckQueueId(request.mutable_queue_id()));
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "show"));
   for (const auto& message : messages_) {
@@ -381,11 +363,11 @@ absl::Status FakeAdminBackend::QueueShow(const node::AdminCall& call,
   return MakeStatus(absl::StatusCode::kNotFound, "no message {}", request.queue_id());
 }
 
-absl::Status FakeAdminBackend::QueueAct(const node::AdminCall& call, node::QueueAction action,
-                                        const admin::QueueActionRequest& request,
-                                        admin::QueueActionResponse* response) {
+absl::Status FakeAdmin::Act(const node::AdminCall& call, admin::QueueActionRequest request,
+                            admin::QueueActionResponse* response, node::QueueAction action) {
+  HOLDFAST_RETURN_IF_ERROR(node::CheckQueueAction(action, &request));
   MutexLock lock(mutex_);
-  HOLDFAST_RETURN_IF_ERROR(Note(call, ActionName(action), request.reason()));
+  HOLDFAST_RETURN_IF_ERROR(Note(call, call.action, call.reason));
   if (request.queue_ids().empty() && request.cursor().empty()) {
     *response->mutable_late_groups() = late_groups_;
   }
@@ -421,25 +403,25 @@ absl::Status FakeAdminBackend::QueueAct(const node::AdminCall& call, node::Queue
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::PolicyCheck(const node::AdminCall& call,
-                                           const admin::PolicyCheckRequest& request,
-                                           admin::PolicyCheckResponse* response) {
+absl::Status FakeAdmin::CheckPolicy(const node::AdminCall& call,
+                                    const admin::PolicyCheckRequest& request,
+                                    admin::PolicyCheckResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "policy check"));
   AddProblems(request.policy_text(), response);
   return absl::OkStatus();
 }
 
-const admin::PolicyShowResponse* FakeAdminBackend::FindVersion(uint64_t version) const {
+const admin::PolicyShowResponse* FakeAdmin::FindVersion(uint64_t version) const {
   static const auto* const kNone = new admin::PolicyShowResponse;
   if (version == 0 && versions_.empty()) return kNone;
   if (version == 0) return &versions_.back();
   return version <= versions_.size() ? &versions_[version - 1] : nullptr;
 }
 
-absl::Status FakeAdminBackend::PolicyDiff(const node::AdminCall& call,
-                                          const admin::PolicyDiffRequest& request,
-                                          admin::PolicyDiffResponse* response) {
+absl::Status FakeAdmin::DiffPolicy(const node::AdminCall& call,
+                                   const admin::PolicyDiffRequest& request,
+                                   admin::PolicyDiffResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "policy diff"));
   const admin::PolicyShowResponse* const from = FindVersion(request.from_version());
@@ -457,9 +439,9 @@ absl::Status FakeAdminBackend::PolicyDiff(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::PolicyApply(const node::AdminCall& call,
-                                           const admin::PolicyApplyRequest& request,
-                                           admin::PolicyApplyResponse* response) {
+absl::Status FakeAdmin::ApplyPolicy(const node::AdminCall& call,
+                                    const admin::PolicyApplyRequest& request,
+                                    admin::PolicyApplyResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "policy apply", request.comment()));
   if (AddProblems(request.policy_text(), response)) return absl::OkStatus();
@@ -478,9 +460,9 @@ absl::Status FakeAdminBackend::PolicyApply(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::PolicyShow(const node::AdminCall& call,
-                                          const admin::PolicyShowRequest& request,
-                                          admin::PolicyShowResponse* response) {
+absl::Status FakeAdmin::ShowPolicy(const node::AdminCall& call,
+                                   const admin::PolicyShowRequest& request,
+                                   admin::PolicyShowResponse* response) {
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "policy show"));
   const admin::PolicyShowResponse* const found = FindVersion(request.version());
@@ -491,9 +473,10 @@ absl::Status FakeAdminBackend::PolicyShow(const node::AdminCall& call,
   return absl::OkStatus();
 }
 
-absl::Status FakeAdminBackend::PolicyHistory(const node::AdminCall& call,
-                                             const admin::PolicyHistoryRequest& request,
-                                             admin::PolicyHistoryResponse* response) {
+absl::Status FakeAdmin::ListVersions(const node::AdminCall& call,
+                                     admin::PolicyHistoryRequest request,
+                                     admin::PolicyHistoryResponse* response) {
+  HOLDFAST_RETURN_IF_ERROR(node::CheckPolicyHistory(&request));
   MutexLock lock(mutex_);
   HOLDFAST_RETURN_IF_ERROR(Note(call, "policy history"));
   for (size_t i = versions_.size(); i > 0; --i) {

@@ -1,0 +1,70 @@
+// node/admin/core/admin_parts.h
+// AdminParts is what the handlers of the `Admin` service use of a node.
+// Lifetime: everything in it outlives the handlers, whose calls end before GroupHost::Stop()
+//           returns.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "node/admin/core/admin_call.h"
+#include "node/admin/core/attempt_makers.h"
+#include "node/backup_mx/kept/dead_letter_status.h"
+#include "node/common/metrics.h"
+#include "node/common/node_metrics.h"
+#include "node/inbound/health/node_health.h"
+#include "node/outbound/delivery/dnssec_status.h"
+#include "node/outbound/delivery/own_hosts.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/control/records.h"
+#include "node/replication/groups/fresh_rows.h"
+#include "node/replication/groups/groups.h"
+#include "node/replication/groups/leader_table.h"
+#include "node/runtime/cluster/cluster_verbs.h"
+#include "node/runtime/cluster/control_machine.h"
+#include "node/runtime/dispatch/queue_groups.h"
+#include "node/runtime/history/history.h"
+#include "node/security/tls/certificates.h"
+#include "raft/host/group_host.h"
+#include "raft/storage/store.h"
+
+namespace holdfast::node {
+
+struct AdminParts {
+  raft::GroupHost& host;
+  Groups& groups;
+  ClusterVerbs& cluster;
+  const raft::Store& store;
+  const ControlMachine& control;
+  const PolicyHolder& policy;
+  const RecordHolder& records;
+  const NodeHealth& health;
+  const NodeMetrics& metrics;
+  const Clock& clock;
+  NodeId node;
+  std::string hostname;
+  bool beyond_loopback;
+  std::vector<Network> proxies_at_open_doors;
+  std::function<std::string()> next_queue_id;
+  std::function<size_t()> sessions;
+  QueueGroups& queues;
+  Context& apply;
+  const OwnHostRegistry& own_hosts;
+  FreshRows fresh;
+  const DeadLetterStatus& dead_letters;
+  const Certificates& certificates;
+  const smtp::DnssecWatch* dnssec;  // Null: nothing is validated.
+  const History* history;           // Null: this node keeps none.
+  std::function<std::vector<std::string>()> more_warnings;
+  std::function<bool()> no_member_has_api;  // True only if it is certain.
+
+  // The caller, for a command whose application writes the audit entry. Older builds expect the
+  // name alone.
+  std::string ActorOf(const AdminCall& call) const;
+  // Which nodes make delivery attempts now.
+  AttemptMakers Makers() const;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,108 @@
+// node/admin/core/queue_handlers.h
+// QueueHandlers serves the `Admin` service's methods for queued mail and its destinations. Queries
+// read committed rows on the caller's thread; actions are proposed to the groups' logs and awaited.
+//
+// For a group that another node leads, a call first waits until the rows are as new as the request.
+// If that fails, a list says so, and an action with a filter skips the group. An action on listed
+// ids needs no such wait, because it is validated where it is applied.
+//
+// Threads: thread-safe; called on gRPC's threads, which wait here.
+// Limits:  an action touches at most 1000 messages in one call, and returns a cursor.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "node/admin/core/admin_parts.h"
+#include "node/admin/core/admin_requests.h"
+#include "node/admin/core/wait_views.h"
+
+namespace holdfast::node {
+
+// A message and the group that holds it.
+struct FoundMessage {
+  GroupId group;
+  queue::MessageView view;
+};
+
+class QueueHandlers {
+ public:
+  explicit QueueHandlers(const AdminParts& parts) : parts_(parts) {}
+
+  // The handlers check their requests and fill in the defaults (admin_requests.h).
+  absl::Status Summary(const AdminCall& call, admin::QueueSummaryRequest request,
+                       admin::QueueSummaryResponse* response) const;
+  absl::Status List(const AdminCall& call, admin::QueueListRequest request,
+                    admin::QueueListResponse* response) const;
+  absl::Status Show(const AdminCall& call, admin::QueueShowRequest request,
+                    admin::QueueShowResponse* response) const;
+  absl::Status Act(const AdminCall& call, admin::QueueActionRequest request,
+                   admin::QueueActionResponse* response, QueueAction action) const;
+  absl::Status ListDestinations(const AdminCall& call, admin::DestinationListRequest request,
+                                admin::DestinationListResponse* response) const;
+
+  // As List(), but takes the filter and the page size as they are.
+  absl::Status ListUnchecked(const AdminCall& call, const admin::QueueListRequest& request,
+                             admin::QueueListResponse* response) const;
+  // A message of the queue, and in `late` its group if this node may not have the newest of it.
+  absl::StatusOr<FoundMessage> FindFresh(const AdminCall& call, const std::string& queue_id,
+                                         std::vector<LateGroup>* late) const;
+
+ private:
+  // Adds up one group's part of a summary.
+  absl::Status SummariseGroup(const AdminCall& call, GroupId group, const AttemptMakers& makers,
+                              const admin::QueueSummaryRequest& request,
+                              std::map<std::string, admin::QueueSummaryRow>* rows,
+                              admin::QueueSummaryResponse* response) const;
+  // The two orders of List().
+  absl::Status ListByGroup(const AdminCall& call, const admin::QueueListRequest& request,
+                           admin::QueueListResponse* response) const;
+  absl::Status ListOldestFirst(const AdminCall& call, const admin::QueueListRequest& request,
+                               admin::QueueListResponse* response) const;
+  void AddEntries(const AdminCall& call, GroupId group, const AttemptMakers& makers,
+                  std::span<const queue::MessageView> messages,
+                  admin::QueueListResponse* response) const;
+  // What holds up these messages of a group, as far as this node knows.
+  MessageWaits WaitsOf(const AdminCall& call, GroupId group,
+                       std::span<const queue::MessageView> messages) const;
+  // The same of a summary's destinations.
+  absl::Status TellWaits(const AdminCall& call, admin::QueueSummaryResponse* response) const;
+  // Waits for the rows of queue group `from` and of those behind it.
+  std::vector<LateGroup> WaitFresh(const AdminCall& call, uint32_t from,
+                                   absl::Duration at_most) const;
+  // kNotFound only if the rows are fresh; `late` is found out once for many ids.
+  absl::StatusOr<FoundMessage> Find(const AdminCall& call, const std::string& queue_id,
+                                    std::optional<std::vector<LateGroup>>* late) const;
+  absl::StatusOr<std::optional<FoundMessage>> FindHere(const queue::QueueId& id) const;
+  // Of a message that is gone: who ended it and why, if that is recorded.
+  std::string EndOf(const queue::QueueId& id) const;
+
+  // What an action is for.
+  absl::Status Choose(const AdminCall& call, QueueAction action,
+                      const admin::QueueActionRequest& request, std::vector<FoundMessage>* chosen,
+                      admin::QueueActionResponse* response) const;
+  absl::Status ChooseByFilter(const AdminCall& call, const admin::QueueActionRequest& request,
+                              QueueAction action, std::vector<FoundMessage>* chosen,
+                              admin::QueueActionResponse* response) const;
+  // `unsure`: of so many messages it is not known whether they were changed.
+  absl::Status CarryOut(const AdminCall& call, QueueAction action,
+                        const admin::QueueActionRequest& request,
+                        const std::vector<FoundMessage>& chosen,
+                        admin::QueueActionResponse* response, uint64_t* unsure) const;
+  static void Count(const FoundMessage& message, admin::QueueActionResponse* response);
+  command::Bounce BounceOf(const FoundMessage& message, const AdminCall& call,
+                           const std::string& reason, std::vector<raft::Body>* bodies) const;
+  // Only a retry may have several messages, all of one group.
+  std::string ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
+                            const AdminCall& call, const admin::QueueActionRequest& request,
+                            std::vector<raft::Body>* bodies) const;
+
+  const AdminParts parts_;
+};
+
+}  // namespace holdfast::node
