@@ -114,6 +114,11 @@ absl::Status ResendEvent(RecordStore& records, const RecordRow& row, const Histo
                 [&answer](absl::StatusOr<HttpsAnswer> one) { answer.set_value(std::move(one)); });
     const absl::Status status = WebhookFailureOf(answer.get_future().get());
     if (status.ok()) continue;
+    if (absl::IsDeadlineExceeded(status)) {
+      return MakeStatus(absl::StatusCode::kDeadlineExceeded,
+                        "it is not known whether event {} was accepted: {}", event_id,
+                        Message(status));
+    }
     return MakeStatus(absl::StatusCode::kFailedPrecondition, "event {} was not accepted: {}",
                       event_id, Message(status));
   }

@@ -19,7 +19,7 @@ bool ListsKey(const peer_call::Beat& beat, const std::string& key_id) {
   return std::ranges::count(beat.secrets_key_ids(), key_id) > 0;
 }
 
-std::optional<HeardBeat> RecentBeat(const Peers& peers, NodeId peer, const Clock& clock) {
+std::optional<HeardBeat> RecentHeartbeat(const Peers& peers, NodeId peer, const Clock& clock) {
   std::optional<HeardBeat> heard = peers.beats().Of(peer);
   if (heard && clock.SinceBoot() - heard->heard > kKeyReportAgeMax) heard.reset();
   return heard;
@@ -35,9 +35,11 @@ absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable
     if (!heard) {
       problems.push_back(format("node {} does not answer (start or remove it)", peer.value()));
     } else if (!heard->beat.store_only() && !ListsKey(heard->beat, key_id)) {
-      problems.push_back(
-          format("node {} has {} (copy secrets.key to it)", peer.value(),
-                 heard->beat.secrets_key_ids().empty() ? "none" : "a different one"));
+      problems.push_back(format("node {} has {}", peer.value(),
+                                heard->beat.secrets_key_ids().empty()
+                                    ? "none (copy secrets.key to it)"
+                                    : "a different one (run `holdfast secret key add FILE` there, "
+                                      "with a copy of this node's key file)"));
     }
   }
   if (problems.empty()) return absl::OkStatus();
@@ -51,8 +53,9 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
   for (int checks = 1;; ++checks) {
     std::vector<NodeId> asked = peers.peers();
     std::erase_if(asked, [&](NodeId peer) {
-      const std::optional<HeardBeat> heard =
-          silent == SilentPeers::kIgnore ? RecentBeat(peers, peer, clock) : peers.beats().Of(peer);
+      const std::optional<HeardBeat> heard = silent == SilentPeers::kIgnore
+                                                 ? RecentHeartbeat(peers, peer, clock)
+                                                 : peers.beats().Of(peer);
       return heard ? heard->beat.feature_level_max() < kKeyReportsLevel
                    : silent == SilentPeers::kIgnore;
     });
@@ -64,7 +67,7 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
 
 bool NoPeerHasKey(const Peers& peers, const std::string& key_id, const Clock& clock) {
   return std::ranges::all_of(peers.peers(), [&](NodeId peer) {
-    const std::optional<HeardBeat> heard = RecentBeat(peers, peer, clock);
+    const std::optional<HeardBeat> heard = RecentHeartbeat(peers, peer, clock);
     return heard && heard->beat.feature_level_max() >= kKeyReportsLevel &&
            !ListsKey(heard->beat, key_id);
   });
