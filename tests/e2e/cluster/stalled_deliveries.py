@@ -1,6 +1,6 @@
 """Three nodes in network namespaces, with receivers at which the deliveries of one node stall or break.
 
-Timeouts are the defaults, and deferred mail waits an hour. Each case has its own receiver, and all run concurrently.
+SMTP timeouts are the defaults, and deferred mail waits an hour. Each case has its own receiver, and all run concurrently.
 No node fails at more than two receivers, because a third would pause its address everywhere.
 """
 
@@ -31,6 +31,8 @@ from cases import expect, expect_equal, wait_until
 PATIENCE = 150
 PORTS = {"mtu": 25, "tarpit": 2501, "auth": 2502, "dot": 2503, "slow": 2504, "expiry": 2505, "lmtp": 2506, "back": 2507,
          "nat": 2508, "nat-expiry": 2509, "greylist": 2510, "reset": 2511}
+# An election on a busy machine would move a node's mail before the node is blamed, or restart its attempts.
+ELECTION_TIMERS = {"election_min": "10s", "election_max": "15s"}
 SHARED_ADDRESS = "172.17.0.2"
 POLICY = f"""
 trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@back.test"
@@ -60,6 +62,7 @@ class World:
         routes = {f"{name}.test": host.hop for name, host in self.hosts.items() if name != "auth"}
         routes |= {"*": routes["mtu.test"], "lmtp.test": f"lmtp:{routes['lmtp.test']}"}
         options = harness.NodeOptions(routes=routes, retry_waits=("1h",), expiry="5d", policy_extra=POLICY,
+                                      timers=ELECTION_TIMERS,
                                       node_extra='secrets_key_file: "secrets.key"\n')
         self.cluster = stack.enter_context(chaos_world.Cluster(3, options, self.links, folder))
         tools.create_secrets_key(folder / "secrets.key")
