@@ -50,7 +50,7 @@ std::string Escape(std::string_view bytes) {
       text += "\\n";
     } else if (c == '\0') {
       text += "\\0";
-    } else if ((c >= 0 && c < 0x20) || c == 0x7F) {
+    } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7F) {
       text += format("\\x{:02X}", static_cast<unsigned>(c));
     } else {
       text += c;
