@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <set>
+#include <algorithm>
 
 #include "base/text.h"
 
@@ -138,8 +139,11 @@ struct Exchange {
 
   Exchange(WebhookFormat kind, size_t events, const Status& status, absl::Duration time_max) {
     WebhookWindow window = WindowWith(kind, events);
-    for (; !window.empty() && now < time_max; now += absl::Milliseconds(50)) {
+    // Time passes in growing steps while the window waits, or hours of backoff would take minutes.
+    for (absl::Duration step; !window.empty() && now < time_max; now += step) {
+      step = std::clamp(step * 1.25, absl::Milliseconds(50), absl::Seconds(10));
       for (const auto& [number, message] : window.Start(now)) {
+        step = absl::Milliseconds(50);
         const int code = status(message.content, now);
         const Verdict verdict = window.Finish(number, {code, code == 0}, now);
         if (code == 200) received += message.content;
