@@ -80,9 +80,8 @@ nav:
       - Remote administration: guides/remote-administration.md
       - Admin API over HTTP: guides/admin-api.md
       - Load balancer: guides/load-balancer.md
-      - TLS certificates: guides/tls.md
-      - Automatic certificates (ACME): guides/acme.md
-      - Certificates: guides/certificates.md
+      - Public certificates: guides/public-certificates.md
+      - Cluster certificates: guides/cluster-certificates.md
       - Secrets: guides/secrets.md
       - Backup and restore: guides/backup.md
       - Message history: guides/history.md

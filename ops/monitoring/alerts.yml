@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: >-
             ACME fails to obtain or renew a certificate of {{ $labels.job }}. `holdfast acme status` gives the reason.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/acme.md#an-order-fails
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/public-certificates.md#an-order-fails
 
       - alert: HoldfastCertificateEnds
         # Nodes before 0.4.0 export no threshold.
@@ -201,7 +201,7 @@ groups:
             {{- range query (printf "holdfast_certificate_days_left{job=%q,use=%q} < (%s)" $labels.job $labels.use
             "holdfast_certificate_warning_days or holdfast_certificate_days_left * 0 + 14")
             | sortByLabel "instance" }} {{ .Labels.instance }}{{ end }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/tls.md#expiry
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/public-certificates.md#expiry
 
       - alert: HoldfastCertificateMissing
         expr: holdfast_certificate_missing == 1
@@ -211,7 +211,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} has no TLS certificate for its hostname. `holdfast status` there gives the next step.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/tls.md#a-node-without-a-certificate
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/public-certificates.md#a-node-without-a-certificate
 
   - name: holdfast-receiving
     rules:
