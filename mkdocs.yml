@@ -51,7 +51,6 @@ nav:
       - Templates: guides/templates.md
       - HTTP API: guides/http-api.md
       - Mailgun and SendGrid clients: guides/mailgun-sendgrid.md
-      - Move from Mailgun or SendGrid: guides/from-mailgun-sendgrid.md
       - Campaign software: guides/campaign-software.md
       - Bulk relay: guides/bulk-relay.md
       - Streams: guides/streams.md

@@ -1,4 +1,4 @@
-"""Follows docs/guides/from-mailgun-sendgrid.md: its files and commands, as they are written."""
+"""Follows the migration in docs/guides/mailgun-sendgrid.md: its files and commands, as they are written."""
 
 import email
 import email.policy
@@ -17,7 +17,7 @@ import reports_world as reports
 from bulk_world import SECONDS, World
 from cases import expect, expect_equal, wait_until
 
-PAGE = harness.ROOT / "docs/guides/from-mailgun-sendgrid.md"
+PAGE = harness.ROOT / "docs/guides/mailgun-sendgrid.md"
 SIGNING_KEY = "key-0123456789abcdef"
 # Mailgun calls the column "address", and SendGrid "email".
 FILES = {

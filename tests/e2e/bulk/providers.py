@@ -319,7 +319,7 @@ def the_guide(world):
     blocks = (harness.ROOT / "docs/guides/mailgun-sendgrid.md").read_text().split("```\n")[1::2]
     key = world.node.cli_json(*shlex.split(blocks[0])[1:])["key"]
     wait_until(lambda: world.request("GET", f"/v3/{DOMAIN}/bounces", key=key).status == 200, SECONDS, "the new key")
-    for script in blocks[1:]:
+    for script in (block for block in blocks if "require(" in block):
         run(world, ["node", "-e", script.replace("https://mail.example.com", world.url())], key=key)
     expect_equal([received(world, f"{name}@example.com")["Subject"] for name in ("anna", "bo", "carla")],
                  ["50% off for Anna", "50% off for Bo", "Your order"], "the subjects")
