@@ -67,7 +67,6 @@ nav:
       - DNS blocklists: guides/blocklists.md
       - Backscatter protection: guides/backscatter.md
       - Outages of a primary: guides/primary-outages.md
-      - Redelivery: guides/redelivery.md
       - LMTP: guides/lmtp.md
   - Operations:
       - Operating: operating.md
@@ -103,7 +102,7 @@ nav:
       - Stuck destination: runbooks/stuck-destination.md
       - Rejected mail: runbooks/refused-mail.md
       - Stolen password: runbooks/stolen-password.md
-      - Recover failed or removed mail: runbooks/recover-mail.md
+      - Recover and redeliver mail: runbooks/recover-mail.md
       - Quarantine: runbooks/poison-message.md
       - Damaged message: runbooks/damaged-body.md
   - Reference:

@@ -30,7 +30,7 @@ import hosted_world
 import rspamd_milter
 from cases import expect, expect_equal
 
-GUIDES = ("backup-mx-hosting", "primary-outages", "redelivery")
+GUIDES = ("backup-mx-hosting", "primary-outages", "../runbooks/recover-mail")
 CONTACT = "noc@outside.test"
 CLIENTS = 12
 SPAM_EVERY = 100
