@@ -156,8 +156,7 @@ nav:
       - Feedback and webhooks: design/feedback-and-webhooks.md
       - Load and limits: design/load-and-limits.md
       - Consensus: design/consensus.md
-      - Failover on partial failure: design/failover.md
-      - Fast failover: design/fast-failover.md
+      - Failover: design/failover.md
       - Membership: design/membership.md
       - Storage: design/storage.md
       - Salvage: design/salvage.md

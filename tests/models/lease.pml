@@ -1,4 +1,4 @@
-/* The lease, early votes and intents (docs/design/fast-failover.md).
+/* The lease, early votes and intents (docs/design/failover.md).
  *
  * Three nodes replicate one unit. A voter may see its leader's connections close at any moment,
  * whether or not the leader is alive, so a leader can be replaced without knowing it. A crashed
