@@ -44,6 +44,7 @@ nav:
       - guides/providers/microsoft-365-mailbox.md
       - guides/providers/microsoft-365.md
       - guides/providers/sendgrid.md
+      - Outbound TLS and DNS: guides/outbound-tls-dns.md
       - DKIM: guides/dkim.md
       - SPF, DKIM and DMARC check: guides/domain-check.md
   - Bulk mail:
