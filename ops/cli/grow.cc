@@ -408,8 +408,8 @@ class Growth {
     session_.err() << format(
         "note: a machine without TLS certificate files gets a copy of those of node {}. The copy "
         "is not "
-        "renewed, and may lack the new host name; see docs/guides/tls.md for certificates that "
-        "serve all nodes\n",
+        "renewed, and may lack the new host name; see docs/guides/public-certificates.md for "
+        "certificates that serve all nodes\n",
         self_.node_id);
   }
 

@@ -2,7 +2,7 @@
 // EarlyElection decides which voter campaigns when the leader's connections have closed. All voters
 // notice that at the same moment, and a split vote would cost a whole election timeout. So they
 // start in an order that depends on the group, and each yields to a candidate that is as good.
-// Only the speed of the election depends on this; see docs/design/fast-failover.md.
+// Only the speed of the election depends on this; see docs/design/failover.md.
 // Threads: thread-compatible. No clock: ticks.
 #pragma once
 

@@ -120,7 +120,7 @@ void HostChecker::OnLeader(NodeId node, const GroupStatus& status, Facts& facts)
 
 // A voter that confirmed the lease must have seen connections close since, or within the election
 // timeout before. The overlap is then safe if the lease ends before the new leader's wait does
-// (docs/design/fast-failover.md).
+// (docs/design/failover.md).
 bool HostChecker::ExcuseOverlap(const Lease& lease, absl::Duration elected_at) {
   if (last_early_voter_ < lease.until - 2 * election_timeout_) return false;
   ++overlaps_;
