@@ -104,7 +104,7 @@ nav:
       - Rejected mail: runbooks/refused-mail.md
       - Stolen password: runbooks/stolen-password.md
       - Recover and redeliver mail: runbooks/recover-mail.md
-      - Quarantine: runbooks/poison-message.md
+      - Poison message: runbooks/poison-message.md
       - Damaged message: runbooks/damaged-body.md
   - Reference:
       - Configuration: reference/configuration.md
