@@ -41,8 +41,11 @@ absl::Status AdminServices::BindHttp(const char* setting, const HttpListenerOpti
                                      std::unique_ptr<HttpService> pages,
                                      const smtp::TlsSource* tls) {
   // One thread for all listeners, so that the sources are never called concurrently.
-  auto server = std::make_unique<ApiServer>(options, clock_, std::vector{io_.executor(0)}, tls);
+  auto server =
+      std::make_unique<ApiServer>(options, clock_, std::vector{node_.io.executor(0)}, tls);
   HOLDFAST_RETURN_IF_ERROR(Annotate(server->Bind(), setting));
+  node_.shutdown.Add(StopPhase::kAdmin,
+                     [made = server.get()] { made->Stop(absl::ZeroDuration()); });
   listeners_.push_back({std::move(pages), std::move(server)});
   return absl::OkStatus();
 }
@@ -68,15 +71,14 @@ absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSour
   return absl::OkStatus();
 }
 
-absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates,
-                                 std::span<const ConsoleFile> files) {
+absl::Status AdminServices::Bind() {
   dashboard_auth_ = std::make_unique<DashboardAuth>(
       DashboardAuth::Parts{state_.policy,
                            [this](const std::string& name) -> absl::StatusOr<LoginSecret> {
-                             if (answers_.load()) return StoredSecret(node_->records, name);
+                             if (answers_.load()) return StoredSecret(*node_.records, name);
                              return absl::UnavailableError("this node is starting");
                            },
-                           logins.guard(), clock_});
+                           node_.logins.guard(), clock_});
   const auto bind = [this](const char* setting, const SocketAddress& address, auto pages) {
     return BindHttp(setting, MonitorListenerOptions(address, settings_.admin), std::move(pages));
   };
@@ -93,9 +95,10 @@ absl::Status AdminServices::Bind(Logins& logins, Certificates& certificates,
     HOLDFAST_RETURN_IF_ERROR(
         bind("ready_address", *settings_.ready_address, MakeMonitorPages(sources)));
   }
-  sources.files = files;
+  sources.files = node_.process.console_files;
   sources.overview_json = [this] { return answers_.load() ? overview_->Json() : ""; };
-  if (settings_.console) HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, certificates.console_tls()));
+  if (settings_.console)
+    HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, node_.certificates.console_tls()));
   if (!settings_.http_address) return absl::OkStatus();
   sources.metrics_text = [this] { return state_.registry.Render(); };
   sources.status_json = [this] { return StatusJson(); };
@@ -153,122 +156,106 @@ void AdminServices::AddMetrics() {
       "The node refuses mail when less disk space than this is free.",
       [this] { return static_cast<double>(state_.health.disk().reserve_bytes()); });
   state_.registry.AddGaugeFunction("holdfast_smtp_sessions", "Open inbound SMTP sessions.", [this] {
-    return static_cast<double>(node_->listener.sessions());
+    return static_cast<double>(node_.listener->sessions());
   });
   state_.registry.AddGaugeFunction(
       "holdfast_submission_memory_bytes", "Content held by submissions.",
-      [this] { return static_cast<double>(node_->relay.submit().memory_used_bytes()); });
+      [this] { return static_cast<double>(node_.relay->submit().memory_used_bytes()); });
   state_.registry.AddGaugeFunction("holdfast_feature_level", "The cluster's feature level.",
                                    [this] { return static_cast<double>(state_.level.agreed()); });
   state_.registry.AddCounterFunction(
       "holdfast_log_syncs_total", "Times that the log was synced to disk.",
-      [this] { return static_cast<double>(node_->store.Counters().syncs); });
+      [this] { return static_cast<double>(node_.store->Counters().syncs); });
   state_.registry.AddCounterFunction(
       "holdfast_logins_total", "Successful SMTP AUTH attempts.",
-      [this] { return static_cast<double>(node_->logins.accepted()); });
+      [this] { return static_cast<double>(node_.logins.accepted()); });
   state_.registry.AddCounterFunction(
       "holdfast_logins_refused_total", "Failed or throttled SMTP AUTH attempts.",
-      [this] { return static_cast<double>(node_->logins.refused()); });
-  if (node_->history != nullptr) {
+      [this] { return static_cast<double>(node_.logins.refused()); });
+  if (node_.history.history() != nullptr) {
     state_.registry.AddGaugeFunction(
         "holdfast_history_bytes", "Disk space used by history.",
-        [this] { return static_cast<double>(node_->history->bytes()); });
+        [this] { return static_cast<double>(node_.history.history()->bytes()); });
   }
-  node_->certificates.AddGauges(state_.registry);
-  AddDnssecGauge(state_.registry, node_->dnssec);
-  node_->domains.AddGauges(state_.registry);
-  node_->sts.AddMetrics(state_.registry);
-  node_->peers.AddCounters(state_.registry);
+  node_.certificates.AddGauges(state_.registry);
+  AddDnssecGauge(state_.registry, node_.dnssec);
+  node_.domains->AddGauges(state_.registry);
+  node_.sts->AddMetrics(state_.registry);
+  node_.room.AddCounters(state_.registry);
   status_->AddGauges(state_.registry);
   overview_->AddMetrics(state_.registry);
-  node_->relay.queues().AddGauges(state_.registry);
+  node_.relay->queues().AddGauges(state_.registry);
   AddClusterGauges(state_.registry, clock_, [this](admin::ClusterStatusResponse* status) {
-    return node_->cluster.Status(status);
+    return node_.cluster->Status(status);
   });
   AddAttentionGauges(state_.registry,
-                     {state_.records, state_.policy, node_->relay.queues().logins(), clock_});
+                     {state_.records, state_.policy, node_.relay->queues().logins(), clock_});
 }
 
-FreshRows AdminServices::MakeFreshRows() const {
-  return FreshRows({node_->relay.groups(), node_->peers, clock_, settings_.node_id});
-}
-
-void AdminServices::Start(const NodeParts& node, BulkServices& bulk) {
-  node_.emplace(node);
-  const AdminParts parts{node_->host,
-                         node_->relay.groups(),
-                         node_->cluster,
-                         node_->store,
-                         node_->relay.control(),
-                         state_.policy,
-                         state_.records,
-                         state_.health,
+void AdminServices::Start(BulkServices& bulk) {
+  const AdminParts parts{node_.env(),
+                         *node_.host,
+                         *node_.cluster,
+                         *node_.store,
+                         node_.relay->control(),
                          state_.metrics,
-                         clock_,
-                         settings_.node_id,
-                         settings_.hostname,
                          settings_.BeyondLoopback(),
                          settings_.ProxiesAtOpenDoors(),
-                         [this] { return node_->relay.submit().NextQueueId(); },
-                         [this] { return node_->listener.sessions(); },
-                         node_->relay.queues(),
-                         node_->apply,
-                         node_->own_hosts,
-                         MakeFreshRows(),
+                         [this] { return node_.relay->submit().NextQueueId(); },
+                         [this] { return node_.listener->sessions(); },
+                         node_.relay->queues(),
+                         node_.own_hosts,
+                         FreshRowsOf(node_.env()),
                          state_.dead_letters,
-                         node_->certificates,
-                         node_->dnssec.get(),
-                         node_->history,
+                         node_.certificates,
+                         node_.dnssec.get(),
+                         node_.history.history(),
                          [this] {
                            std::vector<std::string> all = state_.outages.Warnings();
-                           for (std::string& one : node_->domains.acme().Warnings())
+                           for (std::string& one : node_.domains->acme().Warnings())
                              all.push_back(std::move(one));
                            return all;
                          },
-                         [this] {
-                           return NoMemberServes(peer_call::Port::API, settings_, node_->peers,
-                                                 clock_.SinceBoot());
-                         }};
+                         [this] { return node_.LacksPort(peer_call::Port::API); }};
   status_ = std::make_unique<NodeStatus>(parts);
   queue_ = std::make_unique<QueueHandlers>(parts);
   services_.push_back(MakeAdminRpc(parts, *status_, *queue_));
   AddDoctor();
-  overview_ = std::make_unique<OverviewCache>(OverviewCache::Parts{
-      OverviewMaker::Parts{*status_, node_->relay.groups(), node_->relay.queues(), node_->apply,
-                           state_.policy, state_.records, node_->statistics, clock_,
-                           settings_.hostname, PortsOf(settings_).console_url(),
-                           node_->cluster.beats(), state_.outages, state_.dead_letters,
-                           [this](admin::OverviewResponse* view) { doctor_->AddTo(view); }},
-      node_->statistics, node_->history, node_->peers, state_.level,
-      [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
-  scrubber_ = std::make_unique<Scrubber>(Scrubber::Parts{settings_, node_->store, node_->host,
-                                                         node_->relay.groups(), state_.health,
-                                                         state_.registry, clock_});
-  ServeScrubCalls(node_->peers.gate(), *scrubber_);
+  overview_ = node_.shutdown.Make<OverviewCache>(
+      StopPhase::kJobs,
+      OverviewCache::Parts{
+          OverviewMaker::Parts{node_.env(), *status_, node_.relay->queues(),
+                               node_.history.statistics(), PortsOf(settings_).console_url(),
+                               node_.cluster->beats(), state_.outages, state_.dead_letters,
+                               [this](admin::OverviewResponse* view) { doctor_->AddTo(view); }},
+          node_.history.statistics(), node_.history.history(),
+          [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
+  scrubber_ = node_.shutdown.Make<Scrubber>(
+      StopPhase::kJobs, Scrubber::Parts{node_.env(), settings_, *node_.store, *node_.host});
+  ServeScrubCalls(node_.room.gate(), *scrubber_);
   AddMetrics();
   answers_.store(true);
-  AnswerAcmeChallenges(node_->domains.acme().Responder());
+  AnswerAcmeChallenges(node_.domains->acme().Responder());
   AddServices();
   bulk.Serve(&services_);
 }
 
 void AdminServices::AddDoctor() {
   const auto local_warnings = [this] {
-    return LocalWarnings({node_->own_hosts, state_.health, node_->certificates, node_->dnssec.get(),
-                          node_->history});
+    return LocalWarnings({node_.own_hosts, state_.health, node_.certificates, node_.dnssec.get(),
+                          node_.history.history()});
   };
   const auto check_policy_file = [this] {
-    node_->check_policy_file();
+    node_.check_policy_file();
     return state_.health.unapplied_policy();
   };
-  doctor_ = std::make_unique<Doctor>(
+  doctor_ = node_.shutdown.Make<Doctor>(
+      StopPhase::kJobs,
       Doctor::Parts{
-          settings_, *status_, state_.policy, state_.health, node_->peers, node_->relay.queues(),
-          node_->certificates,
-          DomainServiceParts{node_->records, node_->domains.keys(), node_->domains.checks()},
-          clock_, [this] { return node_->relay.control().leads(); }, local_warnings,
-          check_policy_file, [this] { return node_->domains.acme().Status(); }},
-      node_->peers.gate());
+          node_.env(), settings_, *status_, node_.relay->queues(), node_.certificates,
+          DomainServiceParts{*node_.records, node_.domains->keys(), node_.domains->checks()},
+          local_warnings, check_policy_file, [this] { return node_.domains->acme().Status(); }},
+      node_.room.gate());
   services_.push_back(MakeDoctorService(*doctor_));
 }
 
@@ -276,9 +263,9 @@ void AdminServices::AddAccounts() {
   const auto requires_totp = [this] {
     return state_.policy.Current()->settings().console_requires_totp;
   };
-  const std::string& cluster_id = node_->peers.cluster_id();
+  const std::string& cluster_id = node_.room.cluster_id();
   const auto sessions = std::make_shared<ConsoleSessions>(ConsoleSessions::Parts{
-      node_->records, node_->secret_keys, clock_, settings_.console.value_or(ConsoleSettings()),
+      *node_.records, node_.secret_keys, clock_, settings_.console.value_or(ConsoleSettings()),
       cluster_id.empty() ? settings_.hostname : cluster_id, settings_.node_id, requires_totp,
       [this] { return state_.health.removed(); }});
   authenticate_web_ = [sessions](const WebRequest& request) {
@@ -286,62 +273,57 @@ void AdminServices::AddAccounts() {
   };
   const ConsoleAddresses addresses{settings_.hostname, console_url_, http_address_};
   services_.push_back(MakeSessionService(
-      {sessions, node_->records, node_->logins.guard(), clock_, addresses, MakeAuthorizer()}));
-  services_.push_back(MakeAccountService(
-      {node_->records, state_.level, node_->peers, clock_, addresses, requires_totp}));
+      {sessions, *node_.records, node_.logins.guard(), clock_, addresses, MakeAuthorizer()}));
+  services_.push_back(
+      MakeAccountService({node_.env(), *node_.records, node_.room, addresses, requires_totp}));
 }
 
 void AdminServices::AddBackups() {
-  const BackupServiceParts parts{node_->cluster,  node_->relay.control(), state_.policy,
-                                 state_.records,  node_->secret_keys,     node_->relay.groups(),
-                                 state_.level,    state_.health,          clock_,
-                                 MakeFreshRows(), node_->relay.tables(),  node_->records,
-                                 node_->peers};
+  const BackupServiceParts parts{
+      node_.env(),       *node_.cluster,           node_.relay->control(),
+      node_.secret_keys, FreshRowsOf(node_.env()), node_.relay->tables(),
+      *node_.records};
   services_.push_back(MakeBackupService(parts));
-  nightly_backup_ = std::make_unique<NightlyBackup>(NightlyBackup::Parts{
-      settings_, [this] { return state_.policy.known(); },
-      [parts](const AppendToFile& append) { return ProduceBackupFile(parts, append); },
-      state_.health, state_.registry, clock_});
+  nightly_backup_ = node_.shutdown.Make<NightlyBackup>(
+      StopPhase::kJobs, NightlyBackup::Parts{settings_, [this] { return state_.policy.known(); },
+                                             [parts](const AppendToFile& append) {
+                                               return ProduceBackupFile(parts, append);
+                                             },
+                                             state_.health, state_.registry, clock_});
 }
 
 void AdminServices::AddServices() {
+  services_.push_back(MakeSecretService({node_.env(), *node_.records, node_.cluster->beats()}));
+  services_.push_back(MakePauseService(*node_.records, state_.level, state_.policy, clock_,
+                                       node_.relay->actions()));
+  services_.push_back(MakeHostedService(node_.relay->recipients(), clock_));
   services_.push_back(
-      MakeSecretService({node_->records, state_.policy, node_->cluster.beats(), clock_}));
-  services_.push_back(MakePauseService(node_->records, state_.level, state_.policy, clock_,
-                                       node_->relay.actions()));
-  services_.push_back(MakeHostedService(node_->relay.recipients(), clock_));
-  services_.push_back(
-      MakeUserService({node_->records, state_.policy, node_->rates, clock_, node_->relay.groups(),
-                       state_.level, MakeFreshRows(), state_.leaders.queue_groups(), [this] {
-                         return NoMemberServes(peer_call::Port::SUBMISSION, settings_, node_->peers,
-                                               clock_.SinceBoot());
-                       }}));
-  services_.push_back(MakeBlockService({state_.records, node_->logins.guard(), clock_}));
+      MakeUserService({node_.env(), *node_.records, node_.limits.rates(), FreshRowsOf(node_.env()),
+                       [this] { return node_.LacksPort(peer_call::Port::SUBMISSION); }}));
+  services_.push_back(MakeBlockService({state_.records, node_.logins.guard(), clock_}));
   AddAccounts();
   AddBackups();
-  questions_context_ = std::make_unique<ThreadContext>("hf-questions", kQuestionsMax);
-  AddDiagnosticServices({*queue_, node_->relay, node_->host, node_->store, node_->peers,
-                         node_->apply, *questions_context_, state_.policy, state_.level,
-                         node_->dkim_keys, state_.records, clock_, settings_.node_id, state_.health,
-                         settings_.storage.compress_bodies, node_->history, node_->rejections},
+  questions_context_ =
+      node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-questions", kQuestionsMax);
+  AddDiagnosticServices({node_.env(), *queue_, *node_.relay, *node_.host, *node_.store, node_.room,
+                         *questions_context_, node_.dkim_keys, settings_.storage.compress_bodies,
+                         node_.history.history(), node_.history.rejections()},
                         &services_);
-  services_.push_back(MakeDebugService({node_->watches, node_->relay.groups(), node_->peers,
-                                        state_.level, clock_, settings_.node_id},
-                                       node_->peers.gate()));
-  for (auto& service : node_->domains.Services()) services_.push_back(std::move(service));
-  services_.push_back(
-      MakeKeptService({node_->relay, state_, node_->host, node_->store, MakeFreshRows(), clock_}));
+  services_.push_back(MakeDebugService({node_.env(), node_.watches}, node_.room.gate()));
+  for (auto& service : node_.domains->Services()) services_.push_back(std::move(service));
+  services_.push_back(MakeKeptService(
+      {node_.env(), *node_.relay, state_, *node_.host, *node_.store, FreshRowsOf(node_.env())}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
-  services_.push_back(MakeRevocationService(node_->records, state_.level));
-  services_.push_back(MakeMaintenanceService(
-      {settings_, node_->cluster, node_->records, node_->relay.groups(), state_.level, clock_,
-       node_->process.config_file, node_->process.restart, *scrubber_, node_->peers}));
+  services_.push_back(MakeRevocationService(*node_.records, state_.level));
+  services_.push_back(
+      MakeMaintenanceService({node_.env(), settings_, *node_.cluster, *node_.records,
+                              node_.process.config_file, node_.process.restart, *scrubber_}));
 }
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {
   return [this](const AdminCaller& caller, std::string_view path) {
     return Authorize(caller, path, *state_.records.Current(),
-                     RemovedNodes(node_->relay.cluster().nodes()), state_.health.removed());
+                     RemovedNodes(node_.relay->cluster().nodes()), state_.health.removed());
   };
 }
 
@@ -352,33 +334,29 @@ absl::Status AdminServices::ServeGrpc() {
                             AdminService::Start(settings_.admin, services, MakeAuthorizer()));
   bridge_.Start(admin_->InProcessChannel(), authenticate_web_);
   admin_->SetServing(true);
-  admin_started_.store(true);
+  // Calls are still answered while the gRPC health service reports NOT_SERVING.
+  node_.shutdown.Add(StopPhase::kAnnounce, [this] { admin_->SetServing(false); });
+  node_.shutdown.Add(StopPhase::kAdmin, [this] {
+    bridge_.Stop();
+    admin_->Stop();
+  });
+  AddDuties();
   return absl::OkStatus();
 }
 
-void AdminServices::Tick() {
-  if (!admin_started_.load()) return;
-  doctor_->Tick();
-  const bool ready = state_.health.Ready().ok();
-  admin_->SetAcceptsMail(ready);
-  if (!ready || caught_up_.load()) return;
-  admin::ClusterStatusResponse cluster;
-  caught_up_.store(node_->cluster.Status(&cluster).ok() && HasCaughtUp(cluster, cluster.node_id()));
-}
-
-void AdminServices::SetStopping() {
-  if (admin_ != nullptr) admin_->SetServing(false);
-}
-
-void AdminServices::Stop() {
-  if (overview_ != nullptr) overview_->Stop();
-  if (doctor_ != nullptr) doctor_->Stop();
-  if (scrubber_ != nullptr) scrubber_->Stop();
-  if (nightly_backup_ != nullptr) nightly_backup_->Stop();
-  bridge_.Stop();
-  if (admin_ != nullptr) admin_->Stop();
-  if (questions_context_ != nullptr) questions_context_->Stop();
-  for (const HttpListener& listener : listeners_) listener.server->Stop(absl::ZeroDuration());
+void AdminServices::AddDuties() {
+  const NodeEnv& env = node_.env();
+  const auto health = [this](const DutyPass&) {
+    admin_->SetAcceptsMail(state_.health.Ready().ok());
+  };
+  const auto caught_up = [this](const DutyPass& pass) {
+    admin::ClusterStatusResponse cluster;
+    if (!state_.health.Ready().ok() || !node_.cluster->Status(&cluster).ok()) return;
+    caught_up_.store(HasCaughtUp(cluster, cluster.node_id()));
+    if (caught_up_.load()) pass.RunAgainIn(absl::InfiniteDuration());
+  };
+  env.duties.Add({.name = "grpc_health", .context = env.timers, .pass = health});
+  env.duties.Add({.name = "caught_up", .context = env.background, .pass = caught_up});
 }
 
 }  // namespace holdfast::node

@@ -2,16 +2,14 @@
 // AdminServices owns the administrative interfaces of a node: the console, /metrics, the health
 // checks, and the gRPC services of the admin socket. A new gRPC service is added in AddServices().
 //
-// Threads:  Tick() from the ticker; the rest from the thread that starts the node, in the order of
-//           declaration. Tick(), SetStopping() and Stop() are safe at any stage.
-// Lifetime: all arguments outlive Stop(), which needs running io contexts. Destroy it before them.
+// Threads:  the thread that starts the node, in the order of declaration.
+// Lifetime: destroy it after the node's shutdown, and before its components.
 #pragma once
 
 #include <grpcpp/impl/service_type.h>
 
 #include <atomic>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,30 +26,24 @@
 #include "node/http/api_server/api_server.h"
 #include "node/http/monitor/dashboard_auth.h"
 #include "node/http/monitor/monitor_pages.h"
-#include "node/node_parts.h"
+#include "node/node_components.h"
 
 namespace holdfast::node {
 
 class AdminServices {
  public:
-  AdminServices(const NodeSettings& settings, RelayState& state, IoPool& io, const Clock& clock)
-      : settings_(settings), state_(state), io_(io), clock_(clock) {}
+  explicit AdminServices(NodeComponents& node) : node_(node) {}
 
   // Binds the HTTP listeners, except that of the API.
-  absl::Status Bind(Logins& logins, Certificates& certificates, std::span<const ConsoleFile> files);
-  // Starts them. They answer while the node is still starting, and until Stop().
+  absl::Status Bind();
+  // Starts them. They answer while the node is still starting, and until it has drained.
   void ServeHttp();
   // Call once. Until then, acme_addresses answer 503. `find` runs on an io thread.
   void AnswerAcmeChallenges(FindAcmeChallenge find);
   // Creates the gRPC services and the metrics, and has `bulk` serve. Call once the groups run.
-  void Start(const NodeParts& node, BulkServices& bulk);
+  void Start(BulkServices& bulk);
   // Opens the admin socket, which must be free.
   absl::Status ServeGrpc();
-  // Updates the gRPC health service and /readyz/caught-up.
-  void Tick();
-  // The gRPC health service reports NOT_SERVING; calls are still answered.
-  void SetStopping();
-  void Stop();
 
   // The dashboard's address, or "off". From any thread, after Bind().
   const std::string& HttpAddress() const { return http_address_; }
@@ -72,14 +64,13 @@ class AdminServices {
   void AddAccounts();
   void AddBackups();
   void AddDoctor();
-  FreshRows MakeFreshRows() const;
+  void AddDuties();
   CallAuthorizer MakeAuthorizer() const;
 
-  const NodeSettings& settings_;
-  RelayState& state_;
-  IoPool& io_;
-  const Clock& clock_;
-  std::optional<NodeParts> node_;  // Set by Start(), before `answers_`.
+  NodeComponents& node_;
+  const NodeSettings& settings_ = node_.settings;
+  RelayState& state_ = node_.state;
+  const Clock& clock_ = node_.clock;
   // Serves operators' requests from other nodes.
   std::unique_ptr<ThreadContext> questions_context_;
   std::unique_ptr<NodeStatus> status_;
@@ -98,8 +89,7 @@ class AdminServices {
   std::atomic<bool> answers_challenges_{false};
   std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<AdminService> admin_;
-  std::atomic<bool> answers_{false};
-  std::atomic<bool> admin_started_{false};
+  std::atomic<bool> answers_{false};  // Start() has created what the pages read.
   std::atomic<bool> caught_up_{false};
 };
 

@@ -40,22 +40,20 @@ DomainServices::DomainServices(const Parts& parts, std::unique_ptr<smtp::Resolve
     : parts_(parts),
       for_zones_(std::move(for_zones)),
       identities_({parts.settings, parts.policy, parts.certificates, parts.peers, parts.clock}),
-      keys_({parts.records, parts.clock, parts.executor, std::move(for_keys),
-             std::make_unique<smtp::UnboundZoneServers>(parts.executor, *for_zones_), parts.leads,
+      keys_({parts.record_store, parts.clock, parts.executor, std::move(for_keys),
+             std::make_unique<smtp::UnboundZoneServers>(parts.executor, *for_zones_),
              [this] { return TimesOf(parts_.policy.Current()->settings()); }}),
       dns_(parts.executor, std::move(for_checks)),
-      checks_({parts.records, parts.policy, parts.clock, dns_, https_, parts.leads,
-               [this] { return identities_.Current(); }}) {}
-
-void DomainServices::Tick() {
-  keys_.Tick();
-  checks_.Tick();
-  acme_.Tick();
+      checks_({parts.record_store, parts.policy, parts.clock, dns_, https_,
+               [this] { return identities_.Current(); }}) {
+  keys_.AddDuty(parts.duties);
+  checks_.AddDuty(parts.duties);
+  acme_.AddDuty(parts.duties);
 }
 
 void DomainServices::AddToBeat(peer_call::Beat* beat) {
   identities_.AddToBeat(beat);
-  for (const std::string& id : parts_.records.KeyIds()) beat->add_secrets_key_ids(id);
+  for (const std::string& id : parts_.record_store.KeyIds()) beat->add_secrets_key_ids(id);
 }
 
 void DomainServices::AddGauges(MetricRegistry& registry) const {
@@ -66,16 +64,15 @@ void DomainServices::AddGauges(MetricRegistry& registry) const {
   registry.AddGaugeFunction(
       "holdfast_domains_with_problems",
       "Sending domains that failed the last domain check, in the whole cluster.",
-      [this] { return static_cast<double>(DomainsWithProblems(*parts_.records.Current())); });
+      [this] { return static_cast<double>(DomainsWithProblems(*parts_.record_store.Current())); });
 }
 
 std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services() {
   std::vector<std::unique_ptr<grpc::Service>> services;
-  services.push_back(MakeDkimService({parts_.records, keys_, parts_.clock}));
-  services.push_back(MakeDomainService({parts_.records, keys_, checks_}));
+  services.push_back(MakeDkimService({parts_.record_store, keys_, parts_.clock}));
+  services.push_back(MakeDomainService({parts_.record_store, keys_, checks_}));
   services.push_back(MakeTlsService({stored_certificates_, identities_, parts_.clock}));
-  services.push_back(
-      MakeAcmeService({acme_, parts_.records, stored_certificates_, parts_.clock, parts_.level}));
+  services.push_back(MakeAcmeService({parts_, acme_, parts_.record_store, stored_certificates_}));
   return services;
 }
 

@@ -2,7 +2,7 @@
 // DomainServices joins a node's services for the cluster's domain names: the DKIM key lifecycle,
 // the domain checks, the stored certificates and ACME.
 //
-// Threads:  Tick() from the ticker; the rest is thread-safe.
+// Threads:  thread-safe.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy
 //           it before them.
 #pragma once
@@ -18,6 +18,7 @@
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peers.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/acme/acme.h"
@@ -35,21 +36,15 @@ namespace holdfast::node {
 
 class DomainServices {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     const NodeSettings& settings;
-    RecordStore& records;
-    const PolicyHolder& policy;
+    RecordStore& record_store;
     const Certificates& certificates;
-    const Peers& peers;
-    const FeatureLevel& level;
-    const Clock& clock;
     boost::asio::any_io_executor executor;
-    std::function<bool()> leads;  // This node runs the periodic checks.
+    std::function<bool()> leads;  // This node leads the control group.
   };
   static absl::StatusOr<std::unique_ptr<DomainServices>> Open(const Parts& parts);
 
-  // Call about once a second.
-  void Tick();
   // Adds this node's outbound identity and the ids of its secrets keys to its status heartbeat.
   void AddToBeat(peer_call::Beat* beat);
   void AddGauges(MetricRegistry& registry) const;
@@ -68,12 +63,13 @@ class DomainServices {
   const Parts parts_;
   const std::unique_ptr<smtp::Resolver> for_zones_;
   OutboundIdentities identities_;
-  CertificateStore stored_certificates_{{parts_.records, parts_.peers, parts_.level, parts_.clock}};
+  CertificateStore stored_certificates_{
+      {parts_.record_store, parts_.peers, parts_.level, parts_.clock}};
   DkimWatch keys_;
   DnsBatchResolver dns_;
   HttpsClient https_;
   DomainWatch checks_;
-  Acme acme_{{parts_.settings, parts_.records, stored_certificates_, parts_.peers, https_,
+  Acme acme_{{parts_.settings, parts_.record_store, stored_certificates_, parts_.peers, https_,
               parts_.clock, parts_.leads}};
 };
 

@@ -62,7 +62,6 @@ void HistoryServices::StartRejections(const NodeSettings& settings, PeerRoom& pe
 }
 
 void HistoryServices::Stop() {
-  if (applied_ == nullptr) return;
   if (history_ != nullptr) history_->Stop();
   if (rejections_ != nullptr) rejections_->Stop();
   applied_->Stop();

@@ -3,8 +3,7 @@
 // traffic statistics. They have their own threads, and need no tick.
 //
 // Threads:  Start() and Stop() from the thread that starts the node; the rest from any.
-// Lifetime: outlives the relay. Call Stop() after the apply context has stopped; it is safe without
-//           Start().
+// Lifetime: outlives the relay. Call Stop() after the apply context has stopped.
 #pragma once
 
 #include <memory>

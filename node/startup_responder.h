@@ -3,7 +3,7 @@
 // or replaying a long log. Clients get 421 with the reason, `holdfast status` shows it, and systemd
 // neither waits for other machines nor kills the node. NodeHealth serves /healthz and /readyz.
 //
-// Threads:  OnTick() from the ticker, the rest from the thread that starts the node.
+// Threads:  OnTick() in the timers context, the rest from the thread that starts the node.
 // Lifetime: everything in Parts outlives it; its io context runs until it is destroyed.
 #pragma once
 
@@ -15,7 +15,7 @@
 
 #include "node/admin/core/early_admin.h"
 #include "node/common/alarm.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 #include "node/runtime/store/free_space.h"
 #include "smtp/server/listener.h"
 

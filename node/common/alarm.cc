@@ -1,8 +1,9 @@
 #include "node/common/alarm.h"
 
 #include <boost/asio/post.hpp>
-#include <future>
 #include <utility>
+
+#include "base/awaited.h"
 
 namespace holdfast::node {
 
@@ -12,14 +13,14 @@ Alarm::Alarm(boost::asio::io_context& io, absl::Duration interval, std::function
 }
 
 Alarm::~Alarm() {
-  std::promise<void> ended;
-  boost::asio::post(io_, [this, &ended] {
+  const Awaited<bool> ended;
+  boost::asio::post(io_, [this, ended] {
     ended_ = true;
     timer_.cancel();
     // Queued behind the cancelled timer's handler.
-    boost::asio::post(io_, [&ended] { ended.set_value(); });
+    boost::asio::post(io_, [ended] { ended.Set(true); });
   });
-  ended.get_future().wait();
+  ended.Wait();
 }
 
 void Alarm::Wait() {

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/replication/control/features.h"
 #include "node/replication/control/pauses.h"
 #include "proto/record.pb.h"
 #include "smtp/protocol/address.h"
@@ -54,7 +55,7 @@ std::string MailHosted::Profile() const {
 }
 
 void MailHosted::Act(MailNode& node) {
-  if (!node.level().Speaks(node::kTablesLevel)) return;
+  if (!node.level().Has(node::Feature::kTables)) return;
   has_level_ = true;
   if (!HostsSimDomain(node)) return Host(node);
   AdvancePrimary(node);

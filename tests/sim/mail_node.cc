@@ -304,12 +304,11 @@ MailNode::~MailNode() { relay_->Close(); }
 
 void MailNode::MakeVerifier() {
   rates_ = std::make_unique<node::SenderRateLimiter>(
-      node::SenderRateLimiter::Parts{relay_->groups(), *peers_, state_.policy, state_.records,
-                                     clock_, cluster_.queue_groups, boot_id_});
+      node::SenderRateLimiter::Parts{relay_->env(), boot_id_});
   verifier_ = std::make_unique<node::Verifier>(
-      node::Verifier::Parts{state_.hosted_hooks, state_.outages, state_.policy, relay_->tables(),
-                            relay_->queues().runner(), relay_->queues().shares(), *rates_,
-                            node_.apply_context(), clock_, state_.registry, state_.level});
+      node::Verifier::Parts{relay_->env(), state_.hosted_hooks, state_.outages, relay_->tables(),
+                            relay_->queues().runner(), relay_->queues().shares(), *rates_});
+  relay_->env().duties.AddTicked("rate_limits", at_once_, *rates_);
   gate_.Serve(peer_call::Request::kSendAsks,
               [this](NodeId, const peer_call::Request& request, const auto& reply) {
                 rates_->Answer(request.send_asks(), reply);
@@ -347,6 +346,8 @@ node::RelayEdges MailNode::Edges(Random luck) {
           node_.store(),
           *peers_,
           node_.apply_context(),
+          at_once_,
+          at_once_,
           clock_,
           *load_,
           std::move(attempts),
@@ -437,10 +438,8 @@ void MailNode::RaiseLevel() {
 
 void MailNode::Decide(command::Command command, std::function<void(const absl::Status&)> done) {
   if (absl::Status may = state_.health.MayStamp(); !may.ok()) return done(may);
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   relay_->groups().Propose(
-      kControlGroup, {*std::move(bytes), {}},
+      kControlGroup, std::move(command), {},
       [done = std::move(done)](const raft::ProposeResult& result) { done(result.status); });
 }
 
@@ -457,11 +456,7 @@ void MailNode::SetFreeBytes(uint64_t bytes) {
 
 void MailNode::Tick() {
   CheckBounds();
-  relay_->Tick();
-  if (verifier_ != nullptr) {
-    rates_->Tick();
-    verifier_->Tick();
-  }
+  relay_->env().duties.Tick();
   WakeIo();
 }
 

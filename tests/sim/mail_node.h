@@ -164,6 +164,7 @@ class MailNode final : public NodeInside {
   bool meets_foreign_ = false;  // It applies nothing more.
   bool io_waits_ = false;
 
+  InlineContext at_once_;  // The timers and background contexts.
   node::RelayState state_;
   node::PeerGate gate_;
   std::unique_ptr<SimPeers> peers_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/replication/control/features.h"
 #include "node/replication/tables/table_rows.h"
 #include "node/replication/tables/table_state.h"
 
@@ -70,7 +71,7 @@ void MailTables::Act() {
   }
   HostNode* const node = AnyRunning();
   if (node == nullptr) return;
-  if (!static_cast<MailNode&>(node->inside()).level().Speaks(node::kTablesLevel)) {
+  if (!static_cast<MailNode&>(node->inside()).level().Has(node::Feature::kTables)) {
     if (rng_.OneIn(4)) static_cast<MailNode&>(node->inside()).RaiseLevel();
     return node->AfterCall();
   }

@@ -158,7 +158,7 @@ class MixedSim {
     MailNode& first = Inside(*nodes_.front());
     const bool configured = Await(absl::Minutes(5), [&] {
       if (!first.ready()) return false;
-      if (!first.level().Speaks(options_.level)) {
+      if (first.level().agreed() < options_.level) {
         first.RaiseLevel();
       } else if (first.policy_version() < 2) {
         first.ApplyPolicy(MixedPolicy() + options_.more_policy);

@@ -17,7 +17,7 @@ void NodeSim::BeginPools() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginPools();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (!node.level().Speaks(kPoolsLevel)) {
+    if (node.level().agreed() < kPoolsLevel) {
       node.RaiseLevel();
       host.AfterCall();
       return BeginPools();

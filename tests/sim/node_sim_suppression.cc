@@ -1,6 +1,7 @@
 // NodeSim with a bulk stream, whose mail is checked against the suppression table.
 #include "base/text.h"
 #include "node/config/stream_settings.h"
+#include "node/replication/control/features.h"
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
@@ -15,7 +16,7 @@ void NodeSim::BeginSuppression() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginSuppression();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (!node.level().Speaks(node::kTablesLevel)) {
+    if (!node.level().Has(node::Feature::kTables)) {
       node.RaiseLevel();
       host.AfterCall();
       return BeginSuppression();

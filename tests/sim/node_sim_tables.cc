@@ -1,13 +1,15 @@
 // The part of NodeSim that decides whether a run uses the replicated tables.
 #include "tests/sim/node_sim.h"
 
+#include "node/replication/control/features.h"
+
 namespace holdfast::raft_test {
 
 // With a generator of its own, so that other seeds stay as they are.
 void NodeSim::DrawTables() {
   using Tables = NodeSimOptions::Tables;
   // Also for pools and suppression. The other seeds use the newest level.
-  if (options_.seed % 3 == 1) cluster_->raised_level = node::kTablesLevel;
+  if (options_.seed % 3 == 1) cluster_->raised_level = node::LevelOf(node::Feature::kTables);
   const bool drawn = options_.seed >= NodeSimOptions::kTablesFromSeed && options_.seed % 20 == 3;
   if (options_.tables == Tables::kBySeed && !drawn) return;
   if (partial_kind_ != PartialKind::kNone) return;

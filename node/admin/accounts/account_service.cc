@@ -80,7 +80,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
  private:
   absl::Status List(const AdminCall&, const admin::AccountListRequest&,
                     admin::AccountListResponse* response) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     for (const RecordRow& row : records->All(kAccountKind)) {
       Account account = AccountOf(row);
       DropExpiredTokens(parts_.clock.Now(), &account);
@@ -92,7 +92,8 @@ class AccountService final : public AdminMethods<admin::Accounts> {
 
   // `detail` follows the account's name in the audit log.
   absl::Status Save(const AdminCall& call, const Account& account, const std::string& detail) {
-    return SaveAccount(parts_.records, account, NoteOf(call, account.name + detail), call.deadline);
+    return SaveAccount(parts_.record_store, account, NoteOf(call, account.name + detail),
+                       call.deadline);
   }
 
   admin::ConsoleLink Invite(Account* account) const {
@@ -104,8 +105,8 @@ class AccountService final : public AdminMethods<admin::Accounts> {
   absl::Status CheckSecretsKey(const RecordSnapshot& records) const {
     const auto& all = records.All();
     if (std::any_of(all.begin(), all.end(), RecordStore::HasSecret)) return absl::OkStatus();
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string key_id, parts_.records.SealingKeyId());
-    return CheckPeersHaveKey(parts_.peers.peers(), parts_.peers.beats(), key_id);
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string key_id, parts_.record_store.SealingKeyId());
+    return CheckPeersHaveKey(parts_.room.peers(), parts_.room.beats(), key_id);
   }
 
   absl::Status Add(const AdminCall& call, const admin::AccountAddRequest& request,
@@ -118,7 +119,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
                         smtp::Printable(request.name(), 128));
     }
     HOLDFAST_RETURN_IF_ERROR(CheckAccountRole(request.role()));
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     if (records->Find(kAccountKind, account.name) != nullptr) {
       return MakeStatus(
           absl::StatusCode::kAlreadyExists,
@@ -140,7 +141,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
   absl::Status Change(const AdminCall& call, const admin::AccountChangeRequest& request,
                       admin::AccountChangeResponse*) {
     HOLDFAST_RETURN_IF_ERROR(CheckAccountRole(request.role()));
-    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.records, request.name()));
+    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.record_store, request.name()));
     const std::string detail =
         format(" from {} to {}", RoleName(account.role()), RoleName(request.role()));
     account.open.set_role(request.role());
@@ -150,7 +151,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
   absl::Status Reset(const AdminCall& call, const admin::AccountResetRequest& request,
                      admin::AccountResetResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(Account account,
-                              FindAccount(*parts_.records.Current(), request.name()));
+                              FindAccount(*parts_.record_store.Current(), request.name()));
     account.open.clear_password_set_us();
     account.open.clear_has_totp();
     account.open.clear_tokens();
@@ -162,14 +163,14 @@ class AccountService final : public AdminMethods<admin::Accounts> {
   absl::Status Remove(const AdminCall& call, const admin::AccountRemoveRequest& request,
                       admin::AccountRemoveResponse*) {
     HOLDFAST_ASSIGN_OR_RETURN(const Account account,
-                              FindAccount(*parts_.records.Current(), request.name()));
+                              FindAccount(*parts_.record_store.Current(), request.name()));
     std::vector<RecordEdit> edits;
     for (const std::string_view kind : {kAccountKind, kUsedCodeKind}) {
-      RecordEdit edit = parts_.records.EditOf(kind, account.name);
+      RecordEdit edit = parts_.record_store.EditOf(kind, account.name);
       edit.remove = true;
       if (edit.expected_version != 0) edits.push_back(std::move(edit));
     }
-    return parts_.records.Change(edits, NoteOf(call, account.name), call.deadline);
+    return parts_.record_store.Change(edits, NoteOf(call, account.name), call.deadline);
   }
 
   absl::Status AddToken(const AdminCall& call, const admin::AccountTokenAddRequest& request,
@@ -183,7 +184,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
     if (seconds > kTokenSecondsMax) {
       return absl::InvalidArgumentError("a token must expire within ten years");
     }
-    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.records, request.name()));
+    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.record_store, request.name()));
     const absl::Time now = parts_.clock.Now();
     DropExpiredTokens(now, &account);
     if (account.open.tokens_size() >= kTokensPerAccountMax) {
@@ -207,7 +208,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
 
   absl::Status RemoveToken(const AdminCall& call, const admin::AccountTokenRemoveRequest& request,
                            admin::AccountTokenRemoveResponse*) {
-    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.records, request.name()));
+    HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.record_store, request.name()));
     auto& tokens = *account.open.mutable_tokens();
     const auto found = std::find_if(tokens.begin(), tokens.end(), [&request](const auto& one) {
       return one.id() == request.id();

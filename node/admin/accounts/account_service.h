@@ -10,16 +10,15 @@
 #include <memory>
 
 #include "node/admin/accounts/console_links.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peer_room.h"
 #include "node/replication/records/record_store.h"
 
 namespace holdfast::node {
 
-struct AccountServiceParts {
-  RecordStore& records;
-  const FeatureLevel& level;
-  PeerRoom& peers;
-  const Clock& clock;
+struct AccountServiceParts : NodeEnv {
+  RecordStore& record_store;
+  PeerRoom& room;
   ConsoleAddresses addresses;
   std::function<bool()> requires_totp;
 };

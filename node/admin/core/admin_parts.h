@@ -14,11 +14,12 @@
 #include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
-#include "node/inbound/health/node_health.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/leader_table.h"
@@ -32,25 +33,17 @@
 
 namespace holdfast::node {
 
-struct AdminParts {
+struct AdminParts : NodeEnv {
   raft::GroupHost& host;
-  Groups& groups;
   ClusterVerbs& cluster;
   const raft::Store& store;
   const ControlMachine& control;
-  const PolicyHolder& policy;
-  const RecordHolder& records;
-  const NodeHealth& health;
   const NodeMetrics& metrics;
-  const Clock& clock;
-  NodeId node;
-  std::string hostname;
   bool beyond_loopback;
   std::vector<Network> proxies_at_open_doors;
   std::function<std::string()> next_queue_id;
   std::function<size_t()> sessions;
   QueueGroups& queues;
-  Context& apply;
   const OwnHostRegistry& own_hosts;
   FreshRows fresh;
   const DeadLetterStatus& dead_letters;

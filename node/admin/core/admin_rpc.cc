@@ -7,6 +7,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/core/policy_handlers.h"
+#include "node/replication/control/features.h"
 #include "proto/admin.grpc.pb.h"
 
 namespace holdfast::node {
@@ -56,7 +57,7 @@ class ClusterHandlers {
   absl::Status Drain(const AdminCall& call, const admin::NodeDrainRequest& request,
                      admin::NodeDrainResponse* response) const {
     const absl::Time begun = parts_.clock.Now();
-    Audit(call, begun, format("node {}", parts_.node.value()));
+    Audit(call, begun, format("node {}", parts_.self.value()));
     absl::Status done = parts_.cluster.Drain(request, call.deadline, response);
     if (!done.ok()) Audit(call, begun, "");
     return done;
@@ -65,7 +66,7 @@ class ClusterHandlers {
   absl::Status Undrain(const AdminCall& call, const admin::NodeUndrainRequest&,
                        admin::NodeUndrainResponse*) const {
     HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Undrain());
-    Audit(call, parts_.clock.Now(), format("node {}", parts_.node.value()));
+    Audit(call, parts_.clock.Now(), format("node {}", parts_.self.value()));
     return absl::OkStatus();
   }
 
@@ -73,7 +74,7 @@ class ClusterHandlers {
   // An empty `detail` deletes the entry that has the same `begun`. A failure is ignored, because a
   // node may have to be drained while the control group has no quorum.
   void Audit(const AdminCall& call, absl::Time begun, std::string detail) const {
-    if (parts_.cluster.feature_level() < kAuditNotesLevel) return;
+    if (parts_.cluster.feature_level() < LevelOf(Feature::kAuditNotes)) return;
     (void)WriteAudit(parts_.groups, parts_.clock,
                      {call.Audited(), call.action, "", std::move(detail), begun},
                      std::min(call.deadline, parts_.clock.Now() + kNoteTime));

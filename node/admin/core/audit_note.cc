@@ -4,7 +4,6 @@
 
 #include "node/replication/groups/propose_and_wait.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 
@@ -17,8 +16,7 @@ absl::Status WriteAudit(Groups& groups, const Clock& clock, const AuditNote& not
   audit.set_reason(note.reason);
   audit.set_detail(note.detail);
   audit.set_stamped_us(absl::ToUnixMicros(note.begun));
-  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
-  return ProposeAndWait(groups, clock, kControlGroup, {std::move(bytes), {}}, deadline).status;
+  return ProposeAndWait(groups, clock, kControlGroup, std::move(command), {}, deadline).status;
 }
 
 }  // namespace holdfast::node

@@ -23,9 +23,6 @@
 
 namespace holdfast::node {
 
-// The feature level that introduced these records.
-inline constexpr uint32_t kAuditNotesLevel = 2;
-
 struct AuditNote {
   std::string actor;
   std::string verb;

@@ -53,7 +53,7 @@ std::vector<std::string> NodeStatus::Warnings() const {
 }
 
 absl::Status NodeStatus::Get(admin::StatusResponse* response) const {
-  response->set_node_id(parts_.node.value());
+  response->set_node_id(parts_.self.value());
   response->set_hostname(parts_.hostname);
   response->set_version(kVersion);
   SetTimestamp(started_, response->mutable_started());

@@ -14,10 +14,10 @@
 
 #include "node/admin/explain/wait_text.h"
 #include "node/config/settings.h"
-#include "node/inbound/health/node_health.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/runtime/history/history.h"
 #include "node/security/outbound_auth/provider_auth_gate.h"

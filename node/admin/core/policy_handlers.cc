@@ -15,7 +15,6 @@
 #include "node/replication/peers/member_ports.h"
 #include "proto/admin.pb.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -142,9 +141,8 @@ absl::Status PolicyHandlers::Apply(const AdminCall& call, const admin::PolicyApp
   set.set_actor(parts_.ActorOf(call));
   set.set_comment(request.comment());
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
   const raft::ProposeResult result = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,
-                                                    {std::move(bytes), {}}, call.deadline);
+                                                    std::move(command), {}, call.deadline);
   if (!result.status.ok()) return result.status;
   response->set_version(expected + 1);
   return absl::OkStatus();

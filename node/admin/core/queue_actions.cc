@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
+#include "base/awaited.h"
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/action_run.h"
 #include "node/admin/core/admin_views.h"
@@ -18,13 +18,13 @@
 #include "node/admin/core/queue_selection.h"
 #include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/bounce/notice_writer.h"
+#include "node/replication/control/features.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
-#include "node/replication/groups/waiter.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "proto/admin.pb.h"
+#include "proto/command.pb.h"
 #include "queue/queue_view.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/dead_letters.h"
 #include "queue/state/rows.h"
 
@@ -180,10 +180,11 @@ command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const Admin
   return bounce;
 }
 
-std::string QueueHandlers::ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
-                                         const AdminCall& call,
-                                         const admin::QueueActionRequest& request,
-                                         std::vector<raft::Body>* bodies) const {
+command::Command QueueHandlers::ActionCommand(QueueAction action,
+                                              std::span<const FoundMessage> messages,
+                                              const AdminCall& call,
+                                              const admin::QueueActionRequest& request,
+                                              std::vector<raft::Body>* bodies) const {
   const std::string& reason = request.reason();
   const FoundMessage& message = messages.front();
   const absl::Time now = parts_.clock.Now();
@@ -222,9 +223,7 @@ std::string QueueHandlers::ActionCommand(QueueAction action, std::span<const Fou
       *command.mutable_bounce() = BounceOf(message, call, reason, bodies);
       break;
   }
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
-  return *std::move(bytes);
+  return command;
 }
 
 absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest request,
@@ -249,7 +248,7 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
   const bool changes = std::any_of(chosen.begin(), chosen.end(),
                                    [action](const auto& one) { return Changes(action, one.view); });
   AuditNote note{call.Audited(), call.action, request.reason(), "", {}};
-  if (changes && parts_.cluster.feature_level() >= kAuditNotesLevel) {
+  if (changes && parts_.cluster.feature_level() >= LevelOf(Feature::kAuditNotes)) {
     if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
     note.begun = absl::FromUnixMicros(run.begun_us);
     note.detail = run.Detail(ChoiceText(request), chosen.size());
@@ -323,16 +322,16 @@ absl::Status QueueHandlers::CarryOut(const AdminCall& call, QueueAction action,
   // may count a message that was delivered a moment before.
   const bool is_flush = action == QueueAction::kRetry && request.queue_ids().empty();
   const auto commands = SplitIntoCommands(chosen, is_flush ? kRetriesPerCommandMax : 1);
-  auto waiter = std::make_shared<Waiter>(commands.size());
+  const std::vector<Awaited<raft::ProposeResult>> proposed(commands.size());
   for (size_t i = 0; i < commands.size(); ++i) {
-    raft::Proposal proposal;
-    proposal.command = ActionCommand(action, commands[i], call, request, &proposal.bodies);
-    parts_.groups.Propose(
-        commands[i].front().group, std::move(proposal),
-        [waiter, i](const raft::ProposeResult& result) { waiter->Set(i, result); });
+    std::vector<raft::Body> bodies;
+    command::Command command = ActionCommand(action, commands[i], call, request, &bodies);
+    parts_.groups.Propose(commands[i].front().group, std::move(command), std::move(bodies),
+                          proposed[i].Callback());
   }
-  const std::vector<raft::ProposeResult> results = waiter->Wait(call.deadline - parts_.clock.Now());
-  for (size_t i = 0; i < results.size(); ++i) {
+  std::vector<raft::ProposeResult> results;
+  for (size_t i = 0; i < commands.size(); ++i) {
+    results.push_back(ResultWithin(proposed[i], call.deadline - parts_.clock.Now()));
     WaitApplied(parts_.groups, parts_.clock, commands[i].front().group, results[i].index,
                 call.deadline);
   }

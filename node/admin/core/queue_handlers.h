@@ -98,9 +98,9 @@ class QueueHandlers {
   command::Bounce BounceOf(const FoundMessage& message, const AdminCall& call,
                            const std::string& reason, std::vector<raft::Body>* bodies) const;
   // Only a retry may have several messages, all of one group.
-  std::string ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
-                            const AdminCall& call, const admin::QueueActionRequest& request,
-                            std::vector<raft::Body>* bodies) const;
+  command::Command ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
+                                 const AdminCall& call, const admin::QueueActionRequest& request,
+                                 std::vector<raft::Body>* bodies) const;
 
   const AdminParts parts_;
 };

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/awaited.h"
 #include "node/admin/core/deferral.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/explain/delay_reasons.h"
-#include "node/common/ask_context.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/control/pauses.h"
@@ -128,7 +128,7 @@ absl::Status QueueHandlers::ListDestinations(const AdminCall& call,
                            return shares.Views(rows_max);
                          });
   if (!views) return absl::UnavailableError("the node is busy; try again");
-  response->set_node_id(parts_.node.value());
+  response->set_node_id(parts_.self.value());
   for (const ShareExchange::View& view : *views) {
     admin::DestinationUse& use = *response->add_destinations();
     use.set_destination(std::string(view.key.name()));

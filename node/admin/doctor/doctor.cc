@@ -5,10 +5,10 @@
 #include <set>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/warnings.h"
-#include "node/admin/doctor/awaited.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/overview/cluster_summary.h"
 #include "node/common/https_client.h"
@@ -29,8 +29,6 @@ constexpr absl::Duration kLinkTimeout = absl::Seconds(10);
 constexpr absl::Duration kKeysTimeout = absl::Seconds(15);
 // Selects the default route. It is used only if that names a next hop, so it is never contacted.
 constexpr const char* kUnroutedDomain = "example.invalid";
-
-using AwaitedAnswer = Awaited<absl::StatusOr<peer_call::Answer>>;
 
 void AddNotInspected(uint64_t node_id, std::string_view why, Diagnosis* out) {
   out->Add(NodeSubject(node_id), {Verdict::kUnknown, "state", format("not inspected: {}", why), {}},
@@ -61,6 +59,11 @@ Doctor::Doctor(Parts parts, PeerGate& gate)
              [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
                OnInspect(request.inspect(), reply);
              });
+  parts_.duties.Add({.name = "doctor",
+                     .context = periodic_,
+                     .interval = absl::Seconds(1),
+                     .leader_of = kControlGroup,
+                     .pass = [this](const DutyPass&) { ProbeIfDue(); }});
 }
 
 void Doctor::Stop() {
@@ -69,17 +72,16 @@ void Doctor::Stop() {
   inspections_.Stop();
 }
 
-void Doctor::Tick() {
-  if (!parts_.leads()) return;
-  const absl::Duration now = parts_.clock.SinceBoot();
-  MutexLock lock(mutex_);
-  if (now < next_probe_) return;
-  next_probe_ = now + kInterval;
-  // It is refused only while an earlier run waits, or the node stops.
-  (void)periodic_.TryPost([this] {
-    Diagnosis found;
-    if (!stopping_) Probe("", &found);
-  });
+// The schedule is not the duty's, because the result of any node's probe postpones the next one.
+void Doctor::ProbeIfDue() {
+  {
+    const absl::Duration now = parts_.clock.SinceBoot();
+    MutexLock lock(mutex_);
+    if (now < next_probe_) return;
+    next_probe_ = now + kInterval;
+  }
+  Diagnosis found;
+  if (!stopping_) Probe("", &found);
 }
 
 std::vector<MemberFacts> Doctor::Members() const {
@@ -195,7 +197,7 @@ void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out)
     }
     for (size_t i = 0; i < pages.size(); ++i) {
       const auto page = pages[i]
-                            .Wait(2 * kLinkTimeout, stopping_)
+                            .Wait(2 * kLinkTimeout, IsStopping())
                             .value_or(absl::DeadlineExceededError("no answer"));
       const HttpsAnswer answer = page.value_or(HttpsAnswer());
       probes.push_back({addresses[i].ToString(), page.status(), answer.code, answer.body});
@@ -206,14 +208,10 @@ void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out)
 
 void Doctor::Probe(const std::string& destination, Diagnosis* out) {
   const std::vector<MemberFacts> members = Members();
-  std::map<uint64_t, AwaitedAnswer> asked;
-  peer_call::Request request;
-  request.mutable_inspect()->set_destination(destination);
+  std::vector<NodeId> asked;
   for (const MemberFacts& one : members) {
-    if (one.id == self_) {
-      OnInspect(request.inspect(), asked[one.id].Callback());
-    } else if (one.ports) {
-      parts_.peers.Call(NodeId(one.id), request, kInspectTimeout, asked[one.id].Callback());
+    if (one.id == self_ || one.ports) {
+      asked.emplace_back(one.id);
     } else {
       AddNotInspected(
           one.id,
@@ -221,6 +219,11 @@ void Doctor::Probe(const std::string& destination, Diagnosis* out) {
           out);
     }
   }
+  peer_call::Request request;
+  request.mutable_inspect()->set_destination(destination);
+  const NodeCalls calls =
+      parts_.peers.CallAll(asked, request, kInspectTimeout, parts_.clock, parts_.self,
+                           [&](const PeerAnswer& reply) { OnInspect(request.inspect(), reply); });
   const ClusterIdentity identity = parts_.domains.watch.Identity();
   Diagnosis names;
   const bool resolved = parts_.domains.watch.Resolve([&](smtp::DnsNotes& dns) {
@@ -231,9 +234,8 @@ void Doctor::Probe(const std::string& destination, Diagnosis* out) {
   });
   out->Add(names.Response());
   ProbeLinks(members, out);
-  for (auto& [node, awaited] : asked) {
-    const auto answer =
-        awaited.Wait(kInspectTimeout, stopping_).value_or(absl::DeadlineExceededError("no answer"));
+  for (const auto& [id, answer] : calls.Wait(IsStopping())) {
+    const uint64_t node = id.value();
     admin::DiagnoseResponse found;
     if (answer.ok() && found.ParseFromString(answer->inspect().findings())) {
       out->Add(found);

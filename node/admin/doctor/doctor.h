@@ -7,7 +7,7 @@
 // problems that the last probes found, which every node keeps in memory. The control group's leader
 // repeats the probes, except those of domains (see DomainWatch) and next hops.
 //
-// Threads:  thread-safe. Diagnose() blocks; Tick() and AddTo() do not.
+// Threads:  thread-safe. Diagnose() blocks; AddTo() does not.
 // Lifetime: everything in Parts outlives Stop(). It outlives the transport's Stop().
 // Errors:   a check that cannot run is a finding, not an error.
 #pragma once
@@ -25,6 +25,7 @@
 #include "node/admin/core/node_status.h"
 #include "node/admin/doctor/findings.h"
 #include "node/admin/services/domain_service.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
 #include "node/runtime/dispatch/queue_groups.h"
@@ -37,17 +38,12 @@ class Doctor {
   static constexpr absl::Duration kInterval = absl::Hours(1);
   static constexpr absl::Duration kIntervalWithProblems = absl::Minutes(10);
 
-  struct Parts {
+  struct Parts : NodeEnv {
     const NodeSettings& settings;
     const NodeStatus& status;
-    const PolicyHolder& policy;
-    const NodeHealth& health;
-    Peers& peers;
     QueueGroups& queues;
     const Certificates& certificates;
     DomainServiceParts domains;
-    const Clock& clock;
-    std::function<bool()> leads;
     std::function<std::vector<std::string>()> local_warnings;
     // Compares the policy file with the policy now. Returns the warning, if any.
     std::function<std::string()> check_policy_file;
@@ -60,11 +56,14 @@ class Doctor {
                         admin::DiagnoseResponse* response);
   // See ShowInOverview().
   void AddTo(admin::OverviewResponse* overview) const;
-  void Tick();
   void Stop();
 
  private:
+  void ProbeIfDue();
   std::vector<MemberFacts> Members() const;
+  std::function<bool()> IsStopping() const {
+    return [this] { return stopping_.load(); };
+  }
   bool NoMemberHasApi() const;
   void CheckSettings(Diagnosis* out) const;
   absl::Status CheckState(Diagnosis* out) const;

@@ -14,7 +14,7 @@
 
 #include "base/status.h"
 #include "node/config/stream_settings.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 #include "node/security/domains/domain_notes.h"
 #include "proto/acme.pb.h"
 #include "proto/admin.pb.h"

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/shell_word.h"
 #include "base/text.h"
-#include "node/admin/doctor/awaited.h"
 #include "node/admin/doctor/doctor.h"
 #include "node/admin/doctor/probes.h"
 #include "node/admin/explain/route_question.h"
@@ -103,7 +103,7 @@ void Doctor::InspectOutbound(const std::string& destination, Diagnosis* out) con
   if (stopping_ || !parts_.policy.known()) return;
   Awaited<RouteProbeReport> awaited;
   parts_.queues.Probe({destination, std::nullopt, parts_.policy.Current()}, awaited.Callback());
-  const std::optional<RouteProbeReport> report = awaited.Wait(kOutboundTimeout, stopping_);
+  const std::optional<RouteProbeReport> report = awaited.Wait(kOutboundTimeout, IsStopping());
   Finding finding{Verdict::kFail, "outbound", "the next hop did not answer in time", {}};
   if (report && !report->steps.empty()) {
     if (report->ok) finding.verdict = Verdict::kOk;

@@ -12,6 +12,7 @@
 #include "node/config/config_reader.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 
@@ -63,7 +64,7 @@ class HeldUpTest : public ::testing::Test {
   PolicyHolder policy_;
   const FakeGroups groups_;
   FakePeers nobody_;
-  ShareExchange shares_{{groups_, nobody_, policy_, apply_, clock_, nullptr, nullptr},
+  ShareExchange shares_{{TestEnv(groups_, nobody_, policy_, apply_, clock_), nullptr, nullptr},
                         {.self = NodeId{1}, .boot_id = 1, .queue_groups = 12}};
 };
 

@@ -2,15 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <memory>
 
+#include "base/awaited.h"
 #include "base/log.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "proto/command.pb.h"
 #include "proto/queue_rows.pb.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/row_bodies.h"
 #include "queue/state/rows.h"
 
@@ -19,7 +18,6 @@ namespace {
 
 constexpr char kContentHoldActor[] = "store";  // As when a delivery attempt finds the damage.
 constexpr absl::Duration kContentHoldTimeout = absl::Seconds(5);
-constexpr std::chrono::milliseconds kFetchCancelPoll(100);
 constexpr size_t kScrubTextBytesMax = 256;
 
 bool MustBeStored(const raft::Store& store, const admin::DamagedBody& body) {
@@ -78,16 +76,12 @@ BodyRepair::Result BodyRepair::Try(admin::DamagedBody& body, bool fetch) {
 }
 
 absl::Status BodyRepair::Fetch(const admin::DamagedBody& body) {
-  const auto done = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> answer = done->get_future();
+  const Awaited<absl::Status> fetched;
   parts_.host.MendBody(
       {KeyOfDamaged(body), body.bytes(), body.crc32c()},
-      [&store = parts_.store, body] { return MustBeStored(store, body); },
-      [done](const absl::Status& status) { done->set_value(status); });
-  while (answer.wait_for(kFetchCancelPoll) != std::future_status::ready) {
-    if (parts_.cancelled()) return absl::CancelledError("the scrub was cancelled");
-  }
-  return answer.get();
+      [&store = parts_.store, body] { return MustBeStored(store, body); }, fetched.Callback());
+  return fetched.Wait(absl::InfiniteDuration(), parts_.cancelled)
+      .value_or(absl::CancelledError("the scrub was cancelled"));
 }
 
 bool BodyRepair::SetHeld(admin::DamagedBody& body, bool held) {
@@ -111,11 +105,9 @@ bool BodyRepair::SetHeld(admin::DamagedBody& body, bool held) {
   } else {
     fill(command.mutable_release(), "its content was repaired");
   }
-  raft::Proposal proposal;
-  proposal.command = queue::EncodeCommand(std::move(command)).value();  // It has no address.
   const absl::Time deadline = parts_.clock.Now() + kContentHoldTimeout;
   const absl::Status status =
-      ProposeAndWait(parts_.groups, parts_.clock, group, std::move(proposal), deadline).status;
+      ProposeAndWait(parts_.groups, parts_.clock, group, std::move(command), {}, deadline).status;
   // Another node's scrub may have made the same change first.
   if (!status.ok() && !absl::IsAlreadyExists(status)) return false;
   body.set_held(held);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "proto/maintenance.pb.h"
 #include "queue/state/queue_types.h"
@@ -20,11 +21,9 @@ namespace holdfast::node {
 
 class BodyRepair {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     raft::Store& store;
     raft::GroupHost& host;
-    Groups& groups;
-    const Clock& clock;
     std::function<bool()> cancelled;  // Ends the wait for other nodes.
   };
   enum class Result {

@@ -1,7 +1,6 @@
 #include "node/admin/maintenance/cluster_scrub.h"
 
 #include <algorithm>
-#include <future>
 #include <map>
 #include <memory>
 #include <utility>
@@ -33,45 +32,41 @@ bool MayHaveReplica(NodeId node, const Groups& groups) {
   });
 }
 
+void AnswerScrubCall(Scrubber& scrubber, const peer_call::Request& request,
+                     const PeerAnswer& reply) {
+  if (request.scrub().start()) scrubber.Start();
+  peer_call::Answer answer;
+  answer.mutable_scrub()->set_report(scrubber.Report().SerializeAsString());
+  reply(std::move(answer));
+}
+
 }  // namespace
 
 void ServeScrubCalls(PeerGate& gate, Scrubber& scrubber) {
   gate.Serve(peer_call::Request::kScrub,
              [&scrubber](NodeId, const peer_call::Request& request, const auto& reply) {
-               if (request.scrub().start()) scrubber.Start();
-               peer_call::Answer answer;
-               answer.mutable_scrub()->set_report(scrubber.Report().SerializeAsString());
-               reply(std::move(answer));
+               AnswerScrubCall(scrubber, request, reply);
              });
 }
 
-absl::Status AskScrubbers(Scrubber& local, Peers& peers, const Groups& groups,
-                          const admin::ScrubRequest& request, bool start,
-                          admin::ScrubResponse* response) {
-  std::map<NodeId, std::future<admin::NodeScrub>> asked;
-  const NodeId self(local.Report().node_id());
-  for (const NodeId node : peers.nodes()) {
-    if (request.node_id() != 0 && request.node_id() != node.value()) continue;
-    if (node != self && !MayHaveReplica(node, groups)) continue;
-    const auto report = std::make_shared<std::promise<admin::NodeScrub>>();
-    asked[node] = report->get_future();
-    if (node == self) {
-      if (start) local.Start();
-      report->set_value(local.Report());
-      continue;
-    }
-    peer_call::Request call;
-    call.mutable_scrub()->set_start(start);
-    peers.Call(node, std::move(call), kScrubCallTimeout,
-               [node, report](const absl::StatusOr<peer_call::Answer>& answer) {
-                 report->set_value(ScrubOfAnswer(node, answer));
-               });
-  }
+absl::Status AskScrubbers(const NodeEnv& env, Scrubber& local, const admin::ScrubRequest& request,
+                          bool start, admin::ScrubResponse* response) {
+  std::vector<NodeId> asked = env.peers.nodes();
+  std::erase_if(asked, [&](NodeId node) {
+    if (request.node_id() != 0 && request.node_id() != node.value()) return true;
+    return node != env.self && !MayHaveReplica(node, env.groups);
+  });
   if (asked.empty()) {
     return MakeStatus(absl::StatusCode::kNotFound,
                       "node {} is not a member; see `holdfast node list`", request.node_id());
   }
-  for (auto& [node, report] : asked) *response->add_nodes() = report.get();
+  peer_call::Request call;
+  call.mutable_scrub()->set_start(start);
+  const NodeCalls calls =
+      env.peers.CallAll(asked, call, kScrubCallTimeout, env.clock, env.self,
+                        [&](const PeerAnswer& reply) { AnswerScrubCall(local, call, reply); });
+  for (const auto& [node, answer] : calls.Wait())
+    *response->add_nodes() = ScrubOfAnswer(node, answer);
   return absl::OkStatus();
 }
 

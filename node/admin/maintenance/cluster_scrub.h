@@ -4,6 +4,7 @@
 #pragma once
 
 #include "node/admin/maintenance/scrubber.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
 
@@ -13,8 +14,7 @@ namespace holdfast::node {
 void ServeScrubCalls(PeerGate& gate, Scrubber& scrubber);
 
 // A member that does not answer is listed with an error. kNotFound: the request names no member.
-absl::Status AskScrubbers(Scrubber& local, Peers& peers, const Groups& groups,
-                          const admin::ScrubRequest& request, bool start,
-                          admin::ScrubResponse* response);
+absl::Status AskScrubbers(const NodeEnv& env, Scrubber& local, const admin::ScrubRequest& request,
+                          bool start, admin::ScrubResponse* response);
 
 }  // namespace holdfast::node

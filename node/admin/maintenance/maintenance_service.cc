@@ -69,7 +69,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
 
   absl::Status StartScrub(AdminCall call, const admin::ScrubRequest& request,
                           admin::ScrubResponse* response) {
-    HOLDFAST_RETURN_IF_ERROR(AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, request,
+    HOLDFAST_RETURN_IF_ERROR(AskScrubbers(parts_, parts_.scrubber, request,
                                           /*start=*/true, response));
     call.deadline = std::min(call.deadline, parts_.clock.Now() + kHealthPatience);
     // A scrub must also work without a quorum, when the audit log cannot be written.
@@ -79,13 +79,13 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
 
   absl::Status ShowScrub(const AdminCall&, const admin::ScrubRequest& request,
                          admin::ScrubResponse* response) {
-    return AskScrubbers(parts_.scrubber, parts_.peers, parts_.groups, request,
+    return AskScrubbers(parts_, parts_.scrubber, request,
                         /*start=*/false, response);
   }
 
   absl::Status TryLock(const AdminCall& call, const admin::RestartLockRequest& request,
                        admin::RestartLockResponse* response) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const RecordRow* const row = records->Find(kLockKind, kRestartLockName);
     admin::RestartLockState stored;
     // A damaged record counts as a free lock.
@@ -95,9 +95,9 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     const std::string state = response->lock().SerializeAsString();
     response->mutable_lock()->clear_token();
     if (!response->granted()) return absl::OkStatus();
-    return parts_.records.Change({{std::string(kLockKind), std::string(kRestartLockName),
-                                   row == nullptr ? 0 : row->version, false, state, ""}},
-                                 {call.Audited(), "restart lock", "", ""}, call.deadline);
+    return parts_.record_store.Change({{std::string(kLockKind), std::string(kRestartLockName),
+                                        row == nullptr ? 0 : row->version, false, state, ""}},
+                                      {call.Audited(), "restart lock", "", ""}, call.deadline);
   }
 
   absl::Status Lock(const AdminCall& call, const admin::RestartLockRequest& request,
@@ -112,7 +112,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   absl::Status HoldLock(const AdminCall& call, const std::string& token) {
-    if (!parts_.level.Speaks(kRestartLockLevel)) return absl::OkStatus();
+    if (!parts_.level.Has(Feature::kRestartLock)) return absl::OkStatus();
     admin::RestartLockRequest request;
     request.set_token(token);
     request.set_seconds(kDrainLockSeconds);
@@ -187,7 +187,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   absl::Status Audit(const AdminCall& call) {
-    if (!parts_.level.Speaks(kAuditNotesLevel)) return absl::OkStatus();
+    if (!parts_.level.Has(Feature::kAuditNotes)) return absl::OkStatus();
     return WriteAudit(parts_.groups, parts_.clock,
                       {call.Audited(), call.action, call.reason,
                        format("node {}", parts_.settings.node_id.value()), parts_.clock.Now()},

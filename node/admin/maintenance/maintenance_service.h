@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/config/settings.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
 #include "node/replication/records/record_store.h"
@@ -23,18 +24,14 @@ namespace holdfast::node {
 
 class Scrubber;
 
-struct MaintenanceParts {
+struct MaintenanceParts : NodeEnv {
   const NodeSettings& settings;
   ClusterVerbs& cluster;
-  RecordStore& records;
-  Groups& groups;
-  const FeatureLevel& level;
-  const Clock& clock;
+  RecordStore& record_store;
   std::string config_file;  // Empty: the node has none.
   // Makes the process stop and exit for a restart. Does not block.
   std::function<void()> restart;
   Scrubber& scrubber;
-  Peers& peers;
 };
 
 std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts);

@@ -18,7 +18,7 @@
 #include "node/common/metrics.h"
 #include "node/common/new_file.h"
 #include "node/config/node_settings.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 
 namespace holdfast::node {
 

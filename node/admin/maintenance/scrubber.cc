@@ -48,12 +48,11 @@ Scrubber::Scrubber(const Parts& parts)
     : parts_(parts),
       path_(parts.settings.data_dir + "/scrub"),
       groups_(parts.store.groups()),
-      bytes_total_(parts.metrics.AddCounter("holdfast_scrub_bytes_total",
-                                            "Bytes that scrubs have verified.")),
-      repaired_total_(parts.metrics.AddCounter(
+      bytes_total_(parts.registry.AddCounter("holdfast_scrub_bytes_total",
+                                             "Bytes that scrubs have verified.")),
+      repaired_total_(parts.registry.AddCounter(
           "holdfast_scrub_repaired_total", "Damaged bodies and files that scrubs have repaired.")),
-      repair_({parts.store, parts.host, parts.groups, parts.clock,
-               [this] { return !Wait(absl::ZeroDuration()); }}),
+      repair_({parts, parts.store, parts.host, [this] { return !Wait(absl::ZeroDuration()); }}),
       rate_(parts.settings.storage.scrub_bytes_per_second, kScrubBurstBytes) {
   const std::optional<std::string> file = ReadSmallFile(path_).value_or(std::string());
   saved_ = file.value_or("");
@@ -66,15 +65,15 @@ Scrubber::Scrubber(const Parts& parts)
 }
 
 void Scrubber::AddGauges() {
-  parts_.metrics.AddGaugeFunction("holdfast_scrub_running", "1 while a scrub runs.",
-                                  [this] { return Report().running() ? 1.0 : 0.0; });
-  parts_.metrics.AddGaugeFunction("holdfast_scrub_unrepaired",
-                                  "Damaged bodies and files that are not repaired.",
-                                  [this] { return static_cast<double>(DamagedItemsOf(Report())); });
-  parts_.metrics.AddGaugeFunction(
+  parts_.registry.AddGaugeFunction("holdfast_scrub_running", "1 while a scrub runs.",
+                                   [this] { return Report().running() ? 1.0 : 0.0; });
+  parts_.registry.AddGaugeFunction(
+      "holdfast_scrub_unrepaired", "Damaged bodies and files that are not repaired.",
+      [this] { return static_cast<double>(DamagedItemsOf(Report())); });
+  parts_.registry.AddGaugeFunction(
       "holdfast_scrub_finished_timestamp_seconds", "The end of the last complete scrub; 0: none.",
       [this] { return static_cast<double>(Report().finished().seconds()); });
-  parts_.metrics.AddGaugeFunction(
+  parts_.registry.AddGaugeFunction(
       "holdfast_scrub_behind",
       "1 if the last scrub failed, or the running one takes longer than its interval.", [this] {
         const admin::NodeScrub scrub = Report();

@@ -18,7 +18,8 @@
 #include "node/admin/maintenance/body_repair.h"
 #include "node/common/metrics.h"
 #include "node/config/settings.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "proto/maintenance.pb.h"
 #include "raft/host/rate_limit.h"
 
@@ -26,14 +27,10 @@ namespace holdfast::node {
 
 class Scrubber {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     const NodeSettings& settings;
     raft::Store& store;
     raft::GroupHost& host;
-    Groups& groups;
-    NodeHealth& health;
-    MetricRegistry& metrics;
-    const Clock& clock;
   };
 
   explicit Scrubber(const Parts& parts);

@@ -16,7 +16,7 @@ constexpr absl::Duration kCopyBackoffMax = absl::Minutes(10);
 }  // namespace
 
 void FigureCopier::Tick() {
-  if (!parts_.level.Speaks(4)) return;
+  if (!parts_.level.Has(Feature::kFigureCopies)) return;
   const absl::Duration now = parts_.clock.SinceBoot();
   if (attempt_) {
     const TrafficStats::Merge result = Advance(now);
@@ -43,17 +43,15 @@ TrafficStats::Merge FigureCopier::Advance(absl::Duration now) {
   Attempt& attempt = *attempt_;
   if (attempt.copy) return parts_.stats.TryMerge(*attempt.copy);
   if (now - attempt.begun < kCopyHeadStart) return Merge::kNotYet;
-  if (!attempt.answer.valid()) {
-    const auto promise = std::make_shared<std::promise<absl::StatusOr<peer_call::Answer>>>();
-    attempt.answer = promise->get_future();
+  if (!attempt.answer) {
     peer_call::Request request;
     request.mutable_figures();
     parts_.peers.Call(attempt.peer, std::move(request), kCopyTimeout,
-                      [promise](auto answer) { promise->set_value(std::move(answer)); });
+                      attempt.answer.emplace().Callback());
   }
-  if (attempt.answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
-    return Merge::kNotYet;
-  const absl::StatusOr<peer_call::Answer> answer = attempt.answer.get();
+  const auto arrived = attempt.answer->Wait(absl::ZeroDuration());
+  if (!arrived) return Merge::kNotYet;
+  const absl::StatusOr<peer_call::Answer>& answer = *arrived;
   if (!answer.ok() || !attempt.copy.emplace().ParseFromString(answer->figures().saved()))
     return Merge::kFailed;
   return parts_.stats.TryMerge(*attempt.copy);

@@ -8,10 +8,10 @@
 
 #include <absl/time/time.h>
 
-#include <future>
 #include <map>
 #include <optional>
 
+#include "base/awaited.h"
 #include "base/clock.h"
 #include "node/admin/overview/traffic_stats.h"
 #include "node/replication/control/feature_level.h"
@@ -44,7 +44,7 @@ class FigureCopier {
   struct Attempt {
     NodeId peer;
     absl::Duration begun;
-    std::future<absl::StatusOr<peer_call::Answer>> answer = {};
+    std::optional<Awaited<absl::StatusOr<peer_call::Answer>>> answer = {};
     std::optional<figures::SavedFigures> copy = std::nullopt;
   };
 

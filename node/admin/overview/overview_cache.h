@@ -39,8 +39,6 @@ class OverviewCache {
     OverviewMaker::Parts maker;
     TrafficStats& figures;
     const History* history;  // Null: there is none.
-    Peers& peers;
-    const FeatureLevel& level;
     // Adds the mailings to a view; may be null. Runs on this object's thread.
     std::function<void(admin::OverviewResponse*)> add_mailings = nullptr;
   };

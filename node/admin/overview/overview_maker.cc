@@ -7,6 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "base/awaited.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/deferral.h"
 #include "node/admin/core/next_hop_names.h"
@@ -19,7 +20,6 @@
 #include "node/admin/overview/primary_findings.h"
 #include "node/admin/overview/standing_concerns.h"
 #include "node/backup_mx/kept/dead_letter_status.h"
-#include "node/common/ask_context.h"
 #include "node/common/cluster_health.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/dkim/dkim_watch.h"

@@ -22,6 +22,7 @@
 #include "node/admin/overview/traffic_stats.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/runtime/dispatch/queue_groups.h"
@@ -37,16 +38,10 @@ class OverviewMaker {
  public:
   static constexpr uint32_t kDestinationsMax = 200;
 
-  struct Parts {
+  struct Parts : NodeEnv {
     const NodeStatus& status;
-    Groups& groups;
     QueueGroups& queues;
-    Context& apply;
-    const PolicyHolder& policy;
-    const RecordHolder& records;
     TrafficStats& figures;
-    const Clock& clock;
-    std::string hostname;
     std::string console_url;
     const BeatTable& beats;
     const OutageStatus& outages;

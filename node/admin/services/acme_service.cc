@@ -20,7 +20,6 @@ namespace {
 constexpr const char* kLetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
 constexpr size_t kSharedNamesMax = 100;
 constexpr int kAcmeChangeTriesMax = 5;
-constexpr uint32_t kAcmeReturnLevel = 5;  // Of AcmeOrder.previous_directory.
 constexpr absl::Duration kRegistrationTimeout = absl::Seconds(15);
 
 absl::Status SetAcmeDirectory(const admin::AcmeEnableRequest& request,
@@ -89,7 +88,7 @@ std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& be
   for (const AcmeCertificate& one : before.certificates) {
     if (!other_ca || one.ordered_for.empty()) continue;
     record::AcmeOrder& order = orders[one.ordered_for];
-    if (!order.requested() && level.Speaks(kAcmeReturnLevel)) {
+    if (!order.requested() && level.Has(Feature::kAcmePreviousDirectory)) {
       order.set_previous_directory(before.account.directory());
     }
   }
@@ -175,11 +174,11 @@ class AcmeService final : public AdminMethods<admin::Acme> {
 
   absl::Status EnableAccount(const AdminCall& call, const admin::AcmeEnableRequest& request,
                              admin::AcmeStatusResponse* response) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     HOLDFAST_ASSIGN_OR_RETURN(record::AcmeAccount account,
                               EnabledAccount(AcmeAccountOf(*records), request));
-    HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
-                              AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
+    HOLDFAST_ASSIGN_OR_RETURN(
+        RecordEdit edit, AcmeEditOf(parts_.record_store, *records, kAcmeKind, kAcmeAccountName));
     if (edit.expected_version == 0) HOLDFAST_RETURN_IF_ERROR(parts_.certificates.CheckSecretsKey());
     // RFC 8555 11.1: each account has its own key.
     const bool other_ca = account.directory() != AcmeAccountOf(*records).directory();
@@ -197,20 +196,20 @@ class AcmeService final : public AdminMethods<admin::Acme> {
                             request.new_key() ? ", new key" : "",
                             request.names().empty() ? "" : ", ", fmt::join(request.names(), " ")));
     return Retried([&]() -> absl::Status {
-      const std::shared_ptr<const RecordSnapshot> latest = parts_.records.Current();
+      const std::shared_ptr<const RecordSnapshot> latest = parts_.record_store.Current();
       std::vector<RecordEdit> edits = {edit};
       for (const auto& [name, order] :
            OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account, parts_.level)) {
         HOLDFAST_ASSIGN_OR_RETURN(edits.emplace_back(),
-                                  AcmeEditOf(parts_.records, *latest, kAcmeOrderKind, name));
+                                  AcmeEditOf(parts_.record_store, *latest, kAcmeOrderKind, name));
         edits.back().open = order.SerializeAsString();
       }
-      return parts_.records.Change(edits, note, call.deadline);
+      return parts_.record_store.Change(edits, note, call.deadline);
     });
   }
 
   absl::Status DisableAccount(const AdminCall& call, const admin::AcmeDisableRequest& request) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     record::AcmeAccount account = AcmeAccountOf(*records);
     if (request.names().empty()) {
       if (!account.enabled()) return absl::OkStatus();
@@ -225,15 +224,15 @@ class AcmeService final : public AdminMethods<admin::Acme> {
       }
       names.erase(found);
     }
-    HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
-                              AcmeEditOf(parts_.records, *records, kAcmeKind, kAcmeAccountName));
+    HOLDFAST_ASSIGN_OR_RETURN(
+        RecordEdit edit, AcmeEditOf(parts_.record_store, *records, kAcmeKind, kAcmeAccountName));
     edit.open = account.SerializeAsString();
-    return parts_.records.Change(
+    return parts_.record_store.Change(
         {edit}, NoteOf(call, format("{}", fmt::join(request.names(), " "))), call.deadline);
   }
 
   absl::Status RequestOrders(const AdminCall& call, const admin::AcmeRenewRequest& request) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     if (!AcmeAccountOf(*records).enabled()) {
       return absl::FailedPreconditionError("ACME is off; see `holdfast acme enable --help`");
     }
@@ -257,7 +256,7 @@ class AcmeService final : public AdminMethods<admin::Acme> {
     for (const auto& [name, one] : plan) {
       if (one.imported || (!names.empty() && !names.contains(name))) continue;
       HOLDFAST_ASSIGN_OR_RETURN(RecordEdit edit,
-                                AcmeEditOf(parts_.records, *records, kAcmeOrderKind, name));
+                                AcmeEditOf(parts_.record_store, *records, kAcmeOrderKind, name));
       record::AcmeOrder order = one.order;
       order.set_requested(true);
       order.clear_retry_us();
@@ -272,7 +271,7 @@ class AcmeService final : public AdminMethods<admin::Acme> {
     if (edits.empty()) return absl::OkStatus();
     const std::string detail = format("{}{}{}", names.empty() ? "all names" : "",
                                       fmt::join(names, " "), request.new_key() ? ", new key" : "");
-    return parts_.records.Change(edits, NoteOf(call, detail), call.deadline);
+    return parts_.record_store.Change(edits, NoteOf(call, detail), call.deadline);
   }
 
   const AcmeServiceParts parts_;

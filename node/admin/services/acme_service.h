@@ -5,6 +5,7 @@
 
 #include <memory>
 
+#include "node/replication/env/node_env.h"
 #include "node/security/acme/acme.h"
 
 namespace grpc {
@@ -13,12 +14,10 @@ class Service;
 
 namespace holdfast::node {
 
-struct AcmeServiceParts {
+struct AcmeServiceParts : NodeEnv {
   const Acme& acme;
-  RecordStore& records;
+  RecordStore& record_store;
   const CertificateStore& certificates;
-  const Clock& clock;
-  const FeatureLevel& level;
 };
 
 std::unique_ptr<grpc::Service> MakeAcmeService(const AcmeServiceParts& parts);

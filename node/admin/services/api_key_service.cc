@@ -62,7 +62,7 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
                         "a comment must be one line of at most {} bytes", kKeyCommentBytesMax);
     }
     HOLDFAST_ASSIGN_OR_RETURN(const std::set<std::string> scopes, ScopesOf(request));
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     HOLDFAST_ASSIGN_OR_RETURN(const record::User user, OwnerOfKeys(*records, request.user()));
     const std::string name = UserName(request.user());
     if (ApiKeyRemovals(*records, name).size() >= kApiKeysPerUserMax) {
@@ -79,8 +79,8 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
     key.set_comment(comment);
     key.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
     const RecordEdit edit{std::string(kApiKeyKind), made.id, 0, false, key.SerializeAsString(), ""};
-    HOLDFAST_RETURN_IF_ERROR(
-        parts_.records.Change({edit}, NoteOf(call, format("{} {}", name, made.id)), call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(parts_.record_store.Change(
+        {edit}, NoteOf(call, format("{} {}", name, made.id)), call.deadline));
     response->set_id(made.id);
     response->set_key(made.key);
     if (parts_.lacks_port()) {
@@ -93,7 +93,7 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
 
   absl::Status List(const AdminCall&, const admin::ApiKeyListRequest& request,
                     admin::ApiKeyListResponse* response) const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const std::string& user = request.user();
     if (!user.empty()) HOLDFAST_RETURN_IF_ERROR(OwnerOfKeys(*records, user).status());
     for (const RecordRow& row : records->All(kApiKeyKind)) {
@@ -121,10 +121,10 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
   absl::Status Remove(const AdminCall& call, const admin::ApiKeyRemoveRequest& request,
                       admin::ApiKeyRemoveResponse*) {
     const std::string name = UserName(request.user());
-    for (const RecordEdit& edit : ApiKeyRemovals(*parts_.records.Current(), name)) {
+    for (const RecordEdit& edit : ApiKeyRemovals(*parts_.record_store.Current(), name)) {
       if (edit.name != request.id()) continue;
-      return parts_.records.Change({edit}, NoteOf(call, format("{} {}", name, edit.name)),
-                                   call.deadline);
+      return parts_.record_store.Change({edit}, NoteOf(call, format("{} {}", name, edit.name)),
+                                        call.deadline);
     }
     // The id is not repeated, because it may be a whole key.
     return MakeStatus(absl::StatusCode::kNotFound,

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/records/record_store.h"
 
 namespace grpc {
@@ -19,10 +20,8 @@ class Service;
 
 namespace holdfast::node {
 
-struct ApiKeyServiceParts {
-  RecordStore& records;
-  const FeatureLevel& level;
-  const Clock& clock;
+struct ApiKeyServiceParts : NodeEnv {
+  RecordStore& record_store;
   std::function<bool()> lacks_port;  // No member serves the HTTP API.
 };
 

@@ -30,9 +30,9 @@
 #include "node/replication/records/record_store.h"
 #include "proto/admin.pb.h"
 #include "proto/backup.grpc.pb.h"
+#include "proto/command.pb.h"
 #include "proto/record.pb.h"
 #include "proto/request_limits.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -225,7 +225,7 @@ absl::Status BackupService::Restore(const AdminCall& call,
                                     const admin::BackupRestoreRequest& request,
                                     const admin::Backup& backup, const RowSource& read_rows,
                                     admin::BackupRestoreResponse* response) const {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRecordsLevel));
+  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRecords));
   HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
   PolicySettings policy;
   HOLDFAST_RETURN_IF_ERROR(CheckBackup(backup, &policy));
@@ -341,9 +341,8 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
     set = commands[i];
     set.set_detail(
         commands.size() == 1 ? what : format("{}, part {} of {}", what, i + 1, commands.size()));
-    HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
     const absl::Status done = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,
-                                             {std::move(bytes), {}}, call.deadline)
+                                             std::move(command), {}, call.deadline)
                                   .status;
     if (!done.ok()) {
       return Annotate(

@@ -10,10 +10,11 @@
 
 #include "base/clock.h"
 #include "node/common/new_file.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
@@ -28,20 +29,13 @@ class Service;
 
 namespace holdfast::node {
 
-struct BackupServiceParts {
+struct BackupServiceParts : NodeEnv {
   const ClusterVerbs& cluster;
   const ControlMachine& control;
-  const PolicyHolder& policy;
-  const RecordHolder& records;
   SecretKeys& keys;
-  Groups& groups;
-  const FeatureLevel& level;
-  const NodeHealth& health;
-  const Clock& clock;
   FreshRows fresh;
   TableStore& tables;
   RecordStore& store;
-  const Peers& peers;
 };
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);

@@ -11,6 +11,7 @@
 #include "node/admin/services/mail_import.h"
 #include "node/admin/services/stored_mail.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 
 namespace grpc {
@@ -19,12 +20,9 @@ class Service;
 
 namespace holdfast::node {
 
-struct ContentServiceParts {
+struct ContentServiceParts : NodeEnv {
   const QueueHandlers& queue;
   StoredMail mail;
-  Groups& groups;
-  const FeatureLevel& level;
-  const Clock& clock;
   MailImport::Parts import;
 };
 

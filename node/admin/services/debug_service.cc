@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <map>
 #include <string>
 #include <thread>
@@ -69,17 +68,12 @@ class DebugViewer {
 
   // Polls all nodes at once, and writes what they have.
   void PollAll(const peer_call::Dialogues& poll) {
-    std::vector<std::pair<NodeId, std::future<DebugPoll>>> asked;
-    for (const NodeId peer : parts_.peers.peers()) {
-      auto answered = std::make_shared<std::promise<DebugPoll>>();
-      asked.emplace_back(peer, answered->get_future());
-      peer_call::Request request;
-      *request.mutable_dialogues() = poll;
-      parts_.peers.Call(peer, std::move(request), kDebugPollTimeout,
-                        [answered](DebugPoll answer) { answered->set_value(std::move(answer)); });
-    }
-    Show(parts_.node, AnswerDebugPoll(parts_.watches, poll));
-    for (auto& [peer, answer] : asked) Show(peer, answer.get());
+    peer_call::Request request;
+    *request.mutable_dialogues() = poll;
+    const NodeCalls calls = parts_.peers.CallAll(
+        parts_.peers.nodes(), request, kDebugPollTimeout, parts_.clock, parts_.self,
+        [&](const PeerAnswer& reply) { reply(AnswerDebugPoll(parts_.watches, poll)); });
+    for (const auto& [node, answer] : calls.Wait()) Show(node, answer);
   }
 
  private:

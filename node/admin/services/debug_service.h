@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/common/dialogue_watches.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
@@ -20,13 +21,8 @@ class Service;
 
 namespace holdfast::node {
 
-struct DebugServiceParts {
+struct DebugServiceParts : NodeEnv {
   DialogueWatches& watches;
-  Groups& groups;
-  Peers& peers;
-  const FeatureLevel& level;
-  const Clock& clock;
-  NodeId node;
 };
 
 // Also answers the polls of other nodes at `gate`.

@@ -11,6 +11,7 @@
 #include "node/admin/core/queue_handlers.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peer_room.h"
 #include "node/runtime/history/history.h"
 #include "node/runtime/history/rejection_log.h"
@@ -25,21 +26,14 @@ class Service;
 
 namespace holdfast::node {
 
-struct DiagnosticParts {
+struct DiagnosticParts : NodeEnv {
   const QueueHandlers& queue;
   Relay& relay;
   raft::GroupHost& host;
   const raft::Store& store;
   PeerRoom& room;
-  Context& apply;
   Context& questions;  // See explain_service.h.
-  const PolicyHolder& policy;
-  const FeatureLevel& level;
   DkimKeys& dkim;
-  const RecordHolder& records;
-  const Clock& clock;
-  NodeId node;
-  NodeHealth& health;
   bool compress_bodies = true;
   History* history = nullptr;  // Null: it is switched off.
   RejectionLog* rejections = nullptr;

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <functional>
-#include <future>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
@@ -207,14 +207,10 @@ absl::Status ExplainService::AskLeader(NodeId leader, const AdminCall& call,
                                        admin::WhyResponse* response) const {
   peer_call::Request question;
   question.mutable_explain()->set_question(request.SerializeAsString());
-  auto promise = std::make_shared<std::promise<absl::StatusOr<peer_call::Answer>>>();
-  std::future<absl::StatusOr<peer_call::Answer>> answered = promise->get_future();
+  const Awaited<absl::StatusOr<peer_call::Answer>> answered;
   const absl::Duration timeout = std::min(kPeerAnswerMax, (call.deadline - parts_.clock.Now()) / 2);
-  parts_.peers.Call(leader, std::move(question), timeout,
-                    [promise](absl::StatusOr<peer_call::Answer> answer) {
-                      promise->set_value(std::move(answer));
-                    });
-  const absl::StatusOr<peer_call::Answer> answer = answered.get();
+  parts_.peers.Call(leader, std::move(question), timeout, answered.Callback());
+  const absl::StatusOr<peer_call::Answer> answer = answered.Wait();
   HOLDFAST_RETURN_IF_ERROR(answer.status());
   if (response->ParseFromString(answer->explain().answer())) return absl::OkStatus();
   return absl::InternalError("its response cannot be parsed");

@@ -13,6 +13,7 @@
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/services/route_explainer.h"
 #include "node/admin/services/stored_mail.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
@@ -23,14 +24,11 @@ class Service;
 
 namespace holdfast::node {
 
-struct ExplainServiceParts {
+struct ExplainServiceParts : NodeEnv {
   const QueueHandlers& queue;
   RouteExplainer explainer;
   StoredMail mail;
-  Groups& groups;
-  Peers& peers;
   Context& context;
-  const Clock& clock;
 };
 
 // Also serves requests of peers.

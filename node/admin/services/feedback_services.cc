@@ -46,21 +46,17 @@ void DescribeFeedback(History* history, command::Feedback& feedback) {
 
 FeedbackServices::FeedbackServices(const Parts& parts)
     : parts_(parts),
-      recorder_({parts.groups, parts.state.level, parts.clock, parts.state.registry,
-                 parts.queue_groups, [this] { return parts_.state.health.MayStamp(); },
+      recorder_({parts, [this] { return parts_.health.MayStamp(); },
                  [this](command::Feedback& one) { DescribeFeedback(parts_.history, one); }}),
-      return_domains_(
-          {parts.state.policy, parts.state.level, parts.suppressions, recorder_, parts.clock}),
-      webhooks_({parts.groups, parts.records, parts.state.level, parts.history, parts.clock,
-                 parts.state.registry, parts.queue_groups}) {}
+      return_domains_({parts, parts.suppressions, recorder_}),
+      webhooks_({parts, parts.record_store, parts.history}) {}
 
 void FeedbackServices::AddRoutes(ApiRouter& router) const {
   AddEventsRoute(router, parts_.history, parts_.clock);
 }
 
 std::unique_ptr<grpc::Service> FeedbackServices::MakeService() const {
-  return MakeWebhookService({parts_.records, parts_.groups, parts_.state.policy, parts_.state.level,
-                             parts_.clock, parts_.queue_groups, parts_.history});
+  return MakeWebhookService({parts_, parts_.record_store, parts_.history});
 }
 
 void FeedbackServices::Stop() {

@@ -1,7 +1,7 @@
 // node/admin/services/feedback_services.h
 // FeedbackServices owns the parts that receive bounces and complaints (node/outbound/feedback), and
 // those that pass events on to applications (node/http/webhooks).
-// Threads:  Tick() from the node's ticker; each part documents its own rules.
+// Threads:  each part documents its own rules.
 // Lifetime: everything in Parts outlives Stop(), which comes after the last session has ended.
 #pragma once
 
@@ -12,7 +12,7 @@
 #include "node/inbound/api/router.h"
 #include "node/outbound/feedback/feedback_recorder.h"
 #include "node/outbound/feedback/return_domains.h"
-#include "node/runtime/relay/relay_state.h"
+#include "node/replication/env/node_env.h"
 
 namespace grpc {
 class Service;
@@ -22,21 +22,16 @@ namespace holdfast::node {
 
 class FeedbackServices {
  public:
-  struct Parts {
-    RelayState& state;
-    Groups& groups;
-    RecordStore& records;
+  struct Parts : NodeEnv {
+    RecordStore& record_store;
     Suppressions& suppressions;
     History* history = nullptr;  // Null if it is disabled.
-    const Clock& clock;
-    uint32_t queue_groups = 0;
   };
 
   explicit FeedbackServices(const Parts& parts);
 
   void AddRoutes(ApiRouter& router) const;
   std::unique_ptr<grpc::Service> MakeService() const;
-  void Tick() { webhooks_.Tick(); }
   void Stop();
 
   FeedbackRecorder& recorder() { return recorder_; }

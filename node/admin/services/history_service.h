@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/runtime/history/history.h"
 #include "node/runtime/history/rejection_log.h"
@@ -18,13 +19,10 @@ class Service;
 
 namespace holdfast::node {
 
-struct HistoryServiceParts {
+struct HistoryServiceParts : NodeEnv {
   History* history = nullptr;  // Null: it is switched off here.
   FreshRows fresh;
-  uint32_t queue_groups = 0;
   RejectionLog* rejections = nullptr;  // Null like `history`.
-  const PolicyHolder& policy;
-  const Clock& clock;
 };
 
 std::unique_ptr<grpc::Service> MakeHistoryService(HistoryServiceParts parts);

@@ -1,11 +1,11 @@
 #include "node/admin/services/hosted_service.h"
 
 #include <algorithm>
-#include <future>
 #include <set>
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
@@ -123,7 +123,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   // Changes are validated against this node's copy of the tables, which must be current.
   absl::StatusOr<HostedCall> BeginChange(const AdminCall& call, const std::string& reason) {
     HOLDFAST_RETURN_IF_ERROR(WaitForCurrentTables(parts_.tables));
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kTablesLevel));
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kTables));
     return HostedCall{call.Audited(), reason, call.deadline};
   }
 
@@ -340,11 +340,9 @@ class HostedService final : public AdminMethods<admin::Hosted> {
       decision.steps.push_back("A local part with %, ! or @ may be a source route.");
       return decision;
     }
-    auto decided = std::make_shared<std::promise<RecipientDecision>>();
-    std::future<RecipientDecision> result = decided->get_future();
-    recipients_.Decide({address, /*trusted=*/false, /*explain=*/true},
-                       [decided](RecipientDecision one) { decided->set_value(std::move(one)); });
-    return result.get();
+    const Awaited<RecipientDecision> decided;
+    recipients_.Decide({address, /*trusted=*/false, /*explain=*/true}, decided.Callback());
+    return decided.Wait();
   }
 
   HostedRecipients& recipients_;

@@ -20,9 +20,9 @@
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
+#include "proto/command.pb.h"
 #include "proto/hosted.pb.h"
 #include "proto/kept.grpc.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -60,8 +60,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   explicit KeptService(const KeptServiceParts& parts)
       : parts_(parts),
         groups_(parts.relay.groups()),
-        mail_({parts.host, parts.store, groups_, parts.clock,
-               UnsubscribeUrlsOf(parts.relay.queues(), parts.state.policy, parts.state.level)}) {
+        mail_({parts, parts.host, parts.store,
+               UnsubscribeUrlsOf(parts.relay.queues(), parts.policy, parts.level)}) {
     for (uint32_t group = 1; group <= parts.relay.queues().size(); ++group)
       ids_.emplace_back(group);
     AddMetrics(parts.state.registry);
@@ -118,7 +118,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
 
   // An answer from old rows would silently leave mail out.
   absl::Status AwaitRows() const {
-    HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kKeptStateVersion));
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kKeptCopies));
     const std::vector<LateGroup> late = parts_.fresh.Wait(ids_, kKeptFreshWait);
     if (late.empty()) return absl::OkStatus();
     return MakeStatus(absl::StatusCode::kUnavailable,
@@ -134,9 +134,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   // `harmless`: a verdict that means that the command's work was done before.
   absl::Status Propose(const AdminCall& call, GroupId group, command::Command command,
                        absl::StatusCode harmless) const {
-    HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
     const raft::ProposeResult result =
-        ProposeAndWait(groups_, parts_.clock, group, {std::move(bytes), {}}, call.deadline);
+        ProposeAndWait(groups_, parts_.clock, group, std::move(command), {}, call.deadline);
     if (result.index != raft::LogIndex{}) {
       return result.status.code() == harmless ? absl::OkStatus() : result.status;
     }
@@ -174,9 +173,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   absl::Status Show(const AdminCall&, const admin::KeptShowRequest& request,
                     admin::KeptShowResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
-    HOLDFAST_ASSIGN_OR_RETURN(
-        const MailSelection selection,
-        ResolveSelection(request.selection(), *parts_.state.policy.Current()));
+    HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection,
+                              ResolveSelection(request.selection(), *parts_.policy.Current()));
     HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, selection));
     response->set_copies(reach.copies);
     response->set_bytes(reach.bytes);
@@ -193,11 +191,11 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   // A selection that names no kind of mail gets delivered and failed copies.
   absl::StatusOr<MailSelection> ResolveCopies(const admin::KeptSelection& asked) const {
     if (SelectsDeadLetters(asked)) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kDeadLetterStateVersion));
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kDeadLetters));
     }
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_ASSIGN_OR_RETURN(MailSelection selection,
-                              ResolveSelection(asked, *parts_.state.policy.Current()));
+                              ResolveSelection(asked, *parts_.policy.Current()));
     if (!asked.failed() && !SelectsDeadLetters(asked)) selection.kind = MailSelection::Kind::kKept;
     return selection;
   }
@@ -217,10 +215,10 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   absl::StatusOr<RedeliveryPlan> Plan(const admin::RedeliveryJob& job,
                                       const PolicySnapshot& policy) const {
     HOLDFAST_ASSIGN_OR_RETURN(RedeliveryPlan plan, PlanRedelivery(job, policy));
-    plan.users = parts_.state.records.Current();
+    plan.users = parts_.records.Current();
     // An older node that resumed such a job would select other mail.
     if (SelectsDeadLetters(job.selection()) || job.selection().all()) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.state.level.Needs(queue::kDeadLetterStateVersion));
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kDeadLetters));
     }
     return plan;
   }
@@ -297,8 +295,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
                      admin::RedeliverBeginResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
-    HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
-    const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
+    HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     admin::RedeliveryJob job = JobOf(call, request);
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(job, *policy));
     HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
@@ -406,10 +404,10 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(request.job());
     if (!id) return absl::InvalidArgumentError("invalid job; `holdfast kept jobs` lists the jobs");
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
-    HOLDFAST_RETURN_IF_ERROR(parts_.state.health.MayStamp());
+    HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
     HOLDFAST_ASSIGN_OR_RETURN(*job, ReadJob(*id));
     if (job->done()) return absl::OkStatus();
-    const std::shared_ptr<const PolicySnapshot> policy = parts_.state.policy.Current();
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(*job, *policy));
     const absl::Time until = WorkUntil(call);
     const auto next_queue_id = [this] { return parts_.relay.submit().NextQueueId(); };

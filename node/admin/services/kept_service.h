@@ -23,13 +23,12 @@ class Service;
 
 namespace holdfast::node {
 
-struct KeptServiceParts {
+struct KeptServiceParts : NodeEnv {
   Relay& relay;
   RelayState& state;
   raft::GroupHost& host;
   const raft::Store& store;
   FreshRows fresh;
-  const Clock& clock;
 };
 
 std::unique_ptr<grpc::Service> MakeKeptService(const KeptServiceParts& parts);

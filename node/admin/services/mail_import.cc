@@ -13,21 +13,21 @@
 #include "base/text.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/config/stream_settings.h"
+#include "node/replication/control/features.h"
 #include "node/replication/groups/body_compression.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
 #include "node/runtime/store/salvage_files.h"
+#include "proto/command.pb.h"
 #include "proto/queue_rows.pb.h"
 #include "proto/request_limits.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kImportLevel = 4;
 constexpr absl::Duration kImportsRememberedFor = absl::Hours(30 * 24);
 constexpr absl::Duration kImportAuditInterval = absl::Minutes(10);
 constexpr absl::Duration kImportLeaderWait = absl::Seconds(10);
@@ -251,16 +251,16 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
   if (!earlier) {
     HOLDFAST_ASSIGN_OR_RETURN(earlier, keys_.Find(first, call.deadline));
     if (request.again() && (earlier || may_be_ours)) {
-      const GroupId group = earlier ? first.group : SourceGroupOf(parts_.cluster, mail);
+      const GroupId group = earlier ? first.group : SourceGroupOf(parts_, mail);
       const std::string id = earlier.value_or(OriginalIdOf(mail));
-      HOLDFAST_ASSIGN_OR_RETURN(earlier, IfStillQueued(parts_.cluster, group, id));
+      HOLDFAST_ASSIGN_OR_RETURN(earlier, IfStillQueued(parts_, group, id));
     }
   }
   if (!earlier && !request.again() && may_be_ours) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool has_original, HasOriginal(mail, call.deadline));
     response->set_result(admin::QueueImportResponse::ORIGINAL_FOUND);
     if (has_original) {
-      return DescribeSkippedImport(parts_.cluster, mail, OriginalIdOf(mail), response);
+      return DescribeSkippedImport(parts_, mail, OriginalIdOf(mail), response);
     }
   }
   if (!earlier) {
@@ -279,7 +279,7 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
     if (!earlier) return id.status();
   }
   response->set_result(admin::QueueImportResponse::IMPORTED_BEFORE);
-  return DescribeSkippedImport(parts_.cluster, mail, *earlier, response);
+  return DescribeSkippedImport(parts_, mail, *earlier, response);
 }
 
 // The checksum distinguishes messages to which two clusters have given the same id.
@@ -291,12 +291,11 @@ IdempotencyClaim MailImport::ClaimOf(std::string_view scope, const salvage::Mail
 }
 
 absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Time deadline) const {
-  const IdempotencyKeys::Parts& cluster = parts_.cluster;
   const IdempotencyClaim claim = ClaimOf(kOriginalScope, mail);
   HOLDFAST_ASSIGN_OR_RETURN(const auto earlier, keys_.Find(claim, deadline));
   if (earlier) return true;
-  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(cluster, SourceGroupOf(cluster, mail)));
-  const QueueReaders readers(cluster.groups, cluster.queue_groups);
+  HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(parts_, SourceGroupOf(parts_, mail)));
+  const QueueReaders readers(parts_.groups, parts_.queue_groups);
   bool found = false;
   for (const queue::TablesReader* rows : readers.all()) {
     found = found || IsQueuedOrEnded(*rows, OriginalIdOf(mail));
@@ -304,8 +303,8 @@ absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Ti
   }
   if (!found) return false;
   // A group forgets an ended message after an hour. This command has no effect but its key.
-  command::Command command = AbandonImport(parts_.next_queue_id(), cluster.clock.Now());
-  AttachIdempotencyKey(claim, "", cluster.clock.Now(), &command);
+  command::Command command = AbandonImport(parts_.next_queue_id(), parts_.clock.Now());
+  AttachIdempotencyKey(claim, "", parts_.clock.Now(), &command);
   const absl::Status status = Propose(claim.group, std::move(command), nullptr, deadline);
   if (!status.ok() && !absl::IsAlreadyExists(status)) return status;
   return true;
@@ -317,7 +316,7 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayAccept());
   const auto disk = parts_.health.disk().TryReserve(mail.envelope().content_bytes());
   if (!disk) return absl::ResourceExhaustedError("insufficient storage for this message");
-  const absl::Time now = parts_.cluster.clock.Now();
+  const absl::Time now = parts_.clock.Now();
   const std::string id = parts_.next_queue_id();
   command::Command command;
   command::Enqueue& enqueue = *command.mutable_enqueue();
@@ -351,7 +350,7 @@ absl::StatusOr<raft::Body> MailImport::ProposeChunks(const salvage::Mail& mail, 
       command::Command command;
       command.mutable_chunk()->set_queue_id(enqueue->queue_id());
       command.mutable_chunk()->set_ordinal(enqueue->chunk_count());
-      command.mutable_chunk()->set_stamped_us(absl::ToUnixMicros(parts_.cluster.clock.Now()));
+      command.mutable_chunk()->set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
       enqueue->set_chunk_count(enqueue->chunk_count() + 1);
       HOLDFAST_RETURN_IF_ERROR(Propose(group, std::move(command), last, deadline));
     }
@@ -370,32 +369,31 @@ absl::StatusOr<raft::Body> MailImport::ProposeChunks(const salvage::Mail& mail, 
 
 absl::Status MailImport::Propose(GroupId group, command::Command command, raft::Body body,
                                  absl::Time deadline) const {
-  const IdempotencyKeys::Parts& cluster = parts_.cluster;
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version,
-                            queue::ReadStateVersion(GroupReader(*cluster.groups.Rows(group))));
-  if (version < kImportLevel) {
+                            queue::ReadStateVersion(GroupReader(*parts_.groups.Rows(group))));
+  if (version < LevelOf(Feature::kMailImport)) {
     return absl::UnavailableError("the queue is not at feature level 4 yet");
   }
   command.set_policy_version(parts_.policy.Current()->version());
-  raft::Proposal proposal;
-  HOLDFAST_ASSIGN_OR_RETURN(proposal.command, queue::EncodeCommand(std::move(command)));
-  if (body != nullptr) proposal.bodies.push_back(std::move(body));
-  return ProposeAndWait(cluster.groups, cluster.clock, group, std::move(proposal), deadline).status;
+  std::vector<raft::Body> bodies;
+  if (body != nullptr) bodies.push_back(std::move(body));
+  return ProposeAndWait(parts_.groups, parts_.clock, group, std::move(command), std::move(bodies),
+                        deadline)
+      .status;
 }
 
 // A record for each message would displace the rest of the audit log.
 absl::Status MailImport::Audit(const AdminCall& call, const std::string& reason) {
-  const IdempotencyKeys::Parts& cluster = parts_.cluster;
   const AuditNote note{call.Audited(), call.action, reason,
-                       format("salvaged mail, through node {}", cluster.self.value()),
-                       cluster.clock.Now()};
+                       format("salvaged mail, through node {}", parts_.self.value()),
+                       parts_.clock.Now()};
   MutexLock lock(mutex_);
   if (note.actor == audited_.actor && note.reason == audited_.reason &&
       note.begun < audited_.begun + kImportAuditInterval) {
     return absl::OkStatus();
   }
-  HOLDFAST_RETURN_IF_ERROR(WriteAudit(cluster.groups, cluster.clock, note, call.deadline));
+  HOLDFAST_RETURN_IF_ERROR(WriteAudit(parts_.groups, parts_.clock, note, call.deadline));
   audited_ = note;
   return absl::OkStatus();
 }

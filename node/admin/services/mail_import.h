@@ -19,8 +19,8 @@
 #include "node/admin/core/admin_call.h"
 #include "node/admin/core/audit_note.h"
 #include "node/inbound/api/idempotency.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_health.h"
 #include "proto/looks.pb.h"
 #include "proto/salvage.pb.h"
 
@@ -37,10 +37,7 @@ command::Enqueue ImportedMessage(const salvage::Mail& mail, const PolicySettings
 
 class MailImport {
  public:
-  struct Parts {
-    IdempotencyKeys::Parts cluster;
-    const PolicyHolder& policy;
-    NodeHealth& health;
+  struct Parts : IdempotencyKeys::Parts {
     std::function<std::string()> next_queue_id;
     bool compress_bodies = true;
     std::string cluster_id;
@@ -48,7 +45,7 @@ class MailImport {
   // Reads the next request of the call; false at the end.
   using Reader = std::function<bool(admin::QueueImportRequest*)>;
 
-  explicit MailImport(const Parts& parts) : parts_(parts), keys_(parts.cluster) {}
+  explicit MailImport(const Parts& parts) : parts_(parts), keys_(parts_) {}
 
   absl::Status Import(const AdminCall& call, const Reader& read,
                       admin::QueueImportResponse* response);

@@ -32,8 +32,6 @@ constexpr absl::Duration kLongest = absl::Hours(30 * 24);
 constexpr size_t kExpiredDeletesMax = 100;
 constexpr size_t kEndedAtOnce = 100;
 constexpr int kConflictRetries = 3;
-// Older builds ignore the pause of a next hop with a port, and would go on delivering.
-constexpr uint32_t kPortPausesLevel = 3;
 
 // The record's name, and the open part of its value.
 using NewPauseRecord = std::pair<std::string, std::string>;
@@ -181,7 +179,7 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     // This is not a `reason_check` option, because a wrong target is reported first.
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
     if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
-      HOLDFAST_RETURN_IF_ERROR(level_.Needs(kPortPausesLevel));
+      HOLDFAST_RETURN_IF_ERROR(level_.Needs(Feature::kPortPauses));
     }
     const std::optional<absl::Duration> duration = ParseDuration(request.duration());
     if (!duration || *duration < absl::Seconds(1) || *duration > kLongest) {

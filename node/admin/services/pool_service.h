@@ -5,6 +5,8 @@
 
 #include <memory>
 
+#include "node/replication/env/node_env.h"
+
 namespace grpc {
 class Service;
 }
@@ -19,11 +21,8 @@ class Groups;
 class PolicyHolder;
 class QueueGroups;
 
-struct PoolServiceParts {
+struct PoolServiceParts : NodeEnv {
   QueueGroups& queues;
-  const Groups& groups;
-  const PolicyHolder& policy;
-  const Clock& clock;
 };
 
 std::unique_ptr<grpc::Service> MakePoolService(const PoolServiceParts& parts);

@@ -3,14 +3,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <future>
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/explain/reply_explainer.h"
-#include "node/common/ask_context.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/limits/destination_limits.h"
@@ -146,16 +145,10 @@ void RouteExplainer::AddLastAnswer(const std::string& answer, const std::string&
 
 absl::StatusOr<RouteProbeReport> RouteExplainer::Probe(RouteProbeTask task,
                                                        absl::Time deadline) const {
-  auto promise = std::make_shared<std::promise<RouteProbeReport>>();
-  std::future<RouteProbeReport> answer = promise->get_future();
-  parts_.queues.Probe(std::move(task), [promise](RouteProbeReport report) {
-    promise->set_value(std::move(report));
-  });
-  const absl::Duration left = deadline - parts_.clock.Now();
-  if (answer.wait_for(absl::ToChronoMilliseconds(left)) != std::future_status::ready) {
-    return absl::DeadlineExceededError("the route test timed out; increase --timeout");
-  }
-  return answer.get();
+  const Awaited<RouteProbeReport> probed;
+  parts_.queues.Probe(std::move(task), probed.Callback());
+  if (auto report = probed.Wait(deadline - parts_.clock.Now())) return *std::move(report);
+  return absl::DeadlineExceededError("the route test timed out; increase --timeout");
 }
 
 void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
@@ -227,7 +220,7 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   const std::shared_ptr<const PolicySnapshot> policy = task.policy;
   const RouteSettings& route = task.Route();
   HOLDFAST_ASSIGN_OR_RETURN(const RouteProbeReport report, Probe(std::move(task), deadline));
-  response->set_node_id(parts_.node.value());
+  response->set_node_id(parts_.self.value());
   response->set_destination(question.destination);
   AddLine("route", RouteText(report, *policy, route, question.destination), "", response);
   if (!report.hosts.empty()) {

@@ -19,6 +19,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/runtime/dispatch/queue_groups.h"
 #include "node/security/dkim/dkim_keys.h"
 #include "proto/explain.pb.h"
@@ -39,14 +40,9 @@ struct ExplainQuestion {
 
 class RouteExplainer {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     QueueGroups& queues;
-    Context& apply;
-    const PolicyHolder& policy;
     DkimKeys& dkim;
-    const RecordHolder& records;
-    const Clock& clock;
-    NodeId node;
   };
   explicit RouteExplainer(const Parts& parts) : parts_(parts) {}
 

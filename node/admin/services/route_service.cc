@@ -1,9 +1,9 @@
 #include "node/admin/services/route_service.h"
 
-#include <future>
 #include <string>
 #include <utility>
 
+#include "base/awaited.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/explain/route_question.h"
 #include "node/outbound/delivery/route_probe.h"
@@ -25,20 +25,14 @@ class RouteService final : public AdminMethods<admin::Routes> {
     HOLDFAST_ASSIGN_OR_RETURN(task.destination, ReadDestination(request.destination()));
     HOLDFAST_ASSIGN_OR_RETURN(task.sender, ReadSender(request.sender()));
     task.policy = parts_.policy.Current();
-    auto promise = std::make_shared<std::promise<RouteProbeReport>>();
-    std::future<RouteProbeReport> answer = promise->get_future();
-    parts_.queues.Probe(std::move(task), [promise](RouteProbeReport report) {
-      promise->set_value(std::move(report));
-    });
-    const absl::Duration left = call.deadline - parts_.clock.Now();
-    if (answer.wait_for(absl::ToChronoMilliseconds(left)) != std::future_status::ready) {
-      return absl::DeadlineExceededError("the route test timed out; increase --timeout");
-    }
-    const RouteProbeReport report = answer.get();
-    response->set_node_id(parts_.node.value());
-    response->set_route(report.route);
-    response->set_ok(report.ok);
-    for (const RouteProbeStep& step : report.steps) {
+    const Awaited<RouteProbeReport> probed;
+    parts_.queues.Probe(std::move(task), probed.Callback());
+    const std::optional<RouteProbeReport> report = probed.Wait(call.deadline - parts_.clock.Now());
+    if (!report) return absl::DeadlineExceededError("the route test timed out; increase --timeout");
+    response->set_node_id(parts_.self.value());
+    response->set_route(report->route);
+    response->set_ok(report->ok);
+    for (const RouteProbeStep& step : report->steps) {
       admin::RouteStep& one = *response->add_steps();
       one.set_ok(step.ok);
       one.set_what(step.what);

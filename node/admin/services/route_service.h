@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/runtime/dispatch/queue_groups.h"
 
 namespace grpc {
@@ -16,11 +17,8 @@ class Service;
 
 namespace holdfast::node {
 
-struct RouteServiceParts {
+struct RouteServiceParts : NodeEnv {
   QueueGroups& queues;
-  const PolicyHolder& policy;
-  const Clock& clock;
-  NodeId node;
 };
 
 std::unique_ptr<grpc::Service> MakeRouteService(const RouteServiceParts& parts);

@@ -84,18 +84,19 @@ class SecretService final : public AdminMethods<admin::Secrets> {
       }
       open.set_expires_us(absl::ToUnixMicros(expires));
     }
-    RecordEdit edit = parts_.records.EditOf(kSecretKind, request.name());
+    RecordEdit edit = parts_.record_store.EditOf(kSecretKind, request.name());
     edit.open = open.SerializeAsString();
     edit.secret = request.value();
     response->set_replaced(edit.expected_version != 0);
-    return parts_.records.Change({std::move(edit)}, NoteOf(call, request.name()), call.deadline);
+    return parts_.record_store.Change({std::move(edit)}, NoteOf(call, request.name()),
+                                      call.deadline);
   }
 
   absl::Status List(const AdminCall&, const admin::SecretListRequest&,
                     admin::SecretListResponse* response) const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-    for (const UnreadableRecord& one : parts_.records.Unreadable()) {
+    for (const UnreadableRecord& one : parts_.record_store.Unreadable()) {
       admin::UnreadableItem& item = *response->add_unreadable();
       item.set_item(one.item);
       item.set_key(SecretKeys::NameOf(one.key_id));
@@ -112,7 +113,7 @@ class SecretService final : public AdminMethods<admin::Secrets> {
       for (std::string& use : UsesOf(policy->settings(), row.name)) {
         secret.add_used_by(std::move(use));
       }
-      const absl::Status opened = parts_.records.Secret(row).status();
+      const absl::Status opened = parts_.record_store.Secret(row).status();
       if (!opened.ok()) secret.set_problem(std::string(Message(opened)));
     }
     return absl::OkStatus();
@@ -120,7 +121,7 @@ class SecretService final : public AdminMethods<admin::Secrets> {
 
   absl::Status Remove(const AdminCall& call, const admin::SecretRemoveRequest& request,
                       admin::SecretRemoveResponse*) {
-    RecordEdit edit = parts_.records.EditOf(kSecretKind, request.name());
+    RecordEdit edit = parts_.record_store.EditOf(kSecretKind, request.name());
     if (edit.expected_version == 0) {
       return MakeStatus(absl::StatusCode::kNotFound, "no secret `{}`", request.name());
     }
@@ -131,14 +132,15 @@ class SecretService final : public AdminMethods<admin::Secrets> {
                         uses.front());
     }
     edit.remove = true;
-    return parts_.records.Change({std::move(edit)}, NoteOf(call, request.name()), call.deadline);
+    return parts_.record_store.Change({std::move(edit)}, NoteOf(call, request.name()),
+                                      call.deadline);
   }
 
   // A node that missed a rotation would re-encrypt with the key that is about to be deleted.
   absl::Status CheckNoPeerHasNewerKey() const {
     // The table also keeps the last heartbeat of stopped and removed nodes.
     constexpr absl::Duration kHeartbeatAgeMax = absl::Minutes(1);
-    const std::vector<std::string> own = parts_.records.KeyIds();
+    const std::vector<std::string> own = parts_.record_store.KeyIds();
     if (own.empty()) return absl::OkStatus();
     for (const auto& [peer, last] : parts_.beats.All()) {
       if (parts_.clock.SinceBoot() - last.heard > kHeartbeatAgeMax) continue;
@@ -160,7 +162,7 @@ class SecretService final : public AdminMethods<admin::Secrets> {
     if (request.items().empty() || request.items_size() > kItemsMax) {
       return MakeStatus(absl::StatusCode::kInvalidArgument, "name 1 to {} items", kItemsMax);
     }
-    const std::vector<UnreadableRecord> unreadable = parts_.records.Unreadable();
+    const std::vector<UnreadableRecord> unreadable = parts_.record_store.Unreadable();
     const std::set<std::string> items(request.items().begin(), request.items().end());
     std::vector<RecordEdit> edits;
     for (const std::string& item : items) {
@@ -177,22 +179,22 @@ class SecretService final : public AdminMethods<admin::Secrets> {
                           item);
       }
       const size_t slash = item.find('/');
-      edits.push_back(parts_.records.EditOf(item.substr(0, slash), item.substr(slash + 1)));
+      edits.push_back(parts_.record_store.EditOf(item.substr(0, slash), item.substr(slash + 1)));
       edits.back().remove = true;
     }
     const std::string detail = format("{}", fmt::join(items, " "));
-    return parts_.records.Change(edits, NoteOf(call, detail.substr(0, 900)), call.deadline);
+    return parts_.record_store.Change(edits, NoteOf(call, detail.substr(0, 900)), call.deadline);
   }
 
   absl::Status Renew(const AdminCall& call, const admin::SecretRenewRequest&,
                      admin::SecretRenewResponse* response) {
     HOLDFAST_RETURN_IF_ERROR(CheckNoPeerHasNewerKey());
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     std::vector<RecordEdit> edits;
     size_t bytes = 0;
     const auto change = [&]() -> absl::Status {
       if (edits.empty()) return absl::OkStatus();
-      HOLDFAST_RETURN_IF_ERROR(parts_.records.Change(
+      HOLDFAST_RETURN_IF_ERROR(parts_.record_store.Change(
           edits, NoteOf(call, format("records: {}", edits.size())), call.deadline));
       response->set_renewed(response->renewed() + static_cast<uint32_t>(edits.size()));
       edits.clear();
@@ -202,7 +204,7 @@ class SecretService final : public AdminMethods<admin::Secrets> {
     for (const RecordRow& row : records->All()) {
       if (!RecordStore::HasSecret(row)) continue;
       RecordEdit edit{row.kind, row.name, row.version, false, RecordStore::OpenPart(row), ""};
-      HOLDFAST_ASSIGN_OR_RETURN(edit.secret, parts_.records.Secret(row));
+      HOLDFAST_ASSIGN_OR_RETURN(edit.secret, parts_.record_store.Secret(row));
       edit.with_newest_key = true;
       edit.author = RecordStore::AuthorOf(row);
       edits.push_back(std::move(edit));

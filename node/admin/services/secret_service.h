@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/replication/records/record_store.h"
 
@@ -16,11 +17,9 @@ class Service;
 
 namespace holdfast::node {
 
-struct SecretServiceParts {
-  RecordStore& records;
-  const PolicyHolder& policy;
+struct SecretServiceParts : NodeEnv {
+  RecordStore& record_store;
   const BeatTable& beats;
-  const Clock& clock;
 };
 
 std::unique_ptr<grpc::Service> MakeSecretService(const SecretServiceParts& parts);

@@ -1,11 +1,11 @@
 #include "node/admin/services/stored_mail.h"
 
 #include <chrono>
-#include <future>
 #include <memory>
 #include <string>
 #include <thread>
 
+#include "base/awaited.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/render/templated_mail.h"
 #include "node/outbound/suppression/send_check.h"
@@ -52,7 +52,7 @@ UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& polic
         const MailOrigin origin{envelope.auth_user(), envelope.stream(), envelope.mailing(),
                                 envelope.bulk()};
         Token token = TokenFor(message.queue_id, origin, envelope.recipients(0).address());
-        if (level.Speaks(kSenderInLinkLevel)) token.sender = CanonicalDomainOf(envelope.sender());
+        if (level.Has(Feature::kSenderInLink)) token.sender = CanonicalDomainOf(envelope.sender());
         return check->keys()->UnsubscribeUrl(stream->unsubscribe_url, token);
       };
 }
@@ -62,21 +62,19 @@ absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref, const 
   absl::StatusOr<raft::Body> body = parts_.store.ReadBody(ref.key);
   const absl::Time until = std::min(deadline, parts_.clock.Now() + kRepairWaitMax);
   while (!body.ok() && IsUnreadable(body.status())) {
-    auto repaired = std::make_shared<std::promise<absl::Status>>();
-    std::future<absl::Status> answer = repaired->get_future();
+    const Awaited<absl::Status> repaired;
     // Runs on the apply context, possibly after this call.
     const auto is_wanted = [&groups = parts_.groups, group = ref.key.group, is_needed] {
       const std::unique_ptr<raft::StateReader> rows = groups.Rows(group);
       return is_needed(GroupReader(*rows));
     };
-    parts_.host.MendBody(ref, is_wanted,
-                         [repaired](const absl::Status& status) { repaired->set_value(status); });
-    const absl::Duration left = until - parts_.clock.Now();
-    if (answer.wait_for(absl::ToChronoMilliseconds(left)) != std::future_status::ready) {
+    parts_.host.MendBody(ref, is_wanted, repaired.Callback());
+    const std::optional<absl::Status> answer = repaired.Wait(until - parts_.clock.Now());
+    if (!answer) {
       return absl::UnavailableError(
           "the content is damaged on this node, and no other node responds; try again");
     }
-    const absl::Status status = answer.get();
+    const absl::Status& status = *answer;
     if (absl::IsNotFound(status)) {
       return MakeStatus(absl::StatusCode::kDataLoss, "its content is lost: {}", Message(status));
     }

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/admin/core/queue_handlers.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "raft/host/group_host.h"
 #include "raft/storage/store.h"
@@ -33,11 +34,9 @@ UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& polic
 
 class StoredMail {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     raft::GroupHost& host;
     const raft::Store& store;
-    Groups& groups;
-    const Clock& clock;
     UnsubscribeUrls unsubscribe_url;
   };
   explicit StoredMail(const Parts& parts) : parts_(parts) {}

@@ -232,7 +232,7 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
     HOLDFAST_ASSIGN_OR_RETURN(const Suppressions::Counts counts,
                               table_.Add(rows, audit, call.deadline));
     response->set_added(counts.added);
-    response->set_opt_outs_stop_bulk_only(level_.Speaks(kOptOutLevel));
+    response->set_opt_outs_stop_bulk_only(level_.Has(Feature::kOptOuts));
     response->set_existed(counts.existed);
     response->set_removed_later(counts.removed_later);
     return absl::OkStatus();

@@ -35,7 +35,6 @@ constexpr int kNetworksMax = 100;
 constexpr size_t kContactBytesMax = 256;
 constexpr uint64_t kKeepOldSecondsMax = uint64_t{90} * 24 * 3600;
 constexpr size_t kSaltsBytes = 32;
-constexpr uint32_t kOwnIdsLevel = 4;
 constexpr std::string_view kNoLimit = "none";
 constexpr uint64_t kSendBytesMax = uint64_t{2} << 30;  // As in the policy.
 
@@ -166,7 +165,7 @@ absl::Status CheckLength(const std::string& password) {
 // This node's replicas may lack a mailing or webhook that another node has accepted.
 absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call) {
   constexpr absl::Duration kWaitMax = absl::Seconds(15);
-  if (!parts.level.Speaks(queue::kMailingStateVersion)) return absl::OkStatus();
+  if (!parts.level.Has(Feature::kMailings)) return absl::OkStatus();
   std::vector<GroupId> groups;
   for (uint32_t group = 0; group <= parts.queue_groups; ++group) groups.emplace_back(group);
   const std::vector<LateGroup> late =
@@ -182,7 +181,7 @@ absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call)
 // A former user's webhook would get the new user's events, and the new user would see the messages
 // that a former user's mailing has yet to create.
 absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& name) {
-  const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
+  const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
   for (const RecordRow& row : records->All(kWebhookKind)) {
     if (WebhookOf(row).settings().user() != name) continue;
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
@@ -247,7 +246,7 @@ class UserService final : public AdminMethods<admin::Users> {
 
 absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(text));
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
   const RecordRow* const row = records->Find(kUserKind, name);
   const std::optional<record::User> user = FindUser(*records, name);
   if (row == nullptr || !user) {
@@ -256,7 +255,7 @@ absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
   OpenUser open;
   open.edit = {std::string(kUserKind), name, row->version, false, "", ""};
   open.user = *user;
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string secret, parts_.records.Secret(*row));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string secret, parts_.record_store.Secret(*row));
   if (!open.keys.ParseFromString(secret)) return absl::DataLossError("the user's keys are damaged");
   return open;
 }
@@ -267,14 +266,14 @@ absl::Status UserService::Write(const AdminCall& call, OpenUser open,
   open.edit.open = open.user.SerializeAsString();
   open.edit.secret = open.keys.SerializeAsString();
   others.push_back(std::move(open.edit));
-  return parts_.records.Change(others, NoteOf(call, name), call.deadline);
+  return parts_.record_store.Change(others, NoteOf(call, name), call.deadline);
 }
 
 absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest& request,
                               admin::UserAddResponse* response) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
   OpenUser open;
-  open.edit = parts_.records.EditOf(kUserKind, name);
+  open.edit = parts_.record_store.EditOf(kUserKind, name);
   if (open.edit.expected_version != 0) {
     return MakeStatus(absl::StatusCode::kAlreadyExists,
                       "user `{0}` already exists; use `holdfast user change {0}` for its "
@@ -288,9 +287,9 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
   HOLDFAST_RETURN_IF_ERROR(
       SetPassword(request.password(), parts_.clock.Now(), absl::ZeroDuration(), &open.keys));
   open.user.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
-  open.user.set_own_ids(parts_.level.Speaks(kOwnIdsLevel));
+  open.user.set_own_ids(parts_.level.Has(Feature::kOwnIds));
   std::vector<RecordEdit> others;
-  RecordEdit salts = parts_.records.EditOf(kSaltsKind, kSaltsName);
+  RecordEdit salts = parts_.record_store.EditOf(kSaltsKind, kSaltsName);
   if (salts.expected_version == 0) {
     salts.secret = RandomBytes(kSaltsBytes);
     others.push_back(std::move(salts));
@@ -363,7 +362,7 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
   if (!request.name().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(only, NameOf(request.name()));
   }
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
   for (const RecordRow& row : records->All(kUserKind)) {
     if (!only.empty() && row.name != only) continue;
     const record::User user = FindUser(*records, row.name).value_or(record::User());
@@ -380,7 +379,7 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
       shown.set_stopped_reason(user.stopped_reason());
       SetTimestamp(absl::FromUnixMicros(user.stopped_us()), shown.mutable_stopped_at());
     }
-    const absl::StatusOr<std::string> secret = parts_.records.Secret(row);
+    const absl::StatusOr<std::string> secret = parts_.record_store.Secret(row);
     record::UserKeys keys;
     if (!secret.ok()) {
       shown.set_problem(std::string(Message(secret.status())));
@@ -407,12 +406,12 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
 absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveRequest& request,
                                  admin::UserRemoveResponse*) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
-  RecordEdit edit = parts_.records.EditOf(kUserKind, name);
+  RecordEdit edit = parts_.record_store.EditOf(kUserKind, name);
   if (edit.expected_version == 0) {
     return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
   }
   // Without the record, nothing else would keep a suspended user's mailings from starting.
-  if (FindUser(*parts_.records.Current(), name).value_or(record::User()).stopped()) {
+  if (FindUser(*parts_.record_store.Current(), name).value_or(record::User()).stopped()) {
     HOLDFAST_RETURN_IF_ERROR(AwaitUserMail(parts_, call));
     UserMailingAction hold;
     hold.verb = command::ChangeMailing::PAUSE;
@@ -424,9 +423,9 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
             .status());
   }
   edit.remove = true;
-  std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.records.Current(), name);
+  std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.record_store.Current(), name);
   edits.push_back(std::move(edit));
-  return parts_.records.Change(edits, NoteOf(call, name), call.deadline);
+  return parts_.record_store.Change(edits, NoteOf(call, name), call.deadline);
 }
 
 absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped) {

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/records/record_store.h"
 
@@ -21,15 +22,10 @@ namespace holdfast::node {
 
 class FeatureLevel;
 
-struct UserServiceParts {
-  RecordStore& records;
-  const PolicyHolder& policy;
+struct UserServiceParts : NodeEnv {
+  RecordStore& record_store;
   const SenderRateLimiter& rates;
-  const Clock& clock;
-  Groups& groups;
-  const FeatureLevel& level;
   FreshRows fresh;
-  uint32_t queue_groups = 0;
   std::function<bool()> lacks_port;  // No member has a submission listener.
 };
 

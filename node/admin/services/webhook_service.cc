@@ -28,7 +28,6 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kWebhookUrlBytesMax = 2048;
-constexpr uint32_t kWebhookOptionsLevel = 4;
 constexpr uint64_t kOldWebhookSecretSecondsMax = 366 * 86'400;
 
 absl::Status CheckWebhookTransport(const admin::WebhookSettings& settings) {
@@ -102,7 +101,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     }
     for (const std::string& type : settings.types()) HOLDFAST_RETURN_IF_ERROR(CheckEventType(type));
     if (!settings.user().empty()) {
-      if (!FindUser(*parts_.records.Current(), UserName(settings.user()))) {
+      if (!FindUser(*parts_.record_store.Current(), UserName(settings.user()))) {
         return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
                           smtp::Printable(settings.user(), 100));
       }
@@ -136,11 +135,11 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (secrets.Encode() != secrets.signing || settings.allow_http() ||
         absl::StartsWithIgnoreCase(settings.url(), "http://localhost") ||
         !settings.authority().empty() || settings.connections_max() != 0) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kWebhookOptionsLevel));
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kWebhookOptions));
     }
-    return parts_.records.Change({{std::string(kWebhookKind), name, version, false,
-                                   webhook.SerializeAsString(), secrets.Encode()}},
-                                 note, deadline);
+    return parts_.record_store.Change({{std::string(kWebhookKind), name, version, false,
+                                        webhook.SerializeAsString(), secrets.Encode()}},
+                                      note, deadline);
   }
 
   static void BeginEpoch(absl::Time since, admin::WebhookRecord& webhook) {
@@ -156,12 +155,12 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     }
     admin::WebhookRecord webhook;
     *webhook.mutable_settings() = request.settings();
-    if (parts_.records.EditOf(kWebhookKind, request.name()).expected_version != 0) {
+    if (parts_.record_store.EditOf(kWebhookKind, request.name()).expected_version != 0) {
       return MakeStatus(absl::StatusCode::kAlreadyExists,
                         "webhook `{}` already exists; see `holdfast webhook change`",
                         request.name());
     }
-    if (parts_.records.Current()->All(kWebhookKind).size() >= kWebhooksMax) {
+    if (parts_.record_store.Current()->All(kWebhookKind).size() >= kWebhooksMax) {
       return MakeStatus(absl::StatusCode::kFailedPrecondition,
                         "the cluster has the maximum of {} webhooks; remove one first",
                         kWebhooksMax);
@@ -177,12 +176,12 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
 
   absl::Status Update(const AdminCall& call, const admin::WebhookUpdateRequest& request,
                       admin::WebhookAddResponse* response) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
     if (request.fields().empty()) return absl::InvalidArgumentError("no change was given");
     admin::WebhookRecord webhook = WebhookOf(*row);
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.records.Secret(*row));
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.record_store.Secret(*row));
     WebhookSecrets secrets = WebhookSecrets::Decode(sealed);
     bool rotates = false;
     for (const std::string& name : request.fields()) {
@@ -211,7 +210,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
 
   absl::Status List(const AdminCall&, const admin::WebhookListRequest&,
                     admin::WebhookListResponse* response) const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     for (const RecordRow& row : records->All(kWebhookKind)) {
       const admin::WebhookRecord stored = WebhookOf(row);
       const GroupId group = WebhookGroup(row.name, parts_.queue_groups);
@@ -245,7 +244,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
 
   absl::Status Change(const AdminCall& call, const admin::WebhookChangeRequest& request,
                       admin::WebhookChangeResponse*) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
     const std::string& action = request.action();
@@ -266,7 +265,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     } else {
       return absl::InvalidArgumentError("invalid action: expected remove, pause, resume or replay");
     }
-    HOLDFAST_RETURN_IF_ERROR(SaveWebhook(parts_.records, *row, webhook, note, call.deadline));
+    HOLDFAST_RETURN_IF_ERROR(SaveWebhook(parts_.record_store, *row, webhook, note, call.deadline));
     if (action != "replay") return absl::OkStatus();
     return Forget(row->name, note.actor, call.deadline, [&request](admin::SetAsideEvents& events) {
       const int64_t since = request.since().seconds();
@@ -286,13 +285,13 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
   // Changes the events that are set aside, after a change that has its own audit entry.
   absl::Status Forget(const std::string& name, const std::string& actor, absl::Time deadline,
                       const std::function<void(admin::SetAsideEvents&)>& change) {
-    return ChangeSetAsideEvents(parts_.records, name, change,
+    return ChangeSetAsideEvents(parts_.record_store, name, change,
                                 {actor, std::string(kUpkeepVerb), "", ""}, deadline);
   }
 
   absl::Status Resend(const AdminCall& call, const admin::WebhookResendRequest& request,
                       admin::WebhookChangeResponse*) {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     const RecordRow* const row = records->Find(kWebhookKind, request.name());
     if (row == nullptr) return NoSuchWebhook(request.name());
     const std::string& id = request.event_id();
@@ -306,7 +305,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
       return absl::FailedPreconditionError("history is disabled on this node; use another node");
     } else {
       HOLDFAST_RETURN_IF_ERROR(
-          ResendEvent(parts_.records, *row, *parts_.history, id, parts_.clock));
+          ResendEvent(parts_.record_store, *row, *parts_.history, id, parts_.clock));
     }
     const AuditNote note{call.Audited(),
                          call.action,
@@ -322,8 +321,8 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
 
   absl::Status Remove(const RecordRow& row, const ChangeNote& note, absl::Time deadline) {
     HOLDFAST_RETURN_IF_ERROR(Forget(row.name, note.actor, deadline, &admin::SetAsideEvents::Clear));
-    HOLDFAST_RETURN_IF_ERROR(
-        parts_.records.Change({{row.kind, row.name, row.version, true, "", ""}}, note, deadline));
+    HOLDFAST_RETURN_IF_ERROR(parts_.record_store.Change(
+        {{row.kind, row.name, row.version, true, "", ""}}, note, deadline));
     const GroupId group = WebhookGroup(row.name, parts_.queue_groups);
     absl::StatusOr<command::WebhookCursor> cursor = LoadWebhookCursor(parts_.groups, group, row);
     if (!cursor.ok() || cursor->version() == 0) return absl::OkStatus();

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
 
@@ -21,13 +22,8 @@ namespace holdfast::node {
 
 class History;
 
-struct WebhookServiceParts {
-  RecordStore& records;
-  Groups& groups;
-  const PolicyHolder& policy;
-  const FeatureLevel& level;
-  const Clock& clock;
-  uint32_t queue_groups = 0;
+struct WebhookServiceParts : NodeEnv {
+  RecordStore& record_store;
   const History* history = nullptr;  // Null if it is disabled.
 };
 

@@ -1,9 +1,9 @@
 #include "node/backup_mx/hosted/hosted_tables.h"
 
 #include <algorithm>
-#include <future>
 #include <memory>
 
+#include "base/awaited.h"
 #include "proto/hosted.pb.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/address_extension.h"
@@ -128,10 +128,9 @@ TableWatch CacheHostedDomains(TableStore& tables, PolicyHolder& policy) {
 }
 
 absl::Status WaitForCurrentTables(TableStore& tables) {
-  auto current = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> result = current->get_future();
-  tables.ReadCurrent([current](const absl::Status& status) { current->set_value(status); });
-  return result.get();
+  const Awaited<absl::Status> current;
+  tables.ReadCurrent(current.Callback());
+  return current.Wait();
 }
 
 }  // namespace holdfast::node

@@ -5,10 +5,9 @@
 #include <map>
 #include <utility>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/replication/groups/group_tables.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/dead_letters.h"
 #include "queue/state/rows.h"
 
@@ -54,28 +53,27 @@ uint64_t BytesToEvict(uint64_t room_bytes, uint64_t kept_bytes) {
   return std::max({std::min(lacking, kept_bytes / 4), kept_bytes / 40, kRoundBytesMin});
 }
 
-void CopySweeper::Tick() {
-  if (pending_->load() > 0 || !parts_.level.Speaks(queue::kKeptStateVersion)) return;
-  if (parts_.clock.SinceBoot() < next_pass_) return;
-  next_pass_ = parts_.clock.SinceBoot() + kPassInterval;
+CopySweeper::CopySweeper(const NodeEnv& env) : env_(env) {
+  env.duties.Add({.name = "kept_copies",
+                  .context = env.apply,
+                  .interval = kPassInterval,
+                  .feature = Feature::kKeptCopies,
+                  .pass = [this](const DutyPass& pass) { Pass(pass); }});
+}
+
+void CopySweeper::Pass(const DutyPass& pass) {
   ReadTotals();
   ConsiderEviction();
-  const auto has_expired = [this](const Group& group) { return HasExpired(group); };
-  if (round_bytes_ == 0 && std::none_of(groups_.begin(), groups_.end(), has_expired)) return;
-  ++*pending_;
-  parts_.apply.Post([this] {
-    for (const Group& group : groups_) {
-      if (round_bytes_ == 0 && HasExpired(group)) Expire(group);
-    }
-    if (round_bytes_ > 0) Evict();
-    --*pending_;
-  });
+  if (round_bytes_ > 0) return Evict(pass);
+  for (const Group& group : groups_) {
+    if (HasExpired(group)) Expire(pass, group);
+  }
 }
 
 void CopySweeper::ReadTotals() {
-  while (groups_.size() < parts_.queue_groups) {
+  while (groups_.size() < env_.queue_groups) {
     const GroupId id(static_cast<uint32_t>(groups_.size() + 1));
-    groups_.push_back({id, parts_.groups.Rows(id), {}});
+    groups_.push_back({id, env_.groups.Rows(id), {}});
   }
   for (Group& group : groups_) {
     // Apply reports rows that cannot be read.
@@ -96,16 +94,16 @@ void CopySweeper::ConsiderEviction() {
       if (EvictionRank(period) == kJunkRank) junk_bytes += period.copies() * kLetterRowBytes;
     }
   }
-  const absl::Duration now = parts_.clock.SinceBoot();
+  const absl::Duration now = env_.clock.SinceBoot();
   if (std::exchange(evicted_bytes_, evicted_bytes) != evicted_bytes) {
     next_round_ = now + kEvictionPause;
   }
   if (round_bytes_ > 0 || now < next_round_) return;
-  const DiskBudget& disk = parts_.health.disk();
+  const DiskBudget& disk = env_.health.disk();
   round_bytes_ = BytesToEvict(disk.Room(), kept_bytes);
   round_only_junk_ = round_bytes_ == 0;
-  if (round_only_junk_ && junk_bytes > 0 && parts_.groups.LeaderOf(groups_.front().id).here) {
-    const uint64_t allowed = parts_.policy.Current()->settings().dead_letters.spam_bytes_max;
+  if (round_only_junk_ && junk_bytes > 0 && env_.groups.LeaderOf(groups_.front().id).here) {
+    const uint64_t allowed = env_.policy.Current()->settings().dead_letters.spam_bytes_max;
     round_bytes_ = junk_bytes - std::min(junk_bytes, allowed);
   }
   if (round_bytes_ == 0) return;
@@ -121,26 +119,26 @@ void CopySweeper::ConsiderEviction() {
 bool CopySweeper::HasExpired(const Group& group) const {
   const auto& periods = group.totals.periods();
   const auto has_expired = [this](const KeptPeriod& period) {
-    return period.oldest_us() < ExpiredBefore(period, parts_.clock.Now());
+    return period.oldest_us() < ExpiredBefore(period, env_.clock.Now());
   };
   // A wrong clock must not erase anything.
   return std::any_of(periods.begin(), periods.end(), has_expired) &&
-         parts_.groups.LeaderOf(group.id).here && parts_.health.MayStamp().ok();
+         env_.groups.LeaderOf(group.id).here && env_.health.MayStamp().ok();
 }
 
-void CopySweeper::Expire(const Group& group) {
+void CopySweeper::Expire(const DutyPass& pass, const Group& group) {
   std::vector<queue::CopyKey> expired;
   for (const KeptPeriod& period : group.totals.periods()) {
     const std::vector<queue::CopyKey> copies = queue::ListOldestCopies(
         GroupReader(*group.rows), period, period.oldest_us(),
-        ExpiredBefore(period, parts_.clock.Now()), kCopiesPerPass - expired.size());
+        ExpiredBefore(period, env_.clock.Now()), kCopiesPerPass - expired.size());
     expired.insert(expired.end(), copies.begin(), copies.end());
   }
-  if (expired.size() == kCopiesPerPass) next_pass_ = parts_.clock.SinceBoot();
-  if (!expired.empty()) Drop(group, command::DropCopies::EXPIRED, expired);
+  if (expired.size() == kCopiesPerPass) pass.RunAgainIn(absl::ZeroDuration());
+  if (!expired.empty()) Drop(pass, group, command::DropCopies::EXPIRED, expired);
 }
 
-void CopySweeper::Evict() {
+void CopySweeper::Evict(const DutyPass& pass) {
   std::multimap<std::pair<int, int64_t>, std::pair<const Group*, queue::CopyKey>> oldest;
   const int last_rank = round_only_junk_ ? kJunkRank : kUnreportedRank;
   for (int rank = round_from_.first; rank <= last_rank && oldest.size() < kCopiesPerPass; ++rank) {
@@ -173,25 +171,21 @@ void CopySweeper::Evict() {
     ++count;
   }
   if (count < kCopiesPerPass) round_bytes_ = 0;
-  next_pass_ = parts_.clock.SinceBoot();
+  pass.RunAgainIn(absl::ZeroDuration());
   // The limit on spam is part of its retention, and says nothing about the disk.
   const auto cause = round_only_junk_ ? command::DropCopies::EXPIRED : command::DropCopies::EVICTED;
-  for (const auto& [group, copies] : chosen) Drop(*group, cause, copies);
+  for (const auto& [group, copies] : chosen) Drop(pass, *group, cause, copies);
 }
 
-void CopySweeper::Drop(const Group& group, command::DropCopies::Cause cause,
+void CopySweeper::Drop(const DutyPass& pass, const Group& group, command::DropCopies::Cause cause,
                        const std::vector<queue::CopyKey>& copies) {
   command::Command drop = queue::DropCommand(cause, copies);
   if (queue::ReadStateVersion(GroupReader(*group.rows)).value_or(0) >=
       queue::kDeadLetterStateVersion) {
     drop.mutable_kept_copies()->mutable_drop()->set_stamped_us(
-        absl::ToUnixMicros(parts_.clock.Now()));
+        absl::ToUnixMicros(env_.clock.Now()));
   }
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(drop));
-  HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
-  ++*pending_;
-  parts_.groups.Propose(group.id, {*std::move(bytes), {}},
-                        [pending = pending_](const raft::ProposeResult&) { --*pending; });
+  env_.groups.Propose(group.id, std::move(drop), {}, pass.UntilAnswered());
 }
 
 }  // namespace holdfast::node

@@ -10,15 +10,14 @@
 //  - The leader of the first group evicts the former kind beyond the policy's `spam_bytes_max`.
 //
 // Without copies it costs one read for each group and second, and nothing below feature level 3.
-// Threads:  Tick() is the ticker's. Scans run in the apply context, never at the same time.
-// Lifetime: everything in Parts outlives it; the apply context is stopped before it is destroyed.
+// Threads:  a duty of the apply context.
+// Lifetime: everything in NodeEnv outlives it; the apply context is stopped before it is destroyed.
 // Errors:   a lost proposal is made again by a later pass.
 // Limits:   one command of at most 500 copies for each group is in flight.
 #pragma once
 
 #include <absl/time/time.h>
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -26,9 +25,10 @@
 
 #include "base/clock.h"
 #include "base/context.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "queue/state/kept_copies.h"
 
@@ -43,20 +43,7 @@ uint64_t BytesToEvict(uint64_t room_bytes, uint64_t kept_bytes);
 
 class CopySweeper {
  public:
-  struct Parts {
-    Groups& groups;
-    Context& apply;
-    const NodeHealth& health;
-    const FeatureLevel& level;
-    const Clock& clock;
-    const PolicyHolder& policy;
-    uint32_t queue_groups = 0;
-  };
-
-  explicit CopySweeper(const Parts& parts) : parts_(parts) {}
-
-  // Call at every tick of the node.
-  void Tick();
+  explicit CopySweeper(const NodeEnv& env);
 
  private:
   struct Group {
@@ -65,20 +52,18 @@ class CopySweeper {
     queue::rows::KeptTotalsRow totals;
   };
 
+  void Pass(const DutyPass& pass);
   void ReadTotals();
   void ConsiderEviction();
   bool HasExpired(const Group& group) const;
-  void Expire(const Group& group);
-  void Evict();
-  void Drop(const Group& group, command::DropCopies::Cause cause,
+  void Expire(const DutyPass& pass, const Group& group);
+  void Evict(const DutyPass& pass);
+  void Drop(const DutyPass& pass, const Group& group, command::DropCopies::Cause cause,
             const std::vector<queue::CopyKey>& copies);
 
-  const Parts parts_;
-  // The pass that is posted, and its proposals. While it is 0, the members below are the ticker's.
-  const std::shared_ptr<std::atomic<int>> pending_ = std::make_shared<std::atomic<int>>(0);
+  const NodeEnv env_;
   std::vector<Group> groups_;
-  absl::Duration next_pass_ = -absl::InfiniteDuration();  // Clock::SinceBoot(), like the next.
-  absl::Duration next_round_ = -absl::InfiniteDuration();
+  absl::Duration next_round_ = -absl::InfiniteDuration();  // Clock::SinceBoot().
   uint64_t evicted_bytes_ = 0;  // By all nodes, when the totals were last read.
   // Of the current round: what is left to evict, and the rank and end time at which it continues.
   uint64_t round_bytes_ = 0;

@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <deque>
 
-#include "base/check.h"
 #include "node/replication/groups/group_tables.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -30,15 +29,19 @@ struct SurveyReaders {
 
 }  // namespace
 
-void DeadLetterDuties::Tick() {
-  if (pending_->load() > 0 || !parts_.level.Speaks(queue::kDeadLetterStateVersion)) return;
-  if (!survey_ && parts_.clock.SinceBoot() >= next_survey_) Begin();
-  if (!survey_) return;
-  ++*pending_;
-  parts_.apply.Post([this] {
-    Step();
-    --*pending_;
-  });
+DeadLetterDuties::DeadLetterDuties(Parts parts) : parts_(std::move(parts)) {
+  parts_.duties.Add({.name = "dead_letters",
+                     .context = parts_.apply,
+                     .feature = Feature::kDeadLetters,
+                     .pass = [this](const DutyPass& pass) { Pass(pass); }});
+}
+
+void DeadLetterDuties::Pass(const DutyPass& pass) {
+  if (!survey_) {
+    Begin();
+    Advance(pass);
+  }
+  if (survey_) Step(pass);
 }
 
 void DeadLetterDuties::Begin() {
@@ -64,21 +67,20 @@ void DeadLetterDuties::Begin() {
     }
   }
   survey_.emplace(SurveyReaders(rows_).groups, std::move(options));
-  Advance();
 }
 
-void DeadLetterDuties::Step() {
+void DeadLetterDuties::Step(const DutyPass& pass) {
   const SurveyReaders readers(rows_);
   pause_ += kSurveyPausePerStep;
   if (audiences_) {
-    WriteDigests(readers.groups);
+    WriteDigests(pass, readers.groups);
   } else {
-    EndQuarantines(survey_->Step(readers.groups));
+    EndQuarantines(pass, survey_->Step(readers.groups));
   }
-  Advance();
+  Advance(pass);
 }
 
-void DeadLetterDuties::Advance() {
+void DeadLetterDuties::Advance(const DutyPass& pass) {
   if (!survey_->done()) return;
   if (!audiences_) {
     parts_.status.Set(survey_->totals());
@@ -88,10 +90,10 @@ void DeadLetterDuties::Advance() {
   if (!audiences_->empty()) return;
   audiences_.reset();
   survey_.reset();
-  next_survey_ = parts_.clock.SinceBoot() + std::min(pause_, kSurveyPauseMax);
+  pass.RunAgainIn(std::min(pause_, kSurveyPauseMax));
 }
 
-void DeadLetterDuties::EndQuarantines(const MailSurvey::Lapsed& lapsed) {
+void DeadLetterDuties::EndQuarantines(const DutyPass& pass, const MailSurvey::Lapsed& lapsed) {
   for (const auto& [position, ids] : lapsed) {
     const GroupId group(static_cast<uint32_t>(position + 1));
     // The clock may have been ahead when the survey began.
@@ -104,11 +106,11 @@ void DeadLetterDuties::EndQuarantines(const MailSurvey::Lapsed& lapsed) {
     remove.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
     remove.set_keep_seconds(parts_.policy.Current()->settings().dead_letters.failed_seconds());
     remove.set_quarantine_expired(true);
-    Propose(group, std::move(command));
+    parts_.groups.Propose(group, std::move(command), {}, pass.UntilAnswered());
   }
 }
 
-void DeadLetterDuties::WriteDigests(const SurveyedGroups& groups) {
+void DeadLetterDuties::WriteDigests(const DutyPass& pass, const SurveyedGroups& groups) {
   if (!MayPropose(kDigestGroup)) return audiences_->clear();
   const DigestInput input{
       groups,
@@ -120,7 +122,9 @@ void DeadLetterDuties::WriteDigests(const SurveyedGroups& groups) {
   for (int i = 0; i < kAudiencesPerStep && !audiences_->empty(); ++i) {
     std::optional<DigestProposal> next = NextDigest(input, audiences_->back());
     audiences_->pop_back();
-    if (next) Propose(kDigestGroup, std::move(next->command), std::move(next->body));
+    if (!next) continue;
+    parts_.groups.Propose(kDigestGroup, std::move(next->command), BodiesOf(std::move(next->body)),
+                          pass.UntilAnswered());
   }
 }
 
@@ -129,17 +133,6 @@ bool DeadLetterDuties::MayPropose(GroupId group) const {
   if (!parts_.policy.known()) return false;
   const auto version = queue::ReadStateVersion(GroupReader(*rows_[group.value() - 1]));
   return version.value_or(0) >= queue::kDeadLetterStateVersion;
-}
-
-void DeadLetterDuties::Propose(GroupId group, command::Command command, std::string body) {
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
-  raft::Proposal proposal{*std::move(bytes), {}};
-  if (!body.empty())
-    proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
-  ++*pending_;
-  parts_.groups.Propose(group, std::move(proposal),
-                        [pending = pending_](const raft::ProposeResult&) { --*pending; });
 }
 
 }  // namespace holdfast::node

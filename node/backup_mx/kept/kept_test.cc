@@ -7,6 +7,7 @@
 #include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/copy_sweeper.h"
 #include "node/backup_mx/kept/redelivery.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
@@ -251,7 +252,7 @@ class CopySweeperTest : public ::testing::Test {
 
   void Run(int seconds) {
     for (int tick = 0; tick < 10 * seconds; ++tick) {
-      sweeper_.Tick();
+      env_.duties.Tick();
       apply_.RunAll();
       while (!groups_.proposals.empty()) {
         const FakeGroups::Offered& offered = groups_.proposals.front();
@@ -274,7 +275,8 @@ class CopySweeperTest : public ::testing::Test {
   FeatureLevel level_{kBuildLevels, nullptr};
   ManualClock clock_{absl::UnixEpoch()};
   PolicyHolder policy_;
-  CopySweeper sweeper_{{groups_, apply_, health_, level_, clock_, policy_, 2}};
+  const NodeEnv env_ = TestEnv(groups_, apply_, health_, level_, clock_, policy_, 2);
+  CopySweeper sweeper_{env_};
 };
 
 TEST_F(CopySweeperTest, ALeaderWithACorrectClockDropsWhatHasExpired) {

@@ -2,13 +2,11 @@
 
 #include <utility>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/backup_mx/outage/outage_notice.h"
 #include "node/outbound/bounce/own_mail.h"
 #include "proto/command.pb.h"
 #include "queue/dsn/text_lines.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -86,16 +84,13 @@ bool NoticeSender::Propose(const std::string& address, const Contact& contact) {
   *command.mutable_enqueue() =
       EnqueueOwnMail({id.ToString(), message.message_id, *to, message.bytes, now,
                       policy->DestinationFor(to->destination()).retry.null_sender_expiry});
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   const GroupId group{1 + static_cast<uint32_t>(NameHash(id.text()) % parts_.queue_groups)};
-  parts_.groups.Propose(
-      group, {*std::move(bytes), {std::make_shared<const std::string>(std::move(message.bytes))}},
-      [this, address, job = jobs_](const raft::ProposeResult& result) {
-        parts_.apply.Post([this, address, job, status = result.status] {
-          if (job_ && job == jobs_) OnProposed(address, status);
-        });
-      });
+  parts_.groups.Propose(group, std::move(command), BodiesOf(std::move(message.bytes)),
+                        [this, address, job = jobs_](const raft::ProposeResult& result) {
+                          parts_.apply.Post([this, address, job, status = result.status] {
+                            if (job_ && job == jobs_) OnProposed(address, status);
+                          });
+                        });
   return true;
 }
 

@@ -20,6 +20,7 @@
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 
 namespace holdfast::node {
@@ -27,14 +28,8 @@ namespace holdfast::node {
 class NoticeSender {
  public:
   static constexpr size_t kInFlightMax = 16;
-  struct Parts {
-    Groups& groups;
-    Context& apply;
-    const PolicyHolder& policy;
-    const Clock& clock;
+  struct Parts : NodeEnv {
     OutageStatus& status;
-    std::string hostname;
-    uint32_t queue_groups = 0;
   };
   struct Job {
     std::string primary;

@@ -4,14 +4,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/backup_mx/outage/outage_notice.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/replication/control/pauses.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -72,10 +70,7 @@ void LogPrimaryChanges(const std::string& primary, const PrimaryState& before,
 }  // namespace
 
 OutageCoordinator::OutageCoordinator(const OutageParts& parts, const OutageRows& rows)
-    : parts_(parts),
-      rows_(rows),
-      notices_({parts.groups, parts.apply, parts.policy, parts.clock, parts.status, parts.hostname,
-                parts.queue_groups}) {}
+    : parts_(parts), rows_(rows), notices_({parts, parts.status}) {}
 
 void OutageCoordinator::SetLeading(bool leading) {
   if (std::exchange(leading_, leading) == leading) return;
@@ -97,7 +92,7 @@ OutageCoordinator::Watched& OutageCoordinator::WatchedOf(const std::string& name
   }
   const PrimaryState stored = version == 0 ? PrimaryState() : *row->second.state;
   PrimaryMonitor monitor(stored, primary.times, StorableNow(parts_.clock));
-  monitor.SetRecordsFaults(parts_.level.Speaks(kPrimaryFaultsLevel));
+  monitor.SetRecordsFaults(parts_.level.Has(Feature::kPrimaryFaults));
   return watched_.insert_or_assign(name, Watched{monitor, stored, version}).first->second;
 }
 
@@ -168,14 +163,14 @@ void OutageCoordinator::Step() {
             });
     }
   }
-  if (parts_.level.Speaks(kPrimaryFaultsLevel)) ProbeOffers(*index);
+  if (parts_.level.Has(Feature::kPrimaryFaults)) ProbeOffers(*index);
   if (!writing_) Write(*index);
 }
 
 void OutageCoordinator::Advance(const PrimaryDomains& primary, bool suspects_network,
                                 PrimaryMonitor& monitor) {
   monitor.SetTimes(primary.times);
-  monitor.SetRecordsFaults(parts_.level.Speaks(kPrimaryFaultsLevel));
+  monitor.SetRecordsFaults(parts_.level.Has(Feature::kPrimaryFaults));
   if (monitor.idle()) return;
   const PrimaryState& state = monitor.state();
   const absl::Time now = StorableNow(parts_.clock);
@@ -283,7 +278,7 @@ bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::strin
   const absl::Duration duration = pause.until - pause.since;
   const PauseTest test{.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
                        .interval = primary.times.probe_interval};
-  value.set_open(parts_.level.Speaks(kTestedPausesLevel)
+  value.set_open(parts_.level.Has(Feature::kTestedPauses)
                      ? NewTestedPause(former, pause.since, duration, pause.reason, test)
                      : NewPause(former, pause.since, duration, pause.reason));
   command::RecordChange& change = *set->add_changes();
@@ -319,11 +314,9 @@ void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
   set.set_actor(std::string(kPausedByNode));
   set.set_verb("destination pause");
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   // If the proposal fails, the next step repeats it.
   parts_.groups.ProposeHere(
-      kControlGroup, {*std::move(bytes), {}},
+      kControlGroup, std::move(command), {},
       [this](const raft::ProposeResult&) { parts_.apply.Post([this] { pausing_ = false; }); });
 }
 

@@ -27,6 +27,7 @@
 #include "node/outbound/delivery/primary_probe.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/tables/table_store.h"
 
@@ -36,18 +37,11 @@ class SetRecords;
 
 namespace holdfast::node {
 
-struct OutageParts {
-  Groups& groups;
+struct OutageParts : NodeEnv {
   TableStore& tables;
-  Context& apply;
-  const PolicyHolder& policy;
-  const Clock& clock;
   OutageStatus& status;
   // AttemptRunner::ProbePrimary().
   std::function<void(PrimaryProbeTask, std::function<void(PrimaryProbeReport)>)> probe;
-  std::string hostname;
-  uint32_t queue_groups = 0;
-  const FeatureLevel& level;
 };
 
 // This node's copy of kOutageTable.

@@ -8,6 +8,7 @@
 #include "base/random.h"
 #include "base/text.h"
 #include "node/config/config_reader.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/tables/fake_tables.h"
 
 namespace holdfast::node {
@@ -16,8 +17,8 @@ namespace {
 // Accepts each queue id once, as a queue group does.
 class NoticeQueue final : public FakeGroups {
  public:
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
-                    raft::ProposeCallback done) override {
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
+                      raft::ProposeCallback done) override {
     command::Command command;
     ASSERT_TRUE(command.ParseFromString(proposal.command));
     const command::Enqueue& enqueue = command.enqueue();
@@ -72,17 +73,11 @@ struct CoordinatedCluster {
   PolicyHolder policy;
   MetricRegistry registry;
   OutageStatus status{policy, registry};
-  const OutageParts parts{queues,
-                          tables.store,
-                          apply,
-                          policy,
-                          tables.clock,
-                          status,
-                          [](const PrimaryProbeTask&,
-                             const std::function<void(PrimaryProbeReport)>& done) { done({}); },
-                          "relay.test",
-                          12,
-                          tables.level};
+  const OutageParts parts{
+      TestEnv(queues, apply, policy, tables.clock, "relay.test", 12, tables.level), tables.store,
+      status, [](const PrimaryProbeTask&, const std::function<void(PrimaryProbeReport)>& done) {
+        done({});
+      }};
   OutageRows rows;
   TableWatch watch;
 };

@@ -12,7 +12,6 @@
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -197,7 +196,7 @@ std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
   GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
                  parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
                  policy->settings().reply_rules};
-  if (parts_.level.Speaks(kPrimaryFaultsLevel)) {
+  if (parts_.level.Has(Feature::kPrimaryFaults)) {
     view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
   }
   std::optional<AttemptReport> guarded =
@@ -327,11 +326,9 @@ void OutageService::ProposeRetry(GroupId id, ReturnSweep::Batch batch) {
   // The stamp becomes the due time. That of the oldest message puts them before younger mail.
   retry.set_stamped_us(
       absl::ToUnixMicros(std::min(batch.messages.begin()->time(), parts_.clock.Now())));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   groups_[id.value() - 1].retrying = true;
   parts_.groups.ProposeHere(
-      id, {*std::move(bytes), {}},
+      id, std::move(command), {},
       [this, id, domains = std::move(batch.domains)](const raft::ProposeResult& result) {
         parts_.apply.Post([this, id, domains, applied = result.index != 0] {
           QueueGroup& group = groups_[id.value() - 1];

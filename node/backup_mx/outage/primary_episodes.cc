@@ -191,7 +191,7 @@ void PrimaryMonitor::OnMailboxProbe(const MailboxProbe& probe, absl::Time now) {
 bool PrimaryMonitor::JudgeStall(const MailboxProbe& probe, const Episode& episode, absl::Time now) {
   const Evidence& evidence = episode.evidence;
   const bool is_only_domain = std::ranges::all_of(probe.mailboxes, &ProbedMailbox::own);
-  // Below kPrimaryFaultsLevel, a refusal of the relay counts as a deferral.
+  // Below Feature::kPrimaryFaults, a refusal of the relay counts as a deferral.
   const bool others_too = probe.Has(false, MailboxVerdict::kDeferred) ||
                           (!records_faults_ && probe.Has(false, MailboxVerdict::kRelayRefused));
   // The primary may refuse sessions of the probing node alone, and fail one lookup for another.

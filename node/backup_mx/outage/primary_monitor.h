@@ -79,7 +79,7 @@ class PrimaryMonitor {
 
   const PrimaryState& state() const { return state_; }
   void SetTimes(const OutageTimes& times) { times_ = times; }
-  // Whether the cluster is at kPrimaryFaultsLevel.
+  // Whether the cluster is at Feature::kPrimaryFaults.
   void SetRecordsFaults(bool records) { records_faults_ = records; }
   // Whether Advance() has nothing to do.
   bool idle() const;

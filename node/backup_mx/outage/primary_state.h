@@ -32,8 +32,6 @@ inline constexpr absl::Duration kGuardSlack = absl::Seconds(10);
 // Ends the reply text of each refusal that the guard has made temporary.
 inline constexpr std::string_view kGuardRemark =
     "treated as temporary because the primary has just returned";
-// Brings faults, refutations and offers.
-inline constexpr uint32_t kPrimaryFaultsLevel = 4;
 // With the limits in primary_monitor.h, this keeps the state within a table row.
 inline constexpr size_t kGuardDomainPausesMax = 100;
 // The refusal of a known recipient is tested, and the recipient retried, after at most this time.

@@ -26,7 +26,7 @@ struct GuardView {
   absl::Time failed_at = kNotYet;  // OutageStatus::FailedAt().
   bool current = true;             // False: this node may be behind the control log.
   smtp::ReplyRules rules = {};
-  // Whether an address is listed or verified. Null below kPrimaryFaultsLevel.
+  // Whether an address is listed or verified. Null below Feature::kPrimaryFaults.
   std::function<bool(std::string_view address)> is_known = nullptr;
 };
 

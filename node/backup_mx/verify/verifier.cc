@@ -106,6 +106,7 @@ Verifier::Verifier(Parts parts, const VerificationOptions& options)
   });
   parts_.hooks.SetVerifier(this);
   parts_.hooks.AddStateSource(this);
+  AddDuties();
 }
 
 std::optional<std::string> Verifier::ReadRow(const VerifiedRowKey& key) const {
@@ -184,7 +185,7 @@ bool Verifier::Forget(const std::string& domain, const std::string& key, TableBa
   const VerifiedRowKey row{kVerifiedTable, domain, key};
   if (!ReadRow(row)) return false;
   VerifiedRowChanges rows{{row, std::nullopt}};
-  if (parts_.level.Speaks(kPrimaryFaultsLevel)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
+  if (parts_.level.Has(Feature::kPrimaryFaults)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
   AddRowChanges(rows, batch);
   MutexLock lock(mutex_);
   // A confirmation that is not written yet would restore the row.
@@ -232,10 +233,8 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
     now_known.check = learning.check;
     done(now_known, result);
   };
-  parts_.apply.Post([this, primary = domain.primary, task, finish] {
-    queue_.Add(primary, task, finish);
-    queue_active_ = true;
-  });
+  parts_.apply.Post(
+      [this, primary = domain.primary, task, finish] { queue_.Add(primary, task, finish); });
 }
 
 void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
@@ -253,7 +252,7 @@ void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
       std::erase_if(rows, [](const auto& row) { return row.first.table == kVerifiedTable; });
     const auto check = rows.find({kCatchAllTable, facts->name, std::string(kCatchAllCheckKey)});
     if (check != rows.end()) facts->check = CatchAllCheck::Decode(*check->second);
-    if (parts_.level.Speaks(kPrimaryFaultsLevel)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
+    if (parts_.level.Has(Feature::kPrimaryFaults)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
     unwritten_.Add(std::move(rows));
   }
   if (accepted_all || is_list_only || !VerificationCore::AcceptsAll(*facts)) return;
@@ -343,34 +342,36 @@ void Verifier::WriteRows() {
   });
 }
 
-void Verifier::Tick() {
-  if (queue_active_ && !queue_tick_posted_.exchange(true)) {
-    parts_.apply.Post([this] {
-      queue_tick_posted_ = false;
-      queue_.Tick();
-      queue_active_ = !queue_.empty();
-    });
-  }
-  const absl::Duration now = parts_.clock.SinceBoot();
-  const bool next_second = now >= next_second_;
-  bool has_work = false;
-  {
-    MutexLock lock(mutex_);
-    if (stopped_) return;
-    if (next_second) core_.Expire(now);
-    has_work = !delivered_.empty();
-  }
-  if (next_second) {
-    next_second_ = now + absl::Seconds(1);
+void Verifier::AddDuties() {
+  const auto learn = [this](const DutyPass& pass) {
+    {
+      MutexLock lock(mutex_);
+      if (stopped_ || delivered_.empty()) return;
+    }
+    parts_.tables.Read(pass.Until([this](const absl::Status& may_read) {
+      if (may_read.ok()) LearnDeliveries();
+    }));
+  };
+  const auto upkeep = [this](const DutyPass& pass) {
+    {
+      MutexLock lock(mutex_);
+      if (stopped_) return;
+      core_.Expire(parts_.clock.SinceBoot());
+    }
     WriteRows();
-    has_work |= !parts_.policy.Current()->hosted_domains()->empty();
-  }
-  if (!has_work || reading_.exchange(true)) return;
-  parts_.tables.Read([this, next_second](const absl::Status& may_read) {
-    if (may_read.ok()) LearnDeliveries();
-    if (may_read.ok() && next_second) Upkeep();
-    reading_ = false;
-  });
+    if (parts_.policy.Current()->hosted_domains()->empty()) return;
+    parts_.tables.Read(pass.Until([this](const absl::Status& may_read) {
+      if (may_read.ok()) Upkeep();
+    }));
+  };
+  parts_.duties.Add({.name = "verification_probes",
+                     .context = parts_.apply,
+                     .pass = [this](const DutyPass&) { queue_.Tick(); }});
+  parts_.duties.Add({.name = "verified_deliveries", .context = parts_.background, .pass = learn});
+  parts_.duties.Add({.name = "verification_upkeep",
+                     .context = parts_.background,
+                     .interval = absl::Seconds(1),
+                     .pass = upkeep});
 }
 
 void Verifier::Stop() {

@@ -40,24 +40,20 @@
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/limits/share_exchange.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/tables/table_store.h"
 
 namespace holdfast::node {
 
 class Verifier final : public RecipientVerifier, public HostedStateSource {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     HostedHooks& hooks;
     OutageStatus& outages;
-    const PolicyHolder& policy;
     TableStore& tables;
     AttemptRunner& runner;
     ShareExchange& shares;
     SenderRateLimiter& rates;
-    Context& apply;
-    const Clock& clock;
-    MetricRegistry& registry;
-    const FeatureLevel& level;
   };
 
   explicit Verifier(Parts parts, const VerificationOptions& options = {});
@@ -67,13 +63,13 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   void Describe(const HostedDomain& domain, absl::Time deadline, admin::HostedDomainState* state,
                 std::vector<std::string>* notes) override;
 
-  // Call from the node's ticker.
-  void Tick();
   // Answers the waiting clients, and starts nothing more.
   void Stop();
 
  private:
   static constexpr size_t kDeniedMax = 1000;
+
+  void AddDuties();
 
   using Policy = std::shared_ptr<const PolicySnapshot>;
   struct Client {
@@ -133,12 +129,8 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   Counter& probes_;
   std::map<std::string_view, Counter*> results_;
   ProbeQueue queue_;  // Of the apply context.
-  std::atomic<bool> queue_active_{false};
-  std::atomic<bool> queue_tick_posted_{false};
-  std::atomic<bool> reading_{false};  // A job of Tick() waits for the reading thread.
   std::atomic<bool> writing_{false};
   std::atomic<bool> upkeep_probing_{false};
-  absl::Duration next_second_;  // Of the ticker.
 
   // Of the reading thread.
   std::map<std::string, Unchecked> unchecked_;

@@ -3,12 +3,11 @@
 #include <algorithm>
 #include <deque>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/bulk/expansion/mailing_planner.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/auth/users.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -37,25 +36,27 @@ void LogMailingChange(const std::string& mailing, const command::ChangeMailing& 
 
 }  // namespace
 
-void MailingDuties::Tick() {
-  if (passing_.load() || !parts_.level.Speaks(queue::kMailingStateVersion)) return;
-  if (parts_.clock.SinceBoot() >= next_poll_) FollowChanges();
-  const absl::Duration now = parts_.clock.SinceBoot();
-  const auto is_round_due = [now](const Group& group) {
+// A pass does not stay open for its proposals, because mailings must not wait for each other.
+MailingDuties::MailingDuties(Parts parts) : parts_(std::move(parts)) {
+  parts_.duties.Add({.name = "mailing_changes",
+                     .context = parts_.apply,
+                     .interval = kChangesPollInterval,
+                     .feature = Feature::kMailings,
+                     .pass = [this](const DutyPass&) { FollowChanges(); }});
+  parts_.duties.Add({.name = "mailings",
+                     .context = parts_.apply,
+                     .feature = Feature::kMailings,
+                     .pass = [this](const DutyPass&) { Pass(); }});
+}
+
+bool MailingDuties::HasWork() const {
+  const auto is_round_due = [now = parts_.clock.SinceBoot()](const Group& group) {
     return group.led && group.changes > 0 && now >= group.next_round;
   };
-  if (work_.empty() && std::none_of(groups_.begin(), groups_.end(), is_round_due)) return;
-  // A wrong clock must not start, expire or erase anything.
-  if (!parts_.health.MayStamp().ok()) return;
-  passing_.store(true);
-  parts_.apply.Post([this] {
-    Pass();
-    passing_.store(false);
-  });
+  return !work_.empty() || std::any_of(groups_.begin(), groups_.end(), is_round_due);
 }
 
 void MailingDuties::FollowChanges() {
-  next_poll_ = parts_.clock.SinceBoot() + kChangesPollInterval;
   while (groups_.size() < parts_.queue_groups) {
     const GroupId id(static_cast<uint32_t>(groups_.size() + 1));
     groups_.push_back({id, parts_.groups.Rows(id)});
@@ -111,6 +112,8 @@ bool MailingDuties::IsDue(Work& work, absl::Time now) const {
 }
 
 void MailingDuties::Pass() {
+  // A wrong clock must not start, expire or erase anything.
+  if (!HasWork() || !parts_.health.MayStamp().ok()) return;
   std::deque<GroupReader> readers;
   std::vector<const queue::TablesReader*> all;
   for (Group& group : groups_) {
@@ -127,8 +130,8 @@ void MailingDuties::Pass() {
   input.expiry = policy->DestinationFor("").retry.expiry;
   input.keep_removed_seconds = policy->settings().dead_letters.removed_seconds();
   input.next_queue_id = parts_.next_queue_id;
-  input.is_suspended = [records = parts_.records](const std::string& name) {
-    const auto user = records == nullptr ? std::nullopt : FindUser(*records->Current(), name);
+  input.is_suspended = [&records = parts_.records](const std::string& name) {
+    const auto user = FindUser(*records.Current(), name);
     return user && user->stopped();
   };
   int large_writes_left = MayWriteMuch() ? kLargeWritesMax : 0;
@@ -172,15 +175,10 @@ void MailingDuties::Propose(MailingPlan plan, Work& work) {
       --answers->missing;
     };
     command.set_policy_version(parts_.policy.Current()->version());
-    absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-    HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
-    raft::Proposal proposal{*std::move(bytes), {}};
-    for (std::string& body : step.proposal.bodies) {
-      proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
-    }
     ++work.answers->missing;
     if (large != nullptr) ++*large;
-    parts_.groups.Propose(step.group, std::move(proposal), std::move(done));
+    parts_.groups.Propose(step.group, std::move(command), BodiesOf(std::move(step.proposal.bodies)),
+                          std::move(done));
   }
 }
 

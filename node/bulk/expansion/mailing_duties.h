@@ -10,7 +10,7 @@
 //
 // A cluster that never had a mailing pays one read for each group every 100 ms, and nothing below
 // feature level 3.
-// Threads:  Tick() is the ticker's. Plans are made in the apply context, never at the same time.
+// Threads:  two duties of the apply context.
 // Lifetime: everything in Parts outlives it; the apply context is stopped before it is destroyed.
 // Errors:   a lost or refused proposal is planned anew after a second. A damaged batch is fetched
 //           from another node; if none has it, the group's expansion stops until it is cancelled.
@@ -32,9 +32,10 @@
 
 #include "base/clock.h"
 #include "base/context.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "queue/state/queue_types.h"
 
@@ -48,25 +49,13 @@ class MailingDuties {
   static constexpr int kLargeWritesMax = 2;
   static constexpr size_t kWorkMax = 10'000;
 
-  struct Parts {
-    Groups& groups;
+  struct Parts : NodeEnv {
     raft::GroupHost& host;  // Repairs bodies.
     const raft::Store& store;
-    Context& apply;
-    const NodeHealth& health;
-    const FeatureLevel& level;
-    const PolicyHolder& policy;
-    const Clock& clock;
     std::function<std::string()> next_queue_id;
-    std::string hostname;
-    uint32_t queue_groups = 0;
-    const RecordHolder* records = nullptr;  // Null: there are no users.
   };
 
-  explicit MailingDuties(Parts parts) : parts_(std::move(parts)) {}
-
-  // Call at every tick of the node.
-  void Tick();
+  explicit MailingDuties(Parts parts);
 
  private:
   using WorkKey = std::pair<queue::QueueId, GroupId>;
@@ -92,6 +81,7 @@ class MailingDuties {
 
   void FollowChanges();
   void Mark(const queue::QueueId& mailing, const Group& group);
+  bool HasWork() const;
   void Pass();
   void GoRound(Group& group);
   bool MayWriteMuch();
@@ -101,14 +91,11 @@ class MailingDuties {
   raft::Body ReadBatchBody(const WorkKey& key, const queue::BodyRef& body);
 
   const Parts parts_;
-  // A pass is posted. While it is false, the members below are the ticker's.
-  std::atomic<bool> passing_{false};
   std::vector<Group> groups_;
   std::map<WorkKey, Work> work_;
   WorkKey served_;  // The last one that wrote much; the next pass begins behind it.
   const std::shared_ptr<std::atomic<int>> large_writes_ = std::make_shared<std::atomic<int>>(0);
   // By Clock::SinceBoot().
-  absl::Duration next_poll_ = -absl::InfiniteDuration();
   absl::Duration next_large_write_ = -absl::InfiniteDuration();
   absl::Duration last_large_write_;
   absl::Duration next_damage_log_ = -absl::InfiniteDuration();

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
@@ -89,11 +89,9 @@ absl::StatusOr<std::vector<queue::MailingStatus>> ActOnUserMailings(Groups& grou
     change.set_reason(stays ? mailing.state.reason()
                             : format("{}{}", holds ? kHeldWithUser : "", action.reason));
     const queue::QueueId id = queue::QueueId::Parse(mailing.definition.id()).value();
-    raft::Proposal proposal;
-    HOLDFAST_ASSIGN_OR_RETURN(proposal.command,
-                              queue::EncodeCommand(queue::ChangeCommand(id, change, clock.Now())));
-    const raft::ProposeResult result = ProposeAndWait(
-        groups, clock, queue::HomeGroup(id, queue_groups), std::move(proposal), deadline);
+    const raft::ProposeResult result =
+        ProposeAndWait(groups, clock, queue::HomeGroup(id, queue_groups),
+                       queue::ChangeCommand(id, change, clock.Now()), {}, deadline);
     HOLDFAST_RETURN_IF_ERROR(Annotate(result.status, format("mailing {}", id.text())));
   }
   return mailings;

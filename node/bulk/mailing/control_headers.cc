@@ -49,7 +49,7 @@ std::string WithControlValues(const std::string& metadata, const TextByName& val
 
 absl::Status TakeRecipientControls(const MailingParts& parts, const std::string& from,
                                    const std::string& metadata, RequestRecipients& recipients) {
-  if (!parts.level.Speaks(kProviderFieldsLevel)) return absl::OkStatus();
+  if (!parts.level.Has(Feature::kProviderFields)) return absl::OkStatus();
   const RouteSettings route = parts.policy.Current()->RouteFor("*", from);
   for (admin::MailingRecipient& one : recipients) {
     HOLDFAST_ASSIGN_OR_RETURN(
@@ -65,7 +65,7 @@ absl::Status TakeRecipientControls(const MailingParts& parts, const std::string&
 absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
     const MailingParts& parts, admin::CreateMailingRequest request) {
   const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(request.content().from());
-  if (!from.ok() || !parts.level.Speaks(kProviderFieldsLevel)) return request;
+  if (!from.ok() || !parts.level.Has(Feature::kProviderFields)) return request;
   const RouteSettings route = parts.policy.Current()->RouteFor("*", from->address);
   HOLDFAST_ASSIGN_OR_RETURN(const ProviderOptions options,
                             TakeControlHeaders(route, /*allows_tags=*/true,

@@ -8,12 +8,12 @@
 
 #include "base/text.h"
 #include "node/bulk/mailing/mailing_input.h"
+#include "node/replication/control/features.h"
 #include "smtp/compose/header_writer.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kHandlebarsLevel = 4;
 constexpr size_t kForeignTagBytesMax = 80;
 constexpr size_t kNamedForeignTagsMax = 5;
 
@@ -87,11 +87,11 @@ std::string ForeignTagsWarning(const admin::MailingContent& content) {
 absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMailingRequest& request,
                                                         const MailingParts& parts) {
   HOLDFAST_ASSIGN_OR_RETURN(smtp::MessageTemplate compiled, CompileMailing(request.content()));
-  if (compiled.uses_handlebars() && !parts.level.Speaks(kHandlebarsLevel)) {
+  if (compiled.uses_handlebars() && !parts.level.Has(Feature::kHandlebars)) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "if, unless, each, with and else need feature level {}; until then, write "
                       "{{{{#name}}}}...{{{{/name}}}}, or {{{{^name}}}} for the opposite",
-                      kHandlebarsLevel);
+                      LevelOf(Feature::kHandlebars));
   }
   return compiled;
 }

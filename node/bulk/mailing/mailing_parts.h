@@ -8,11 +8,12 @@
 #include <string>
 
 #include "base/clock.h"
-#include "node/inbound/health/node_health.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/groups.h"
 #include "raft/storage/store.h"
@@ -22,20 +23,12 @@ namespace holdfast::node {
 class DomainWatch;
 class TableReader;
 
-struct MailingParts {
-  Groups& groups;
+struct MailingParts : NodeEnv {
   FreshRows fresh;
   const raft::Store& store;
-  const PolicyHolder& policy;
-  const RecordHolder& records;
-  const FeatureLevel& level;
-  const NodeHealth& health;
   SenderRateLimiter& rates;
   DomainWatch& domains;
   const TableReader& tables;
-  const Clock& clock;
-  NodeId node;
-  uint32_t queue_groups = 0;
   std::function<std::string()> next_queue_id;
   std::function<bool()> no_member_has_api = [] { return false; };  // True only if it is certain.
 };

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/awaited.h"
 #include "node/replication/groups/propose_and_wait.h"
-#include "node/replication/groups/waiter.h"
 #include "node/security/auth/users.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -107,15 +107,11 @@ absl::Status MailingStore::Propose(GroupId group, queue::MailingProposal given,
     return MakeStatus(absl::StatusCode::kUnavailable,
                       "queue group {} is not at feature level 3 yet; try again", group.value());
   }
-  raft::Proposal proposal;
-  HOLDFAST_ASSIGN_OR_RETURN(proposal.command, queue::EncodeCommand(std::move(given.command)));
-  for (std::string& body : given.bodies) {
-    proposal.bodies.push_back(std::make_shared<const std::string>(std::move(body)));
-  }
+  const std::vector<raft::Body> bodies = BodiesOf(std::move(given.bodies));
   bool is_unknown = false;
   raft::ProposeResult result;
   do {
-    result = ProposeAndWait(parts_.groups, parts_.clock, group, proposal, deadline);
+    result = ProposeAndWait(parts_.groups, parts_.clock, group, given.command, bodies, deadline);
     if (result.status.ok() || result.index != 0 || absl::IsInvalidArgument(result.status)) {
       return result.status;
     }
@@ -173,19 +169,17 @@ std::vector<LateGroup> MailingStore::CopyState(const queue::MailingStatus& statu
   deadline = now + std::min(kMailingCopyMax, (deadline - now) / 2);
   std::vector<LateGroup> late;
   for (const GroupId group : status.late_groups) late.push_back({group, "it was not asked"});
-  const absl::StatusOr<std::string> bytes =
-      queue::EncodeCommand(queue::CopyCommand(status.definition, status.state, now));
-  while (!late.empty() && bytes.ok()) {
-    const auto waiter = std::make_shared<Waiter>(late.size());
+  const command::Command copy = queue::CopyCommand(status.definition, status.state, now);
+  while (!late.empty()) {
+    const std::vector<Awaited<raft::ProposeResult>> proposed(late.size());
     for (size_t i = 0; i < late.size(); ++i) {
-      parts_.groups.Propose(late[i].group, {*bytes, {}},
-                            [waiter, i](const raft::ProposeResult& one) { waiter->Set(i, one); });
+      parts_.groups.Propose(late[i].group, copy, {}, proposed[i].Callback());
     }
-    const std::vector<raft::ProposeResult> results = waiter->Wait(deadline - parts_.clock.Now());
     std::vector<LateGroup> still;
     for (size_t i = 0; i < late.size(); ++i) {
-      const absl::Status& verdict = results[i].status;
-      const bool has_no_part = results[i].index != 0 && absl::IsNotFound(verdict);
+      const raft::ProposeResult result = ResultWithin(proposed[i], deadline - parts_.clock.Now());
+      const absl::Status& verdict = result.status;
+      const bool has_no_part = result.index != 0 && absl::IsNotFound(verdict);
       if (verdict.ok() || has_no_part) continue;
       still.push_back({late[i].group, std::string(Message(verdict))});
     }

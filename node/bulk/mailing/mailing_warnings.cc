@@ -1,10 +1,10 @@
 #include "node/bulk/mailing/mailing_warnings.h"
 
 #include <algorithm>
-#include <future>
 #include <map>
 #include <memory>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/config/config_values.h"
@@ -30,19 +30,16 @@ std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
                                                    const StreamSettings& stream,
                                                    absl::Time deadline) {
   using Result = absl::StatusOr<DomainReports>;
-  const auto promise = std::make_shared<std::promise<Result>>();
-  std::future<Result> future = promise->get_future();
+  const Awaited<Result> checked;
   const std::string& returns = stream.return_domain;
   std::vector<std::string> names = {domain};
   if (!returns.empty() && returns != domain) names.push_back(returns);
-  const bool is_posted = checks_.TryPost([&domains = parts_.domains, names, promise] {
-    promise->set_value(domains.Check(names, "holdfastd", names.front()));
+  const bool is_posted = checks_.TryPost([&domains = parts_.domains, names, checked] {
+    checked.Set(domains.Check(names, "holdfastd", names.front()));
   });
   const absl::Duration wait = std::min(kDomainCheckWaitMax, (deadline - parts_.clock.Now()) / 4);
-  Result reports = absl::UnavailableError("DNS did not answer in time");
-  if (is_posted && future.wait_for(absl::ToChronoMilliseconds(wait)) == std::future_status::ready) {
-    reports = future.get();
-  }
+  const Result reports = checked.Wait(is_posted ? wait : absl::ZeroDuration())
+                             .value_or(absl::UnavailableError("DNS did not answer in time"));
   if (!reports.ok()) {
     return {format("the sending domain {0} was not checked: {1}; run `holdfast domain check {0}`",
                    domain, Message(reports.status()))};
@@ -139,7 +136,7 @@ absl::Status MailingWarnings::FindSuppressed(const std::string& user, const Stre
   const bool is_single = recipients.size() == 1;
   if (!is_single && !user.empty()) return absl::OkStatus();
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const SuppressionRules rules{.wide_opt_outs = parts_.level.Speaks(kOptOutLevel),
+  const SuppressionRules rules{.wide_opt_outs = parts_.level.Has(Feature::kOptOuts),
                                .policy = &policy->settings()};
   const auto stops = [&](const Suppression& row) {
     return Stops(row, {user, stream.name, "", stream.bulk}, rules);

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/bulk/mailing/control_headers.h"
 #include "node/bulk/mailing/foreign_content.h"
@@ -16,7 +17,6 @@
 #include "node/bulk/mailing/mailing_warnings.h"
 #include "node/common/campaign_id.h"
 #include "node/inbound/streams/streams.h"
-#include "node/replication/groups/waiter.h"
 #include "node/security/auth/users.h"
 
 namespace holdfast::node {
@@ -140,7 +140,7 @@ class MailingWrite {
 };
 
 absl::Status MailingWrite::CheckLevel() const {
-  const absl::Status level = parts_.level.Needs(queue::kMailingStateVersion);
+  const absl::Status level = parts_.level.Needs(Feature::kMailings);
   return level.ok() ? level : absl::UnimplementedError(level.message());
 }
 
@@ -242,11 +242,11 @@ absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   if (!owner_.identity || !owner_.identity->limits.recipients) return absl::OkStatus();
   HOLDFAST_RETURN_IF_ERROR(CheckLimit(recipients));
   const absl::Duration wait = std::min(kSendLimitWaitMax, caller_.deadline - parts_.clock.Now());
-  const auto waiter = std::make_shared<Waiter>(1);
+  const Awaited<absl::Status> answer;
   parts_.rates.Take(*owner_.identity, recipients, parts_.clock.SinceBoot() + wait,
-                    [waiter](absl::Status status) { waiter->Set(0, {std::move(status)}); });
-  const absl::Status taken = waiter->Wait(wait).front().status;
-  if (!absl::IsDeadlineExceeded(taken)) return taken;
+                    answer.Callback());
+  const std::optional<absl::Status> taken = answer.Wait(wait);
+  if (taken && !absl::IsDeadlineExceeded(*taken)) return *taken;
   return absl::UnavailableError("the rate limit cannot be checked now; try again");
 }
 
@@ -311,14 +311,14 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_client(caller_.client);
   envelope.set_auth_user(owner_.user);
   envelope.set_standing(owner_.user.empty() ? command::STANDING_TRUSTED : command::STANDING_USER);
-  envelope.set_node_id(parts_.node.value());
+  envelope.set_node_id(parts_.self.value());
   envelope.set_content_bytes(compiled.estimated_bytes());
   envelope.set_stream(owner_.stream.name);
   envelope.set_bulk(owner_.stream.bulk);
   *envelope.mutable_tags() = request.tags();
   envelope.set_metadata(request.metadata());
   if (request.joins_campaign() && !request.name().empty() &&
-      parts_.level.Speaks(queue::kCampaignPartsStateVersion)) {
+      parts_.level.Has(Feature::kCampaignParts)) {
     envelope.set_campaign(request.name());
     envelope.set_mailing(
         CampaignId(UserIdScope(*parts_.records.Current(), owner_.user), request.name()));
@@ -619,8 +619,7 @@ absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
   // What was reported during the pause must not begin the next one. Owners cannot reset the rates
   // with a pause of their own.
   if (change.verb() == ChangeMailing::RESUME && before.state.has_judged() &&
-      !actor.starts_with(kUserActorPrefix) &&
-      parts_.level.Speaks(queue::kCampaignPartsStateVersion)) {
+      !actor.starts_with(kUserActorPrefix) && parts_.level.Has(Feature::kCampaignParts)) {
     *change.mutable_judged() = queue::RatesOf(before.stats);
   }
   if (queue::IsCampaign(id_)) *change.mutable_campaign() = definition_;

@@ -3,10 +3,10 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <exception>
-#include <future>
 #include <set>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "node/http/api_server/message_request.h"
 #include "node/inbound/api/api_keys.h"
@@ -69,13 +69,14 @@ ApiService::ApiService(Parts parts)
                .body_bytes_max = kApiBodyBytesMax,
                .queues_mail = true,
                .handler = [this](const ApiRequest& request) { return PostMessage(request); }});
-}
-
-void ApiService::Tick() {
-  const absl::Duration now = parts_.keys.clock.SinceBoot();
-  if (now < next_sweep_) return;
-  next_sweep_ = now + kKeySweepInterval;
-  if (parts_.health.MayStamp().ok()) keys_.Sweep();
+  // Also on a node without a listener, because it may lead a group.
+  const auto expire = [this](const DutyPass&) {
+    if (parts_.health.MayStamp().ok()) keys_.Sweep();
+  };
+  parts_.duties.Add({.name = "idempotency_keys",
+                     .context = parts_.background,
+                     .interval = kKeySweepInterval,
+                     .pass = expire});
 }
 
 void ApiService::CountResponse(int status) {
@@ -150,7 +151,7 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
 }
 
 SubmitResult ApiService::Submit(const smtp::ClientFacts& client, ApiMessage message) {
-  const Clock& clock = parts_.keys.clock;
+  const Clock& clock = parts_.clock;
   const smtp::SessionOptions options = parts_.session_options();
   const auto submission = std::make_shared<LocalSubmission>(
       LocalSubmission::Parts{parts_.path, parts_.admission, parts_.observer, &parts_.checks, keys_,
@@ -158,19 +159,19 @@ SubmitResult ApiService::Submit(const smtp::ClientFacts& client, ApiMessage mess
       options, client, std::move(message));
   const boost::asio::any_io_executor& executor =
       parts_.executors[turn_++ % parts_.executors.size()];
-  const auto promise = std::make_shared<std::promise<SubmitResult>>();
-  std::future<SubmitResult> result = promise->get_future();
+  const Awaited<SubmitResult> ended;
   boost::asio::co_spawn(executor, submission->Run(),
-                        [submission, promise](const std::exception_ptr& failure, SubmitResult end) {
+                        [submission, ended](const std::exception_ptr& failure, SubmitResult end) {
                           if (failure != nullptr) std::rethrow_exception(failure);
-                          promise->set_value(std::move(end));
+                          ended.Set(std::move(end));
                         });
   const absl::Duration until = clock.SinceBoot() + options.limits.check_timeout;
-  while (result.wait_for(std::chrono::milliseconds(200)) != std::future_status::ready) {
+  while (true) {
+    std::optional<SubmitResult> result = ended.Wait(absl::Milliseconds(200));
+    if (result) return *std::move(result);
     if (!cancelled_ && clock.SinceBoot() < until) continue;
     boost::asio::post(executor, [submission] { submission->Cancel(); });
   }
-  return result.get();
 }
 
 }  // namespace holdfast::node

@@ -2,7 +2,7 @@
 // ApiService is the part of the HTTP API that does not depend on a listener: the routes, the
 // decision about a request's header, and the submission of messages. It serves /v1/messages and
 // /v1/openapi.json itself; features add their routes to router().
-// Threads:  thread-safe once the routes are added. Tick() from the node's ticker.
+// Threads:  thread-safe once the routes are added.
 // Lifetime: everything in Parts outlives it.
 #pragma once
 
@@ -21,8 +21,9 @@
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/api/router.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/security/auth/auth_throttle.h"
 #include "smtp/server/session_limits.h"
 #include "smtp/server/session_observer.h"
@@ -39,11 +40,8 @@ class SubmitPath;
 
 class ApiService final : public HttpService, private MessageSubmitter {
  public:
-  struct Parts {
-    const RecordHolder& records;
+  struct Parts : NodeEnv {
     AuthThrottle& throttle;
-    const NodeHealth& health;
-    MetricRegistry& registry;
     IdempotencyKeys::Parts keys;
     // What the SMTP sessions use.
     SubmitPath& path;
@@ -64,8 +62,6 @@ class ApiService final : public HttpService, private MessageSubmitter {
   ApiRouter& router() { return router_; }
   MessageSubmitter& submitter() { return *this; }
   IdempotencyKeys& idempotency() { return keys_; }
-  // Removes expired idempotency keys. Every node calls it, also one without a listener.
-  void Tick();
 
   // Sets `route` whenever the path is known, so that refusals have its format.
   std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
@@ -91,7 +87,6 @@ class ApiService final : public HttpService, private MessageSubmitter {
   std::string openapi_;
   std::atomic<size_t> turn_{0};
   std::atomic<bool> cancelled_{false};
-  absl::Duration next_sweep_;
 };
 
 }  // namespace holdfast::node

@@ -13,6 +13,8 @@
 // Lifetime: everything in ProviderParts outlives the router's use.
 #pragma once
 
+#include "node/replication/env/node_env.h"
+
 namespace holdfast {
 class Clock;
 }
@@ -27,14 +29,12 @@ class MessageSubmitter;
 class PolicyHolder;
 class Suppressions;
 
-struct ProviderParts {
+struct ProviderParts : NodeEnv {
   MessageSubmitter& submitter;
   const IdempotencyKeys& idempotency;
   Mailings& mailings;
   Suppressions& suppressions;
   History* history;  // Null: it is disabled.
-  const PolicyHolder& policy;
-  const Clock& clock;
 };
 
 void AddProviderRoutes(const ProviderParts& parts, ApiRouter& router);

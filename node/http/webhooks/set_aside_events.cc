@@ -4,9 +4,9 @@
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
-#include <future>
 #include <utility>
 
+#include "base/awaited.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/http/webhooks/webhook_request.h"
 #include "node/runtime/history/event_feed.h"
@@ -108,11 +108,11 @@ absl::Status ResendEvent(RecordStore& records, const RecordRow& row, const Histo
   }
   HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, records.Secret(row));
   for (const WebhookMessage& message : messages) {
-    std::promise<absl::StatusOr<HttpsAnswer>> answer;
+    const Awaited<absl::StatusOr<HttpsAnswer>> answer;
     HttpsClient https;
     https.Fetch(WebhookPost(webhook, message, WebhookSecrets::Decode(sealed), clock.Now()),
-                [&answer](absl::StatusOr<HttpsAnswer> one) { answer.set_value(std::move(one)); });
-    const absl::Status status = WebhookFailureOf(answer.get_future().get());
+                answer.Callback());
+    const absl::Status status = WebhookFailureOf(answer.Wait());
     if (status.ok()) continue;
     if (absl::IsDeadlineExceeded(status)) {
       return MakeStatus(absl::StatusCode::kDeadlineExceeded,

@@ -21,7 +21,6 @@ namespace holdfast::node {
 
 class History;
 
-inline constexpr uint32_t kSetAsideLevel = 5;
 inline constexpr std::string_view kSetAsideKind = "webhook-set-aside";
 inline constexpr int kSetAsideEventsMax = 100;
 

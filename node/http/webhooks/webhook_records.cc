@@ -8,7 +8,7 @@
 #include "node/http/webhooks/event_json.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/feedback.h"
 
 namespace holdfast::node {
@@ -90,10 +90,9 @@ absl::Status CommitWebhookCursor(Groups& groups, const Clock& clock, GroupId gro
   command::Command command;
   *command.mutable_webhook_cursor() = cursor;
   command.mutable_webhook_cursor()->set_version(cursor.version() + 1);
-  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
   const absl::Time deadline = clock.Now() + kCursorCommitTimeout;
   const raft::ProposeResult result =
-      ProposeAndWait(groups, clock, group, {std::move(bytes), {}}, deadline);
+      ProposeAndWait(groups, clock, group, std::move(command), {}, deadline);
   if (result.status.ok()) cursor.set_version(cursor.version() + 1);
   return result.status;
 }

@@ -96,7 +96,7 @@ class WebhookSender::Worker {
       return absl::FailedPreconditionError(
           "history is disabled on the node that sends this webhook; enable it on all nodes");
     }
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.records.Secret(row_));
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.record_store.Secret(row_));
     secrets_ = WebhookSecrets::Decode(sealed);
     HOLDFAST_ASSIGN_OR_RETURN(EventFeed feed, OpenFeed());
     WebhookWindow window(FormatOf(webhook_), webhook_.epoch(),
@@ -188,7 +188,7 @@ class WebhookSender::Worker {
       Log(LogLevel::kWarn, "webhook_event_refused",
           {{"webhook", row_.name}, {"status", answer.status}, {"id", verdict.event->id()}});
     }
-    if (is_set_aside && parts_.level.Speaks(kSetAsideLevel)) {
+    if (is_set_aside && parts_.level.Has(Feature::kSetAsideEvents)) {
       unrecorded_.emplace_back(*verdict.event,
                                smtp::Printable(Message(failure), kWebhookErrorBytesMax));
     }
@@ -205,7 +205,8 @@ class WebhookSender::Worker {
     };
     const ChangeNote note{std::string(queue::kQueueActor), std::string(kUpkeepVerb), "", ""};
     const absl::Time deadline = parts_.clock.Now() + kWebhookTimeout;
-    if (!ChangeSetAsideEvents(parts_.records, row_.name, add, note, deadline).ok()) return false;
+    if (!ChangeSetAsideEvents(parts_.record_store, row_.name, add, note, deadline).ok())
+      return false;
     unrecorded_.clear();
     return true;
   }
@@ -254,7 +255,7 @@ class WebhookSender::Worker {
     const ChangeNote note{std::string(queue::kQueueActor), "webhook pause", paused.paused(),
                           row_.name};
     const absl::Time deadline = parts_.clock.Now() + kWebhookTimeout;
-    if (!SaveWebhook(parts_.records, row_, paused, note, deadline).ok()) return;
+    if (!SaveWebhook(parts_.record_store, row_, paused, note, deadline).ok()) return;
     Log(LogLevel::kWarn, "webhook_paused", {{"webhook", row_.name}, {"reason", paused.paused()}});
     Cancel();
   }
@@ -305,13 +306,16 @@ WebhookSender::WebhookSender(const Parts& parts)
       MetricKind::kGauge, [this] { return FailingSeconds(); });
   parts.registry.AddSeriesFunction(
       "holdfast_webhook_gone", "1 while a webhook is paused because its receiver answered 410.",
-      MetricKind::kGauge, [this] { return GoneWebhooks(*parts_.records.Current()); });
+      MetricKind::kGauge, [this] { return GoneWebhooks(*parts_.record_store.Current()); });
+  parts.duties.Add({.name = "webhooks",
+                    .context = parts.background,
+                    .pass = [this](const DutyPass&) { FollowWebhooks(); }});
 }
 
 WebhookSender::~WebhookSender() { Stop(); }
 
-void WebhookSender::Tick() {
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+void WebhookSender::FollowWebhooks() {
+  const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
   const auto leads = [this](const std::string& name) {
     return parts_.groups.LeaderOf(WebhookGroup(name, parts_.queue_groups)).here;
   };

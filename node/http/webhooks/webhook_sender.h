@@ -4,7 +4,7 @@
 // cursor of the acknowledged events. So events arrive at least once, and a slow receiver delays
 // neither mail nor other webhooks. Redirects are failures. 410 pauses the webhook.
 //
-// Threads:  Tick() from the node's ticker; the rest is thread-safe.
+// Threads:  thread-safe. A duty of the background context starts and ends the workers.
 // Lifetime: everything in Parts outlives Stop().
 // Limits:   kWebhooksMax webhooks, each with one EventFeed and one HttpsClient.
 #pragma once
@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "node/common/metrics.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
 
@@ -27,25 +28,21 @@ class History;
 
 class WebhookSender {
  public:
-  struct Parts {
-    Groups& groups;
-    RecordStore& records;
-    const FeatureLevel& level;
+  struct Parts : NodeEnv {
+    RecordStore& record_store;
     History* history = nullptr;  // Null if it is disabled; then webhooks fail on this node.
-    const Clock& clock;
-    MetricRegistry& registry;
-    uint32_t queue_groups = 0;
   };
 
   explicit WebhookSender(const Parts& parts);
   ~WebhookSender();  // Stop().
 
-  // Starts and ends threads as records and leaders change. It does not block.
-  void Tick();
   // Cancels requests in progress. Their events are sent again later.
   void Stop();
 
  private:
+  // Starts and ends threads as records and leaders change.
+  void FollowWebhooks();
+
   class Worker;
 
   std::vector<MetricSample> FailingSeconds();

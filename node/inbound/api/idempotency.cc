@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/group_tables.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/idempotency_rows.h"
 #include "queue/state/rows.h"
 
@@ -198,10 +198,8 @@ void IdempotencyKeys::Sweep() {
     command::Command command;
     command.mutable_expire_idempotency_keys()->set_from_us(*first);
     command.mutable_expire_idempotency_keys()->set_stamped_us(cutoff_us);
-    absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-    if (!bytes.ok()) continue;
     // If it fails, the next call finds the same keys.
-    parts_.groups.ProposeHere(group, {*std::move(bytes), {}}, [](const raft::ProposeResult&) {});
+    parts_.groups.ProposeHere(group, std::move(command), {}, [](const raft::ProposeResult&) {});
   }
 }
 

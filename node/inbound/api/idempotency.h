@@ -30,6 +30,7 @@
 #include "base/strong_id.h"
 #include "node/inbound/api/request.h"
 #include "node/inbound/api/response.h"
+#include "node/replication/env/node_env.h"
 
 namespace holdfast::command {
 class Command;
@@ -54,12 +55,7 @@ using FirstAnswer = absl::StatusOr<std::optional<std::string>>;
 
 class IdempotencyKeys {
  public:
-  struct Parts {
-    Groups& groups;
-    Peers& peers;
-    const Clock& clock;
-    NodeId self;
-    uint32_t queue_groups = 1;
+  struct Parts : NodeEnv {
     absl::Duration keep_for = absl::Hours(24);
   };
 

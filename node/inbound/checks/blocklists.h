@@ -31,6 +31,7 @@
 #include "node/config/blocklist_settings.h"
 #include "node/inbound/checks/inbound_dns.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "smtp/server/session_check.h"
 
 namespace holdfast::node {
@@ -51,10 +52,7 @@ class Blocklists final : public smtp::SessionCheckSource {
  public:
   static constexpr absl::Duration kTestInterval = absl::Minutes(1);
 
-  struct Parts {
-    const PolicyHolder& policy;
-    MetricRegistry& registry;
-    const Clock& clock;
+  struct Parts : NodeEnv {
     // Thread-safe and quick.
     std::function<absl::StatusOr<std::string>(const std::string& name)> read_secret;
     boost::asio::any_io_executor executor;

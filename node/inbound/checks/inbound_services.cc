@@ -11,6 +11,7 @@ InboundServices::InboundServices(InboundChecks& checks, const Blocklists::Parts&
   checks.Set(InboundChecks::kBlocklists, &blocklists_);
   checks.Set(InboundChecks::kSenderSpf, &sender_spf_);
   checks.Start(&client_names_, [&policy = parts.policy] { return policy.known(); });
+  parts.duties.AddTicked("blocklists", parts.background, blocklists_, absl::Seconds(1));
 }
 
 }  // namespace holdfast::node

@@ -1,6 +1,5 @@
 // node/inbound/checks/inbound_services.h
 // InboundServices owns the checks of this directory, and completes the node's chain with them.
-// Threads:  Tick() from the ticker, about once a second.
 // Lifetime: create it after all other sources are set. Destroy it after the io contexts have
 //           stopped, and before they are destroyed.
 #pragma once
@@ -16,8 +15,6 @@ namespace holdfast::node {
 class InboundServices {
  public:
   InboundServices(InboundChecks& checks, const Blocklists::Parts& parts);
-
-  void Tick() { blocklists_.Tick(); }
 
  private:
   AccessChecks access_;

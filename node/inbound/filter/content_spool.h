@@ -20,7 +20,7 @@
 #include "base/context.h"
 #include "base/mutex.h"
 #include "base/status.h"
-#include "node/inbound/health/disk_budget.h"
+#include "node/replication/env/disk_budget.h"
 #include "smtp/milter/milter_client.h"
 
 namespace holdfast::node {

@@ -24,8 +24,9 @@
 #include "base/clock.h"
 #include "node/common/metrics.h"
 #include "node/inbound/filter/filter_chain.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "smtp/server/session_check.h"
 
 namespace holdfast::node {
@@ -34,12 +35,8 @@ class MailFilters final : public smtp::SessionCheckSource {
  public:
   static constexpr absl::Duration kProbeInterval = absl::Seconds(10);
 
-  struct Parts {
+  struct Parts : NodeEnv {
     const NodeSettings& settings;
-    const PolicyHolder& policy;
-    NodeHealth& health;
-    MetricRegistry& registry;
-    const Clock& clock;
     boost::asio::any_io_executor executor;
     // As in FilterServices.
     std::function<std::set<std::string>()> cluster_names;

@@ -16,10 +16,10 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "node/inbound/health/node_health.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_health.h"
 #include "smtp/server/relay_policy.h"
 #include "smtp/server/relay_rules.h"
 

@@ -9,7 +9,7 @@
 #include <atomic>
 
 #include "base/context.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 #include "raft/storage/store.h"
 
 namespace holdfast::node {

@@ -8,7 +8,7 @@
 // refuse_permille, before a body is read, never after: new connections get 421 while another node
 // can take them, and MAIL in those that are open gets 421 (452 for memory) with the reason.
 //
-// Threads:  Tick() and Judge() from the node's ticker; the rest is thread-safe.
+// Threads:  Tick() and Judge() in the timers context; the rest is thread-safe.
 // Lifetime: everything in Parts outlives it, and the contexts' last tasks too.
 #pragma once
 
@@ -29,7 +29,7 @@
 #include "node/inbound/health/cluster_admission.h"
 #include "node/inbound/health/load_probes.h"
 #include "node/inbound/health/load_score.h"
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 #include "proto/peer_call.pb.h"
 #include "raft/storage/store.h"
 

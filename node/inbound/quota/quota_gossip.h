@@ -3,7 +3,7 @@
 // receives the changes that it has not acknowledged; a peer that restarted or was unreachable
 // receives the full state. Nothing is persisted: the state is lost if all nodes restart together.
 //
-// Threads:  Tick() from the node's ticker, Hear() from any.
+// Threads:  Tick() in the timers context, Hear() from any.
 // Lifetime: everything in Parts outlives it; callbacks end with the peers' calls.
 // Limits:   kUpdatesPerCallMax of each kind in a call, and one call to a peer at a time.
 #pragma once
@@ -17,6 +17,7 @@
 #include "base/mutex.h"
 #include "base/strong_id.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peers.h"
 #include "node/security/auth/auth_throttle.h"
 #include "proto/peer_call.pb.h"
@@ -25,11 +26,9 @@ namespace holdfast::node {
 
 class QuotaGossip {
  public:
-  struct Parts {
-    Peers& peers;
+  struct Parts : NodeEnv {
     SenderRateLimiter& rates;
     AuthThrottle& guard;
-    const Clock& clock;
   };
   explicit QuotaGossip(const Parts& parts) : parts_(parts) {}
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 
@@ -25,8 +26,8 @@ class Member {
  public:
   Member(size_t self, uint64_t life, const Clock& clock)
       : peers(OthersOf(self)),
-        rates({groups, peers, policy_, records_, clock, 12, life}),
-        updates({peers, rates, guard, clock}) {}
+        rates({TestEnv(groups, peers, policy_, records_, clock, 12), life}),
+        updates({TestEnv(peers, clock), rates, guard}) {}
 
   FakeGroups groups;
   FakePeers peers;

@@ -37,6 +37,7 @@
 #include "node/inbound/quota/sender_connections.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
 #include "node/security/auth/users.h"
@@ -46,13 +47,7 @@ namespace holdfast::node {
 
 class SenderRateLimiter {
  public:
-  struct Parts {
-    Groups& groups;
-    Peers& peers;
-    const PolicyHolder& policy;
-    const RecordHolder& records;
-    const Clock& clock;
-    uint32_t queue_groups = 1;
+  struct Parts : NodeEnv {
     uint64_t life = 0;  // Identifies this incarnation of the node.
   };
   using Done = std::function<void(absl::Status)>;

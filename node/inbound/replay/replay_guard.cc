@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "node/replication/peers/peer_links.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/queue_state.h"
 
 namespace holdfast::node {
@@ -232,9 +231,7 @@ void ReplayGuard::ProposeAbandon(const SeenMessage& message) {
   abandon.set_queue_id(message.queue_id);
   abandon.set_reason("the submission was not committed in time");
   abandon.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return OnAbandonAnswer(message.queue_id, false);
-  parts_.groups.Propose(message.group, {*std::move(bytes), {}},
+  parts_.groups.Propose(message.group, std::move(command), {},
                         [this, queue_id = message.queue_id](const raft::ProposeResult& result) {
                           OnAbandonAnswer(queue_id, result.index != raft::LogIndex{});
                         });
@@ -356,17 +353,12 @@ void ReplayGuard::ProposeConfirms(std::vector<ConfirmBatch::Command> commands) {
     if (parts_.health.MayStamp().ok())
       confirm.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
     command.set_policy_version(parts_.policy.Current()->version());
-    absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-    if (!bytes.ok()) {  // Ids and hashes of our own making.
-      Log(LogLevel::kError, "confirm_failed", {{"reason", Message(bytes.status())}});
-      raft::ProposeResult refused;
-      refused.status = bytes.status();
-      OnConfirmAnswer(std::move(one), refused);
-      continue;
-    }
     const GroupId group = one.group;
     auto shared = std::make_shared<ConfirmBatch::Command>(std::move(one));
-    parts_.groups.Propose(group, {*std::move(bytes), {}}, [this, shared](const auto& result) {
+    parts_.groups.Propose(group, std::move(command), {}, [this, shared](const auto& result) {
+      if (result.index == raft::LogIndex{} && absl::IsInvalidArgument(result.status)) {
+        Log(LogLevel::kError, "confirm_failed", {{"reason", Message(result.status)}});
+      }
       OnConfirmAnswer(std::move(*shared), result);
     });
   }

@@ -8,7 +8,7 @@
 //   guard.Proposing(message, sha256); propose; guard.Decided(message.queue_id, status);
 //   guard.Confirmed(queue_id);                         // or Unconfirmed()
 //
-// Threads:  thread-safe; Tick() from the node's ticker.
+// Threads:  thread-safe; Tick() in the timers context.
 // Lifetime: what Parts refers to outlives Stop() and all callbacks of proposals, reads and calls.
 // Limits:   see the options; questions under way are bounded by sessions too.
 #pragma once
@@ -27,7 +27,6 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/mutex.h"
-#include "node/inbound/health/node_health.h"
 #include "node/inbound/replay/confirm_batch.h"
 #include "node/inbound/replay/lost_groups.h"
 #include "node/inbound/replay/open_outcomes.h"
@@ -36,6 +35,8 @@
 #include "node/inbound/replay/replay_questions.h"
 #include "node/inbound/replay/replay_watch.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
@@ -64,15 +65,9 @@ struct ReplayGuardOptions {
 
 class ReplayGuard final : public PeerListener {
  public:
-  struct Parts {
-    Groups& groups;
-    Peers& peers;
-    Context& apply;
-    const NodeHealth& health;
+  struct Parts : NodeEnv {
     // ReplayAnswerParts::find.
     std::function<absl::StatusOr<std::optional<queue::QueueId>>(GroupId, std::string_view)> find;
-    const PolicyHolder& policy;
-    const Clock& clock;
   };
 
   ReplayGuard(Parts parts, const ReplayGuardOptions& options);
@@ -133,7 +128,7 @@ class ReplayGuard final : public PeerListener {
   // Running peers behind a broken link, and the node through which each is asked; 0: it is not.
   std::map<NodeId, NodeId> via_ ABSL_GUARDED_BY(mutex_);
   const absl::Duration started_ = parts_.clock.SinceBoot();
-  absl::Duration next_links_;  // The ticker's.
+  absl::Duration next_links_;  // Used only by Tick().
   RecentSubmissions recent_ ABSL_GUARDED_BY(mutex_);
   OpenOutcomes open_ ABSL_GUARDED_BY(mutex_);
   ConfirmBatch confirms_ ABSL_GUARDED_BY(mutex_);

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "base/check.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/groups/leader_table.h"
 #include "node/replication/peers/fake_peers.h"
@@ -39,21 +40,16 @@ class ReplayGuardTest : public testing::Test {
 
   ReplayGuard::Parts PartsOf(NodeId self) {
     groups_[self] = std::make_unique<GroupsOfTwo>(*this, self);
-    return {*groups_[self],
-            PeersOf(self),
-            apply_,
-            health_,
-            [this](GroupId group, std::string_view sha256) { return Find(group, sha256); },
-            policy_,
-            clock_};
+    return {TestEnv(*groups_[self], PeersOf(self), apply_, health_, policy_, clock_),
+            [this](GroupId group, std::string_view sha256) { return Find(group, sha256); }};
   }
 
   // Group n is led by node n.
   class GroupsOfTwo final : public FakeGroups {
    public:
     GroupsOfTwo(ReplayGuardTest& test, NodeId self) : test_(test), self_(self) {}
-    void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
-                      raft::ProposeCallback done) override {
+    void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
+                        raft::ProposeCallback done) override {
       test_.Propose(group, proposal, done);
     }
     KnownLeader LeaderOf(GroupId group) const override {
@@ -352,7 +348,7 @@ TEST_F(ReplayGuardTest, AMessageWithoutAFingerprintIsNotMissed) {
 TEST_F(ReplayGuardTest, RemembersABrokenLinkWhileTheThirdNodeIsSlow) {
   FakePeers peers({NodeId{2}, NodeId{3}});
   const ReplayGuard::Parts usual{
-      *groups_[NodeId{1}], peers, apply_, health_, nullptr, policy_, clock_};
+      TestEnv(*groups_[NodeId{1}], peers, apply_, health_, policy_, clock_), nullptr};
   ReplayGuard guard(usual, OptionsOf(NodeId{1}));
   const auto third_reports = [&](uint32_t ms_ago) {
     clock_.Advance(absl::Seconds(5));

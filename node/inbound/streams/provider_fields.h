@@ -21,9 +21,6 @@
 
 namespace holdfast::node {
 
-// Below it, these fields are ordinary ones, as on the nodes that are not upgraded yet.
-inline constexpr uint32_t kProviderFieldsLevel = 4;
-
 struct ProviderFields {
   ProviderOptions options;
   std::string listmonk_campaign;       // X-Listmonk-Campaign, which is kept; may be empty.

@@ -9,13 +9,12 @@
 #include "node/inbound/streams/provider_fields.h"
 #include "node/inbound/streams/stream_fields.h"
 #include "node/inbound/streams/streams.h"
+#include "node/replication/control/features.h"
 #include "node/security/auth/users.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
-
-constexpr uint32_t kApiStreamLevel = 4;
 
 std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
   const std::string_view text = Message(status);
@@ -70,7 +69,7 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
   HOLDFAST_ASSIGN_OR_RETURN(StreamFields fields, TakeStreamFields(**piece));
   Replace(std::move(fields.content), piece);
   ProviderFields foreign;
-  if (parts.level >= kProviderFieldsLevel) {
+  if (parts.level >= LevelOf(Feature::kProviderFields)) {
     HOLDFAST_ASSIGN_OR_RETURN(foreign, TakeProviderFields(**piece, envelope, parts.policy));
   }
   Replace(std::move(foreign.content), piece);
@@ -95,10 +94,10 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
   }
   ignores_opt_outs_ = (envelope.ignores_opt_outs || options_.ignores_opt_outs) &&
                       stream != nullptr && campaign_.empty();
-  if (ignores_opt_outs_ && parts.level < kApiStreamLevel) {
+  if (ignores_opt_outs_ && parts.level < LevelOf(Feature::kApiStream)) {
     return absl::InvalidArgumentError("bypass_list_management needs feature level 4");
   }
-  if (envelope.by_http && parts.level >= kApiStreamLevel) stream_ = kApiStream;
+  if (envelope.by_http && parts.level >= LevelOf(Feature::kApiStream)) stream_ = kApiStream;
   if (stream == nullptr) return absl::OkStatus();
   stream_ = stream->name;
   bulk_ = stream->bulk;

@@ -11,9 +11,9 @@
 
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
-#include "node/inbound/health/node_health.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/inbound/submit/refusal_reason.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/leader_table.h"
 #include "smtp/server/session_observer.h"
 

@@ -17,7 +17,6 @@
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/schedule/retry_policy.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -87,9 +86,9 @@ class GroupSubmission final : public smtp::Submission {
  private:
   absl::Status Reserve(uint64_t bytes);
   absl::Status ReserveDisk(uint64_t bytes);
-  absl::StatusOr<raft::Proposal> ProposalOf(command::Command command,
-                                            std::vector<raft::Body> bodies) const;
-  // `until`: as Groups::ProposeUntil().
+  // Completes a command, and fails if this node may not propose it.
+  absl::Status Prepare(command::Command& command) const;
+  // `until`: as Groups::Propose().
   boost::asio::awaitable<absl::Status> Propose(command::Command command,
                                                std::vector<raft::Body> bodies,
                                                absl::Duration until);
@@ -156,10 +155,8 @@ GroupSubmission::~GroupSubmission() {
   abandon.set_queue_id(queue_id_);
   abandon.set_reason("the submission ended before its content did");
   abandon.set_stamped_us(absl::ToUnixMicros(path_.parts_.clock.Now()));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return;
   // Should it get lost, the group's leader abandons what stays behind (stale submissions).
-  path_.parts_.groups.Propose(group_, {*std::move(bytes), {}}, [](const raft::ProposeResult&) {});
+  path_.parts_.groups.Propose(group_, std::move(command), {}, [](const raft::ProposeResult&) {});
 }
 
 absl::Status GroupSubmission::Reserve(uint64_t bytes) {
@@ -184,25 +181,20 @@ absl::Status GroupSubmission::ReserveDisk(uint64_t bytes) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<raft::Proposal> GroupSubmission::ProposalOf(command::Command command,
-                                                           std::vector<raft::Body> bodies) const {
-  // Refused at MAIL already, unless the clock was set meanwhile.
-  HOLDFAST_RETURN_IF_ERROR(path_.parts_.health.MayStamp());
+absl::Status GroupSubmission::Prepare(command::Command& command) const {
   command.set_policy_version(path_.parts_.policy.Current()->version());
-  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
-  return raft::Proposal{std::move(bytes), std::move(bodies)};
+  // Refused at MAIL already, unless the clock was set meanwhile.
+  return path_.parts_.health.MayStamp();
 }
 
 boost::asio::awaitable<absl::Status> GroupSubmission::Propose(command::Command command,
                                                               std::vector<raft::Body> bodies,
                                                               absl::Duration until) {
-  absl::StatusOr<raft::Proposal> made = ProposalOf(std::move(command), std::move(bodies));
-  if (!made.ok()) co_return made.status();
-  auto proposal = std::make_shared<raft::Proposal>(*std::move(made));
-  Groups* const groups = &path_.parts_.groups;
-  const GroupId group = group_;
-  auto start = [groups, group, proposal, until](auto done) {
-    groups->ProposeUntil(group, std::move(*proposal), until, std::move(done));
+  if (absl::Status prepared = Prepare(command); !prepared.ok()) co_return prepared;
+  // It runs once, while this frame is suspended.
+  auto start = [this, &command, &bodies, until](auto done) {
+    path_.parts_.groups.Propose(group_, std::move(command), std::move(bodies), std::move(done),
+                                until);
   };
   raft::ProposeResult result = co_await AwaitCallback<raft::ProposeResult>(start);
   co_return result.status;
@@ -211,10 +203,10 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Propose(command::Command c
 boost::asio::awaitable<absl::Status> GroupSubmission::Write(
     std::shared_ptr<const std::string> chunk) {
   const SubmitPath::Parts& parts = path_.parts_;
-  if (held_ == nullptr && parts.level != nullptr && parts.level->Speaks(3)) {
+  if (held_ == nullptr && parts.level.Has(Feature::kStreams)) {
     const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
     absl::Status chosen = stream_.Inspect(
-        *envelope_, {*policy, parts.groups, parts.level->agreed(), parts.records}, &chunk);
+        *envelope_, {*policy, parts.groups, parts.level.agreed(), &parts.records}, &chunk);
     if (!chosen.ok()) co_return chosen;
   }
   const uint64_t held_bytes = held_ == nullptr ? 0 : held_->size();
@@ -253,8 +245,7 @@ boost::asio::awaitable<absl::Status> GroupSubmission::ProposeChunk(raft::Body bo
   part.set_stamped_us(absl::ToUnixMicros(path_.parts_.clock.Now()));
   std::vector<raft::Body> bodies;
   bodies.push_back(std::move(body));
-  absl::StatusOr<raft::Proposal> proposal = ProposalOf(std::move(command), std::move(bodies));
-  if (!proposal.ok()) co_return proposal.status();
+  if (absl::Status prepared = Prepare(command); !prepared.ok()) co_return prepared;
   const absl::Duration until = co_await EnterWindow(bytes, path_.parts_.clock.SinceBoot());
   if (pending_ == nullptr) pending_ = std::make_shared<PendingChunks>();
   pending_->Add();
@@ -263,7 +254,8 @@ boost::asio::awaitable<absl::Status> GroupSubmission::ProposeChunk(raft::Body bo
     pending->Done(result.status);
     window->Leave(bytes, admitted, result.status.ok());
   };
-  path_.parts_.groups.ProposeUntil(group_, *std::move(proposal), until, std::move(done));
+  path_.parts_.groups.Propose(group_, std::move(command), std::move(bodies), std::move(done),
+                              until);
   co_return pending_->status();
 }
 
@@ -291,8 +283,8 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
   // A new node accepts mail before it has the group's rows, and mail without an origin is never
   // signed. Apply stores the envelope at any state version, so the cluster's level is enough.
-  const FeatureLevel* const level = path_.parts_.level;
-  if ((level != nullptr && level->Speaks(2)) || path_.IsAtLevel(group_, 2)) {
+  if (path_.parts_.level.Has(Feature::kRichEnvelopes) ||
+      path_.IsAtLevel(group_, LevelOf(Feature::kRichEnvelopes))) {
     EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
   }
   enqueue.set_accepted_us(absl::ToUnixMicros(now));

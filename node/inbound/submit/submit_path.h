@@ -36,12 +36,13 @@
 #include "base/mutex.h"
 #include "node/common/node_metrics.h"
 #include "node/common/node_mutation.h"
-#include "node/inbound/health/node_health.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/inbound/replay/replay_guard.h"
 #include "node/inbound/submit/replication_window.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/leader_table.h"
 #include "queue/state/queue_types.h"
@@ -57,24 +58,16 @@ struct IdempotencyClaim;
 
 class SubmitPath final : public smtp::MessageSink {
  public:
-  struct Parts {
-    Groups& groups;
+  struct Parts : NodeEnv {
     LeaderTable& leaders;
-    const PolicyHolder& policy;
-    const Clock& clock;
     NodeMetrics& metrics;
-    NodeHealth& health;
     // Null: replays are not looked for.
     ReplayGuard* replays = nullptr;
     // From the final dot to the answer, a question about replays included.
     absl::Duration commit_timeout = absl::Seconds(5);
     NodeMutation mutation = NodeMutation::kNone;
-    // Null: no mail is put into streams.
-    const FeatureLevel* level = nullptr;
     // In groups at state version 3 or later.
     bool compress_bodies = false;
-    // Null: there are no users.
-    const RecordHolder* records = nullptr;
   };
 
   // `seed`: of what tells the queue ids of two lives apart.

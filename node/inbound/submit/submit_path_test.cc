@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 #include "proto/command.pb.h"
@@ -30,8 +31,8 @@ class SubmitPathTest : public testing::Test {
   explicit SubmitPathTest(bool with_replays = false)
       : health_(leaders_, 0),
         guard_(GuardParts(), GuardOptions()),
-        path_({groups_, leaders_, policy_, clock_, metrics_, health_,
-               with_replays ? &guard_ : nullptr, kCommitTimeout, NodeMutation::kNone, &level_},
+        path_({TestEnv(groups_, policy_, clock_, health_, level_), leaders_, metrics_,
+               with_replays ? &guard_ : nullptr, kCommitTimeout, NodeMutation::kNone},
               NodeId{1}, 16 << 20, /*seed=*/1) {
     leaders_.Set(GroupId{2}, true);
     health_.disk().BeginLook();
@@ -53,15 +54,10 @@ class SubmitPathTest : public testing::Test {
 
   // A node that is alone, and whose groups have `seen_`.
   ReplayGuard::Parts GuardParts() {
-    return {groups_,
-            peers_,
-            apply_,
-            health_,
+    return {TestEnv(groups_, peers_, apply_, health_, policy_, clock_),
             [this](GroupId, std::string_view) {
               return absl::StatusOr<std::optional<queue::QueueId>>(seen_);
-            },
-            policy_,
-            clock_};
+            }};
   }
   static ReplayGuardOptions GuardOptions() {
     ReplayGuardOptions options;
@@ -75,12 +71,12 @@ class SubmitPathTest : public testing::Test {
   class OwnGroups final : public FakeGroups {
    public:
     explicit OwnGroups(SubmitPathTest& test) : test_(test) { leader = {NodeId{1}, true}; }
-    void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
-                      raft::ProposeCallback done) override {
+    void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
+                        raft::ProposeCallback done) override {
       test_.group_ = group;
       test_.until_ = until;
       if (test_.proposals_wait_) {
-        return FakeGroups::ProposeUntil(group, std::move(proposal), until, std::move(done));
+        return FakeGroups::ProposeEncoded(group, std::move(proposal), until, std::move(done));
       }
       test_.Propose(std::move(proposal), done);
     }

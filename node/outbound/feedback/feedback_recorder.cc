@@ -4,11 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "node/outbound/feedback/report_feedback.h"
-#include "node/replication/groups/waiter.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "queue/state/feedback.h"
 #include "queue/state/mailings.h"
 
@@ -55,7 +55,7 @@ FeedbackRecorder::FeedbackRecorder(Parts parts)
 }
 
 void FeedbackRecorder::Record(command::Feedback feedback, Done done) {
-  absl::Status refusal = parts_.level.Needs(queue::kFeedbackStateVersion);
+  absl::Status refusal = parts_.level.Needs(Feature::kFeedback);
   if (refusal.ok()) refusal = parts_.may_stamp();
   if (!refusal.ok()) return done(FeedbackResult(refusal));
   const bool posted = context_.TryPost([this, feedback = std::move(feedback), done]() mutable {
@@ -69,12 +69,10 @@ void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   command::Command command;
   *command.mutable_feedback() = feedback;
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return done(FeedbackResult(bytes.status()));
   const GroupId group = FeedbackGroup(feedback, parts_.queue_groups);
   Counter* const recorded = recorded_.at(feedback.kind());
   parts_.groups.Propose(
-      group, {*std::move(bytes), {}},
+      group, std::move(command), {},
       [feedback = std::move(feedback), recorded, done](const raft::ProposeResult& result) {
         if (result.status.ok()) {
           recorded->Increment();
@@ -85,13 +83,10 @@ void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
 }
 
 absl::Status FeedbackRecorder::RecordAndWait(command::Feedback feedback, absl::Time deadline) {
-  const auto waiter = std::make_shared<Waiter>(1);
-  Record(std::move(feedback), [waiter](absl::Status status) {
-    raft::ProposeResult result;
-    result.status = std::move(status);
-    waiter->Set(0, result);
-  });
-  return waiter->Wait(deadline - parts_.clock.Now()).front().status;
+  const Awaited<absl::Status> recorded;
+  Record(std::move(feedback), recorded.Callback());
+  return recorded.Wait(deadline - parts_.clock.Now())
+      .value_or(absl::DeadlineExceededError("no answer before the call's deadline"));
 }
 
 }  // namespace holdfast::node

@@ -22,6 +22,7 @@
 #include "base/status.h"
 #include "node/common/metrics.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "proto/command.pb.h"
 
@@ -31,12 +32,7 @@ inline constexpr size_t kFeedbackWaitingMax = 1000;
 
 class FeedbackRecorder {
  public:
-  struct Parts {
-    Groups& groups;
-    const FeatureLevel& level;
-    const Clock& clock;
-    MetricRegistry& registry;
-    uint32_t queue_groups = 0;
+  struct Parts : NodeEnv {
     // Whether this node's clock is reliable enough for timestamps.
     std::function<absl::Status()> may_stamp;
     // Adds what is still known of the message, such as the recipient's address. It may block.

@@ -1,20 +1,19 @@
 #include "node/outbound/feedback/mass_failure_watch.h"
 
 #include <algorithm>
-#include <atomic>
 #include <map>
 #include <string>
 #include <utility>
 
 #include "base/log.h"
 #include "base/text.h"
-#include "node/inbound/health/node_health.h"
 #include "node/outbound/reputation/pause_writer.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/recent_outcomes.h"
 #include "node/outbound/suppression/suppression_table.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/queue_readers.h"
 #include "node/replication/tables/table_store.h"
 #include "queue/state/mailing_status.h"
@@ -42,24 +41,19 @@ PausedMail BulkMailOf(const std::string& user, const std::string& domain) {
   return mail;
 }
 
-}  // namespace
-
-class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
+class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
  public:
-  explicit Worker(const Parts& parts) : parts_(parts) {}
+  MassFailureWatch(NodeEnv env, TableStore& tables, std::shared_ptr<const RecentOutcomes> outcomes)
+      : env_(std::move(env)), tables_(tables), outcomes_(std::move(outcomes)) {}
 
-  void Tick() {
-    const absl::Duration now = parts_.clock.SinceBoot();
-    if (now < next_pass_ || !parts_.level.Speaks(kOptOutLevel)) return;
-    next_pass_ = now + std::min(kMassFailurePassInterval + kPassDelayPerDomain * domains_.load(),
-                                kEvidenceSettleTime * 2 / 3);
+  void Begin(const DutyPass& pass) {
+    pass.RunAgainIn(std::min(kMassFailurePassInterval + kPassDelayPerDomain * domains_,
+                             kEvidenceSettleTime * 2 / 3));
     // A cached read. A cluster without suppressions has no evidence, and needs no reading thread.
-    if (!parts_.tables.reader().FindList(kSuppressionTable, "").value_or(std::nullopt)) return;
-    if (busy_.exchange(true)) return;
-    parts_.tables.Read([self = shared_from_this()](const absl::Status& status) {
+    if (!tables_.reader().FindList(kSuppressionTable, "").value_or(std::nullopt)) return;
+    tables_.Read(pass.Until([self = shared_from_this()](const absl::Status& status) {
       if (status.ok()) self->Pass();
-      self->busy_ = false;
-    });
+    }));
   }
 
  private:
@@ -72,12 +66,12 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
 
   void Write(TableBatch batch) {
     if (batch.empty()) return;
-    parts_.tables.Write(std::move(batch), [](const absl::StatusOr<uint64_t>&) {});
+    tables_.Write(std::move(batch), [](const absl::StatusOr<uint64_t>&) {});
   }
 
   void Pass() {
-    const TableReader& tables = parts_.tables.reader();
-    const bool judges = parts_.tables.leads() && parts_.health.MayStamp().ok();
+    const TableReader& tables = tables_.reader();
+    const bool judges = tables_.leads() && env_.health.MayStamp().ok();
     std::map<std::string, Seen> before = std::exchange(seen_, {});
     TableBatch deliveries;
     TableBatch cleanup;
@@ -87,9 +81,9 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
       ++domains_;
       if (judges) Follow(list, seen_[list.name] = before[list.name], cleanup);
       if (list.rows < kEvidenceRowsMin) return absl::OkStatus();
-      for (const auto& [user, times] : parts_.outcomes->DeliveriesTo(list.name)) {
+      for (const auto& [user, times] : outcomes_->DeliveriesTo(list.name)) {
         HOLDFAST_RETURN_IF_ERROR(
-            PutDeliveries(tables, list.name, user, parts_.self, times, deliveries));
+            PutDeliveries(tables, list.name, user, env_.self, times, deliveries));
         if (deliveries.full()) Write(std::exchange(deliveries, {}));
       }
       return absl::OkStatus();
@@ -99,7 +93,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
   }
 
   void Follow(const TableList& list, Seen& seen, TableBatch& cleanup) {
-    const absl::Duration now = parts_.clock.SinceBoot();
+    const absl::Duration now = env_.clock.SinceBoot();
     if (seen.version != 0 && !seen.is_judged) {
       if (now - seen.since < kEvidenceSettleTime) return;
       seen.is_judged = list.rows < kEvidenceRowsMin || Judge(list, seen.version, cleanup);
@@ -115,9 +109,9 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
 
   bool Judge(const TableList& list, uint64_t version, TableBatch& cleanup) {
     const absl::StatusOr<DomainEvidence> evidence =
-        ReadEvidence(parts_.tables.reader(), list.name, version);
+        ReadEvidence(tables_.reader(), list.name, version);
     if (!evidence.ok()) return false;
-    const absl::Time now = parts_.clock.Now();
+    const absl::Time now = env_.clock.Now();
     bool is_done = true;
     bool has_refusals = false;
     const auto keep_last = [&](const std::string& user, std::span<const RefusedRecipient> refusals,
@@ -154,7 +148,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     const std::optional<queue::QueueId> id = queue::QueueId::Parse(mailing);
     if (!id || refusals.size() < kMassFailureRecipientsMin) return true;
     const auto status =
-        queue::ReadMailingStatus(QueueReaders(parts_.groups, parts_.queue_groups).all(), *id);
+        queue::ReadMailingStatus(QueueReaders(env_.groups, env_.queue_groups).all(), *id);
     if (!status.ok()) return true;
     for (const queue::rows::ReceiverCounts& receiver : status->stats.receivers()) {
       if (receiver.domain() != domain || receiver.counts().delivered() < refusals.size()) continue;
@@ -173,10 +167,10 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
   }
 
   bool BeginPause(const PausedMail& mail, RefusalEpisode episode) {
-    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
     const auto& pauses = policy->pauses();
     const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
-    const absl::Time now = parts_.clock.Now();
+    const absl::Time now = env_.clock.Now();
     if (!policy->settings().pause_when_refused) return true;
     if (former == nullptr && pauses != nullptr && pauses->records().size() >= kPausesMax) {
       return true;
@@ -192,7 +186,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
                episode.refusals.size() + episode.delivered,
                episode.accepts_others ? "it has accepted others so far, so check the list"
                                       : "it accepts nobody, so their suppressions are withdrawn");
-    ProposePause(parts_.groups, mail, former,
+    ProposePause(env_.groups, mail, former,
                  NewTestedPause(former, now, kMassFailurePause, reason,
                                 {.cause = smtp::ReplyCause::kNoSuchRecipient}),
                  "destination pause", reason, now, [](const auto&) {});
@@ -203,7 +197,7 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     bool is_done = true;
     for (std::span<const RefusedRecipient> rest = refusals; !rest.empty();) {
       const size_t count = std::min(rest.size(), kWithdrawalsPerBatch);
-      SuppressionPlan plan(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
+      SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
       for (const RefusedRecipient& one : rest.first(count)) {
         if (!plan.Withdraw(one.address_hash, mail.user).ok()) return false;
       }
@@ -218,15 +212,22 @@ class MassFailureWatch::Worker : public std::enable_shared_from_this<Worker> {
     return false;
   }
 
-  const Parts parts_;
-  absl::Duration next_pass_ = -absl::InfiniteDuration();  // The ticker's.
-  std::atomic<bool> busy_{false};
-  std::atomic<int64_t> domains_{0};   // In the last pass.
+  const NodeEnv env_;
+  TableStore& tables_;
+  const std::shared_ptr<const RecentOutcomes> outcomes_;
+  int64_t domains_ = 0;               // In the last pass.
   std::map<std::string, Seen> seen_;  // By domain.
 };
 
-MassFailureWatch::MassFailureWatch(const Parts& parts) : worker_(std::make_shared<Worker>(parts)) {}
+}  // namespace
 
-void MassFailureWatch::Tick() { worker_->Tick(); }
+void AddMassFailureWatch(const NodeEnv& env, TableStore& tables,
+                         std::shared_ptr<const RecentOutcomes> outcomes) {
+  const auto watch = std::make_shared<MassFailureWatch>(env, tables, std::move(outcomes));
+  env.duties.Add({.name = "mass_failures",
+                  .context = env.background,
+                  .feature = Feature::kOptOuts,
+                  .pass = [watch](const DutyPass& pass) { watch->Begin(pass); }});
+}
 
 }  // namespace holdfast::node

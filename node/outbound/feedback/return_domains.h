@@ -21,6 +21,7 @@
 #include "node/outbound/suppression/suppressions.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "smtp/server/session_check.h"
 
 namespace holdfast::node {
@@ -29,12 +30,9 @@ inline constexpr size_t kReportBytesMax = 256 << 10;
 
 class ReturnDomains final : public smtp::SessionCheckSource {
  public:
-  struct Parts {
-    const PolicyHolder& policy;
-    const FeatureLevel& level;
+  struct Parts : NodeEnv {
     Suppressions& tokens;
     FeedbackRecorder& recorder;
-    const Clock& clock;
   };
 
   explicit ReturnDomains(const Parts& parts) : parts_(parts) {}

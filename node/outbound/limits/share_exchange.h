@@ -31,6 +31,7 @@
 #include "node/outbound/limits/share_coordinator.h"
 #include "node/outbound/limits/share_holder.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
 #include "proto/peer_call.pb.h"
@@ -43,12 +44,7 @@ namespace holdfast::node {
 class ShareExchange {
  public:
   using Reply = std::function<void(absl::StatusOr<peer_call::Answer>)>;
-  struct Parts {
-    const Groups& groups;
-    Peers& peers;
-    const PolicyHolder& policy;
-    Context& apply;
-    const Clock& clock;
+  struct Parts : NodeEnv {
     queue::AttemptPermits::Wake wake;
     // Closes a connection that was left open in that slot; `done` may be called on any thread.
     std::function<void(const queue::SurplusConnection& one, std::function<void()> done)> close;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/config/config_reader.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 
@@ -26,7 +27,7 @@ TEST(ShareExchangeTest, AloneANodeHasAllAndAsksNobody) {
   policy.SetKnown(true);
   const FakeGroups groups;
   FakePeers nobody;
-  ShareExchange exchange({groups, nobody, policy, apply, clock, nullptr, nullptr},
+  ShareExchange exchange({TestEnv(groups, nobody, policy, apply, clock), nullptr, nullptr},
                          {.self = NodeId{1}, .boot_id = 1, .queue_groups = kGroups});
   const queue::DestinationLimits limits;
   for (int i = 0; i < 30; ++i) {
@@ -47,7 +48,7 @@ class ThreeNodes : public ::testing::Test {
       peers_.push_back(std::make_unique<Others>(*this, NodeId{node}));
       exchanges_.push_back(std::make_unique<ShareExchange>(
           ShareExchange::Parts{
-              *groups_.back(), *peers_.back(), policy_, apply_, clock_, nullptr,
+              TestEnv(*groups_.back(), *peers_.back(), policy_, apply_, clock_), nullptr,
               [this](const queue::SurplusConnection&, const std::function<void()>& done) {
                 ++closed_;
                 done();

@@ -22,6 +22,7 @@
 #include "base/strong_id.h"
 #include "node/config/node_settings.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "smtp/protocol/ip_address.h"
 
 namespace holdfast::peer_call {
@@ -70,12 +71,7 @@ class AddressHolders {
   // The addresses of a node that was silent for so long are not used.
   static constexpr absl::Duration kClaimLifetime = absl::Seconds(5);
 
-  struct Parts {
-    const Peers& peers;
-    const PolicyHolder& policy;
-    const Clock& clock;
-    NodeId self;
-    std::string hostname;
+  struct Parts : NodeEnv {
     std::function<LocalAddresses()> read_local;
   };
   explicit AddressHolders(Parts parts) : parts_(std::move(parts)) {}

@@ -11,7 +11,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kPoolCheckInterval = absl::Seconds(1);
 constexpr uint16_t kMxPort = 25;
 
 }  // namespace
@@ -19,8 +18,7 @@ constexpr uint16_t kMxPort = 25;
 Pools::Pools(const Parts& parts)
     : policy_(parts.policy),
       clock_(parts.clock),
-      holders_(
-          {parts.peers, parts.policy, parts.clock, parts.self, parts.hostname, parts.read_local}),
+      holders_({parts, parts.read_local}),
       client_(parts.peers, parts.clock, parts.boot_id),
       server_({parts.executor, parts.connector, parts.clock,
                [this](const smtp::IpAddress& source, const smtp::Endpoint& target) {
@@ -68,9 +66,6 @@ absl::Status Pools::Permit(const smtp::IpAddress& source, const smtp::Endpoint& 
 }
 
 void Pools::Tick() {
-  server_.Tick();
-  if (clock_.SinceBoot() < next_check_) return;
-  next_check_ = clock_.SinceBoot() + kPoolCheckInterval;
   selector_->Sweep();
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const PoolSettings* const pools = policy->settings().pools.get();

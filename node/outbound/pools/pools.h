@@ -20,6 +20,7 @@
 #include "node/outbound/pools/source_usage.h"
 #include "node/outbound/pools/tunnel_client.h"
 #include "node/outbound/pools/tunnel_server.h"
+#include "node/replication/env/node_env.h"
 
 namespace holdfast::node {
 
@@ -28,14 +29,7 @@ class PeerGate;
 
 class Pools {
  public:
-  struct Parts {
-    const Groups& groups;
-    Peers& peers;
-    const PolicyHolder& policy;
-    const Clock& clock;
-    NodeId self;
-    std::string hostname;
-    uint32_t queue_groups = 0;
+  struct Parts : NodeEnv {
     uint64_t boot_id = 0;
     // For the connections that this node makes for others.
     boost::asio::any_io_executor executor;
@@ -46,7 +40,7 @@ class Pools {
 
   // Call before the gate is opened.
   void Serve(PeerGate& gate);
-  // Call at every tick of the node.
+  static constexpr absl::Duration kTickInterval = absl::Seconds(1);
   void Tick();
   void Close();
   // The registry must not be read after this object is destroyed.
@@ -73,7 +67,6 @@ class Pools {
   std::shared_ptr<const HostedDomains> hosted_;
   std::set<uint16_t> primary_ports_;
 
-  absl::Duration next_check_ = -absl::InfiniteDuration();
   std::map<std::string, std::string> reported_;  // The reasons, by address or pool.
   std::atomic<uint32_t> unusable_addresses_{0};
   std::atomic<uint32_t> empty_pools_{0};

@@ -12,7 +12,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kPausesLevel = 2;
 constexpr size_t kAnswerBytesMax = 300;
 
 // For this long after a pause expires, one rejection is enough to renew it.
@@ -54,12 +53,12 @@ PausedMail MailOf(const std::string& destination, const std::string& sender) {
 }  // namespace
 
 bool DestinationAutoPause::IsKnownToRefuse(const PausedMail& mail) const {
-  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
   const node::Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
   // Resuming makes the operator the pause's actor.
   if (former == nullptr || former->actor != kPausedByNode) return false;
   const auto taken = taken_.find(mail.RecordName());
-  return parts_.clock.Now() < former->until + kTrial &&
+  return env_.clock.Now() < former->until + kTrial &&
          (taken == taken_.end() || taken->second < former->from);
 }
 
@@ -73,19 +72,19 @@ void DestinationAutoPause::TakeOver(const std::string& destination, const std::s
 }
 
 void DestinationAutoPause::NoteTaken(const std::string& destination, const std::string& sender) {
-  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
   if (pauses == nullptr) return;
   std::erase_if(taken_, [&pauses](const auto& one) { return !pauses->Has(one.first); });
   for (const PausedMail& mail : {MailOf(destination, ""), MailOf(destination, sender)}) {
-    if (pauses->Find(mail) != nullptr) taken_[mail.RecordName()] = parts_.clock.Now();
+    if (pauses->Find(mail) != nullptr) taken_[mail.RecordName()] = env_.clock.Now();
   }
 }
 
 std::optional<AttemptReport> DestinationAutoPause::Judge(const std::string& destination,
                                                          std::string_view reverse_path,
                                                          const AttemptReport& report) {
-  if (!parts_.policy.Current()->settings().pause_when_refused ||
-      !parts_.level.Speaks(kPausesLevel) || parts_.level.Speaks(kTestedPausesLevel)) {
+  if (!env_.policy.Current()->settings().pause_when_refused || !env_.level.Has(Feature::kPauses) ||
+      env_.level.Has(Feature::kTestedPauses)) {
     return std::nullopt;
   }
   const std::string sender = SenderDomainOf(reverse_path);
@@ -115,8 +114,8 @@ std::optional<AttemptReport> DestinationAutoPause::Judge(const std::string& dest
 }
 
 void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& answer) {
-  const absl::Time now = parts_.clock.Now();
-  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const absl::Time now = env_.clock.Now();
+  const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
   const std::string name = mail.RecordName();
   const node::Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
   // Concurrent attempts get the same reply, and another node may have paused it already.
@@ -133,9 +132,9 @@ void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& ans
        {"reason", reason},
        {"advice", "its mail stays queued; fix the cause, then run: holdfast destination resume"}});
   // If the proposal fails, the next such reply repeats it.
-  ProposePause(parts_.groups, mail, former, NewPause(former, now, kAutoPauseDuration, reason),
+  ProposePause(env_.groups, mail, former, NewPause(former, now, kAutoPauseDuration, reason),
                "destination pause", reason, now, [this, name](const raft::ProposeResult&) {
-                 parts_.apply.Post([this, name] { asked_.erase(name); });
+                 env_.apply.Post([this, name] { asked_.erase(name); });
                });
 }
 

@@ -4,9 +4,9 @@
 // domain is rejected because it fails authentication, only that domain's mail is paused. These
 // rejections become temporary, so the mail stays queued until the cause is fixed. When the pause
 // ends, delivery resumes as a probe; the same reply starts a new pause.
-// It serves clusters below kTestedPausesLevel; from there on WideRefusals decides.
+// It serves clusters below Feature::kTestedPauses; from there on WideRefusals decides.
 // Threads:  owned by the apply context.
-// Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
+// Lifetime: everything in NodeEnv outlives it. Stop the apply context before destroying it.
 #pragma once
 
 #include <absl/time/time.h>
@@ -32,8 +32,7 @@ namespace holdfast::node {
 
 class DestinationAutoPause {
  public:
-  using Parts = PauseParts;
-  explicit DestinationAutoPause(const Parts& parts) : parts_(parts) {}
+  explicit DestinationAutoPause(const NodeEnv& env) : env_(env) {}
 
   // Takes the result of an attempt with mail from `sender`, a reverse-path. Returns a replacement
   // report if rejections were made temporary.
@@ -42,8 +41,8 @@ class DestinationAutoPause {
 
   // Whether the destination last rejected all senders. It then gets one attempt at a time.
   bool IsOnTrial(std::string_view destination) const {
-    return watch_.Refuses(destination) && !parts_.level.Speaks(kTestedPausesLevel) &&
-           parts_.policy.Current()->settings().pause_when_refused;
+    return watch_.Refuses(destination) && !env_.level.Has(Feature::kTestedPauses) &&
+           env_.policy.Current()->settings().pause_when_refused;
   }
   // Increases whenever IsOnTrial() changes for a destination.
   uint64_t changes() const { return watch_.changes(); }
@@ -56,7 +55,7 @@ class DestinationAutoPause {
   void NoteTaken(const std::string& destination, const std::string& sender);
   void Pause(const PausedMail& mail, const smtp::Answer& answer);
 
-  const Parts parts_;
+  const NodeEnv env_;
   RefusalWatch watch_;
   std::set<std::string> asked_;  // Pauses that are being proposed.
   // When this node last delivered mail covered by an automatic pause, by the pause's name.

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "node/config/config_reader.h"
 #include "node/replication/control/pauses.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "proto/command.pb.h"
 #include "smtp/client/answer.h"
@@ -49,7 +50,7 @@ class DestinationAutoPauseTest : public ::testing::Test {
   PolicyHolder policy_;
   FeatureLevel level_{{1, 2}, [](const absl::Status&) {}};
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
-  DestinationAutoPause destination_auto_pause_{{groups_, apply_, policy_, level_, clock_}};
+  DestinationAutoPause destination_auto_pause_{TestEnv(groups_, apply_, policy_, level_, clock_)};
 };
 
 TEST_F(DestinationAutoPauseTest, MailWaitsOnceMostAnswersRefuseUs) {

@@ -62,8 +62,8 @@ bool IsInconclusive(const AttemptReport& report, const Pause& pause) {
 }  // namespace
 
 void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<void()> go) {
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const absl::Time now = parts_.clock.Now();
+  const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
+  const absl::Time now = env_.clock.Now();
   if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now - kRampTime)) return go();
   const Pause* const stopping = PauseOf(*policy, next_hops_, task->destination, &task->mailer, now);
   if (IsTrialDue(stopping, now)) return Compete(*stopping, {task, std::move(go)});
@@ -88,7 +88,7 @@ void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<
     if (pause->is_path_fault()) continue;  // The receiver has had the full load all along.
     if (!pause->test->passed || absl::AbsDuration(now - pause->until) >= kRampTime) continue;
     const auto [ramp, is_new] = ramps_.try_emplace(name);
-    if (is_new) ramp->second.until = parts_.clock.SinceBoot() + (pause->until + kRampTime - now);
+    if (is_new) ramp->second.until = env_.clock.SinceBoot() + (pause->until + kRampTime - now);
     task->slot.behind = true;  // A later grant of its slot may start first.
     ramp->second.waiters.push_back({task, std::move(go)});
     return AdvanceRamps();
@@ -98,7 +98,7 @@ void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<
 
 void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
   Contest& contest = contests_[pause.mail.RecordName()];
-  if (contest.waiters.empty()) contest = {pause.mail, {}, parts_.clock.SinceBoot()};
+  if (contest.waiters.empty()) contest = {pause.mail, {}, env_.clock.SinceBoot()};
   waiter.task->slot.behind = true;
   // A claim names its message, which must stay the first.
   const uint32_t rank =
@@ -109,9 +109,9 @@ void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
 bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   using Claim = Contest::Claim;
   if (contest.claim == Claim::kProposed) return false;
-  const absl::Time now = parts_.clock.Now();
+  const absl::Time now = env_.clock.Now();
   if (!IsTrialDue(pause, now)) return true;
-  const absl::Duration waited = parts_.clock.SinceBoot() - contest.since;
+  const absl::Duration waited = env_.clock.SinceBoot() - contest.since;
   if (contest.claim != Claim::kNone) return waited >= kClaimVisibleWithin;
   const auto& [rank, best] = *contest.waiters.begin();
   if (waited < kClaimDelayPerRank * rank) return false;
@@ -124,7 +124,7 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   // The contest is not erased while its claim is proposed.
   const bool proposed = writer_.Update(claimed, [this, &contest](bool written) {
     contest.claim = written ? Claim::kWon : Claim::kLost;
-    contest.since = parts_.clock.SinceBoot();
+    contest.since = env_.clock.SinceBoot();
   });
   if (proposed) contest.claim = Claim::kProposed;
   return false;
@@ -143,7 +143,7 @@ void PauseTrials::AdvanceRamps() {
   std::vector<Waiter> ready;
   for (auto one = ramps_.begin(); one != ramps_.end();) {
     Ramp& ramp = one->second;
-    const bool is_over = parts_.clock.SinceBoot() >= ramp.until;
+    const bool is_over = env_.clock.SinceBoot() >= ramp.until;
     while (!ramp.waiters.empty() && (is_over || ramp.running.size() < ramp.window)) {
       ramp.running.insert(ramp.waiters.front().task->attempt_id);
       ready.push_back(std::move(ramp.waiters.front()));
@@ -161,8 +161,8 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   }
   if (delivered) AdvanceRamps();
   const auto trial = trials_.extract(task.attempt_id);
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const absl::Time now = parts_.clock.Now();
+  const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
+  const absl::Time now = env_.clock.Now();
   if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
   const Pause* tested = trial ? policy->pauses()->Find(trial.mapped()) : nullptr;
   if (tested != nullptr && (!tested->is_tested() || !tested->Holds(now))) tested = nullptr;
@@ -194,8 +194,8 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
 }
 
 void PauseTrials::Hasten(const std::string& destination) {
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const absl::Time now = parts_.clock.Now();
+  const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
+  const absl::Time now = env_.clock.Now();
   if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
   AttemptTask any;
   any.policy = policy;
@@ -219,7 +219,7 @@ void PauseTrials::WritePassed(const Pauses& pauses) {
   for (auto one = passed_.begin(); one != passed_.end();) {
     Pause& passed = one->second;
     const Pause* const current = pauses.Find(passed.mail);
-    if (current == nullptr || current->from != passed.from || !current->Holds(parts_.clock.Now())) {
+    if (current == nullptr || current->from != passed.from || !current->Holds(env_.clock.Now())) {
       one = passed_.erase(one);
       continue;
     }
@@ -231,7 +231,7 @@ void PauseTrials::WritePassed(const Pauses& pauses) {
 
 void PauseTrials::Tick() {
   AdvanceRamps();
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
   const Pauses* const pauses = policy->pauses().get();
   std::vector<Contest> over;
   for (auto one = contests_.begin(); one != contests_.end();) {
@@ -242,14 +242,14 @@ void PauseTrials::Tick() {
     }
   }
   for (Contest& contest : over) Finish(std::move(contest));
-  if (pauses == nullptr || parts_.clock.SinceBoot() < next_upkeep_) return;
-  next_upkeep_ = parts_.clock.SinceBoot() + kUpkeepInterval;
+  if (pauses == nullptr || env_.clock.SinceBoot() < next_upkeep_) return;
+  next_upkeep_ = env_.clock.SinceBoot() + kUpkeepInterval;
   WritePassed(*pauses);
-  if (parts_.policy.known() && parts_.groups.LeaderOf(kControlGroup).here) Tidy(*policy);
+  if (env_.policy.known() && env_.groups.LeaderOf(kControlGroup).here) Tidy(*policy);
 }
 
 void PauseTrials::Tidy(const PolicySnapshot& policy) {
-  const absl::Time now = parts_.clock.Now();
+  const absl::Time now = env_.clock.Now();
   const bool is_crowded = policy.pauses()->records().size() > kPausesMax / 2;
   size_t changes = 0;
   for (const Pause& pause : policy.pauses()->records()) {

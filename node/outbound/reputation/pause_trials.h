@@ -39,8 +39,8 @@ class PauseTrials {
   static constexpr absl::Duration kRepeatAfter = absl::Seconds(5);
   static constexpr absl::Duration kRampTime = absl::Seconds(10);
 
-  PauseTrials(const PauseParts& parts, const NextHops& next_hops, PathLookup path_of)
-      : parts_(parts), next_hops_(next_hops), path_of_(std::move(path_of)), writer_(parts) {}
+  PauseTrials(const NodeEnv& env, const NextHops& next_hops, PathLookup path_of)
+      : env_(env), next_hops_(next_hops), path_of_(std::move(path_of)), writer_(env) {}
 
   // Calls `go` once, usually inside the call. The caller then checks the pauses as always, except
   // that tested ones do not stop a trial.
@@ -80,7 +80,7 @@ class PauseTrials {
   void WritePassed(const Pauses& pauses);
   void Tidy(const PolicySnapshot& policy);
 
-  const PauseParts parts_;
+  const NodeEnv env_;
   const NextHops& next_hops_;
   const PathLookup path_of_;
   PauseWriter writer_;

@@ -3,10 +3,8 @@
 #include <memory>
 #include <utility>
 
-#include "base/check.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 
@@ -29,9 +27,7 @@ void ProposePause(Groups& groups, const PausedMail& mail, const Pause* former,
   set.set_reason(reason);
   set.set_detail(change.name());
   set.set_stamped_us(absl::ToUnixMicros(now));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
-  groups.Propose(kControlGroup, {*std::move(bytes), {}}, std::move(done));
+  groups.Propose(kControlGroup, std::move(command), {}, std::move(done));
 }
 
 bool PauseWriter::Write(const PausedMail& mail, const Pause* former, const std::string& record,
@@ -39,9 +35,9 @@ bool PauseWriter::Write(const PausedMail& mail, const Pause* former, const std::
                         std::function<void(bool)> done) {
   const std::string name = mail.RecordName();
   if (!proposed_.insert(name).second) return false;
-  ProposePause(parts_.groups, mail, former, record, verb, reason, parts_.clock.Now(),
+  ProposePause(env_.groups, mail, former, record, verb, reason, env_.clock.Now(),
                [this, name, done = std::move(done)](const raft::ProposeResult& result) {
-                 parts_.apply.Post([this, name, done, written = result.status.ok()] {
+                 env_.apply.Post([this, name, done, written = result.status.ok()] {
                    proposed_.erase(name);
                    if (done) done(written);
                  });
@@ -51,8 +47,8 @@ bool PauseWriter::Write(const PausedMail& mail, const Pause* former, const std::
 
 bool PauseWriter::Begin(const PausedMail& mail, absl::Duration duration, const std::string& reason,
                         const PauseTest& test) {
-  const absl::Time now = parts_.clock.Now();
-  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const absl::Time now = env_.clock.Now();
+  const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
   const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
   const size_t records = proposed_.size() + (pauses == nullptr ? 0 : pauses->records().size());
   if (former != nullptr ? former->Holds(now) : records >= kPausesMax / 10 * 9) return false;
@@ -65,7 +61,7 @@ bool PauseWriter::Update(const Pause& changed, std::function<void(bool)> done) {
 }
 
 bool PauseWriter::End(Pause pause, const std::string& why) {
-  pause.until = parts_.clock.Now();
+  pause.until = env_.clock.Now();
   return Write(pause.mail, &pause, EncodePause(pause),
                pause.mail.is_fault ? kUpkeepVerb : "destination resume", why, nullptr);
 }

@@ -2,7 +2,7 @@
 // Proposes the records of automatic pauses. Each change expects the version that it replaces, so of
 // several nodes that decide at once, one succeeds.
 // Threads:  PauseWriter is owned by the apply context.
-// Lifetime: everything in PauseParts outlives it. Stop the apply context before destroying it.
+// Lifetime: everything in NodeEnv outlives it. Stop the apply context before destroying it.
 // Limits:   automatic pauses leave a tenth of kPausesMax to operators.
 #pragma once
 
@@ -18,6 +18,7 @@
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 
 namespace holdfast::node {
@@ -30,17 +31,9 @@ void ProposePause(Groups& groups, const PausedMail& mail, const Pause* former,
                   const std::string& record, std::string_view verb, const std::string& reason,
                   absl::Time now, raft::ProposeCallback done);
 
-struct PauseParts {
-  Groups& groups;
-  Context& apply;
-  const PolicyHolder& policy;
-  const FeatureLevel& level;
-  const Clock& clock;
-};
-
 class PauseWriter {
  public:
-  explicit PauseWriter(const PauseParts& parts) : parts_(parts) {}
+  explicit PauseWriter(const NodeEnv& env) : env_(env) {}
 
   // Each returns false, and does nothing, while another change of that record is being proposed.
   // Begin() also does so if such a pause is in force, or if there is no room for it.
@@ -55,7 +48,7 @@ class PauseWriter {
   bool Write(const PausedMail& mail, const Pause* former, const std::string& record,
              std::string_view verb, const std::string& reason, std::function<void(bool)> done);
 
-  const PauseParts parts_;
+  const NodeEnv env_;
   std::set<std::string> proposed_;  // Record names.
 };
 

@@ -9,7 +9,6 @@
 #include "node/security/auth/users.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -22,15 +21,15 @@ bool IsUnknown(const smtp::RecipientOutcome& one) {
 }  // namespace
 
 void UserAutoSuspend::Hear(const std::string& user, const AttemptReport& report) {
-  const uint32_t percent_max = parts_.policy.Current()->settings().unknown_recipients_percent_max;
+  const uint32_t percent_max = env_.policy.Current()->settings().unknown_recipients_percent_max;
   if (percent_max == 0 || user.empty()) return;
   if (!users_.contains(user) && users_.size() >= kUsersWatched) return;
   Answers& answers = users_[user];
   // Replies from before `user resume`, or about a former user's mail, do not count on any node.
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const std::shared_ptr<const RecordSnapshot> records = env_.records.Current();
   const RecordRow* const row = records->Find(kUserKind, user);
   if (row != nullptr && row->version != answers.version) answers = {{}, 0, row->version};
-  const size_t nodes = std::max<size_t>(parts_.peers.nodes().size(), 1);
+  const size_t nodes = std::max<size_t>(env_.peers.nodes().size(), 1);
   const size_t watched = kAnswersWatched / nodes;
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     const bool unknown = IsUnknown(one);
@@ -48,7 +47,7 @@ void UserAutoSuspend::Hear(const std::string& user, const AttemptReport& report)
 }
 
 void UserAutoSuspend::Stop(const std::string& user, const Answers& answers) {
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  const std::shared_ptr<const RecordSnapshot> records = env_.records.Current();
   const RecordRow* const row = records->Find(kUserKind, user);
   std::optional<record::User> stored = FindUser(*records, user);
   // The user was removed, or is already suspended.
@@ -61,7 +60,7 @@ void UserAutoSuspend::Stop(const std::string& user, const Answers& answers) {
        {"advice",
         "check the origin of the recipient list and whether the password was stolen, then run: "
         "holdfast user start"}});
-  const int64_t now_us = absl::ToUnixMicros(parts_.clock.Now());
+  const int64_t now_us = absl::ToUnixMicros(env_.clock.Now());
   stored->set_stopped(true);
   stored->set_stopped_by_itself(true);
   stored->set_stopped_reason(reason);
@@ -83,15 +82,13 @@ void UserAutoSuspend::Stop(const std::string& user, const Answers& answers) {
   set.set_reason(reason);
   set.set_detail(user);
   set.set_stamped_us(now_us);
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return;  // Not expected: the command is small.
   // A resumed user starts with an empty window. If the proposal fails, the threshold triggers
   // again.
   users_.erase(user);
-  parts_.groups.Propose(kControlGroup, {*std::move(bytes), {}},
-                        [this, user](const raft::ProposeResult&) {
-                          parts_.apply.Post([this, user] { asked_.erase(user); });
-                        });
+  env_.groups.Propose(kControlGroup, std::move(command), {},
+                      [this, user](const raft::ProposeResult&) {
+                        env_.apply.Post([this, user] { asked_.erase(user); });
+                      });
 }
 
 }  // namespace holdfast::node

@@ -7,7 +7,7 @@
 // a user's mail is spread over all nodes.
 //
 // Threads:  owned by the apply context.
-// Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
+// Lifetime: everything in NodeEnv outlives it. Stop the apply context before destroying it.
 // Limits:   kUsersWatched users; further ones are not tracked.
 #pragma once
 
@@ -22,6 +22,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
 
@@ -32,15 +33,7 @@ inline constexpr size_t kUsersWatched = 10'000;
 
 class UserAutoSuspend {
  public:
-  struct Parts {
-    Groups& groups;
-    Peers& peers;
-    Context& apply;
-    const PolicyHolder& policy;
-    const RecordHolder& records;
-    const Clock& clock;
-  };
-  explicit UserAutoSuspend(const Parts& parts) : parts_(parts) {}
+  explicit UserAutoSuspend(const NodeEnv& env) : env_(env) {}
 
   // Takes the result of an attempt with this user's mail. `user` is empty for unauthenticated mail.
   void Hear(const std::string& user, const AttemptReport& report);
@@ -53,7 +46,7 @@ class UserAutoSuspend {
   };
   void Stop(const std::string& user, const Answers& answers);
 
-  const Parts parts_;
+  const NodeEnv env_;
   std::map<std::string, Answers> users_;
   std::set<std::string> asked_;  // Suspensions that are being proposed.
 };

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "node/config/config_reader.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 #include "proto/command.pb.h"
@@ -49,7 +50,7 @@ class UserAutoSuspendTest : public ::testing::Test {
   PolicyHolder policy_;
   RecordHolder records_;
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
-  UserAutoSuspend user_auto_suspend_{{groups_, peers_, apply_, policy_, records_, clock_}};
+  UserAutoSuspend user_auto_suspend_{TestEnv(groups_, peers_, apply_, policy_, records_, clock_)};
 };
 
 TEST_F(UserAutoSuspendTest, AUserWithABadListIsStopped) {

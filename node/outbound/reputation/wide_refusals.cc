@@ -185,7 +185,7 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
 
 WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
                                         const AttemptReport& report) const {
-  Case of{task, report, parts_.policy.Current(), path_of_(task), parts_.clock.Now()};
+  Case of{task, report, env_.policy.Current(), path_of_(task), env_.clock.Now()};
   of.configured = ReplyContextOf(*task.policy, task.destination, task.mailer.sender).configured;
   of.hosted = task.policy->Hosted(task.destination) != nullptr;
   of.pauses = PausesOnPath(*of.policy, of.path, task.mailer);
@@ -194,7 +194,7 @@ WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
 
 std::optional<WideRefusals::Verdict> WideRefusals::Judge(const AttemptTask& task,
                                                          const AttemptReport& report) {
-  if (!parts_.level.Speaks(kTestedPausesLevel) || !task.policy->settings().pause_when_refused) {
+  if (!env_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused) {
     return std::nullopt;
   }
   // A delivery also refutes the refusals of the attempt's other recipients.
@@ -245,8 +245,8 @@ void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& repo
   const Case of = CaseOf(task, report);
   for (const LoggedRefusal& confirmed : log_.OnDelivery(of.Attempt()))
     FollowEvidence(of, confirmed);
-  if (parts_.clock.SinceBoot() < next_expiry_) return;
-  next_expiry_ = parts_.clock.SinceBoot() + absl::Minutes(1);
+  if (env_.clock.SinceBoot() < next_expiry_) return;
+  next_expiry_ = env_.clock.SinceBoot() + absl::Minutes(1);
   log_.Expire(of.now);
 }
 
@@ -407,7 +407,7 @@ void WideRefusals::NoteFault(const AttemptTask& task, const AttemptReport& repor
   const auto fault = std::find_if(report.outcomes.begin(), report.outcomes.end(), [&](auto& one) {
     return one.answer.from_remote && IsConfigurationFault(one.answer.meaning, passed_spf);
   });
-  if (fault == report.outcomes.end() || !parts_.level.Speaks(kTestedPausesLevel)) return;
+  if (fault == report.outcomes.end() || !env_.level.Has(Feature::kTestedPauses)) return;
   const Case of = CaseOf(task, report);
   if (!of.configured || of.hosted) return;
   for (const Pause* pause : of.pauses) {

@@ -7,7 +7,7 @@
 //   3. Enough such refusals begin a pause (refusal_log.h), during which the mail stays queued.
 //
 // An unrecognized refusal is final unless a pause covers it. For hosted domains only step 1 and the
-// pause of an address apply; node/backup_mx/outage decides the rest. Below kTestedPausesLevel this
+// pause of an address apply; node/backup_mx/outage decides the rest. Below feature level 4 this
 // class does nothing, and DestinationAutoPause applies.
 //
 // Threads:  owned by the apply context.
@@ -34,8 +34,8 @@ class WideRefusals {
  public:
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);
 
-  WideRefusals(const PauseParts& parts, PathLookup path_of)
-      : parts_(parts), path_of_(std::move(path_of)), writer_(parts) {}
+  WideRefusals(const NodeEnv& env, PathLookup path_of)
+      : env_(env), path_of_(std::move(path_of)), writer_(env) {}
 
   struct Verdict {
     AttemptReport report;            // To record instead.
@@ -61,7 +61,7 @@ class WideRefusals {
   bool FollowEvidence(const Case& of, const LoggedRefusal& refusal);
   void Begin(const Case& of, const PausedMail& mail, const std::string& reason, PauseTest test);
 
-  const PauseParts parts_;
+  const NodeEnv env_;
   const PathLookup path_of_;
   PauseWriter writer_;
   RefusalLog log_;

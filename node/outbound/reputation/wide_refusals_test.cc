@@ -7,6 +7,7 @@
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/pools/source.h"
 #include "node/outbound/reputation/pause_trials.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
@@ -115,9 +116,9 @@ class WideRefusalsTest : public ::testing::Test {
     path_.destination = task.destination;
     return path_;
   };
-  const PauseParts parts_{groups_, apply_, policy_, level_, clock_};
-  WideRefusals refusals_{parts_, path_of_};
-  PauseTrials trials_{parts_, next_hops_, path_of_};
+  const NodeEnv env_ = TestEnv(groups_, apply_, policy_, level_, clock_);
+  WideRefusals refusals_{env_, path_of_};
+  PauseTrials trials_{env_, next_hops_, path_of_};
 };
 
 TEST_F(WideRefusalsTest, ARefusalIsFinalAfterAnHourOrASuccessOfTheSameSender) {
@@ -194,7 +195,7 @@ TEST_F(WideRefusalsTest, TrialsGoOnWithoutBouncesAndWithoutExtendingExpiry) {
 TEST_F(WideRefusalsTest, TheClusterMakesOneTrialAndPrefersUntriedMail) {
   Refuse(5);
   clock_.Advance(absl::Minutes(1));
-  PauseTrials other_node(parts_, next_hops_, path_of_);
+  PauseTrials other_node(env_, next_hops_, path_of_);
   const Task tried = Mail(), untried = Mail(), elsewhere = Mail();
   tried->attempts_before = 1;
   int released = 0;
@@ -243,7 +244,7 @@ TEST_F(WideRefusalsTest, MailForThePostmasterEndsNoPause) {
 
 TEST_F(WideRefusalsTest, AResumedPauseNeedsNewEvidence) {
   Refuse(9);
-  PauseWriter writer(parts_);
+  PauseWriter writer(env_);
   writer.End(TheOnlyPause(), "resumed");
   Commit();
   Refuse(4);

@@ -21,7 +21,12 @@ SuppressionFrontend::SuppressionFrontend(const Parts& parts)
     : parts_(parts),
       keys_(parts.records, parts.secrets),
       suppressions_(
-          {parts.tables, keys_, parts.level, parts.clock, parts.may_stamp, parts.may_grow}) {}
+          {parts.tables, keys_, parts.level, parts.clock, parts.may_stamp, parts.may_grow}) {
+  parts.duties.Add({.name = "first_token_key",
+                    .context = parts.background,
+                    .leader_of = kControlGroup,
+                    .pass = [this](const DutyPass& pass) { CreateFirstKey(pass); }});
+}
 
 absl::Status SuppressionFrontend::AddKey(const ChangeNote& note, absl::Time deadline) {
   return parts_.record_store.Change({TokenKeys::NewKey(parts_.clock.Now())}, note, deadline);
@@ -36,24 +41,13 @@ bool SuppressionFrontend::LacksKey() const {
          !keys_.any();
 }
 
-void SuppressionFrontend::Tick() {
-  if (!LacksKey() || !parts_.tables.leads()) return;
-  MutexLock lock(mutex_);
-  if (parts_.clock.SinceBoot() < next_try_) return;
-  // The previous try has ended by then, so replacing its future does not block.
-  next_try_ = parts_.clock.SinceBoot() + kKeyCreationInterval;
-  creation_ = std::async(std::launch::async, [this] {
-    const absl::Status added =
-        AddKey({"holdfastd", "suppression rotate-key", "a stream needs tokens", "the first key"},
-               parts_.clock.Now() + kKeyCreationTimeout);
-    if (!added.ok()) Log(LogLevel::kWarn, "token_key_missing", {{"reason", Message(added)}});
-  });
-}
-
-void SuppressionFrontend::Stop() {
-  MutexLock lock(mutex_);
-  next_try_ = absl::InfiniteDuration();
-  if (creation_.valid()) creation_.wait();
+void SuppressionFrontend::CreateFirstKey(const DutyPass& pass) {
+  if (!LacksKey()) return;
+  pass.RunAgainIn(kKeyCreationInterval);
+  const absl::Status added =
+      AddKey({"holdfastd", "suppression rotate-key", "a stream needs tokens", "the first key"},
+             parts_.clock.Now() + kKeyCreationTimeout);
+  if (!added.ok()) Log(LogLevel::kWarn, "token_key_missing", {{"reason", Message(added)}});
 }
 
 }  // namespace holdfast::node

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/suppression/mass_failure.h"
+#include "node/replication/control/features.h"
 #include "node/replication/tables/table_batch.h"
 #include "node/replication/tables/table_reader.h"
 #include "node/replication/tables/table_rows.h"
@@ -75,7 +76,7 @@ std::string EncodeSuppression(const Suppression& row, uint32_t level) {
   if (row.until != absl::InfiniteFuture()) stored.set_until_us(absl::ToUnixMicros(row.until));
   if (row.removed) stored.set_removed_us(absl::ToUnixMicros(*row.removed));
   stored.set_forgotten(row.forgotten);
-  if (level >= kOptOutLevel) {
+  if (level >= LevelOf(Feature::kOptOuts)) {
     stored.set_only_stream(row.only_stream);
     stored.set_bounced(row.bounced);
     stored.set_automatic(row.automatic);
@@ -264,8 +265,8 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
   }
   HOLDFAST_ASSIGN_OR_RETURN(const Suppression old, DecodeSuppression(key, *slot->planned));
   if (old.removed && *old.removed >= row.since && !overrides_removal) return Added::kRemovedLater;
-  const bool replaces =
-      old.removed || row.until > old.until || (level_ >= kOptOutLevel && WouldHideOptOut(old, row));
+  const bool replaces = old.removed || row.until > old.until ||
+                        (level_ >= LevelOf(Feature::kOptOuts) && WouldHideOptOut(old, row));
   Suppression merged = replaces ? row : old;
   merged.address = old.address.empty() ? row.address : old.address;
   merged.forgotten = old.forgotten || row.forgotten;
@@ -297,11 +298,11 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
     case command::PendingSuppression::UNKNOWN_RECIPIENT:
       row.reason = SuppressionReason::kUnknownRecipient;
       row.stream.clear();
-      if (level_ >= kOptOutLevel) PutRefusal(pending, refusals_);
+      if (level_ >= LevelOf(Feature::kOptOuts)) PutRefusal(pending, refusals_);
       break;
     case command::PendingSuppression::COMPLAINT:
       row.reason = SuppressionReason::kComplaint;
-      if (level_ >= kOptOutLevel) {
+      if (level_ >= LevelOf(Feature::kOptOuts)) {
         const MailOrigin transactional{row.owner, row.stream, row.mailing, /*bulk=*/false};
         HOLDFAST_ASSIGN_OR_RETURN(const auto origin, FindOrigin(tables_, transactional.Id()));
         if (origin) row.stream = kAllBulkStreams;

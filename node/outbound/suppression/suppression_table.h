@@ -28,6 +28,7 @@
 
 #include "base/status.h"
 #include "node/outbound/suppression/token.h"
+#include "node/replication/control/features.h"
 #include "node/replication/tables/table_batch.h"
 
 namespace holdfast::command {
@@ -45,8 +46,6 @@ inline constexpr std::string_view kFullMailboxTable = "full-mailboxes";
 inline constexpr std::string_view kEverybody = "*";
 // As the stream: all mail in streams of kind BULK.
 inline constexpr std::string_view kAllBulkStreams = "*bulk";
-// From this feature level on, opt-outs cover all bulk streams, and mass failures are detected.
-inline constexpr uint32_t kOptOutLevel = 4;
 inline constexpr size_t kSuppressionNoteBytesMax = 200;
 // After so many mailings in a row have bounced with a full mailbox, it is suppressed for so long.
 inline constexpr size_t kFullMailboxMailings = 5;
@@ -78,7 +77,7 @@ struct Suppression {
   std::optional<absl::Time> removed;  // Set if it was removed.
   bool forgotten = false;  // Address and note are erased, and events do not restore them.
 
-  // These are stored from kOptOutLevel on.
+  // These are stored from Feature::kOptOuts on.
   bool only_stream = false;  // An opt-out that was explicitly limited to `stream`.
   bool bounced = false;      // This opt-out also stands for a hard bounce or a manual row.
   bool automatic = false;    // Only events have asked for this row, and no person.
@@ -95,7 +94,7 @@ struct Suppression {
 };
 
 struct SuppressionRules {
-  bool wide_opt_outs = false;              // The cluster is at kOptOutLevel.
+  bool wide_opt_outs = false;              // The cluster is at Feature::kOptOuts.
   bool ignores_opt_outs = false;           // As in the message's envelope.
   const PolicySettings* policy = nullptr;  // Null: every stream is taken to exist.
 };
@@ -149,7 +148,8 @@ class SuppressionPlan {
   enum class Added { kNew, kExisted, kRemovedLater };
 
   // `tables` outlives it. The rows are written for the cluster's feature level `level`.
-  SuppressionPlan(const TableReader& tables, absl::Time now, uint32_t level = kOptOutLevel - 1)
+  SuppressionPlan(const TableReader& tables, absl::Time now,
+                  uint32_t level = LevelOf(Feature::kOptOuts) - 1)
       : tables_(tables), now_(now), level_(level) {}
 
   // An active row keeps its reason and time, unless it would expire earlier than `row`, or would

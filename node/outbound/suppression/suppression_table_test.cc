@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "node/replication/control/features.h"
 #include "node/replication/tables/fake_tables.h"
 #include "proto/command.pb.h"
 
@@ -51,7 +52,7 @@ class SuppressionTableTest : public testing::Test {
   }
 
   FakeTables tables_;
-  uint32_t level_ = kOptOutLevel;
+  uint32_t level_ = LevelOf(Feature::kOptOuts);
 };
 
 TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {

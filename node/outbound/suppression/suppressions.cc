@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/awaited.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/outbound/suppression/token_keys.h"
@@ -104,11 +105,9 @@ absl::Status CheckSuppression(const Suppression& row) {
 }
 
 absl::Status Suppressions::AwaitCurrent() {
-  const auto answer = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> current = answer->get_future();
-  // The store answers within its own time limit.
-  parts_.tables.ReadCurrent([answer](const absl::Status& status) { answer->set_value(status); });
-  return current.get();
+  const Awaited<absl::Status> current;
+  parts_.tables.ReadCurrent(current.Callback());
+  return current.Wait();
 }
 
 absl::Status Suppressions::Change(const std::function<absl::Status(SuppressionPlan&)>& plan,
@@ -139,7 +138,7 @@ absl::StatusOr<Suppressions::Counts> Suppressions::AddPart(RowSpan rows, const A
       row.since = is_undated ? now : std::min(row.since, now);
       row.owned = now;
       if (is_undated && row.is_opt_out() && row.stream.empty() &&
-          parts_.level.Speaks(kOptOutLevel)) {
+          parts_.level.Has(Feature::kOptOuts)) {
         row.stream = kAllBulkStreams;
       }
       HOLDFAST_ASSIGN_OR_RETURN(const SuppressionPlan::Added added, changes.Add(row, is_undated));
@@ -163,7 +162,8 @@ absl::StatusOr<Suppressions::Counts> Suppressions::Add(std::span<const Suppressi
   std::vector<const Suppression*> sorted;
   for (const Suppression& row : rows) {
     HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
-    if (row.stream == kAllBulkStreams) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kOptOutLevel));
+    if (row.stream == kAllBulkStreams)
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kOptOuts));
     sorted.push_back(&row);
   }
   // Duplicates come into the same part, and the store reads and writes neighbouring keys.

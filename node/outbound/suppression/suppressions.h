@@ -72,7 +72,7 @@ class Suppressions {
   explicit Suppressions(Parts parts) : parts_(std::move(parts)) {}
 
   // A row whose `since` is unset gets the current time, and overrides an earlier removal. From
-  // kOptOutLevel on, such an opt-out without a stream is stored for kAllBulkStreams.
+  // Feature::kOptOuts on, such an opt-out without a stream is stored for kAllBulkStreams.
   absl::StatusOr<Counts> Add(std::span<const Suppression> rows, const Audit& audit,
                              absl::Time deadline);
   // Removes the active rows of one address that match, and returns how many there were. With

@@ -36,9 +36,6 @@ inline constexpr size_t kReturnPathTokenSize = 64;
 // Bounces are accepted for at least this long after the attempt. Other tokens never expire.
 inline constexpr absl::Duration kReturnPathLifetime = absl::Hours(30 * 24);
 
-// From this feature level on, a link has Token::sender.
-inline constexpr uint32_t kSenderInLinkLevel = 4;
-
 // The address with ASCII letters in lower case, without quotes, and with its domain in A-labels.
 std::string CanonicalAddress(std::string_view address);
 // The part of that after the last "@"; empty if there is none.

@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "node/replication/control/control_rows.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/control/features.h"
 #include "node/replication/control/kept_policies.h"
 #include "node/replication/control/restored_policy.h"
 #include "proto/command.pb.h"
@@ -31,8 +32,6 @@ constexpr std::string_view kAuditLastKey = "audit/last";
 constexpr std::string_view kAuditPrefix = "audit/line/";
 // Of lines that may be told again: then the time, who and what. The value is the line's number.
 constexpr std::string_view kAuditToldPrefix = "audit/told/";
-// From this feature level on lines are told again, and cut.
-constexpr uint32_t kAuditLevel = 2;
 
 constexpr uint32_t kCommandFormat = 1;
 
@@ -363,8 +362,9 @@ ControlResult ControlState::ApplySetPolicy(const command::SetPolicy& set, int64_
     return {ControlVerdict::kTooLarge, current};
   }
   const uint64_t version = current + 1;
-  const std::string_view actor =
-      FeatureLevel() >= kAuditLevel ? SaidActor(set.actor()) : std::string_view(set.actor());
+  const std::string_view actor = FeatureLevel() >= LevelOf(Feature::kAuditNotes)
+                                     ? SaidActor(set.actor())
+                                     : std::string_view(set.actor());
   tables_.Put(NumberedKey(kVersionPrefix, version),
               VersionRow({version, std::string(actor), set.comment(), set.stamped_us(),
                           set.policy_text()}));
@@ -383,7 +383,7 @@ ControlResult ControlState::ApplySetPolicy(const command::SetPolicy& set, int64_
 }
 
 void ControlState::TellAudit(const command::Audit& audit, int64_t index) {
-  if (FeatureLevel() < kAuditLevel) return AppendAudit(audit, index);
+  if (FeatureLevel() < LevelOf(Feature::kAuditNotes)) return AppendAudit(audit, index);
   AuditRow row = RowOf(audit, index);
   const std::string key = ToldKey(row.stamped_us, row.actor, row.verb);
   const std::optional<std::string> told = tables_.Get(key);
@@ -410,7 +410,7 @@ void ControlState::AppendAudit(const command::Audit& audit, int64_t index) {
     const std::string oldest = NumberedKey(kAuditPrefix, row.number - options_.audit_lines_max);
     if (const std::optional<std::string> gone = tables_.Get(oldest)) {
       const AuditRow one = ReadAuditRow(*gone);
-      if (FeatureLevel() >= kAuditLevel) {
+      if (FeatureLevel() >= LevelOf(Feature::kAuditNotes)) {
         tables_.Delete(ToldKey(one.stamped_us, one.actor, one.verb));
       }
       tables_.Delete(oldest);
@@ -420,7 +420,7 @@ void ControlState::AppendAudit(const command::Audit& audit, int64_t index) {
 }
 
 AuditRow ControlState::RowOf(const command::Audit& audit, int64_t index) const {
-  const bool cut = FeatureLevel() >= kAuditLevel;
+  const bool cut = FeatureLevel() >= LevelOf(Feature::kAuditNotes);
   const auto text = [cut](const std::string& whole) {
     return cut ? std::string(CutUtf8(whole, kAuditTextBytesMax)) : whole;
   };

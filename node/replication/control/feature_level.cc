@@ -19,7 +19,7 @@ absl::Status FeatureLevel::CheckOrEnd(uint32_t level, std::string_view what) con
 }
 
 absl::Status FeatureLevel::Needs(uint32_t level) const {
-  if (Speaks(level)) return absl::OkStatus();
+  if (agreed() >= level) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
                     "needs feature level {}: holdfast cluster raise-level{}", level,
                     level > build_.released_max ? " --unreleased" : "");

@@ -7,10 +7,11 @@
 //
 // Whoever builds something that an older build would not read asks one question before using it:
 //
-//   a message to peers, a command of the control group     level.Speaks(2)
+//   a message to peers, a command of the control group     level.Has(Feature::kRecords)
 //   a command or row of a queue group, a change in apply   queue::ReadStateVersion(rows) >= 2, of
 //                                                          that group; apply reads nothing else
-//   a verb of an operator                                  HOLDFAST_RETURN_IF_ERROR(level.Needs(2))
+//   a verb of an operator                                  `since_level` of its method, or
+//                                                          level.Needs(Feature::kRecords)
 //   a field of the policy                                  nothing: `since_level` in
 //                                                          proto/config.proto, and no policy that
 //                                                          is in force has it before
@@ -28,6 +29,7 @@
 
 #include "base/status.h"
 #include "base/strong_id.h"
+#include "node/replication/control/features.h"
 
 namespace holdfast::node {
 
@@ -58,9 +60,9 @@ class FeatureLevel {
   const LevelRange& build() const { return build_; }
   // As far as this node has applied the control group.
   uint32_t agreed() const { return agreed_.load(std::memory_order_acquire); }
-  // What that level brings may be used.
-  bool Speaks(uint32_t level) const { return agreed() >= level; }
-  // kFailedPrecondition, with what to do about it: it may not.
+  bool Has(Feature feature) const { return agreed() >= LevelOf(feature); }
+  // kFailedPrecondition, with what to do about it: the cluster is below that level.
+  absl::Status Needs(Feature feature) const { return Needs(LevelOf(feature)); }
   absl::Status Needs(uint32_t level) const;
   void Agree(uint32_t level) { agreed_.store(level, std::memory_order_release); }
 

@@ -32,8 +32,6 @@ inline constexpr std::string_view kPauseKind = "pause";
 inline constexpr size_t kPausesMax = 1000;
 // The actor of automatic pauses.
 inline constexpr std::string_view kPausedByNode = "holdfastd";
-// The feature level of PauseTest, and of the last three members of PausedMail.
-inline constexpr uint32_t kTestedPausesLevel = 4;
 // For this long after a successful trial, the same refusal restores a pause.
 inline constexpr absl::Duration kPauseProbation = absl::Minutes(10);
 // Special values of PausedMail::stream.

@@ -21,7 +21,7 @@ class FakeGroups : public Groups {
     raft::Proposal proposal;
     raft::ProposeCallback done;
     absl::Duration until;
-    bool here = false;  // Proposed by ProposeHere().
+    bool here = false;  // Proposed by ProposeEncodedHere().
   };
   struct AskedRead {
     GroupId group;
@@ -29,11 +29,12 @@ class FakeGroups : public Groups {
     raft::PointCallback confirmed;
   };
 
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
-                    raft::ProposeCallback done) override {
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
+                      raft::ProposeCallback done) override {
     proposals.push_back({group, std::move(proposal), std::move(done), until, false});
   }
-  void ProposeHere(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) override {
+  void ProposeEncodedHere(GroupId group, raft::Proposal proposal,
+                          raft::ProposeCallback done) override {
     proposals.push_back(
         {group, std::move(proposal), std::move(done), absl::InfiniteDuration(), true});
   }

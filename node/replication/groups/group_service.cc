@@ -42,10 +42,11 @@ void ServeGroups(Groups& groups, const ProposalGuard& guard, PeerGate& gate) {
                raft::ProposeResult refusal;
                refusal.status = CheckProposer(groups, guard, peer, request.propose());
                if (!refusal.status.ok()) return reply(ProposedAnswer(refusal));
-               groups.ProposeHere(group, TakeProposal(*request.mutable_propose()),
-                                  [reply = std::move(reply)](const raft::ProposeResult& result) {
-                                    reply(ProposedAnswer(result));
-                                  });
+               groups.ProposeEncodedHere(
+                   group, TakeProposal(*request.mutable_propose()),
+                   [reply = std::move(reply)](const raft::ProposeResult& result) {
+                     reply(ProposedAnswer(result));
+                   });
              });
   gate.Serve(peer_call::Request::kReadPoint,
              [&groups](NodeId, peer_call::Request request, auto reply) {

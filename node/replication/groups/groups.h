@@ -10,6 +10,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -17,7 +18,15 @@
 #include "raft/host/group_host.h"
 #include "raft/storage/store.h"
 
+namespace holdfast::command {
+class Command;
+}
+
 namespace holdfast::node {
+
+// The bodies of a proposal. An empty `content` is no body.
+std::vector<raft::Body> BodiesOf(std::string content);
+std::vector<raft::Body> BodiesOf(std::vector<std::string> contents);
 
 // The leader of a group, as far as this node knows.
 struct KnownLeader {
@@ -29,15 +38,20 @@ class Groups {
  public:
   virtual ~Groups() = default;
 
-  // Proposes to the group's leader, in one hop at most. `done` is called exactly once.
-  void Propose(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) {
-    ProposeUntil(group, std::move(proposal), absl::InfiniteDuration(), std::move(done));
-  }
-  // The same with a deadline, by Clock::SinceBoot().
-  virtual void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
-                            raft::ProposeCallback done) = 0;
+  // Proposes to the group's leader, in one hop at most. `done` is called exactly once; with
+  // kInvalidArgument if queue::EncodeCommand() refuses the command. `until` is a deadline, by
+  // Clock::SinceBoot(). To block, use ProposeAndWait().
+  void Propose(GroupId group, command::Command command, std::vector<raft::Body> bodies,
+               raft::ProposeCallback done, absl::Duration until = absl::InfiniteDuration());
   // Proposes only if this node leads the group.
-  virtual void ProposeHere(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) = 0;
+  void ProposeHere(GroupId group, command::Command command, std::vector<raft::Body> bodies,
+                   raft::ProposeCallback done);
+
+  // What these two call after encoding. Only the forwarding between nodes uses them directly.
+  virtual void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
+                              raft::ProposeCallback done) = 0;
+  virtual void ProposeEncodedHere(GroupId group, raft::Proposal proposal,
+                                  raft::ProposeCallback done) = 0;
 
   // GroupHost::Read(), of a group that is led here.
   virtual void Read(GroupId group, raft::ReadCallback done,

@@ -6,8 +6,6 @@
 #include <thread>
 #include <utility>
 
-#include "node/replication/groups/waiter.h"
-
 namespace holdfast::node {
 namespace {
 
@@ -17,13 +15,19 @@ constexpr std::chrono::milliseconds kLookInterval(2);
 }  // namespace
 
 raft::ProposeResult ProposeAndWait(Groups& groups, const Clock& clock, GroupId group,
-                                   raft::Proposal proposal, absl::Time deadline) {
-  auto waiter = std::make_shared<Waiter>(1);
-  groups.Propose(group, std::move(proposal),
-                 [waiter](const raft::ProposeResult& result) { waiter->Set(0, result); });
-  const raft::ProposeResult result = waiter->Wait(deadline - clock.Now()).front();
+                                   command::Command command, std::vector<raft::Body> bodies,
+                                   absl::Time deadline) {
+  const Awaited<raft::ProposeResult> proposed;
+  groups.Propose(group, std::move(command), std::move(bodies), proposed.Callback());
+  raft::ProposeResult result = ResultWithin(proposed, deadline - clock.Now());
   WaitApplied(groups, clock, group, result.index, deadline);
   return result;
+}
+
+raft::ProposeResult ResultWithin(const Awaited<raft::ProposeResult>& proposed,
+                                 absl::Duration timeout) {
+  return proposed.Wait(timeout).value_or(
+      raft::ProposeResult{absl::DeadlineExceededError("no answer before the call's deadline")});
 }
 
 void WaitApplied(const Groups& groups, const Clock& clock, GroupId group, raft::LogIndex index,

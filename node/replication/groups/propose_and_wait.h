@@ -6,13 +6,21 @@
 
 #include <absl/time/time.h>
 
+#include "base/awaited.h"
 #include "base/clock.h"
 #include "node/replication/groups/groups.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 
+// Includes WaitApplied().
 raft::ProposeResult ProposeAndWait(Groups& groups, const Clock& clock, GroupId group,
-                                   raft::Proposal proposal, absl::Time deadline);
+                                   command::Command command, std::vector<raft::Body> bodies,
+                                   absl::Time deadline);
+
+// The result of a proposal, or the status that says that its outcome is unknown.
+raft::ProposeResult ResultWithin(const Awaited<raft::ProposeResult>& proposed,
+                                 absl::Duration timeout);
 
 // Waits briefly until this node has applied `index`, so that the caller's next read sees the change
 // even if another node leads the group.

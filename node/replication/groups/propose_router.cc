@@ -104,7 +104,7 @@ void ProposeRouter::Try(const std::shared_ptr<Shared>& shared, std::shared_ptr<O
   offer->out = true;
   if (leader.here) {
     raft::Proposal copy = offer->proposal;
-    parts.groups.ProposeHere(
+    parts.groups.ProposeEncodedHere(
         offer->group, std::move(copy),
         [shared, offer](const raft::ProposeResult& result) { Answer(shared, offer, result); });
     return;

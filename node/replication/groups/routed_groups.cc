@@ -7,12 +7,13 @@ namespace holdfast::node {
 RoutedGroups::RoutedGroups(const Parts& parts, const ProposeRouterOptions& options)
     : parts_(parts), router_({*this, parts.peers, parts.clock, parts.self, parts.guard}, options) {}
 
-void RoutedGroups::ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
-                                raft::ProposeCallback done) {
+void RoutedGroups::ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
+                                  raft::ProposeCallback done) {
   if (!ended_) router_.Propose(group, std::move(proposal), std::move(done), until);
 }
 
-void RoutedGroups::ProposeHere(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) {
+void RoutedGroups::ProposeEncodedHere(GroupId group, raft::Proposal proposal,
+                                      raft::ProposeCallback done) {
   if (!ended_) parts_.host.Propose(group, std::move(proposal), std::move(done));
 }
 

@@ -2,7 +2,7 @@
 // RoutedGroups implements Groups for a running node. It reads the local replicas and forwards
 // proposals to their leaders (ProposeRouter).
 //
-// Threads:  thread-safe; Tick() from the node's ticker.
+// Threads:  thread-safe; Tick() in the timers context.
 // Lifetime: everything in Parts outlives End(). Callbacks of calls may come after Stop().
 #pragma once
 
@@ -33,9 +33,10 @@ class RoutedGroups final : public Groups {
 
   RoutedGroups(const Parts& parts, const ProposeRouterOptions& options);
 
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration until,
-                    raft::ProposeCallback done) override;
-  void ProposeHere(GroupId group, raft::Proposal proposal, raft::ProposeCallback done) override;
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
+                      raft::ProposeCallback done) override;
+  void ProposeEncodedHere(GroupId group, raft::Proposal proposal,
+                          raft::ProposeCallback done) override;
   void Read(GroupId group, raft::ReadCallback done, raft::PointCallback confirmed) override;
   void LeaveTerm(GroupId group, raft::LeaveCallback done) override;
   absl::StatusOr<std::vector<raft::Entry>> Entries(GroupId group, raft::LogIndex low,

@@ -233,7 +233,7 @@ void PeerGate::OnUnreachable(NodeId peer) {
 void PeerGate::OnClosed(NodeId peer) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
   // Older builds, once elected, do not wait for the previous leader's lease to end.
-  if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.Speaks(4));
+  if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.Has(Feature::kEarlyElections));
   // Our own streams to it are gone too, or soon will be: only the next write tells.
   if (listener() != nullptr) listener()->OnUnreachable(peer);
 }

@@ -6,11 +6,11 @@
 //   room.Start();                          // listens, connects
 //   first = room.Form(give_up);            // only with an empty directory
 //   room.gate().Serve(...); room.Open(host, make_beat);
-//   room.Tick();                           // from the node's ticker
+//   room.Tick();                           // in the timers context
 //   room.Stop();                           // after the host's Stop()
 //
-// Threads:  Start(), Form(), Open() and Stop() from one thread, Tick() and SetNodes() from the
-//           ticker. The rest is thread-safe.
+// Threads:  Start(), Form(), Open() and Stop() from one thread, Tick() and SetNodes() in the
+//           timers context. The rest is thread-safe.
 // Lifetime: settings, level and clock outlive it; the host outlives Stop().
 #pragma once
 

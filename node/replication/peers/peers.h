@@ -1,14 +1,19 @@
 // node/replication/peers/peers.h
 // Peers is what the parts of a node see of the other nodes: PeerRoom, what a simulation has, or a
 // test's FakePeers.
-// Threads: thread-safe, but for Tick() and SetNodes(), which are the ticker's.
+// Threads: thread-safe, but for Tick() and SetNodes(), which belong to the timers context.
 #pragma once
 
 #include <absl/time/time.h>
 
+#include <chrono>
+#include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
+#include "base/awaited.h"
+#include "base/clock.h"
 #include "base/strong_id.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/replication/peers/peer_calls.h"
@@ -22,6 +27,21 @@ struct PeerChange {
   std::string address;  // "host:port"; empty: as the node file says.
 };
 
+// The answers to Peers::CallAll(), which arrive while the caller does other work.
+class NodeCalls {
+ public:
+  // Call once. Has an entry for each node. kDeadlineExceeded: there was no answer within the
+  // timeout, or before `give_up` returned true.
+  std::map<NodeId, absl::StatusOr<peer_call::Answer>> Wait(
+      const std::function<bool()>& give_up = nullptr) const;
+
+ private:
+  friend class Peers;
+
+  std::map<NodeId, Awaited<absl::StatusOr<peer_call::Answer>>> answers_;
+  std::chrono::steady_clock::time_point until_;
+};
+
 class Peers {
  public:
   virtual ~Peers() = default;
@@ -31,6 +51,13 @@ class Peers {
   // Asks one of them; see CallPeer(). Alone: kUnavailable.
   virtual void Call(NodeId to, peer_call::Request request, absl::Duration timeout,
                     PeerAnswer done) = 0;
+  // Sends `request` to all of `nodes` at once. For `self`, if it is among them, calls `answer_here`
+  // instead. A node without a status heartbeat in the last kSilentAfter is not waited for: it gets
+  // no request, and its answer is kUnavailable.
+  static constexpr absl::Duration kSilentAfter = absl::Seconds(5);
+  NodeCalls CallAll(const std::vector<NodeId>& nodes, const peer_call::Request& request,
+                    absl::Duration timeout, const Clock& clock, NodeId self,
+                    const std::function<void(PeerAnswer)>& answer_here);
   // Tells them how this node is, when it is time.
   virtual void Tick() = 0;
   // They are told with the next tick: something can't wait.

@@ -18,8 +18,8 @@ class ApplyingGroups final : public FakeGroups {
  public:
   explicit ApplyingGroups(RecordHolder& records) : records_(records) {}
 
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration,
-                    raft::ProposeCallback done) override {
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration,
+                      raft::ProposeCallback done) override {
     EXPECT_EQ(group, kControlGroup);
     command::Command command;
     EXPECT_TRUE(command.ParseFromString(proposal.command));

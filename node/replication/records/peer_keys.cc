@@ -1,5 +1,7 @@
 #include "node/replication/records/peer_keys.h"
 
+#include "node/replication/control/features.h"
+
 #include <absl/time/clock.h>
 #include <fmt/ranges.h>
 
@@ -9,7 +11,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kKeyReportsLevel = 4;
 constexpr absl::Duration kKeyReportAgeMax = absl::Seconds(5);
 // Three heartbeats.
 constexpr int kKeyChecksMax = 30;
@@ -56,7 +57,7 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
       const std::optional<HeardBeat> heard = silent == SilentPeers::kIgnore
                                                  ? RecentHeartbeat(peers, peer, clock)
                                                  : peers.beats().Of(peer);
-      return heard ? heard->beat.feature_level_max() < kKeyReportsLevel
+      return heard ? heard->beat.feature_level_max() < LevelOf(Feature::kKeyReports)
                    : silent == SilentPeers::kIgnore;
     });
     absl::Status status = CheckPeersHaveKey(asked, peers.beats(), key_id);
@@ -68,7 +69,7 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
 bool NoPeerHasKey(const Peers& peers, const std::string& key_id, const Clock& clock) {
   return std::ranges::all_of(peers.peers(), [&](NodeId peer) {
     const std::optional<HeardBeat> heard = RecentHeartbeat(peers, peer, clock);
-    return heard && heard->beat.feature_level_max() >= kKeyReportsLevel &&
+    return heard && heard->beat.feature_level_max() >= LevelOf(Feature::kKeyReports) &&
            !ListsKey(heard->beat, key_id);
   });
 }

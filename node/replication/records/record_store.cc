@@ -11,7 +11,6 @@
 #include "node/replication/records/peer_keys.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -67,7 +66,7 @@ absl::Status RecordStore::CheckNewKey(const RecordEdit& edit, std::string_view s
 
 absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const ChangeNote& note,
                                  absl::Time deadline) {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(kRecordsLevel));
+  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRecords));
   HOLDFAST_RETURN_IF_ERROR(parts_.may_stamp());
   const std::shared_ptr<const RecordSnapshot> before = Current();
   const size_t records = before->All().size();
@@ -116,8 +115,7 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
   if (set.ByteSizeLong() > kChangeBytesMax) {
     return absl::InvalidArgumentError("the change is too large: split it into several");
   }
-  HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
-  return ProposeAndWait(parts_.groups, parts_.clock, kControlGroup, {std::move(bytes), {}},
+  return ProposeAndWait(parts_.groups, parts_.clock, kControlGroup, std::move(command), {},
                         deadline)
       .status;
 }

@@ -34,7 +34,6 @@
 
 namespace holdfast::node {
 
-inline constexpr uint32_t kRecordsLevel = 2;
 inline constexpr std::string_view kSecretKind = "secret";
 inline constexpr size_t kSecretBytesMax = 64 << 10;
 inline constexpr size_t kChangeBytesMax = 1 << 20;

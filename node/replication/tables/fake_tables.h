@@ -16,6 +16,7 @@
 #include "base/context.h"
 #include "node/replication/control/control_tables.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/control/features.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 #include "node/replication/tables/table_store.h"
@@ -33,18 +34,18 @@ class FakeTables : public FakeGroups {
                .self = NodeId{1},
                .reads = &inline_reads},
               options) {
-    level.Agree(kTablesLevel);
+    level.Agree(LevelOf(Feature::kTables));
     leader = {NodeId{1}, true};
     statuses[kControlGroup].leader = NodeId{1};
     statuses[kControlGroup].leading = true;
   }
 
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
-                    raft::ProposeCallback done) override {
-    ProposeHere(group, std::move(proposal), std::move(done));
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration /*until*/,
+                      raft::ProposeCallback done) override {
+    ProposeEncodedHere(group, std::move(proposal), std::move(done));
   }
-  void ProposeHere(GroupId /*group*/, raft::Proposal proposal,
-                   raft::ProposeCallback done) override {
+  void ProposeEncodedHere(GroupId /*group*/, raft::Proposal proposal,
+                          raft::ProposeCallback done) override {
     if (!refusal.ok()) return done({refusal});
     command::Command command;
     HOLDFAST_CHECK(command.ParseFromString(proposal.command) && command.has_change_tables());

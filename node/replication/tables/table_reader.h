@@ -8,7 +8,7 @@
 //
 // Each call sees one moment of a list: never a part of a load, and never a mix of two loads.
 //
-// Threads:  thread-safe. Calls may read the disk, so io threads and the ticker use
+// Threads:  thread-safe. Calls may read the disk, so io threads and the timers context use
 //           TableStore::Read().
 // Lifetime: the store outlives it.
 // Errors:   kDataLoss: a damaged row. Absence is no error.

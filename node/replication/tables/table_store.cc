@@ -7,17 +7,16 @@
 #include <thread>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/mutex.h"
 #include "base/random.h"
 #include "node/replication/groups/propose_and_wait.h"
-#include "node/replication/groups/waiter.h"
 #include "node/replication/tables/control_freshness.h"
 #include "node/replication/tables/list_head_cache.h"
 #include "node/replication/tables/table_rows.h"
 #include "node/replication/tables/table_state.h"
 #include "node/replication/tables/table_sweeper.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -44,9 +43,9 @@ struct TableStore::Impl {
         sweeper(std::make_shared<TableSweeper>(options.load_idle_max)),
         request_ids(parts.seed) {}
 
-  absl::StatusOr<raft::Proposal> Encode(command::ChangeTables change,
-                                        const std::optional<TableAudit>& audit) const {
-    HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(kTablesLevel));
+  absl::StatusOr<command::Command> CommandOf(command::ChangeTables change,
+                                             const std::optional<TableAudit>& audit) const {
+    HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(Feature::kTables));
     if (change.step() == command::ChangeTables::STAGE) HOLDFAST_RETURN_IF_ERROR(parts.may_grow());
     if (audit) {
       HOLDFAST_RETURN_IF_ERROR(parts.may_stamp());
@@ -59,8 +58,7 @@ struct TableStore::Impl {
     }
     command::Command command;
     *command.mutable_change_tables() = std::move(change);
-    HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, queue::EncodeCommand(std::move(command)));
-    return raft::Proposal{std::move(bytes), {}};
+    return command;
   }
 
   // Null after Stop().
@@ -143,9 +141,9 @@ bool TableStore::leads() const { return impl_->parts.groups.LeadershipOf(kContro
 
 void TableStore::Propose(command::ChangeTables change, const std::optional<TableAudit>& audit,
                          raft::ProposeCallback done) {
-  absl::StatusOr<raft::Proposal> proposal = impl_->Encode(std::move(change), audit);
-  if (!proposal.ok()) return done({proposal.status()});
-  impl_->parts.groups.Propose(kControlGroup, *std::move(proposal), std::move(done));
+  absl::StatusOr<command::Command> command = impl_->CommandOf(std::move(change), audit);
+  if (!command.ok()) return done({command.status()});
+  impl_->parts.groups.Propose(kControlGroup, *std::move(command), {}, std::move(done));
 }
 
 raft::ProposeResult TableStore::ProposeWithRetries(command::ChangeTables change,
@@ -155,16 +153,14 @@ raft::ProposeResult TableStore::ProposeWithRetries(command::ChangeTables change,
   change.set_request_id(impl_->NewRequestId());
   // Nobody reads staged rows, and a follower may learn of a commit only with the next heartbeat.
   const bool is_visible = change.step() != command::ChangeTables::STAGE;
-  const absl::StatusOr<raft::Proposal> proposal = impl_->Encode(std::move(change), audit);
-  if (!proposal.ok()) return {proposal.status()};
+  const absl::StatusOr<command::Command> command = impl_->CommandOf(std::move(change), audit);
+  if (!command.ok()) return {command.status()};
   const absl::Duration until = parts.clock.SinceBoot() + patience;
   absl::Status unknown;
   while (true) {
-    const auto waiter = std::make_shared<Waiter>(1);
-    parts.groups.ProposeUntil(
-        kControlGroup, *proposal, until,
-        [waiter](const raft::ProposeResult& result) { waiter->Set(0, result); });
-    raft::ProposeResult result = waiter->Wait(until - parts.clock.SinceBoot()).front();
+    const Awaited<raft::ProposeResult> proposed;
+    parts.groups.Propose(kControlGroup, *command, {}, proposed.Callback(), until);
+    raft::ProposeResult result = ResultWithin(proposed, until - parts.clock.SinceBoot());
     if (!IsWorthRetrying(result)) {
       if (is_visible) {
         WaitApplied(parts.groups, parts.clock, kControlGroup, result.index, absl::InfiniteFuture());
@@ -185,11 +181,11 @@ void TableStore::Tick() {
   if (!leads()) return;
   std::optional<command::ChangeTables> change = impl.sweeper->Next(impl.parts.clock.SinceBoot());
   if (!change) return;
-  absl::StatusOr<raft::Proposal> proposal = impl.Encode(*std::move(change), std::nullopt);
-  if (!proposal.ok()) return impl.sweeper->OnAnswered();
+  absl::StatusOr<command::Command> command = impl.CommandOf(*std::move(change), std::nullopt);
+  if (!command.ok()) return impl.sweeper->OnAnswered();
   // The result is not needed: the rows show what remains to be done.
   impl.parts.groups.ProposeHere(
-      kControlGroup, *std::move(proposal),
+      kControlGroup, *std::move(command), {},
       [sweeper = impl.sweeper](const raft::ProposeResult&) { sweeper->OnAnswered(); });
 }
 

@@ -12,7 +12,7 @@
 //
 // Threads:  thread-safe, except for the calls of the state machine at the end.
 // Lifetime: everything in Parts outlives Stop().
-// Errors:   of writes: kFailedPrecondition: the cluster is below feature level kTablesLevel.
+// Errors:   of writes: kFailedPrecondition: the cluster is below feature level Feature::kTables.
 //           kAborted: a condition failed. kInvalidArgument: see TableBatch. kUnavailable: nothing
 //           happened, try again. kDeadlineExceeded: the outcome is unknown.
 // Limits:   see Options.
@@ -40,8 +40,6 @@
 #include "node/replication/tables/table_watchers.h"
 
 namespace holdfast::node {
-
-inline constexpr uint32_t kTablesLevel = 3;
 
 class TableStore {
  public:
@@ -111,7 +109,7 @@ class TableStore {
                                          const std::optional<TableAudit>& audit,
                                          absl::Duration patience);
 
-  // Call from the node's ticker.
+  // Call in the timers context.
   void Tick();
   // Answers all waiting jobs, and refuses further ones.
   void Stop();

@@ -2,7 +2,7 @@
 // ActionAnnouncer keeps the metric of automatic actions. On the control group's leader it also
 // announces their beginnings and ends (announcements.h), from feature level 4 on. It first stores
 // what is to be announced and then proposes it, so a new leader neither loses nor repeats anything.
-// Threads:  Tick() from the ticker; the work is done in the apply context.
+// Threads:  two duties of the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
 // Limits:   an action that lasts less than kInterval may go unnoticed.
 #pragma once
@@ -10,7 +10,6 @@
 #include <absl/time/time.h>
 
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -29,27 +28,21 @@ class ActionAnnouncer {
 
   struct Parts : AutomaticActions::Parts {
     TableStore& tables;
-    Context& apply;
-    const FeatureLevel& level;
-    std::string hostname;
   };
-  ActionAnnouncer(const Parts& parts, MetricRegistry& registry);
+  explicit ActionAnnouncer(const Parts& parts);
 
-  void Tick();
   AutomaticActions& actions() { return actions_; }
 
  private:
-  void Step();
+  void Count();
+  void Announce(const DutyPass& pass);
   // Proposes the events and the mail of this version of the stored state.
-  void Publish(const record::Announcements& state, uint64_t version);
+  void Publish(const DutyPass& pass, const record::Announcements& state, uint64_t version);
 
   const Parts parts_;
   AutomaticActions actions_;
   std::map<std::string, Gauge*> gauges_;  // By kind.
-  absl::Duration next_step_;              // Clock::SinceBoot(); belongs to the ticker.
-  std::atomic<bool> step_waits_{false};
-  size_t proposals_ = 0;    // Unanswered.
-  uint64_t published_ = 0;  // Reset if one of its proposals fails.
+  std::atomic<uint64_t> published_{0};    // Reset if one of its proposals fails.
 };
 
 }  // namespace holdfast::node

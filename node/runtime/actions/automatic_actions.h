@@ -17,6 +17,7 @@
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "proto/record.pb.h"
 #include "queue/state/queue_types.h"
@@ -31,13 +32,8 @@ AutomaticAction ActionOfPause(const Pause& pause);
 
 class AutomaticActions {
  public:
-  struct Parts {
-    Groups& groups;
-    const PolicyHolder& policy;
-    const RecordHolder& records;
+  struct Parts : NodeEnv {
     const OutageStatus& outages;
-    const Clock& clock;
-    uint32_t queue_groups = 0;
   };
   explicit AutomaticActions(const Parts& parts) : parts_(parts), mailings_(parts.queue_groups) {}
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/common/program_file.h"
 #include "node/common/version.h"
@@ -12,7 +11,6 @@
 #include "node/runtime/cluster/level_choice.h"
 #include "node/runtime/cluster/replication_faults.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
@@ -41,7 +39,7 @@ void ClusterDuties::Tick() {
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
   }
   parts_.leaders.SetFallback(grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot()));
-  parts_.room.Tick();
+  parts_.peers.Tick();
   if (!std::exchange(ticked_, true) && parts_.health.store_only()) parts_.queues.SetPassive(true);
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
@@ -55,7 +53,7 @@ void ClusterDuties::Tick() {
   }
   next_balance_ = now + kBalanceInterval;
   LookAround(groups, now);
-  if (parts_.room.alone()) return;
+  if (parts_.peers.alone()) return;
   FollowNodes(groups);
   const LeaderFaults faults = FindFaults(groups, now);
   RequestRetries(groups, faults, now);
@@ -89,7 +87,7 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
   for (const NodeId node : unreachable) {
     if (unreachable_.contains(node)) continue;
     Log(LogLevel::kWarn, "link_broken", {{"peer", node.value()}});
-    parts_.room.BeatSoon();
+    parts_.peers.BeatSoon();
   }
   unreachable_ = unreachable;
   own_link_fault_ = !faults.unreachable.empty();
@@ -98,8 +96,8 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
 
 bool ClusterDuties::FollowReplication(const std::vector<raft::GroupStatus>& groups,
                                       absl::Duration now) {
-  const std::vector<NodeId> peers = parts_.room.peers();
-  const std::map<NodeId, HeardBeat> heard = parts_.room.beats().All();
+  const std::vector<NodeId> peers = parts_.peers.peers();
+  const std::map<NodeId, HeardBeat> heard = parts_.peers.beats().All();
   const CurrentBeats beats = BeatsSince(heard, peers, now - kBeatLifetime);
   const raft::ReplicationHealth own = parts_.host.Health();
   const ReplicationFaults faults = FindReplicationFaults(options_.self, peers, own, groups, beats);
@@ -113,7 +111,7 @@ bool ClusterDuties::FollowReplication(const std::vector<raft::GroupStatus>& grou
   parts_.health.SetCommitsStuck(own.stuck);
   if (faults.refusal != parts_.health.cannot_replicate()) {
     parts_.health.SetCannotReplicate(faults.refusal);
-    parts_.room.BeatSoon();
+    parts_.peers.BeatSoon();
     if (faults.refusal.empty()) {
       Log(LogLevel::kInfo, "can_replicate");
     } else {
@@ -128,8 +126,8 @@ bool ClusterDuties::FollowReplication(const std::vector<raft::GroupStatus>& grou
 std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupStatus>& groups,
                                                 absl::Duration now) {
   const std::map<NodeId, BrokenLink> before = std::exchange(
-      broken_links_, FindBrokenLinks(options_.self, parts_.room.peers(), parts_.room.beats().All(),
-                                     started_since_boot_, now));
+      broken_links_, FindBrokenLinks(options_.self, parts_.peers.peers(),
+                                     parts_.peers.beats().All(), started_since_boot_, now));
   std::set<NodeId> unreachable;
   for (const raft::GroupStatus& group : groups) {
     if (group.group != kControlGroup) continue;
@@ -142,7 +140,7 @@ std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupSta
 }
 
 bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
-  return std::ranges::any_of(parts_.room.peers(), [this, node](NodeId reporter) {
+  return std::ranges::any_of(parts_.peers.peers(), [this, node](NodeId reporter) {
     const std::optional<HeardBeat> heard = HeardLately(reporter);
     return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
   });
@@ -154,7 +152,7 @@ void ClusterDuties::RequestRetries(const std::vector<raft::GroupStatus>& groups,
   for (const GroupId group : failover_.NoteDeparted(groups, faults, now)) {
     placement_.OnMoved(group, now);
     parts_.queues.outbound().OnHandedOver(group);
-    parts_.room.BeatSoon();
+    parts_.peers.BeatSoon();
   }
 }
 
@@ -180,7 +178,7 @@ bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,
   for (const FailoverMove& move : moves) {
     parts_.queues.outbound().OnHandedOver(move.group);
     HandOver(move.group, move.target, move.reason);
-    parts_.room.BeatSoon();
+    parts_.peers.BeatSoon();
   }
   return !moves.empty();
 }
@@ -192,7 +190,7 @@ void ClusterDuties::FollowPolicy(const std::vector<raft::GroupStatus>& groups) {
   // Domains may have been added while this node was down. Their mail must not follow other routes.
   const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups))) &&
                      (parts_.policy.known() || options_.knows_hosted_domains());
-  parts_.policy.SetKnown(known);
+  parts_.policy_holder.SetKnown(known);
   parts_.health.SetPolicyPending(!known);
   if (begun && to_seed && !clock_off_) SeedPolicy();
 }
@@ -203,7 +201,7 @@ bool ClusterDuties::HasBegun() {
                       parts_.policy.Current()->version()};
   (void)nodes(&beginning.list_version);
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (!BeginsHigher(beginning, WhatMembersSpeak(parts_.room.nodes(), parts_.room.beats(),
+  if (!BeginsHigher(beginning, WhatMembersSpeak(parts_.peers.nodes(), parts_.peers.beats(),
                                                 options_.self, parts_.level.build(), now))) {
     begun_ = true;
     next_beginning_ = now;
@@ -227,28 +225,28 @@ bool ClusterDuties::HasBegun() {
 // The control group's leader knows, and says so in its beats; this node may not have heard of it
 // yet.
 bool ClusterDuties::HasNoPolicy(const std::vector<raft::GroupStatus>& groups) const {
-  for (const NodeId node : parts_.room.nodes()) {
-    const std::optional<HeardBeat> beat = parts_.room.beats().Of(node);
+  for (const NodeId node : parts_.peers.nodes()) {
+    const std::optional<HeardBeat> beat = parts_.peers.beats().Of(node);
     if (beat && beat->beat.policy_version() > 0) return false;
   }
   if (parts_.policy.known()) return true;
   for (const raft::GroupStatus& group : groups) {
     if (group.group != kControlGroup) continue;
     return group.leading ||
-           (group.leader != NodeId{} && parts_.room.beats().Of(group.leader).has_value());
+           (group.leader != NodeId{} && parts_.peers.beats().Of(group.leader).has_value());
   }
   return false;
 }
 
 std::optional<HeardBeat> ClusterDuties::HeardLately(NodeId node) const {
-  std::optional<HeardBeat> heard = parts_.room.beats().Of(node);
+  std::optional<HeardBeat> heard = parts_.peers.beats().Of(node);
   if (heard && parts_.clock.SinceBoot() - heard->heard >= kBeatLifetime) heard.reset();
   return heard;
 }
 
 void ClusterDuties::LookAround(const std::vector<raft::GroupStatus>& groups, absl::Duration now) {
   std::vector<NodeId> voters{options_.self};
-  bool sole_voter = parts_.room.alone();
+  bool sole_voter = parts_.peers.alone();
   for (const raft::GroupStatus& group : groups) {
     if (group.group != kControlGroup || group.voters.empty()) continue;
     sole_voter = group.voters == std::vector<NodeId>{options_.self};
@@ -301,7 +299,7 @@ void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration 
   }
   std::map<NodeId, PeerLoad> peers;
   std::vector<ToldMove> told;
-  for (const NodeId node : parts_.room.nodes()) {
+  for (const NodeId node : parts_.peers.nodes()) {
     if (node == options_.self) continue;
     const std::optional<HeardBeat> heard = HeardLately(node);
     if (!heard) continue;
@@ -363,7 +361,7 @@ void ClusterDuties::FollowNodes(const std::vector<raft::GroupStatus>& groups) {
     // A first node has no address but the node file's.
     if (out || !row.address.empty()) changes.push_back({row.node, out, row.address});
   }
-  parts_.room.SetNodes(changes);
+  parts_.peers.SetNodes(changes);
 }
 
 bool ClusterDuties::LeftQueueGroups(NodeId node,
@@ -373,7 +371,7 @@ bool ClusterDuties::LeftQueueGroups(NodeId node,
   for (const raft::GroupStatus& group : groups) {
     if (group.leading && !group.members.contains(node)) without.insert(group.group.value());
   }
-  for (const auto& [teller, heard] : parts_.room.beats().All()) {
+  for (const auto& [teller, heard] : parts_.peers.beats().All()) {
     if (parts_.clock.SinceBoot() - heard.heard >= kBeatLifetime) continue;
     for (const peer_call::LedGroup& group : heard.beat.groups()) {
       const auto& members = group.members();
@@ -398,9 +396,7 @@ void ClusterDuties::RecordReplaced(const raft::GroupStatus& control,
   remove.set_actor("cluster join");
   remove.set_reason("replaced");
   remove.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
-  parts_.groups.ProposeHere(kControlGroup, {*std::move(bytes), {}},
+  parts_.groups.ProposeHere(kControlGroup, std::move(command), {},
                             [this](const raft::ProposeResult&) { recording_.store(false); });
 }
 
@@ -445,7 +441,7 @@ void ClusterDuties::ChangeMembers(const std::vector<raft::GroupStatus>& groups) 
 
 bool ClusterDuties::IsStoreOnly(NodeId node) const {
   if (node == options_.self) return parts_.health.store_only();
-  const std::optional<HeardBeat> heard = parts_.room.beats().Of(node);
+  const std::optional<HeardBeat> heard = parts_.peers.beats().Of(node);
   return heard && heard->beat.store_only();
 }
 
@@ -596,11 +592,9 @@ void ClusterDuties::ProposeBeginning(command::Command command, std::string_view 
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_beginning_ || beginning_.exchange(true)) return;
   next_beginning_ = now + kBeginningInterval;
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << bytes.status();
   // To whoever leads: it may be a node that would not have asked.
   parts_.groups.Propose(
-      kControlGroup, {*std::move(bytes), {}},
+      kControlGroup, std::move(command), {},
       [this, event_if_refused](const raft::ProposeResult& result) {
         // Another node was first, or nobody leads yet.
         const bool usual = result.status.ok() || absl::IsAborted(result.status) ||
@@ -635,7 +629,7 @@ void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
   fitness->set_stall_backoff(replication.backing_off);
   fitness->set_store_damaged(parts_.health.file_damaged());
   if (fitness->cannot_replicate() || replication.backing_off) fitness->set_recovering(true);
-  AddLastHeartbeats(parts_.room.beats().All(), parts_.clock.SinceBoot(), fitness);
+  AddLastHeartbeats(parts_.peers.beats().All(), parts_.clock.SinceBoot(), fitness);
   MutexLock lock(mutex_);
   for (const NodeId node : unreachable_) fitness->add_unreachable(node.value());
   if (!fitness->cannot_lead().empty() || own_link_fault_ || parts_.health.store_only()) {
@@ -651,7 +645,8 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
     if (row.node == options_.self && !row.removed) beat.set_address(row.address);
   }
   beat.set_version(kVersion);
-  if (parts_.level.Speaks(2)) beat.set_program_replaced(ProgramWasReplaced());
+  if (parts_.level.Has(Feature::kNodeFactsInHeartbeats))
+    beat.set_program_replaced(ProgramWasReplaced());
   beat.set_feature_level_min(parts_.level.build().min);
   beat.set_feature_level_max(parts_.level.build().max);
   beat.set_started_us(absl::ToUnixMicros(started_));

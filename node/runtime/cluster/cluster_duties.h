@@ -5,7 +5,7 @@
 // work (PartialFailover), raises a new cluster to the feature level at which it begins, and seeds
 // its policy then. A node that is alone does the same, with nobody to talk to.
 //
-// Threads:  Tick() from the node's ticker; HandOverAll() and LeadsAnything() from another thread.
+// Threads:  Tick() in the timers context; HandOverAll() and LeadsAnything() from another thread.
 //           MakeBeat(): any.
 // Lifetime: everything in Parts outlives it.
 #pragma once
@@ -27,9 +27,10 @@
 #include "node/common/guarded_clock.h"
 #include "node/common/node_metrics.h"
 #include "node/inbound/health/load_watch.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/leader_table.h"
 #include "node/replication/peers/peer_links.h"
@@ -47,18 +48,13 @@ namespace holdfast::node {
 
 class ClusterDuties {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     raft::GroupHost& host;
-    Groups& groups;
-    Peers& room;
     LeaderTable& leaders;
-    NodeHealth& health;
     LoadWatch& load;
     NodeMetrics& metrics;
-    PolicyHolder& policy;
-    const FeatureLevel& level;
+    PolicyHolder& policy_holder;
     QueueGroups& queues;
-    const Clock& clock;
     // `clock` itself, to be told what the other nodes' clocks say. Null: jumps are not filtered.
     GuardedClock* guard = nullptr;
   };
@@ -70,7 +66,7 @@ class ClusterDuties {
     std::string seed_policy_file;
     LoadSheddingOptions shedding;
     // What all nodes spoke when they formed this cluster, while that is still to be agreed;
-    // `on_begun` hears, on the ticker's thread, that there is nothing left to agree.
+    // `on_begun` hears, in the timers context, that there is nothing left to agree.
     uint32_t first_level = kFirstFeatureLevel;
     std::function<void()> on_begun = [] {};
     // Whether this node's hosted domains are current. Asked after a start, until they are.

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <thread>
 
+#include "base/awaited.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "node/replication/groups/group_tables.h"
@@ -16,7 +16,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr std::chrono::milliseconds kLookInterval(10);
-constexpr std::chrono::seconds kOpenWait(5);
+constexpr absl::Duration kOpenWait = absl::Seconds(5);
 constexpr absl::Duration kIdleWait = absl::Seconds(1);
 constexpr absl::Duration kTransferWait = absl::Seconds(10);
 constexpr absl::Duration kAskLeaderTimeout = absl::Seconds(2);
@@ -69,16 +69,10 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
 }
 
 absl::StatusOr<std::unique_ptr<raft::StateView>> ClusterVerbs::OpenView(GroupId group) const {
-  using Opened = absl::StatusOr<std::unique_ptr<raft::StateView>>;
-  auto opened = std::make_shared<std::promise<Opened>>();
-  std::future<Opened> answer = opened->get_future();
-  parts_.apply.Post(
-      [this, group, opened] { opened->set_value(parts_.store.OpenStateView(group)); });
-  // The context drops tasks once the node has stopped.
-  if (answer.wait_for(kOpenWait) != std::future_status::ready) {
-    return absl::DeadlineExceededError("the node is busy or stopping");
-  }
-  return answer.get();
+  auto opened =
+      Ask(parts_.apply, kOpenWait, [this, group] { return parts_.store.OpenStateView(group); });
+  if (!opened) return absl::DeadlineExceededError("the node is busy or stopping");
+  return *std::move(opened);
 }
 
 absl::Status ClusterVerbs::Checksums(absl::Time deadline,
@@ -110,12 +104,9 @@ absl::Status ClusterVerbs::BeginTransfer(GroupId group, NodeId leader, NodeId ta
   peer_call::Request request;
   request.mutable_hand_over()->set_group(group.value());
   request.mutable_hand_over()->set_to_node_id(target.value());
-  auto answered = std::make_shared<std::promise<absl::Status>>();
-  parts_.room.Call(leader, std::move(request), kAskLeaderTimeout,
-                   [answered](const absl::StatusOr<peer_call::Answer>& answer) {
-                     answered->set_value(answer.status());
-                   });
-  const absl::Status begun = answered->get_future().get();
+  const Awaited<absl::StatusOr<peer_call::Answer>> answer;
+  parts_.room.Call(leader, std::move(request), kAskLeaderTimeout, answer.Callback());
+  const absl::Status begun = answer.Wait().status();
   // Up to 0.3.0, a leader refuses a transfer to itself.
   if (leader == target) return absl::OkStatus();
   return Annotate(begun, format("node {}", leader.value()));

@@ -16,8 +16,9 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peer_room.h"
@@ -35,17 +36,11 @@ namespace holdfast::node {
 
 class ClusterVerbs {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     ClusterDuties& cluster;
-    Groups& groups;
     PeerRoom& room;
-    const FeatureLevel& level;
     const raft::Store& store;
-    NodeHealth& health;
-    Context& apply;
     QueueGroups& queues;
-    const Clock& clock;
-    NodeId self;
     absl::Duration drain_deadline;
     // Stops and starts the taking of mail at command boundaries; see smtp::Listener::SetPaused().
     std::function<void(bool)> pause_listener;

@@ -1,14 +1,14 @@
 // The verbs of ClusterVerbs that change who belongs to the cluster.
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <optional>
 #include <thread>
 
+#include "base/awaited.h"
 #include "base/log.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/cluster_verbs.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 #include "raft/transport/peer_address.h"
 
 namespace holdfast::node {
@@ -36,19 +36,11 @@ bool ClusterVerbs::IsAlive(NodeId node) const {
 
 absl::Status ClusterVerbs::Decide(command::Command command, absl::Time deadline) {
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_RETURN_IF_ERROR(bytes.status());
-  auto answered = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> answer = answered->get_future();
-  parts_.groups.Propose(
-      kControlGroup, {*std::move(bytes), {}},
-      [answered](const raft::ProposeResult& result) { answered->set_value(result.status); });
-  if (answer.wait_for(absl::ToChronoNanoseconds(deadline - parts_.clock.Now())) !=
-      std::future_status::ready) {
-    return absl::DeadlineExceededError(
-        "the control group did not answer in time; see `holdfast cluster status`");
-  }
-  return answer.get();
+  const Awaited<raft::ProposeResult> proposed;
+  parts_.groups.Propose(kControlGroup, std::move(command), {}, proposed.Callback());
+  if (const auto result = proposed.Wait(deadline - parts_.clock.Now())) return result->status;
+  return absl::DeadlineExceededError(
+      "the control group did not answer in time; see `holdfast cluster status`");
 }
 
 void ClusterVerbs::Serve(PeerGate& gate) {
@@ -66,9 +58,7 @@ void ClusterVerbs::Admit(NodeId node, const std::string& token,
   admit.set_node_id(node.value());
   admit.set_token(token);
   admit.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) return done(bytes.status());
-  parts_.groups.Propose(kControlGroup, {*std::move(bytes), {}},
+  parts_.groups.Propose(kControlGroup, std::move(command), {},
                         [this, done = std::move(done)](const raft::ProposeResult& result) {
                           if (!result.status.ok()) return done(result.status);
                           peer_call::Answer answer;
@@ -123,7 +113,7 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
     return MakeStatus(absl::StatusCode::kNotFound,
                       "node {} is not a member, so it cannot be replaced", replaces.value());
   }
-  if (request.odd_voters()) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(2));
+  if (request.odd_voters()) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kOddVoters));
   command::Command command;
   command::AddNode& add = *command.mutable_add_node();
   add.set_node_id(node.value());

@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "node/config/config_reader.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 #include "node/runtime/dispatch/noted_attempts.h"
@@ -54,9 +55,8 @@ class DotNotesTest : public testing::Test {
   std::string Restart() {
     witness_ = nullptr;
     const auto recorder = std::make_shared<Recorder>(kGroup, groups_, apply_, policy_);
-    NotedAttempts noted(
-        kGroup, DotNotes::Open(path_, options_),
-        {{groups_, peers_, clock_, NodeId{1}}, apply_, policy_, *recorder, outcomes_});
+    NotedAttempts noted(kGroup, DotNotes::Open(path_, options_),
+                        {TestEnv(groups_, peers_, clock_, apply_, policy_), *recorder, outcomes_});
     groups_.statuses[kGroup].applied = 6;
     noted.Tick(queue_.tables());
     if (!groups_.reads.empty()) groups_.AnswerRead(raft::ReadPoint{7, {}});

@@ -14,14 +14,15 @@
 #include "node/outbound/render/templated_mail.h"
 #include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/suppression/send_check.h"
+#include "node/replication/control/features.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
+#include "proto/command.pb.h"
 #include "queue/queue_view.h"
-#include "queue/state/command_codec.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -81,12 +82,9 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       unreadable_(UnreadableParts()),
       holds_(group, options.node, parts.notes, *recorder_, parts.clock),
       in_doubt_(group, {options.node.value(), options.boot_id},
-                {parts.peers, parts.apply, parts.clock, parts.policy, *recorder_, outcomes_,
-                 parts.notes, holds_, under_way_},
+                {parts, *recorder_, outcomes_, parts.notes, holds_, under_way_},
                 options.election_min, options.mutation),
-      noted_(group, options.dot_notes,
-             {FreshRows::Parts{parts.groups, parts.peers, parts.clock, options.node}, parts.apply,
-              parts.policy, *recorder_, outcomes_}) {}
+      noted_(group, options.dot_notes, {parts, *recorder_, outcomes_}) {}
 
 GroupDuties::~GroupDuties() = default;
 
@@ -566,7 +564,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
   AddSuppressions(task, report, &made.outcome);
   // An older build ends at fields that it does not know.
   if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
-  if (task.refusals != nullptr && state_version_ >= kTestedPausesLevel) {
+  if (task.refusals != nullptr && state_version_ >= LevelOf(Feature::kTestedPauses)) {
     *made.outcome.mutable_source()->mutable_history() = *task.refusals;
   }
   if (state_version_ < 2) FitFirstVersion(&made.outcome);

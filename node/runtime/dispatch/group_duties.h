@@ -38,6 +38,7 @@
 #include "node/outbound/reputation/user_auto_suspend.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
@@ -70,15 +71,9 @@ class SendCheck;
 class SourceEntry;
 class WideRefusals;
 
-struct DutyParts {
+struct DutyParts : NodeEnv {
   raft::GroupHost& host;
-  Groups& groups;
-  Peers& peers;
-  Context& apply;
   const raft::Store& store;
-  const PolicyHolder& policy;
-  const FeatureLevel& level;
-  const Clock& clock;
   NodeMetrics& metrics;
   AttemptRunner& runner;
   AttemptGate& gate;

@@ -9,6 +9,7 @@
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/reputation/wide_refusals.h"
+#include "node/replication/control/features.h"
 #include "node/runtime/dispatch/group_duties.h"
 #include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
@@ -77,7 +78,8 @@ std::optional<AttemptReport> GroupDuties::AwaitSecondNode(AttemptTask& task,
                                                           const AttemptReport& report,
                                                           const queue::MessageView& view) {
   const bool was_delayed = task.source && task.source->history.unanswered_us() != 0;
-  if ((!was_delayed && FindUnanswered(report) == nullptr) || StateVersion() < kTestedPausesLevel ||
+  if ((!was_delayed && FindUnanswered(report) == nullptr) ||
+      StateVersion() < LevelOf(Feature::kTestedPauses) ||
       report.ended < ExpiryOf(view, task.destination, *parts_.policy.Current(), parts_.next_hops)) {
     return std::nullopt;
   }

@@ -8,6 +8,7 @@
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
+#include "node/replication/control/features.h"
 #include "node/runtime/dispatch/group_duties.h"
 
 namespace holdfast::node {
@@ -21,7 +22,7 @@ std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& reco
   if (!bounced && recorded.result() != command::RESULT_EXPIRED) return std::nullopt;
   // DNS says that the domain does not exist, or takes no mail.
   if (bounced && said.phase == smtp::Phase::kRoute && recorded.enhanced().starts_with("5.1.")) {
-    if (level < kOptOutLevel) return std::nullopt;
+    if (level < LevelOf(Feature::kOptOuts)) return std::nullopt;
     return command::PendingSuppression::NO_SUCH_DOMAIN;
   }
   const smtp::ReplyMeaning& meaning = said.answer.meaning;
@@ -61,7 +62,7 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
     if (!cause || (!is_unknown && origin.mailing.empty())) continue;
     command::PendingSuppression& pending = *recorded.mutable_suppression();
     pending.set_cause(*cause);
-    if (is_unknown && level >= kOptOutLevel) {
+    if (is_unknown && level >= LevelOf(Feature::kOptOuts)) {
       pending.set_destination(task.destination);
       pending.set_sender(task.mailer.sender);
     }
@@ -117,10 +118,10 @@ absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, Attemp
   if (task.stream == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
   StreamAttempt& found = *task.stream;
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
-  const SuppressionRules rules{parts_.level.Speaks(kOptOutLevel), found.ignores_opt_outs,
+  const SuppressionRules rules{parts_.level.Has(Feature::kOptOuts), found.ignores_opt_outs,
                                &task.policy->settings()};
   std::optional<std::string> sender;
-  if (parts_.level.Speaks(kSenderInLinkLevel)) {
+  if (parts_.level.Has(Feature::kSenderInLink)) {
     sender = CanonicalDomainOf(task.transaction.reverse_path);
   }
   absl::Status status;

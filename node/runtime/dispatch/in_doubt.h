@@ -21,6 +21,7 @@
 #include "base/context.h"
 #include "node/common/node_mutation.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peers.h"
 #include "node/runtime/dispatch/attempt_notes.h"
 #include "node/runtime/dispatch/attempts_under_way.h"
@@ -37,11 +38,7 @@ class InDoubt {
  public:
   static constexpr size_t kUnitsPerSweep = 1000;
 
-  struct Parts {
-    Peers& peers;
-    Context& apply;
-    const Clock& clock;
-    const PolicyHolder& policy;
+  struct Parts : NodeEnv {
     Recorder& recorder;
     const OutcomeWriter& outcomes;
     AttemptNotes& notes;

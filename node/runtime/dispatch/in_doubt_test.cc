@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "node/config/config_reader.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
 #include "queue/state/command_codec.h"
@@ -34,10 +35,10 @@ class InDoubtTest : public testing::Test {
                  "mx.relay.test", [] { return queue::testing::TestId(90).ToString(); }),
         outcomes_(notices_, next_hops_),
         holds_(kGroup, NodeId{1}, *notes_, *recorder_, clock_),
-        in_doubt_(
-            kGroup, {1, kBoot},
-            {peers_, apply_, clock_, policy_, *recorder_, outcomes_, *notes_, holds_, under_way_},
-            kElectionMin) {
+        in_doubt_(kGroup, {1, kBoot},
+                  {TestEnv(peers_, apply_, clock_, policy_), *recorder_, outcomes_, *notes_, holds_,
+                   under_way_},
+                  kElectionMin) {
     SetPolicy("");
     EXPECT_TRUE(queue_.Enqueue(MessageSpec()).verdict.ok());
     recorder_->OnLeaderChange(true);

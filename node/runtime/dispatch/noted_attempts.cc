@@ -42,7 +42,7 @@ void NotedAttempts::Tick(const queue::TablesReader& rows) {
   if (notes_->HasInherited(group_)) {
     // Every intent of the previous process that will ever be committed is below the read index.
     if (!read_index_) return AskForReadIndex();
-    if (parts_.cluster.groups.Applied(group_) < *read_index_) return;
+    if (parts_.groups.Applied(group_) < *read_index_) return;
     // The notes are removed first, so a message that crashes the process here does so only once.
     for (const DotNote& note : notes_->TakeInherited(group_)) Settle(note, rows);
   }
@@ -57,13 +57,13 @@ void NotedAttempts::AskForReadIndex() {
       if (index.ok()) read_index_ = *index;
     });
   };
-  FreshRows(parts_.cluster).Ask(group_, kNotedReadTimeout, answered);
+  FreshRowsOf(parts_).Ask(group_, kNotedReadTimeout, answered);
 }
 
 void NotedAttempts::Settle(const DotNote& note, const queue::TablesReader& rows) {
   const std::optional<queue::QueueId> id = queue::QueueId::Parse(note.queue_id);
   if (!id) return;
-  const auto view = queue::ShowMessage(rows, *id, parts_.cluster.clock.Now());
+  const auto view = queue::ShowMessage(rows, *id, parts_.clock.Now());
   if (!view.ok() || note.unit >= view->units.size() || view->units[note.unit].ended) return;
   const queue::rows::UnitRow& unit = view->units[note.unit].row;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
@@ -99,7 +99,7 @@ MadeOutcome NotedAttempts::MakeOutcome(const DotNote& note, const queue::Message
   }
   if (note.delivered.none()) {
     return parts_.outcomes.MakeUntried(view, note.unit, note.attempt, recipients,
-                                       parts_.cluster.clock.Now());
+                                       parts_.clock.Now());
   }
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   report.started = report.ended = absl::FromUnixMicros(note.answered_us);

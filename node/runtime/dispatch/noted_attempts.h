@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
@@ -33,10 +34,7 @@ struct DotNote;
 
 class NotedAttempts {
  public:
-  struct Parts {
-    FreshRows::Parts cluster;
-    Context& apply;
-    const PolicyHolder& policy;
+  struct Parts : NodeEnv {
     Recorder& recorder;
     const OutcomeWriter& outcomes;
   };

@@ -11,7 +11,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kOutboundTickInterval = absl::Milliseconds(250);
 constexpr absl::Duration kPeerProbeTimeout = absl::Seconds(50);
 constexpr absl::Duration kProbeSlack = absl::Seconds(3);
 
@@ -89,11 +88,6 @@ OutboundState OutboundMonitor::State() const {
 void OutboundMonitor::Tick() {
   if (IsOff()) return;
   const absl::Duration now = parts_.clock.SinceBoot();
-  {
-    MutexLock lock(mutex_);
-    if (now < next_tick_) return;
-    next_tick_ = now + kOutboundTickInterval;
-  }
   const std::vector<NodeId> peers = parts_.peers.peers();
   std::vector<ProbeOrder> orders;
   {

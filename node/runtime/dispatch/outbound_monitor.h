@@ -18,16 +18,14 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/peers/peers.h"
 
 namespace holdfast::node {
 
 class OutboundMonitor {
  public:
-  struct Parts {
-    Peers& peers;
-    const PolicyHolder& policy;
-    const Clock& clock;
+  struct Parts : NodeEnv {
     // AttemptRunner::ProbeConnection(). Null: nothing is probed.
     std::function<void(RouteProbeTask, std::function<void(bool)>)> probe;
   };
@@ -46,6 +44,7 @@ class OutboundMonitor {
   OutboundState State() const;
 
   // Call at every tick of the node.
+  static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
   void Tick();
   // Serves another node's probe request.
   void Answer(const peer_call::Probe& asked, PeerAnswer reply);
@@ -60,7 +59,6 @@ class OutboundMonitor {
   std::atomic<uint32_t> probes_for_peers_{0};
   mutable Mutex mutex_;
   OutboundCheck check_ ABSL_GUARDED_BY(mutex_);
-  absl::Duration next_tick_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

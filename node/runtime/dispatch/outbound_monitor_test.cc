@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "node/replication/env/test_env.h"
 #include "node/replication/peers/fake_peers.h"
 
 namespace holdfast::node {
@@ -32,7 +33,8 @@ class OutboundMonitorTest : public ::testing::Test {
   FakePeers peers_{{NodeId{2}}};
   PolicyHolder policy_;
   ManualClock clock_{absl::UnixEpoch()};
-  OutboundMonitor monitor_{NodeId{1}, {peers_, policy_, clock_, [](const auto&, const auto&) {}}};
+  OutboundMonitor monitor_{NodeId{1},
+                           {TestEnv(peers_, policy_, clock_), [](const auto&, const auto&) {}}};
 };
 
 TEST_F(OutboundMonitorTest, ABrokenCallSaysNothingAboutTheNextHop) {

@@ -30,7 +30,6 @@ struct PathSample {
 
 namespace {
 
-constexpr absl::Duration kPathTickInterval = absl::Seconds(1);
 constexpr absl::Duration kStallAfter = absl::Seconds(8);
 // Receivers scan a message before they answer its dot.
 constexpr absl::Duration kStallAfterDot = absl::Seconds(30);
@@ -228,7 +227,7 @@ std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
 bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std::string& why,
                           bool asks_outbound) {
   const AttemptTask& task = view.task;
-  if (!parts_.level.Speaks(kTestedPausesLevel) || !task.policy->settings().pause_when_refused ||
+  if (!parts_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused ||
       view.path.hop.empty() || IsOnThisMachine(stage, view.path.used)) {
     return false;
   }
@@ -344,8 +343,6 @@ void PathMonitor::RetryDeferred() {
 
 void PathMonitor::Tick() {
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_tick_) return;
-  next_tick_ = now + kPathTickInterval;
   parts_.runner.Inspect([this](std::vector<SlowAttempt> found) {
     parts_.apply.Post([this, found = std::move(found)] {
       for (const SlowAttempt& slow : found) OnSlow(slow);

@@ -7,7 +7,7 @@
 // on, but return their permits. Mail that was deferred there without a reply is retried at once.
 //
 // Attempts that get no connection go to the OutboundMonitor first, because it also finds a dead
-// resolver and works at every feature level. All the rest needs kTestedPausesLevel.
+// resolver and works at every feature level. All the rest needs Feature::kTestedPauses.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before
@@ -45,7 +45,7 @@ class PathMonitor {
   static constexpr size_t kInDoubtMax = 100;
   static constexpr size_t kDeliveriesMax = 4096;
 
-  struct Parts : PauseParts {
+  struct Parts : NodeEnv {
     AttemptRunner& runner;
     SourceEntry& sources;
     OutboundMonitor& outbound;
@@ -63,6 +63,7 @@ class PathMonitor {
   // See ExpiryGuard::Judge(). Sets `task.refusals`.
   std::optional<ExpiryGuard::Delay> DelayExpiry(AttemptTask& task, const AttemptReport& report);
   // Call at every tick of the node.
+  static constexpr absl::Duration kTickInterval = absl::Seconds(1);
   void Tick();
 
  private:
@@ -104,7 +105,6 @@ class PathMonitor {
   std::deque<SlowAttempt> in_doubt_;
   std::shared_ptr<const Pauses> pauses_;  // For which `deferred_` was searched.
   std::vector<Delivery> deliveries_ = std::vector<Delivery>(kDeliveriesMax);  // By hash.
-  absl::Duration next_tick_;
 };
 
 }  // namespace holdfast::node

@@ -1,10 +1,10 @@
 #include "node/runtime/dispatch/queue_groups.h"
 
 #include <algorithm>
-#include <future>
 #include <string_view>
 #include <utility>
 
+#include "base/awaited.h"
 #include "node/backup_mx/outage/outage_service.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/reputation/pause_trials.h"
@@ -44,9 +44,8 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       logins_(
           parts.clock, edges.read_secret, [&peers = parts.peers] { return peers.nodes().size(); },
           edges.tokens),
-      destination_auto_pause_({parts.groups, parts.apply, parts.policy, parts.level, parts.clock}),
-      user_auto_suspend_(
-          {parts.groups, parts.peers, parts.apply, parts.policy, parts.records, parts.clock}),
+      destination_auto_pause_(parts),
+      user_auto_suspend_(parts),
       outbound_(options.self, OutboundParts()) {
   edges.seed = rng.Next();
   MakePools(edges);
@@ -60,22 +59,16 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       std::move(edges), parts.store, *intents, parts.clock);
   MakePathMonitor();
   MakeOutageService();
-  if (parts.tables != nullptr) {
+  if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
-    forwarder_ = std::make_unique<PendingForwarder>(PendingForwarder::Parts{
-        parts.groups, *parts.tables, parts.level, parts.clock, options.queue_groups});
-  }
   MakeDuties(rng);
+  AddDuties();
 }
 
 QueueGroups::~QueueGroups() = default;
 
 ShareExchange::Parts QueueGroups::ShareParts() {
-  return {parts_.groups,
-          parts_.peers,
-          parts_.policy,
-          parts_.apply,
-          parts_.clock,
+  return {parts_,
           [this](uint32_t asker) {
             if (asker != kProbeAsker) duties_.at(asker - 1)->Wake();
           },
@@ -85,7 +78,7 @@ ShareExchange::Parts QueueGroups::ShareParts() {
 }
 
 OutboundMonitor::Parts QueueGroups::OutboundParts() {
-  OutboundMonitor::Parts parts{parts_.peers, parts_.policy, parts_.clock, nullptr};
+  OutboundMonitor::Parts parts{parts_, nullptr};
   if (options_.mutation == NodeMutation::kNoRouteProbe) return parts;
   parts.probe = [this](RouteProbeTask task, std::function<void(bool)> done) {
     runner_->ProbeConnection(std::move(task), std::move(done));
@@ -97,24 +90,20 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
   const auto read_local = [read = edges.local_addresses, attempts = options_.attempts] {
     return read ? read(attempts) : LocalAddresses();
   };
-  pools_ = std::make_unique<Pools>(
-      Pools::Parts{parts_.groups, parts_.peers, parts_.policy, parts_.clock, options_.self,
-                   options_.hostname, options_.queue_groups, options_.boot_id,
-                   edges.lanes.back().executor, *edges.connector, read_local});
-  sources_ = std::make_unique<SourceEntry>(SourceEntry::Parts{
-      *pools_, shares_.permits(), shares_.next_hops(), parts_.clock, parts_.level, options_.self});
-  const PauseParts pauses{parts_.groups, parts_.apply, parts_.policy, parts_.level, parts_.clock};
+  pools_ = std::make_unique<Pools>(Pools::Parts{
+      parts_, options_.boot_id, edges.lanes.back().executor, *edges.connector, read_local});
+  sources_ = std::make_unique<SourceEntry>(
+      SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops()});
   const PathLookup path_of = [this](const AttemptTask& task) { return sources_->PathOf(task); };
-  refusals_ = std::make_unique<WideRefusals>(pauses, path_of);
-  trials_ = std::make_unique<PauseTrials>(pauses, shares_.next_hops(), path_of);
+  refusals_ = std::make_unique<WideRefusals>(parts_, path_of);
+  trials_ = std::make_unique<PauseTrials>(parts_, shares_.next_hops(), path_of);
 }
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
 
 void QueueGroups::MakePathMonitor() {
-  const PauseParts pauses{parts_.groups, parts_.apply, parts_.policy, parts_.level, parts_.clock};
   paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
-      pauses, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(),
+      parts_, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(),
       [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
       [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); }});
 }
@@ -124,21 +113,15 @@ void QueueGroups::MakeOutageService() {
   const auto probe = [this](PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done) {
     runner_->ProbePrimary(std::move(task), std::move(done));
   };
-  outages_ = std::make_unique<OutageService>(
-      OutageParts{parts_.groups, *parts_.tables, parts_.apply, parts_.policy, parts_.clock,
-                  *parts_.outages, probe, options_.hostname, options_.queue_groups, parts_.level},
-      shares_.permits(), shares_.next_hops());
+  outages_ =
+      std::make_unique<OutageService>(OutageParts{parts_, *parts_.tables, *parts_.outages, probe},
+                                      shares_.permits(), shares_.next_hops());
 }
 
 void QueueGroups::MakeDuties(Random& rng) {
-  const DutyParts parts{parts_.host,
-                        parts_.groups,
-                        parts_.peers,
-                        parts_.apply,
+  const DutyParts parts{parts_,
+                        parts_.host,
                         parts_.store,
-                        parts_.policy,
-                        parts_.level,
-                        parts_.clock,
                         parts_.metrics,
                         *runner_,
                         gate_,
@@ -211,23 +194,24 @@ void QueueGroups::Serve(PeerGate& gate) {
              });
 }
 
-void QueueGroups::Tick() {
-  // Queue at most one tick, so that ticks do not pile up in a slow apply context.
-  if (tick_waits_.exchange(true)) return;
-  parts_.apply.Post([this] {
-    tick_waits_ = false;
-    shares_.Tick();
-    logins_.Tick();
-    outbound_.Tick();
-    pools_->Tick();
-    paths_->Tick();
-    trials_->Tick();
-    if (outages_ != nullptr) outages_->Tick();
-    if (send_check_ != nullptr) send_check_->Tick();
-    if (forwarder_ != nullptr) forwarder_->Tick();
-    for (const auto& duties : duties_) duties->Tick();
-    runner_->Tick();
-  });
+void QueueGroups::AddDuties() {
+  Duties& duties = parts_.duties;
+  Context& apply = parts_.apply;
+  duties.AddTicked("limit_shares", apply, shares_);
+  duties.AddTicked("provider_logins", apply, logins_, ProviderAuthGate::kTickInterval);
+  duties.AddTicked("outbound_probes", apply, outbound_, OutboundMonitor::kTickInterval);
+  duties.AddTicked("tunnels", apply, pools_->server());
+  duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
+  duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
+  duties.AddTicked("pause_trials", apply, *trials_);
+  if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);
+  if (send_check_ != nullptr) duties.AddTicked("suppression_checks", apply, *send_check_);
+  if (parts_.tables != nullptr) AddPendingForwarders(parts_, *parts_.tables);
+  const auto schedule = [this](const DutyPass&) {
+    for (const auto& of_group : duties_) of_group->Tick();
+  };
+  duties.Add({.name = "scheduling", .context = apply, .pass = schedule});
+  duties.AddTicked("waiting_attempts", apply, *runner_);
 }
 
 void QueueGroups::HandOver(GroupId group, NodeId target) {
@@ -261,11 +245,7 @@ bool QueueGroups::idle() const {
 }
 
 bool QueueGroups::AskIdle(absl::Duration timeout) const {
-  auto idle = std::make_shared<std::promise<bool>>();
-  std::future<bool> answer = idle->get_future();
-  parts_.apply.Post([this, idle] { idle->set_value(this->idle()); });
-  return answer.wait_for(absl::ToChronoMilliseconds(timeout)) == std::future_status::ready &&
-         answer.get();
+  return Ask(parts_.apply, timeout, [this] { return idle(); }).value_or(false);
 }
 
 void QueueGroups::Close() {
@@ -274,7 +254,6 @@ void QueueGroups::Close() {
   machines_.clear();
   duties_.clear();
   send_check_.reset();
-  forwarder_.reset();
   outages_.reset();
   runner_.reset();
 }

@@ -3,7 +3,7 @@
 // (GroupDuties), and their shared state: the attempts, their bounds, and the node's shares of
 // destination limits.
 //
-// Threads:  owned by the apply context. size(), boot_id(), Tick(), HandOver(), SetPassive(),
+// Threads:  owned by the apply context. size(), boot_id(), HandOver(), SetPassive(),
 //           RetryUnreached(), Drain(), AskIdle(), Serve(), attempts_running() and the calls made by
 //           attempts may come from other threads.
 // Lifetime: everything in Parts outlives Close(), which is called after all threads have stopped
@@ -37,6 +37,7 @@
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/leader_table.h"
 #include "node/replication/peers/peer_gate.h"
@@ -55,22 +56,14 @@ namespace holdfast::node {
 
 class OutageStatus;
 class Pools;
-class PendingForwarder;
 class TableStore;
 
 class QueueGroups final : public IntentRecorder {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     raft::GroupHost& host;
-    Groups& groups;
-    Peers& peers;
     const raft::Store& store;
-    Context& apply;
-    const PolicyHolder& policy;
-    const RecordHolder& records;
-    const FeatureLevel& level;
     LeaderTable& leaders;
-    const Clock& clock;
     NodeMetrics& metrics;
     AttemptNotes& notes;
     OwnHostRegistry& own_hosts;
@@ -108,8 +101,6 @@ class QueueGroups final : public IntentRecorder {
   // Serves peers' requests for running attempts, shares and probes. Call before the gate is opened.
   void Serve(PeerGate& gate);
 
-  // Call at every tick of the node.
-  void Tick();
   // See GroupDuties.
   void HandOver(GroupId group, NodeId target);
   void RetryUnreached(GroupId group);
@@ -160,6 +151,7 @@ class QueueGroups final : public IntentRecorder {
   void MakePathMonitor();
   void MakeOutageService();
   void MakeDuties(Random& rng);
+  void AddDuties();
 
   const Parts parts_;
   const Options options_;
@@ -179,11 +171,9 @@ class QueueGroups final : public IntentRecorder {
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<OutageService> outages_;
   std::unique_ptr<SendCheck> send_check_;
-  std::unique_ptr<PendingForwarder> forwarder_;
   // Index i belongs to queue group i + 1.
   std::vector<std::unique_ptr<GroupDuties>> duties_;
   std::vector<std::unique_ptr<QueueMachine>> machines_;
-  std::atomic<bool> tick_waits_{false};
 };
 
 }  // namespace holdfast::node

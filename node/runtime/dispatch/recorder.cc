@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "queue/state/command_codec.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
@@ -54,17 +54,14 @@ void Recorder::OnLeaderChange(bool leads) {
 void Recorder::Send(Leader leader, command::Command command, std::vector<raft::Body> bodies,
                     Answered done) {
   command.set_policy_version(policy_.Current()->version());
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  HOLDFAST_CHECK(bytes.ok()) << "a command of our own can't be encoded: " << bytes.status();
   auto self = shared_from_this();
   auto answer = [self, done = std::move(done)](const raft::ProposeResult& result) {
     self->apply_.Post([self, done, result] { done(*self, result); });
   };
-  raft::Proposal proposal{*std::move(bytes), std::move(bodies)};
   if (leader == Leader::kHere) {
-    groups_.ProposeHere(group_, std::move(proposal), std::move(answer));
+    groups_.ProposeHere(group_, std::move(command), std::move(bodies), std::move(answer));
   } else {
-    groups_.Propose(group_, std::move(proposal), std::move(answer));
+    groups_.Propose(group_, std::move(command), std::move(bodies), std::move(answer));
   }
 }
 

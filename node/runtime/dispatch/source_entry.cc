@@ -266,7 +266,7 @@ std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const Nex
   request.backoff =
       std::min(request.backoff, LimitsOf(*mail.policy, mail.destination).backoff.first);
   request.pause_when_blocked =
-      policy.pause_when_refused && !parts_.level.Speaks(kTestedPausesLevel);
+      policy.pause_when_refused && !parts_.level.Has(Feature::kTestedPauses);
   return request;
 }
 

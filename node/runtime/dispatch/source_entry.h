@@ -20,6 +20,7 @@
 #include "node/outbound/pools/source.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "queue/schedule/attempt_permits.h"
 
 namespace holdfast::node {
@@ -28,13 +29,10 @@ class Pools;
 
 class SourceEntry {
  public:
-  struct Parts {
+  struct Parts : NodeEnv {
     Pools& pools;
     queue::AttemptPermits& permits;
     const NextHops& next_hops;
-    const Clock& clock;
-    const FeatureLevel& level;
-    NodeId self;
   };
   explicit SourceEntry(const Parts& parts) : parts_(parts) {}
 

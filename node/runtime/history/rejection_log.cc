@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <future>
 #include <random>
 #include <utility>
 
@@ -28,7 +27,6 @@ constexpr absl::Duration kRejectionSearchTime = absl::Milliseconds(700);
 // Enough for an exact search that has waited behind a scan.
 constexpr absl::Duration kRejectionSearchTimeMin = absl::Milliseconds(10);
 // Each page of a search would wait for a peer that has been silent for this long.
-constexpr absl::Duration kUnaskedAfterSilence = absl::Seconds(5);
 constexpr absl::Duration kRejectionAnswerTimeout = absl::Seconds(2);
 
 bool RefusesMailOrLogin(const smtp::Rejection& rejection, const smtp::Reply& reply) {
@@ -232,33 +230,14 @@ RejectionLog::AwaitPages RejectionLog::AskAll(const admin::TraceRequest& criteri
   peer_call::Request request;
   request.mutable_rejections()->set_criteria(criteria.SerializeAsString());
   request.mutable_rejections()->set_delimiters(delimiters);
-  using Result = absl::StatusOr<peer_call::Answer>;
-  std::map<NodeId, std::pair<std::shared_ptr<std::promise<Result>>, std::shared_future<Result>>>
-      asked;
-  // `asked` keeps each promise, so that a callback that is dropped counts as silence.
-  const auto callback = [&asked](NodeId node) {
-    const auto promise = std::make_shared<std::promise<Result>>();
-    asked[node] = {promise, promise->get_future().share()};
-    return [promise](Result result) { promise->set_value(std::move(result)); };
-  };
-  Answer(request.rejections(), callback(parts_.node));
-  for (const NodeId peer : parts_.peers.peers()) {
-    const std::optional<HeardBeat> last = parts_.peers.beats().Of(peer);
-    if (last && parts_.clock.SinceBoot() - last->heard > kUnaskedAfterSilence) {
-      callback(peer)(absl::UnavailableError(""));
-    } else {
-      parts_.peers.Call(peer, request, kRejectionAnswerTimeout, callback(peer));
-    }
-  }
-  const auto until =
-      std::chrono::steady_clock::now() + absl::ToChronoSeconds(kRejectionAnswerTimeout);
-  return [asked = std::move(asked), until] {
+  std::vector<NodeId> nodes = parts_.peers.peers();
+  nodes.push_back(parts_.node);
+  const NodeCalls calls =
+      parts_.peers.CallAll(nodes, request, kRejectionAnswerTimeout, parts_.clock, parts_.node,
+                           [&](const PeerAnswer& done) { Answer(request.rejections(), done); });
+  return [calls] {
     std::vector<admin::TraceResponse> pages;
-    for (const auto& [node, call] : asked) {
-      const bool ready = call.second.wait_until(until) == std::future_status::ready;
-      pages.push_back(
-          PageOfNode(node, ready ? call.second.get() : absl::DeadlineExceededError("")));
-    }
+    for (const auto& [node, answer] : calls.Wait()) pages.push_back(PageOfNode(node, answer));
     return pages;
   };
 }

@@ -48,15 +48,14 @@ ProposeRouterOptions RoutingOf(const NodeSettings& settings) {
   return options;
 }
 
-std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const RelayState& state,
-                                         const RelayEdges& edges, const RelayOptions& relay,
-                                         Groups& groups) {
+std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const NodeEnv& env,
+                                         const RelayOptions& relay) {
   // Index i belongs to queue group i + 1.
   auto rows = std::make_shared<std::vector<std::unique_ptr<raft::StateReader>>>();
   for (uint32_t group = 1; group <= relay.queue_groups; ++group) {
-    rows->push_back(groups.Rows(GroupId{group}));
+    rows->push_back(env.groups.Rows(GroupId{group}));
   }
-  auto find = [rows, &clock = edges.clock](GroupId group, std::string_view sha256) {
+  auto find = [rows, &clock = env.clock](GroupId group, std::string_view sha256) {
     return FindReplay(*rows, group, sha256, clock.Now());
   };
   ReplayGuardOptions options;
@@ -65,22 +64,9 @@ std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const Rel
   // The other half is for the proposal that follows.
   options.questions.timeout = settings.timing.commit_timeout / 2;
   options.forwards = relay.mutation != NodeMutation::kNoForwarding;
-  auto guard = std::make_unique<ReplayGuard>(
-      ReplayGuard::Parts{groups, edges.peers, edges.apply, state.health, std::move(find),
-                         state.policy, edges.clock},
-      options);
+  auto guard = std::make_unique<ReplayGuard>(ReplayGuard::Parts{env, std::move(find)}, options);
   if (relay.restarted) guard->SetRestarted();
   return guard;
-}
-
-std::unique_ptr<ActionAnnouncer> MakeAnnouncer(const NodeSettings& settings, RelayState& state,
-                                               const RelayEdges& edges, const RelayOptions& relay,
-                                               Groups& groups, TableStore& tables) {
-  const AutomaticActions::Parts actions{groups,        state.policy, state.records,
-                                        state.outages, edges.clock,  relay.queue_groups};
-  return std::make_unique<ActionAnnouncer>(
-      ActionAnnouncer::Parts{actions, tables, edges.apply, state.level, settings.hostname},
-      state.registry);
 }
 
 QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdges& edges,
@@ -110,13 +96,17 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
              const RelayOptions& options)
     : proposals_(state.records),
       groups_(GroupParts(settings, edges, proposals_), RoutingOf(settings)),
+      duties_(edges.clock, state.level, groups_, state.registry),
+      env_{edges.clock, settings.node_id, settings.hostname, options.queue_groups,
+           groups_,     edges.peers,      state.policy,      state.records,
+           state.level, state.health,     state.registry,    duties_,
+           edges.apply, edges.timers,     edges.background},
       tables_(TableParts(settings, state, edges, groups_, options.table_reads), options.tables),
       recipients_({tables_, state.policy, state.level, state.hosted_hooks}),
       hosted_watch_(CacheHostedDomains(tables_, state.policy)),
-      replays_(MakeReplays(settings, state, edges, options, groups_)),
-      submit_({groups_, state.leaders, state.policy, edges.clock, state.metrics, state.health,
-               replays_.get(), settings.timing.commit_timeout, options.mutation, &state.level,
-               settings.storage.compress_bodies, &state.records},
+      replays_(MakeReplays(settings, env_, options)),
+      submit_({env_, state.leaders, state.metrics, replays_.get(), settings.timing.commit_timeout,
+               options.mutation, settings.storage.compress_bodies},
               settings.node_id, settings.sessions.memory_bytes_max, edges.rng.Next()),
       control_(std::make_unique<ControlMachine>(
           edges.store.Reader(kControlGroup), state.policy, state.records, state.destinations,
@@ -125,36 +115,32 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
             proposals_.SetRemoved(RemovedNodes(nodes));
             cluster_->SetNodes(std::move(nodes), version);
           })),
-      queues_(
-          {edges.host, groups_, edges.peers, edges.store, edges.apply, state.policy, state.records,
-           state.level, state.leaders, edges.clock, state.metrics, edges.notes, edges.own_hosts,
-           [this] { return submit_.NextQueueId(); }, edges.applied, &tables_, &state.outages},
-          QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
-      copies_(std::make_unique<CopySweeper>(
-          CopySweeper::Parts{groups_, edges.apply, state.health, state.level, edges.clock,
-                             state.policy, options.queue_groups})),
+      queues_({env_, edges.host, edges.store, state.leaders, state.metrics, edges.notes,
+               edges.own_hosts, [this] { return submit_.NextQueueId(); }, edges.applied, &tables_,
+               &state.outages},
+              QueueOptionsOf(settings, edges, options), std::move(edges.attempts), edges.rng),
+      copies_(std::make_unique<CopySweeper>(env_)),
       dead_letters_(std::make_unique<DeadLetterDuties>(DeadLetterDuties::Parts{
-          groups_, edges.apply, state.health, state.level, state.policy, state.outages,
-          state.dead_letters, edges.clock, [this] { return submit_.NextQueueId(); },
-          settings.hostname, options.queue_groups})),
-      mass_failures_(std::make_unique<MassFailureWatch>(MassFailureWatch::Parts{
-          groups_, tables_, queues_.send_check()->outcomes(), state.policy, state.level,
-          state.health, edges.clock, settings.node_id, options.queue_groups})),
+          env_, state.outages, state.dead_letters, [this] { return submit_.NextQueueId(); }})),
       mailings_(std::make_unique<MailingDuties>(MailingDuties::Parts{
-          groups_, edges.host, edges.store, edges.apply, state.health, state.level, state.policy,
-          edges.clock, [this] { return submit_.NextQueueId(); }, settings.hostname,
-          options.queue_groups, &state.records})),
-      announcer_(MakeAnnouncer(settings, state, edges, options, groups_, tables_)),
+          env_, edges.host, edges.store, [this] { return submit_.NextQueueId(); }})),
+      announcer_(std::make_unique<ActionAnnouncer>(
+          ActionAnnouncer::Parts{{env_, state.outages}, tables_})),
       cluster_(std::make_unique<ClusterDuties>(
-          ClusterDuties::Parts{edges.host, groups_, edges.peers, state.leaders, state.health,
-                               edges.load, state.metrics, state.policy, state.level, queues_,
-                               edges.clock, edges.guard},
+          ClusterDuties::Parts{env_, edges.host, state.leaders, edges.load, state.metrics,
+                               state.policy, queues_, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
                                  options.first_level, options.on_begun, [this, &state] {
                                    return state.policy.Current()->hosted_domains()->empty() ||
                                           tables_.CheckCurrent().ok();
-                                 }})) {}
+                                 }})) {
+  duties_.AddTicked("proposals", edges.timers, groups_);
+  duties_.AddTicked("tables", edges.timers, tables_);
+  duties_.AddTicked("duplicate_checks", edges.timers, *replays_);
+  duties_.AddTicked("cluster", edges.timers, *cluster_);
+  AddMassFailureWatch(env_, tables_, queues_.send_check()->outcomes());
+}
 
 Relay::~Relay() = default;
 
@@ -197,19 +183,6 @@ void Relay::Serve(PeerGate& gate) {
                reply(std::move(answer));
              });
   gate.Listen(*replays_);
-}
-
-void Relay::Tick() {
-  groups_.Tick();
-  tables_.Tick();
-  replays_->Tick();
-  cluster_->Tick();
-  queues_.Tick();
-  copies_->Tick();
-  dead_letters_->Tick();
-  mass_failures_->Tick();
-  mailings_->Tick();
-  announcer_->Tick();
 }
 
 peer_call::Beat Relay::MakeBeat() const {

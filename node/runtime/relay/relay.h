@@ -3,7 +3,7 @@
 // modules below it. RelayEdges supplies the rest: disks, networks, threads, time and randomness.
 //
 //   Relay relay(settings, state, edges, options);
-//   relay.Load(); host.Start(); relay.Serve(gate); ... relay.Tick(); ...
+//   relay.Load(); host.Start(); relay.Serve(gate); ... relay.env().duties.Tick(); ...
 //   relay.Stop(); host.Stop();   // then all threads stop, those of the io contexts too
 //   relay.End(); relay.Close();  // then the io contexts end, then ~Relay
 //
@@ -33,6 +33,7 @@
 #include "node/outbound/delivery/attempt_edges.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/routed_groups.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
@@ -53,15 +54,16 @@ class ActionAnnouncer;
 class AutomaticActions;
 class DeadLetterDuties;
 class MailingDuties;
-class MassFailureWatch;
 
 struct RelayEdges {
   raft::GroupHost& host;
   const raft::Store& store;
   Peers& peers;
   Context& apply;
+  Context& timers;
+  Context& background;
   const Clock& clock;
-  // Ticked by its owner, because it measures the machine's threads and disk.
+  // Its owner registers its duty, because it measures the machine's threads and disk.
   LoadWatch& load;
   AttemptEdges attempts;
   AttemptNotes& notes;
@@ -100,7 +102,6 @@ class Relay {
   absl::Status Load();
   // Starts serving other nodes' requests, and listening to them. Call before the gate is opened.
   void Serve(PeerGate& gate);
-  void Tick();
   // This node's status, for the other nodes.
   peer_call::Beat MakeBeat() const;
 
@@ -111,6 +112,7 @@ class Relay {
   // Releases everything that has callbacks or timers in the io contexts.
   void Close();
 
+  const NodeEnv& env() const { return env_; }
   RoutedGroups& groups() { return groups_; }
   TableStore& tables() { return tables_; }
   HostedRecipients& recipients() { return recipients_; }
@@ -127,6 +129,8 @@ class Relay {
  private:
   ProposalGuard proposals_;
   RoutedGroups groups_;
+  Duties duties_;
+  const NodeEnv env_;
   TableStore tables_;
   HostedRecipients recipients_;
   TableWatch hosted_watch_;
@@ -136,7 +140,6 @@ class Relay {
   QueueGroups queues_;
   std::unique_ptr<CopySweeper> copies_;
   std::unique_ptr<DeadLetterDuties> dead_letters_;
-  std::unique_ptr<MassFailureWatch> mass_failures_;
   std::unique_ptr<MailingDuties> mailings_;
   std::unique_ptr<ActionAnnouncer> announcer_;
   std::unique_ptr<ClusterDuties> cluster_;

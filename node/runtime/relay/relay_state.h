@@ -17,10 +17,10 @@
 #include "node/common/node_metrics.h"
 #include "node/config/settings.h"
 #include "node/inbound/health/admission.h"
-#include "node/inbound/health/node_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/leader_table.h"
 #include "node/security/mta_sts/sts_policy_cache.h"
 

@@ -1,9 +1,9 @@
 #include "node/security/acme/acme.h"
 
 #include <algorithm>
-#include <future>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/log.h"
 #include "node/security/acme/acme_records.h"
 
@@ -138,23 +138,19 @@ std::vector<std::string> Acme::Warnings() const {
 }
 
 absl::StatusOr<HttpsAnswer> Acme::Fetch(HttpsRequest request) const {
-  const auto promise = std::make_shared<std::promise<absl::StatusOr<HttpsAnswer>>>();
-  auto answer = promise->get_future();
-  parts_.https.Fetch(std::move(request), [promise](absl::StatusOr<HttpsAnswer> result) {
-    promise->set_value(std::move(result));
-  });
-  return answer.get();
+  const Awaited<absl::StatusOr<HttpsAnswer>> answer;
+  parts_.https.Fetch(std::move(request), answer.Callback());
+  return answer.Wait();
 }
 
-void Acme::Tick() {
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
-  if (parts_.settings.store_only || !AcmeAccountOf(*records).enabled()) return;
-  if (!parts_.leads() && records->All(kAcmeOrderKind).empty()) return;
-  if (running_.exchange(true)) return;
-  context_.Post([this] {
-    Run();
-    running_ = false;
-  });
+void Acme::AddDuty(Duties& duties) {
+  if (parts_.settings.store_only) return;
+  const auto pass = [this](const DutyPass&) {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    if (!AcmeAccountOf(*records).enabled()) return;
+    if (parts_.leads() || !records->All(kAcmeOrderKind).empty()) Run();
+  };
+  duties.Add({.name = "acme", .context = context_, .interval = absl::Seconds(1), .pass = pass});
 }
 
 void Acme::Stop() {

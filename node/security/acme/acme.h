@@ -3,7 +3,7 @@
 // acme_plan.h decides, and commits the result of each step, so that any node can take the next.
 // Each commit expects the record's version, which stops a node that acts on an outdated view.
 //
-// Threads:  Tick() from the ticker; the rest is thread-safe. Orders run on a thread of its own.
+// Threads:  thread-safe. Orders are a duty with a thread of its own.
 // Lifetime: everything in Parts outlives it. Stop() also stops `https`.
 #pragma once
 
@@ -17,6 +17,7 @@
 
 #include "base/context.h"
 #include "node/config/settings.h"
+#include "node/replication/env/duties.h"
 #include "node/security/acme/acme_client.h"
 #include "node/security/tls/certificate_store.h"
 #include "proto/acme.pb.h"
@@ -36,8 +37,7 @@ class Acme {
   };
   explicit Acme(Parts parts) : parts_(std::move(parts)) {}
 
-  // Call about once a second.
-  void Tick();
+  void AddDuty(Duties& duties);
   void Stop();
 
   // For the challenge listeners. From this call on, the node counts as answering challenges.
@@ -75,7 +75,6 @@ class Acme {
 
   const Parts parts_;
   std::atomic<bool> responding_ = false;
-  std::atomic<bool> running_ = false;
   std::atomic<bool> stopping_ = false;
 
   // Used only in context_.

@@ -217,16 +217,12 @@ void DkimWatch::Stop() {
   context_.Stop();
 }
 
-void DkimWatch::Tick() {
-  const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_round_ || !parts_.leads() || checking_.exchange(true)) return;
-  next_round_ = now + kRoundInterval;
-  if (!context_.TryPost([this] {
-        InspectDue();
-        checking_ = false;
-      })) {
-    checking_ = false;
-  }
+void DkimWatch::AddDuty(Duties& duties) {
+  duties.Add({.name = "dkim_keys",
+              .context = context_,
+              .interval = kRoundInterval,
+              .leader_of = kControlGroup,
+              .pass = [this](const DutyPass&) { InspectDue(); }});
 }
 
 void DkimWatch::InspectDue() {

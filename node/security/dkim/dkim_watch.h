@@ -2,7 +2,7 @@
 // DkimWatch checks the DNS records of the cluster's DKIM keys and advances their lifecycle
 // (dkim_life.h). The control group's leader checks periodically; any node checks on request.
 //
-// Threads:  thread-safe. Tick() returns at once; Look() waits for DNS and the log.
+// Threads:  thread-safe. Look() waits for DNS and the log.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy
 //           it before them.
 // Limits:   at most kLookupsMax keys are looked up concurrently.
@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
+#include "node/replication/env/duties.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/dkim/dkim_life.h"
 #include "smtp/dns/resolver.h"
@@ -39,14 +40,12 @@ class DkimWatch {
     // Authoritative servers of the domains' zones. If null, only the resolver is queried.
     std::unique_ptr<smtp::ZoneServers> name_servers;
     // Whether this node runs the periodic checks.
-    std::function<bool()> leads;
     std::function<DkimTimes()> times;
   };
   explicit DkimWatch(Parts parts);
   ~DkimWatch();
 
-  // Call about once a second.
-  void Tick();
+  void AddDuty(Duties& duties);
   // Checks these domains now. Returns the failed lookups, each with its reason.
   absl::StatusOr<std::vector<std::string>> Look(const std::vector<std::string>& domains,
                                                 const std::string& actor, absl::Time deadline);
@@ -73,8 +72,6 @@ class DkimWatch {
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> checking_{false};
-  absl::Duration next_round_;              // Used only on the ticker.
   std::map<std::string, absl::Time> due_;  // By record, on `context_`.
   ThreadContext context_;
 };

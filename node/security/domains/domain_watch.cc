@@ -1,12 +1,12 @@
 #include "node/security/domains/domain_watch.h"
 
 #include <algorithm>
-#include <future>
 #include <iterator>
 #include <map>
 #include <set>
 #include <utility>
 
+#include "base/awaited.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "node/config/pool_settings.h"
@@ -99,9 +99,7 @@ DomainFacts FactsOf(const std::string& domain, bool known_sender, const RecordSn
 
 }  // namespace
 
-DomainWatch::DomainWatch(Parts parts) : parts_(std::move(parts)), context_("hf-domains", 1) {
-  next_ = parts_.clock.SinceBoot() + kFirstAfter;
-}
+DomainWatch::DomainWatch(Parts parts) : parts_(std::move(parts)), context_("hf-domains", 1) {}
 
 DomainWatch::~DomainWatch() { Stop(); }
 
@@ -111,19 +109,17 @@ void DomainWatch::Stop() {
   context_.Stop();
 }
 
-void DomainWatch::Tick() {
-  const absl::Duration now = parts_.clock.SinceBoot();
-  if (now < next_ || !parts_.leads() || checking_) return;
-  next_ = now + kTickInterval;
-  const record::DomainCheck last = LastCheck(*parts_.records.Current());
-  if (parts_.clock.Now() < absl::FromUnixMicros(last.checked_us()) + kInterval) return;
-  checking_ = true;
-  if (!context_.TryPost([this] {
-        InspectAll();
-        checking_ = false;
-      })) {
-    checking_ = false;
-  }
+void DomainWatch::AddDuty(Duties& duties) {
+  const auto pass = [this](const DutyPass&) {
+    const record::DomainCheck last = LastCheck(*parts_.records.Current());
+    if (parts_.clock.Now() >= absl::FromUnixMicros(last.checked_us()) + kInterval) InspectAll();
+  };
+  duties.Add({.name = "domain_checks",
+              .context = context_,
+              .interval = kTickInterval,
+              .first_after = kFirstAfter,
+              .leader_of = kControlGroup,
+              .pass = pass});
 }
 
 void DomainWatch::InspectAll() {
@@ -145,20 +141,20 @@ void DomainWatch::InspectAll() {
 bool DomainWatch::FetchPolicies(const ClusterIdentity& identity, smtp::DnsNotes& notes,
                                 std::vector<DomainFacts>* facts) {
   using Text = absl::StatusOr<std::string>;
-  std::vector<std::pair<DomainFacts*, std::future<Text>>> fetched;
+  std::vector<std::pair<DomainFacts*, Awaited<Text>>> fetched;
   for (DomainFacts& one : *facts) {
     if (one.mta_sts_policy || !WantsMtaStsPolicy(one.domain, identity, notes)) continue;
-    const auto text = std::make_shared<std::promise<Text>>();
-    fetched.emplace_back(&one, text->get_future());
+    const Awaited<Text> text;
+    fetched.emplace_back(&one, text);
     HttpsRequest request{.url = MtaStsUrl(one.domain)};
     request.timeout = kPolicyTime;
     parts_.https.Fetch(std::move(request), [text](absl::StatusOr<HttpsAnswer> answer) {
-      if (!answer.ok()) return text->set_value(answer.status());
-      if (answer->code == kHttpOk) return text->set_value(std::move(answer->body));
-      text->set_value(MakeStatus(absl::StatusCode::kNotFound, "HTTP status {}", answer->code));
+      if (!answer.ok()) return text.Set(answer.status());
+      if (answer->code == kHttpOk) return text.Set(std::move(answer->body));
+      text.Set(MakeStatus(absl::StatusCode::kNotFound, "HTTP status {}", answer->code));
     });
   }
-  for (auto& [of, text] : fetched) of->mta_sts_policy = text.get();
+  for (auto& [of, text] : fetched) of->mta_sts_policy = text.Wait();
   return !fetched.empty() && !stopping_;
 }
 

@@ -4,7 +4,7 @@
 // is a replicated record, so it appears in every node's status and metrics, and the next check can
 // detect changes. Checks requested by an operator update the same record.
 //
-// Threads:  thread-safe. Tick() returns at once; Check() waits for DNS and the log.
+// Threads:  thread-safe. Check() waits for DNS and the log.
 // Lifetime: everything in Parts outlives it. Call Stop() before the io contexts stop, and destroy
 //           it before them.
 // Limits:   kDomainsMax domains per check.
@@ -24,6 +24,7 @@
 #include "node/common/dns_batch_resolver.h"
 #include "node/common/https_client.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/duties.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/domains/domain_check.h"
 #include "node/security/domains/domain_notes.h"
@@ -49,14 +50,12 @@ class DomainWatch {
     DnsBatchResolver& dns;
     HttpsClient& https;
     // Whether this node runs the periodic check.
-    std::function<bool()> leads;
     std::function<ClusterIdentity()> identity;
   };
   explicit DomainWatch(Parts parts);
   ~DomainWatch();
 
-  // Call about once a second.
-  void Tick();
+  void AddDuty(Duties& duties);
   // `from`: a domain that is about to be used in From addresses, even if it is a return domain.
   absl::StatusOr<DomainReports> Check(const std::vector<std::string>& domains,
                                       const std::string& actor, std::string_view from = "");
@@ -83,8 +82,6 @@ class DomainWatch {
 
   const Parts parts_;
   std::atomic<bool> stopping_{false};
-  std::atomic<bool> checking_{false};
-  absl::Duration next_;  // Used only on the ticker.
   ThreadContext context_;
 };
 

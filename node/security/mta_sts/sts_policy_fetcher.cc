@@ -12,12 +12,10 @@
 #include "node/common/await_callback.h"
 #include "node/replication/control/kept_policies.h"
 #include "proto/command.pb.h"
-#include "queue/state/command_codec.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr uint32_t kLevel = 2;
 constexpr size_t kSaveBytesMax = size_t{256} << 10;
 constexpr absl::Duration kSaveTime = absl::Seconds(5);
 constexpr absl::Duration kTellInterval = absl::Hours(1);
@@ -53,10 +51,7 @@ void StsLookup::End() {
 
 StsPolicyFetcher::StsPolicyFetcher(Parts parts, boost::asio::any_io_executor executor,
                                    std::unique_ptr<smtp::Resolver> resolver)
-    : parts_(std::move(parts)),
-      executor_(std::move(executor)),
-      resolver_(std::move(resolver)),
-      next_upkeep_(parts_.clock.SinceBoot() + kUpkeepInterval) {}
+    : parts_(std::move(parts)), executor_(std::move(executor)), resolver_(std::move(resolver)) {}
 
 std::shared_ptr<StsLookup> StsPolicyFetcher::Begin(const boost::asio::any_io_executor& executor,
                                                    smtp::Resolver& resolver,
@@ -146,32 +141,39 @@ void StsPolicyFetcher::TakeAnswer(const Wanted& wanted, const absl::StatusOr<Htt
   }
 }
 
-void StsPolicyFetcher::Tick(Groups& groups, bool leads) {
-  const bool shared = parts_.level.Speaks(kLevel);
-  const absl::Duration now = parts_.clock.SinceBoot();
-  if (now >= next_upkeep_) {
-    next_upkeep_ = now + kUpkeepInterval;
-    const absl::Time time = parts_.clock.Now();
-    if (leads || !shared) {
-      parts_.cache.DropEnded(time, /*everywhere=*/shared);
-      for (const std::string& domain : parts_.cache.Ending(time, kUpkeepMax, &upkeep_after_)) {
-        boost::asio::co_spawn(executor_,
-                              LookAt(resolver_.get(), domain, /*for_mail=*/false,
-                                     std::make_shared<StsLookup>(executor_, parts_.patience)),
-                              boost::asio::detached);
-      }
-    }
-  }
-  if (shared) Save(groups);
+void StsPolicyFetcher::AddDuties(const NodeEnv& env) {
+  Groups& groups = env.groups;
+  const auto refresh = [this, &groups](const DutyPass&) {
+    Refresh(groups.LeadershipOf(kControlGroup).leading);
+  };
+  env.duties.Add({.name = "mta_sts_refresh",
+                  .context = env.background,
+                  .interval = kUpkeepInterval,
+                  .first_after = kUpkeepInterval,
+                  .pass = refresh});
+  env.duties.Add({.name = "mta_sts_replication",
+                  .context = env.background,
+                  .interval = absl::Seconds(1),
+                  .feature = Feature::kSharedStsPolicies,
+                  .pass = [this, &groups](const DutyPass& pass) { Save(pass, groups); }});
 }
 
-void StsPolicyFetcher::Save(Groups& groups) {
-  if (saving_.exchange(true)) return;
-  std::vector<StsPolicyCache::Row> rows = parts_.cache.TakeUnsaved(kSaveBytesMax);
-  if (rows.empty()) {
-    saving_ = false;
-    return;
+void StsPolicyFetcher::Refresh(bool leads) {
+  const bool shared = parts_.level.Has(Feature::kSharedStsPolicies);
+  if (shared && !leads) return;
+  const absl::Time time = parts_.clock.Now();
+  parts_.cache.DropEnded(time, /*everywhere=*/shared);
+  for (const std::string& domain : parts_.cache.Ending(time, kUpkeepMax, &upkeep_after_)) {
+    boost::asio::co_spawn(executor_,
+                          LookAt(resolver_.get(), domain, /*for_mail=*/false,
+                                 std::make_shared<StsLookup>(executor_, parts_.patience)),
+                          boost::asio::detached);
   }
+}
+
+void StsPolicyFetcher::Save(const DutyPass& pass, Groups& groups) {
+  std::vector<StsPolicyCache::Row> rows = parts_.cache.TakeUnsaved(kSaveBytesMax);
+  if (rows.empty()) return;
   command::Command command;
   for (const StsPolicyCache::Row& row : rows) {
     command::RecordChange& change = *command.mutable_set_records()->add_changes();
@@ -181,18 +183,15 @@ void StsPolicyFetcher::Save(Groups& groups) {
   }
   command.mutable_set_records()->set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   const auto done = [this, rows = std::move(rows)](const raft::ProposeResult& result) {
-    if (!result.status.ok()) parts_.cache.KeepUnsaved(rows);
-    saving_ = false;
+    if (result.index == raft::LogIndex{} && absl::IsInvalidArgument(result.status)) {
+      // Not expected: the names are normalized domains, which a command can always hold.
+      Log(LogLevel::kError, "mta_sts_not_kept", {{"reason", Message(result.status)}});
+    } else if (!result.status.ok()) {
+      parts_.cache.KeepUnsaved(rows);
+    }
   };
-  absl::StatusOr<std::string> bytes = queue::EncodeCommand(std::move(command));
-  if (!bytes.ok()) {
-    // Not expected: the names are normalized domains, which a command can always hold.
-    Log(LogLevel::kError, "mta_sts_not_kept", {{"reason", Message(bytes.status())}});
-    saving_ = false;
-    return;
-  }
-  groups.ProposeUntil(kControlGroup, {*std::move(bytes), {}}, parts_.clock.SinceBoot() + kSaveTime,
-                      done);
+  groups.Propose(kControlGroup, std::move(command), {}, pass.Until(done),
+                 parts_.clock.SinceBoot() + kSaveTime);
 }
 
 bool StsPolicyFetcher::NoteMismatch(const std::string& domain, bool enforced) {

@@ -29,6 +29,7 @@
 #include "node/common/https_client.h"
 #include "node/common/metrics.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/security/mta_sts/sts_policy_cache.h"
 #include "smtp/dns/resolver.h"
@@ -73,9 +74,9 @@ class StsPolicyFetcher {
                                    smtp::Resolver& resolver, const std::string& domain);
   const StsPolicyCache& cache() const { return parts_.cache; }
 
-  // Call about once a second. `leads`: this node leads the control group, and so refreshes policies
+  // Every node replicates what it has fetched. The control group's leader refreshes the policies
   // for the whole cluster.
-  void Tick(Groups& groups, bool leads);
+  void AddDuties(const NodeEnv& env);
 
   // Counts a host that violated the destination's policy. Returns true if it should be logged,
   // which is rate-limited per destination.
@@ -96,17 +97,16 @@ class StsPolicyFetcher {
   // Concurrent calls for the same policy share one request.
   void Ask(const Wanted& wanted, std::vector<std::string> addresses, Fetched done);
   void TakeAnswer(const Wanted& wanted, const absl::StatusOr<HttpsAnswer>& answer);
-  void Save(Groups& groups);
+  void Refresh(bool leads);
+  void Save(const DutyPass& pass, Groups& groups);
 
   const Parts parts_;
   const boost::asio::any_io_executor executor_;
   const std::unique_ptr<smtp::Resolver> resolver_;
-  std::atomic<bool> saving_{false};
   std::atomic<uint64_t> fetched_{0};
   std::atomic<uint64_t> failed_{0};
   std::atomic<uint64_t> refused_{0};       // Mismatches in enforce mode.
   std::atomic<uint64_t> would_refuse_{0};  // Mismatches in testing mode.
-  absl::Duration next_upkeep_;             // Used only on the ticker.
   std::string upkeep_after_;
   Mutex mutex_;
   std::map<std::string, std::vector<Fetched>> under_way_ ABSL_GUARDED_BY(mutex_);

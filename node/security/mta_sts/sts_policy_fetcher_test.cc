@@ -6,6 +6,7 @@
 #include <deque>
 #include <utility>
 
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "proto/command.pb.h"
 #include "tests/testing/await.h"
@@ -89,6 +90,15 @@ class StsPolicyFetcherTest : public ::testing::Test {
       clock_.Advance(between);
     }
   }
+  // Returns a function that lets a second pass, and runs the duties that are due.
+  auto StartDuties(FakeGroups& groups) {
+    const NodeEnv env = TestEnv(clock_, level_, groups);
+    fetcher_->AddDuties(env);
+    return [this, &duties = env.duties] {
+      clock_.Advance(absl::Seconds(1));
+      duties.Tick();
+    };
+  }
   bool Knows() const { return cache_.Find("big.test", clock_.Now()) != nullptr; }
 
   boost::asio::io_context io_;
@@ -158,7 +168,8 @@ TEST_F(StsPolicyFetcherTest, ADomainWithoutARecordCostsOneQuestion) {
   Wait(Begin());
   EXPECT_EQ(resolver_.asked, std::vector<std::string>{"_mta-sts.big.test"});
   FakeGroups groups;
-  fetcher_->Tick(groups, /*leads=*/true);
+  groups.statuses[kControlGroup].leading = true;
+  StartDuties(groups)();
   EXPECT_TRUE(groups.proposals.empty());
 }
 
@@ -175,18 +186,19 @@ TEST_F(StsPolicyFetcherTest, PoliciesAreReplicatedFromFeatureLevel2On) {
   Run();
   Answer("enforce");
   FakeGroups groups;
+  const auto tick = StartDuties(groups);
   level_.Agree(1);
-  fetcher_->Tick(groups, /*leads=*/false);
+  tick();
   EXPECT_TRUE(groups.proposals.empty());
   level_.Agree(2);
-  fetcher_->Tick(groups, /*leads=*/false);
+  tick();
   ASSERT_EQ(groups.proposals.size(), 1u);
   const FakeGroups::Offered lost = std::move(groups.proposals.front());
   groups.proposals.clear();
-  fetcher_->Tick(groups, /*leads=*/false);
+  tick();
   EXPECT_TRUE(groups.proposals.empty()) << "one at a time";
   lost.done({absl::UnavailableError("no leader")});
-  fetcher_->Tick(groups, /*leads=*/false);
+  tick();
   ASSERT_EQ(groups.proposals.size(), 1u);
   EXPECT_EQ(groups.proposals.front().group, kControlGroup);
   command::Command command;
@@ -198,13 +210,15 @@ TEST_F(StsPolicyFetcherTest, TheLeaderRefreshesPoliciesBeforeTheyExpire) {
   Begin();
   Run();
   Answer("enforce");
-  clock_.Advance(absl::Hours(24 * 8));
   FakeGroups groups;
-  fetcher_->Tick(groups, /*leads=*/false);
+  const auto tick = StartDuties(groups);
+  clock_.Advance(absl::Hours(24 * 8));
+  tick();
   Run();
   EXPECT_TRUE(requests_.empty());
   clock_.Advance(StsPolicyFetcher::kUpkeepInterval);
-  fetcher_->Tick(groups, /*leads=*/true);
+  groups.statuses[kControlGroup].leading = true;
+  tick();
   Run();
   Answer("enforce");
   clock_.Advance(absl::Hours(24 * 8));

@@ -13,8 +13,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kLookInterval = absl::Milliseconds(250);
-
 std::string InWords(const RouteSettings& route, LoginEnd end, std::string_view answer) {
   if (end == LoginEnd::kRefused && route.login->oauth) {
     return format(
@@ -192,12 +190,9 @@ void ProviderAuthGate::Tick() {
     LoginSettings settings;
     uint64_t version;
   };
-  const absl::Duration now = clock_.SinceBoot();
   std::vector<Refused> refused;
   {
     MutexLock lock(mutex_);
-    if (now < looked_ + kLookInterval) return;
-    looked_ = now;
     for (const auto& [name, login] : logins_) {
       if (login.state != Login::State::kRefused) continue;
       refused.push_back({name, login.settings, login.version});

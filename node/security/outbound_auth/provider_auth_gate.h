@@ -81,6 +81,7 @@ class ProviderAuthGate {
              std::string_view answer);
 
   // Call often. Checks whether the secrets of rejected logins have changed.
+  static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
   void Tick();
   // Pauses that began or ended since the last call.
   std::vector<LoginPause> TakeUpdates();
@@ -128,7 +129,6 @@ class ProviderAuthGate {
   std::atomic<bool> has_updates_{false};
   mutable Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-  absl::Duration looked_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, Login> logins_ ABSL_GUARDED_BY(mutex_);
   std::vector<LoginPause> updates_ ABSL_GUARDED_BY(mutex_);
 };

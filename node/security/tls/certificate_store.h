@@ -17,7 +17,6 @@
 
 namespace holdfast::node {
 
-inline constexpr uint32_t kCertificatesLevel = 4;
 inline constexpr std::string_view kCertificateKind = "certificate";
 // Begins the name of each certificate that the cluster orders and renews itself.
 inline constexpr std::string_view kAcmePrefix = "acme:";

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/submit/local_submission.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/group_service.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/routed_groups.h"
@@ -144,9 +145,9 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, private 
         node_(node),
         gate_(node::TimingSettings(), level_, node.clock()),
         groups_({node.host(), node.store(), *this, node.clock(), node.id()}, {}),
-        path_({groups_, leaders_, policy_, node.clock(), metrics_, health_}, node.id(), 64 << 20,
-              node.life() << 20),
-        keys_({groups_, *this, node.clock(), node.id(), kGroups, kKeepFor}) {
+        path_({node::TestEnv(groups_, policy_, node.clock(), health_), leaders_, metrics_},
+              node.id(), 64 << 20, node.life() << 20),
+        keys_({node::TestEnv(groups_, *this, node.clock(), node.id(), kGroups), kKeepFor}) {
     for (uint32_t group = 0; group <= kGroups; ++group) {
       machines_.emplace_back(node, GroupId{group}, account, counts, trusts_lookup);
     }
@@ -220,7 +221,7 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, private 
     if (version >= queue::kIdempotencyStateVersion) return;
     command::Command command;
     command.mutable_raise_state_version()->set_version(queue::kIdempotencyStateVersion);
-    groups_.ProposeHere(group, {*queue::EncodeCommand(command), {}}, [](const auto&) {});
+    groups_.ProposeEncodedHere(group, {*queue::EncodeCommand(command), {}}, [](const auto&) {});
   }
 
   HostNode& node_;

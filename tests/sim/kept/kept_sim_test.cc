@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "node/backup_mx/kept/copy_sweeper.h"
 #include "node/backup_mx/kept/redelivery.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/groups/group_tables.h"
 #include "queue/queue_view.h"
@@ -144,12 +145,13 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, private
         account_(account),
         counts_(counts),
         forgets_copies_(forgets_copies),
-        sweeper_({*this, node.apply_context(), health_, level_, node.clock(), policy_, 1}) {
+        env_(node::TestEnv(*this, node.apply_context(), health_, level_, node.clock(), policy_, 1)),
+        sweeper_(env_) {
     level_.Agree(queue::kKeptStateVersion);
   }
 
   raft::StateMachine& Machine(GroupId) override { return *this; }  // Group 0 gets no commands.
-  void Tick() override { sweeper_.Tick(); }
+  void Tick() override { env_.duties.Tick(); }
   void SetFreeBytes(uint64_t bytes) {
     health_.disk().BeginLook();
     health_.disk().EndLook(bytes, 0);
@@ -181,8 +183,8 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, private
     counts_.snapshots += totals.ok() && totals->periods_size() > 0 ? 1 : 0;
   }
 
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration,
-                    raft::ProposeCallback done) override {
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration,
+                      raft::ProposeCallback done) override {
     node_.host().Propose(group, std::move(proposal), std::move(done));
   }
   node::KnownLeader LeaderOf(GroupId group) const override {
@@ -201,6 +203,7 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, private
   node::NodeHealth health_{led_, 0};
   node::FeatureLevel level_{node::kBuildLevels, nullptr};
   node::PolicyHolder policy_;
+  const node::NodeEnv env_;
   node::CopySweeper sweeper_;
 };
 

@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "node/bulk/expansion/mailing_duties.h"
+#include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/groups/group_tables.h"
 #include "queue/state/command_codec.h"
@@ -201,16 +202,17 @@ class MailingReplica final : public NodeInside, private node::FakeGroups {
   raft::StateMachine& Machine(GroupId group) override { return machines_.at(group.value()); }
   void Tick() override {
     if (!duties_) {
-      duties_.emplace(node::MailingDuties::Parts{
-          *this, node_.host(), node_.store(), node_.apply_context(), health_, level_, policy_,
-          node_.clock(), world_.next_id, "relay.test", kMailingGroups});
+      env_.emplace(node::TestEnv(*this, node_.apply_context(), health_, level_, policy_,
+                                 node_.clock(), "relay.test", kMailingGroups));
+      duties_.emplace(
+          node::MailingDuties::Parts{*env_, node_.host(), node_.store(), world_.next_id});
     }
-    duties_->Tick();
+    env_->duties.Tick();
   }
 
  private:
-  void ProposeUntil(GroupId group, raft::Proposal proposal, absl::Duration,
-                    raft::ProposeCallback done) override {
+  void ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration,
+                      raft::ProposeCallback done) override {
     const bool is_lost = world_.fault == MailingFault::kNoCopiesOfState &&
                          queue::DecodeCommand(proposal.command)->mailing().has_copy();
     if (LeaderOf(group).here && !is_lost) {
@@ -234,6 +236,7 @@ class MailingReplica final : public NodeInside, private node::FakeGroups {
   node::NodeHealth health_{led_, 0};
   node::FeatureLevel level_{node::kBuildLevels, nullptr};
   node::PolicyHolder policy_;
+  std::optional<node::NodeEnv> env_;
   std::optional<node::MailingDuties> duties_;
 };
 

@@ -1,4 +1,4 @@
-// node/inbound/health/node_health.h
+// node/replication/env/node_health.h
 // NodeHealth knows whether this node may accept mail now, and if not, why: the answer that clients
 // get at MAIL (before any content is read), that /readyz shows and that `holdfast status` prints.
 // Threads: thread-safe.
@@ -13,7 +13,7 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
-#include "node/inbound/health/disk_budget.h"
+#include "node/replication/env/disk_budget.h"
 #include "node/replication/groups/leader_table.h"
 
 namespace holdfast::node {

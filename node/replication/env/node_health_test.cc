@@ -1,4 +1,4 @@
-#include "node/inbound/health/node_health.h"
+#include "node/replication/env/node_health.h"
 
 #include <gtest/gtest.h>
 

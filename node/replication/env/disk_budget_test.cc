@@ -1,4 +1,4 @@
-#include "node/inbound/health/disk_budget.h"
+#include "node/replication/env/disk_budget.h"
 
 #include <gtest/gtest.h>
 

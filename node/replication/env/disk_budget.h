@@ -1,4 +1,4 @@
-// node/inbound/health/disk_budget.h
+// node/replication/env/disk_budget.h
 // DiskBudget says how much mail the disk still has room for, between two looks at it as well: what
 // was promised since the last look is subtracted, so that input passes the reserve at no speed.
 //
