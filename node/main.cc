@@ -12,6 +12,7 @@
 #include "node/config/memory_limit.h"
 #include "node/config/process.h"
 #include "node/daemon.h"
+#include "node/program_levels.h"
 #include "node/runtime/store/recover.h"
 #include "node/runtime/store/salvage.h"
 
@@ -41,13 +42,6 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 done, but the store is damaged.
 `holdfast queue import` queues the files. See docs/runbooks/salvage.md.)";
 
 constexpr int kBadConfiguration = 2;
-
-// Upgrade tests build stand-ins for older releases, which support fewer feature levels.
-#ifdef HOLDFAST_LEVEL_MAX_OF_TEST
-constexpr holdfast::node::LevelRange kLevels{1, HOLDFAST_LEVEL_MAX_OF_TEST};
-#else
-constexpr holdfast::node::LevelRange kLevels = holdfast::node::kBuildLevels;
-#endif
 
 // Shows an option's placeholder without CLI11's notation for its checks.
 class PlaceholderHelp final : public CLI::Formatter {
@@ -123,7 +117,7 @@ int main(int argc, char** argv) {
   app.add_flag("--check", check, "validate the node file and exit; binds no port");
   app.add_option("--feature-level", "with --check: fail unless this build supports the level")
       ->type_name("LEVEL")
-      ->check(CLI::Range(kLevels.min, kLevels.max))
+      ->check(CLI::Range(holdfast::node::kProgramLevels.min, holdfast::node::kProgramLevels.max))
       ->needs("--check");
   app.set_version_flag("--version", holdfast::node::kVersion);
   holdfast::node::RecoverOptions recovery;
@@ -161,6 +155,6 @@ int main(int argc, char** argv) {
   if (recover->parsed()) {
     return holdfast::node::RunRecover(config.settings, recovery, {std::cin, std::cout, std::cerr});
   }
-  return holdfast::node::RunDaemon(config, file.text, config_file, kLevels,
+  return holdfast::node::RunDaemon(config, file.text, config_file, holdfast::node::kProgramLevels,
                                    holdfast::node::EmbeddedConsoleFiles());
 }

@@ -48,8 +48,10 @@ def unity_srcs(name, srcs):
 def _cc_target(rule, name, srcs, copts = None, deps = [], **kwargs):
     # A precompiled header fits only the options with which it was compiled.
     if copts == None:
-        header = ("asio" if "//ops/bazel:asio" in deps else "common") + ("_gtest" if _GTEST_MAIN in deps else "")
-        copts = precompiled_copts(header)
+        # Half of the node includes Asio through other headers, and it costs the other half little.
+        has_asio = "//ops/bazel:asio" in deps or native.package_name().startswith(("node/", "tests/sim"))
+        header = ("asio" if has_asio else "common") + ("_gtest" if _GTEST_MAIN in deps else "")
+        copts = precompiled_copts(header) + (["-DBOOST_ASIO_NO_DEPRECATED"] if has_asio else [])
         deps = deps + precompiled_deps(header)
     rule(name = name, srcs = unity_srcs(name, srcs), copts = _WARNINGS + copts, deps = deps, **kwargs)
 
