@@ -121,6 +121,13 @@ class Cluster:
     def wait_spread(self, seconds=SPREAD_SECONDS):
         cases.wait_until(self.spread, seconds, lambda: f"leaders spread evenly: {self.led()}", poll=0.2)
 
+    def wait_home(self, seconds=SPREAD_SECONDS):
+        """Each queue group is led by its home node. After wait_spread(), groups may still be moving there."""
+        def away():
+            return [one["group"] for one in self.status()["groups"] if int(one.get("group", 0)) != 0
+                    and int(one.get("leader_node_id", 0)) != (int(one["group"]) - 1) % len(self.nodes) + 1]
+        cases.wait_until(lambda: not away(), seconds, lambda: f"groups {away()} are at home", poll=0.2)
+
     def transfer(self, group, number, seconds=30):
         """The node leads the group: it is asked for again while the group has no leader or can't be handed over."""
         node, tries = self.nodes[number - 1], []
