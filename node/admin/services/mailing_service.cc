@@ -17,10 +17,10 @@ namespace {
 // Finding the layout reads the first lines many times, and each invalid row costs a message.
 absl::Status CheckListLines(std::string_view list) {
   constexpr size_t kLineBytesMax = 1 << 20;
-  constexpr ptrdiff_t kLinesMax = 1'000'000;
+  constexpr ptrdiff_t kLinesMax = 500'000;
   if (std::max(std::ranges::count(list, '\n'), std::ranges::count(list, '\r')) > kLinesMax) {
     return absl::InvalidArgumentError(
-        "the list has more than 1,000,000 lines; split it, or use `holdfast mailing send`");
+        "the list has more than 500,000 lines; split it, or use `holdfast mailing send`");
   }
   size_t length = 0;
   for (const char c : list) {

@@ -97,6 +97,8 @@ def every_method_counts_before_it_parses(node):
             expect(b"the request is empty" in answer, answer)
             continue
         expect_too_many(node, path_of(method), UNKNOWN_FIELDS[:1_300_000], method.name in CLIENT_STREAMS)
+    # gRPC parses this one itself. The last case sees what that costs.
+    node.call("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", UNKNOWN_FIELDS)
     entries = b"\x0a\x00" * (SIZE // 2)
     expect_too_many(node, "/holdfast.admin.SuppressionTable/SuppressionAdd", entries)
     for method, body, kind in (("SuppressionTable/SuppressionAdd", entries, "proto"),
@@ -113,7 +115,7 @@ def every_method_counts_before_it_parses(node):
 
 
 def a_wide_row_is_refused(node):
-    for content, code, words in ((b"," * 8_000_000, 400, b"longer than 1 MiB"), (b"a\n" * 4_000_000, 400, b"lines"),
+    for content, code, words in ((b"," * 8_000_000, 400, b"longer than 1 MiB"), (b"a\n" * 999_000, 400, b"lines"),
                                  (b"email\na@p.example" + b"," * 1_000_000, 200, b"more than 16384 cells")):
         status, answer = node.post("Mailings/ParseList", field(1, content), "application/proto")
         expect(status == code and words in answer, f"{status} {answer[:200]}")
