@@ -378,8 +378,9 @@ bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* 
 }
 
 bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
-                       admin::BackupRestoreResponse* restored) {
+                       bool dry_run, admin::BackupRestoreResponse* restored) {
   admin::BackupRestoreRequest request;
+  request.set_dry_run(dry_run);
   request.set_reason(reason);
   return SendBackup(session, path, request, /*has_timeout=*/false, restored);
 }

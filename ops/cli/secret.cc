@@ -160,9 +160,11 @@ void AddKeyAdd(CLI::App* key, Session& session) {
       ->capture_default_str();
   verb->footer("Examples:\n  holdfast secret key add old-secrets.key");
   session.OnLocal(verb, [&session, source, file] {
+    const bool is_new = !SecretsKeyNames(*file).ok();
     const absl::StatusOr<size_t> added = AddSecretsKeys(*source, *file);
     if (!added.ok()) return session.Fail(Message(added.status()));
-    session.out() << format("{} added to {}\n", CountOf(*added, "key"), *file);
+    session.out() << format("{} added to {}{}\n", CountOf(*added, "key"), *file,
+                            is_new ? ", which is a new file" : "");
   });
 }
 

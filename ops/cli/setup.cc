@@ -276,6 +276,7 @@ class Setup {
       return false;
     if (RecordsLatestOptions()) node_.appended = AppendedText(node_.existing);
     const bool node_runs = FindRunningNode(session_, node_.existing);
+    if (node_runs && !restore_.CheckRunningNode()) return false;
     if (!services_.Prepare(node_runs)) return false;
     // Recorded only where it opens port 25, because a changed node file means a restart.
     SetupAnswers known = answers;

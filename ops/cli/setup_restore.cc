@@ -70,6 +70,23 @@ bool SetupRestore::WasRestored() {
   return false;
 }
 
+bool SetupRestore::Send(bool dry_run, admin::BackupRestoreResponse* restored) {
+  const double seconds = session_.options().timeout_seconds;
+  if (!RestoreBackupFile(session_, backup_file_, "holdfast setup", dry_run, restored)) {
+    session_.Fail(format("{}; --force and --dry-run are options of `holdfast restore {}`",
+                         dry_run ? "nothing was changed" : "the backup was not restored",
+                         backup_file_));
+    return false;
+  }
+  session_.AllowSeconds(seconds);
+  return true;
+}
+
+bool SetupRestore::CheckRunningNode() {
+  admin::BackupRestoreResponse planned;
+  return empty() || WasRestored() || Send(/*dry_run=*/true, &planned);
+}
+
 bool SetupRestore::Restore() {
   if (empty()) return true;
   if (WasRestored()) {
@@ -77,14 +94,7 @@ bool SetupRestore::Restore() {
     return true;
   }
   admin::BackupRestoreResponse restored;
-  const double seconds = session_.options().timeout_seconds;
-  if (!RestoreBackupFile(session_, backup_file_, "holdfast setup", &restored)) {
-    session_.Fail(format(
-        "the backup was not restored; --force and --dry-run are options of `holdfast restore {}`",
-        backup_file_));
-    return false;
-  }
-  session_.AllowSeconds(seconds);
+  if (!Send(/*dry_run=*/false, &restored)) return false;
   steps_.Say("Restore", format("the backup of {} is in effect", TimeText(backup_.made())));
   for (const std::string& line : restored.left_to_do()) steps_.Say("To do", line, /*ok=*/false);
   return true;

@@ -20,6 +20,8 @@ class SetupRestore {
   bool Prepare();
   // For a node that exists already. Refuses it, unless an earlier run has given it the keys.
   bool CheckOwnNode(const std::string& key_path);
+  // Fails if its cluster would refuse the backup. Call it before any file is changed.
+  bool CheckRunningNode();
   // That of the backup's policy; may be empty.
   std::string postmaster() const;
   // Adds the backup's keys to the node's key file. Keys that are there stay.
@@ -30,6 +32,7 @@ class SetupRestore {
  private:
   // The cluster has had the backup's policy, and has changed it since.
   bool WasRestored();
+  bool Send(bool dry_run, admin::BackupRestoreResponse* restored);
 
   Steps& steps_;
   Session& session_;
@@ -41,6 +44,6 @@ class SetupRestore {
 // Defined in backup.cc. The first checks the whole file, and returns what precedes its tables.
 bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* backup);
 bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
-                       admin::BackupRestoreResponse* restored);
+                       bool dry_run, admin::BackupRestoreResponse* restored);
 
 }  // namespace holdfast::cli

@@ -135,6 +135,8 @@ def an_overwritten_key_is_named_with_its_remedy(site):
         expect("already has a node" in said, said)
         expect_equal((node.config.read_text(), (node.directory / "secrets.key").read_text()), before, "the files")
         shutil.copy(site.key, node.directory / "secrets.key")
+        said = site.setup(node, *site.restore_options(OLD), *site.acme, code=1)
+        expect("nothing was changed" in said and node.config.read_text() == before[0], said)
         said = tools.refusal(node, "restore", str(site.backup), "--force")
         expect("no node has the secrets key" in said and "holdfast secret list" in said, said)
         wait_until(lambda: "no node has the secrets key" in str(node.status()["warnings"]), SECONDS, "the warning")
