@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/outage/outage_status.h"
-#include "node/outbound/delivery/repairable_refusals.h"
+#include "node/outbound/reputation/outcome_rules.h"
 
 namespace holdfast::node {
 namespace {

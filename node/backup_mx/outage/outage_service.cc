@@ -174,22 +174,18 @@ bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address
   return listed.value_or(true) || parts_.status.WasVerified(domain, address);
 }
 
-std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
-                                                  const queue::MessageView& message,
-                                                  const AttemptReport& report) {
+void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView& message,
+                              AttemptFacts* facts) {
+  const AttemptReport& report = facts->report;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const HostedDomain* const domain = policy->Hosted(task.destination);
-  if (domain == nullptr) return std::nullopt;
+  if (domain == nullptr) return;
   // Another attempt may be refused before this outcome is applied.
   if (ReachedNoHost(report)) {
     parts_.status.NoteFailure(domain->primary,
                               absl::FromUnixMicros(absl::ToUnixMicros(report.started)));
   }
-  if (std::ranges::none_of(report.outcomes, [](const smtp::RecipientOutcome& one) {
-        return one.outcome == smtp::OutcomeClass::kPermanent;
-      })) {
-    return std::nullopt;
-  }
+  if (!report.HasOutcome(smtp::OutcomeClass::kPermanent)) return;
   const std::shared_ptr<const PrimaryIndex> index = parts_.status.Index();
   const PrimaryDomains* const primary = index->Find(domain->primary);
   const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain->primary);
@@ -199,10 +195,15 @@ std::optional<AttemptReport> OutageService::Judge(const AttemptTask& task,
   if (parts_.level.Has(Feature::kPrimaryFaults)) {
     view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
   }
-  std::optional<AttemptReport> guarded =
-      GuardRefusals(view, message.units[task.unit].row, task.recipients, report);
-  if (guarded) parts_.status.deferred_refusals().Increment();
-  return guarded;
+  GuardRefusals(view, message.units[task.unit].row, task.recipients, facts);
+}
+
+void OutageService::OnVerdict(const AttemptVerdict& verdict) {
+  const auto is_guarded = [](const RecipientRuling& one) {
+    return one.rule >= OutcomeRule::kPrimaryUnreachable && one.rule <= OutcomeRule::kPrimaryUnknown;
+  };
+  if (std::ranges::any_of(verdict.recipients, is_guarded))
+    parts_.status.deferred_refusals().Increment();
 }
 
 // --- ticks ---

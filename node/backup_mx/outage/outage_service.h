@@ -25,6 +25,7 @@
 #include "node/backup_mx/outage/waiting_totals.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "queue/queue_view.h"
 #include "queue/schedule/attempt_permits.h"
 #include "queue/state/events.h"
@@ -41,9 +42,9 @@ class OutageService {
   void OnEvents(GroupId group, std::span<const queue::Event> events);
   void OnSnapshot(GroupId group) { totals_.Rescan(group.value() - 1); }
 
-  // Takes the result of an attempt. Returns a replacement if refusals were made temporary.
-  std::optional<AttemptReport> Judge(const AttemptTask& task, const queue::MessageView& message,
-                                     const AttemptReport& report);
+  // For each attempt whose outcome is recorded; see refusal_guard.h.
+  void AddDoubts(const AttemptTask& task, const queue::MessageView& message, AttemptFacts* facts);
+  void OnVerdict(const AttemptVerdict& verdict);
   // Whether the address is listed or verified. Reads tables.
   bool IsKnown(const HostedDomain& domain, std::string_view address) const;
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "node/outbound/delivery/repairable_refusals.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "proto/outage_rows.pb.h"
 #include "smtp/protocol/reply.h"
 

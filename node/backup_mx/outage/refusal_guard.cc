@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "smtp/protocol/reply.h"
 
@@ -92,21 +93,12 @@ absl::Time DoubtEnd(const GuardView& view, const queue::rows::UnitRow& unit,
   return is_over ? kNotYet : std::min(last.doubted_until, latest);
 }
 
-void AddGuardRemark(std::string_view remark, smtp::Answer* answer) {
-  std::string text;
-  for (const std::string& line : answer->lines) {
-    if (!text.empty()) text += " / ";
-    text += line;
-  }
-  answer->lines = {smtp::Printable(text, kGuardedReplyBytesMax), std::string(remark)};
-}
-
 }  // namespace
 
-std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
-                                           const std::vector<AttemptRecipient>& recipients,
-                                           const AttemptReport& report) {
-  std::optional<AttemptReport> guarded;
+void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
+                   const std::vector<AttemptRecipient>& recipients, AttemptFacts* facts) {
+  using enum PrimaryDoubt::Kind;
+  const AttemptReport& report = facts->report;
   for (size_t i = 0; i < report.outcomes.size() && i < recipients.size(); ++i) {
     if (report.outcomes[i].outcome != smtp::OutcomeClass::kPermanent) continue;
     if (!NeedsGuard(report.outcomes[i])) continue;
@@ -120,32 +112,39 @@ std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::r
     const absl::Time until =
         doubts ? DoubtEnd(view, unit, recipients[i].recipient.mailbox, last, report.ended)
                : kNotYet;
-    if (is_final && view.current && !is_outage && until == kNotYet) continue;
-    if (!guarded) guarded = report;
-    smtp::RecipientOutcome& outcome = guarded->outcomes[i];
-    outcome.outcome = smtp::OutcomeClass::kTemporary;
-    outcome.answer.MakeTemporary();
-    if (is_outage) continue;
-    if (until != kNotYet) {
-      AddGuardRemark(DoubtRemark(until), &outcome.answer);
+    PrimaryDoubt& doubt = facts->recipients[i].doubt;
+    if (is_outage) {
+      doubt = {kUnreachable};
+    } else if (until != kNotYet) {
       // Each wait is as long as all before it.
-      guarded->wait =
-          std::clamp(report.ended - (until - view.times.guard),
-                     std::min(kRefusalRecheck, view.times.probe_interval), kDoubtedRetryMax);
-      continue;
+      doubt = {.kind = kKnownRecipient,
+               .wait = std::clamp(report.ended - (until - view.times.guard),
+                                  std::min(kRefusalRecheck, view.times.probe_interval),
+                                  kDoubtedRetryMax),
+               .until = until};
+    } else if (!is_final || !view.current) {
+      const bool first = evidence.refused_at == kNotYet;
+      const bool is_guarded = report.ended < view.state.guard_until;
+      // Only mail that is due can test a pause.
+      const bool may_test =
+          view.state.PauseFor(unit.destination()) != nullptr ||
+          (is_guarded && MayBeDoubted(view, recipients[i], report.outcomes[i].answer));
+      // A primary that stays undecided must not keep mail for ever.
+      doubt = {is_final ? kStateUnknown : kReturning,
+               first || may_test ? view.times.probe_interval : absl::ZeroDuration(),
+               first || is_guarded};
     }
-    // The remark would make the leader start a guard for which there is no reason.
-    if (!is_final) AddGuardRemark(kGuardRemark, &outcome.answer);
-    const bool first = evidence.refused_at == kNotYet;
-    // Only mail that is due can test a pause.
-    const bool may_test = view.state.PauseFor(unit.destination()) != nullptr ||
-                          (report.ended < view.state.guard_until &&
-                           MayBeDoubted(view, recipients[i], outcome.answer));
-    if (first || may_test) guarded->wait = view.times.probe_interval;
-    // A primary that stays undecided must not keep mail for ever.
-    if (first || report.ended < view.state.guard_until) guarded->postpones_expiry = true;
   }
-  return guarded;
+}
+
+void AddGuardRemarks(AttemptVerdict* verdict) {
+  for (size_t i = 0; i < verdict->recipients.size(); ++i) {
+    const auto& [rule, until] = verdict->recipients[i];
+    if (rule != OutcomeRule::kKnownRecipient && rule != OutcomeRule::kPrimaryReturning) continue;
+    std::vector<std::string>& lines = verdict->report.outcomes[i].answer.lines;
+    lines = {smtp::Printable(format("{}", fmt::join(lines, " / ")), kGuardedReplyBytesMax),
+             until == kNotYet ? std::string(kGuardRemark) : DoubtRemark(until)};
+  }
 }
 
 }  // namespace holdfast::node

@@ -4,7 +4,7 @@
 // Without an outage, it doubts a 5yz that a wider fault could explain, if the recipient is known.
 // That refusal is final once a success in its domain has followed it, or after OutageTimes::guard.
 //
-// Threads: a pure function.
+// Threads: pure functions.
 #pragma once
 
 #include <absl/time/time.h>
@@ -16,6 +16,7 @@
 
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/outbound/delivery/attempt.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "proto/queue_rows.pb.h"
 
 namespace holdfast::node {
@@ -30,10 +31,12 @@ struct GuardView {
   std::function<bool(std::string_view address)> is_known = nullptr;
 };
 
-// Returns the report to record instead if the guard makes any refusal temporary. `unit` is the row
-// from before the attempt, and `recipients` are those of the report.
-std::optional<AttemptReport> GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
-                                           const std::vector<AttemptRecipient>& recipients,
-                                           const AttemptReport& report);
+// Sets the doubts in `facts`. `unit` is the row from before the attempt, and `recipients` are those
+// of its report.
+void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
+                   const std::vector<AttemptRecipient>& recipients, AttemptFacts* facts);
+
+// Appends the guard's remarks (primary_state.h) to the replies that it has deferred.
+void AddGuardRemarks(AttemptVerdict* verdict);
 
 }  // namespace holdfast::node

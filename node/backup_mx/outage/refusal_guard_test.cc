@@ -30,7 +30,12 @@ class RefusalGuardTest : public testing::Test {
     if (passed) state_.passed_domains = {NameHash("a.test")};
   }
   std::optional<AttemptReport> Guard() const {
-    return GuardRefusals(view_, unit_, {{3, {}}}, report_);
+    AttemptFacts facts(report_);
+    GuardRefusals(view_, unit_, {{3, {}}}, &facts);
+    AttemptVerdict verdict = Decide(facts);
+    if (verdict.recipients[0].rule == OutcomeRule::kPermanent) return std::nullopt;
+    AddGuardRemarks(&verdict);
+    return verdict.report;
   }
 
   const absl::Time now_ = absl::FromUnixSeconds(1'800'000'000);

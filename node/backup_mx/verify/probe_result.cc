@@ -1,7 +1,7 @@
 #include "node/backup_mx/verify/probe_result.h"
 
 #include "node/outbound/delivery/primary_probe.h"
-#include "node/outbound/delivery/repairable_refusals.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {

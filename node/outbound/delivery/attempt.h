@@ -25,10 +25,6 @@
 #include "smtp/client/transaction.h"
 #include "smtp/dns/next_hop.h"
 
-namespace holdfast::command {
-class SourceHistory;
-}
-
 namespace holdfast::node {
 
 struct RecipientTokens;  // node/outbound/suppression/recipient_tokens.h
@@ -86,9 +82,6 @@ struct AttemptTask {
   std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
   std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
   std::shared_ptr<Source> source;                  // Null: it leaves from this node's address.
-  // After the attempt, in the apply context only; see WideRefusals::Verdict.
-  std::shared_ptr<const command::SourceHistory> refusals;
-  bool moves = false;
   // One snapshot serves the whole attempt.
   std::shared_ptr<const PolicySnapshot> policy;
   // Crashes make it suspect: no other suspect is attempted beside it.

@@ -58,10 +58,8 @@ struct Source {
   std::string trial;  // A paused address that this attempt is to test.
   // As in the unit's row.
   command::SourceHistory history;
-  // After the attempt, in the apply context only: what its outcome is to record, and whether its
-  // failure concerns only this address, so that other mail for the destination need not wait.
+  // After the attempt, in the apply context only: what its outcome is to record.
   std::optional<command::SourceUse> outcome;
-  bool spares_destination = false;
 
   // Whether SourceSelector has chosen the address, and counts its use.
   bool is_shaped() const { return reservation != nullptr; }

@@ -16,8 +16,6 @@ constexpr size_t kAnswerBytesMax = 300;
 
 // For this long after a pause expires, one rejection is enough to renew it.
 constexpr absl::Duration kTrial = absl::Hours(1);
-// Rejected mail waits only for the end of the pause, not for a retry interval as well.
-constexpr absl::Duration kDueAgain = absl::Minutes(1);
 
 RefusalWatch::Answer AnswerOf(const smtp::RecipientOutcome& one) {
   using Answer = RefusalWatch::Answer;
@@ -33,12 +31,6 @@ RefusalWatch::Answer AnswerOf(const smtp::RecipientOutcome& one) {
   return is_about_us ? Answer::kRefusesUs : Answer::kOther;
 }
 
-bool RefusesSender(const smtp::RecipientOutcome& one) {
-  const RefusalWatch::Answer answer = AnswerOf(one);
-  return answer == RefusalWatch::Answer::kRefusesUs ||
-         answer == RefusalWatch::Answer::kRefusesSender;
-}
-
 // The explanation for the operator.
 std::string_view MeaningOf(const smtp::Answer& answer) {
   const smtp::ReplyExplanation* const known = answer.meaning.explanation;
@@ -51,6 +43,12 @@ PausedMail MailOf(const std::string& destination, const std::string& sender) {
 }
 
 }  // namespace
+
+bool RefusesRelayOrSender(const smtp::RecipientOutcome& one) {
+  const RefusalWatch::Answer answer = AnswerOf(one);
+  return answer == RefusalWatch::Answer::kRefusesUs ||
+         answer == RefusalWatch::Answer::kRefusesSender;
+}
 
 bool DestinationAutoPause::IsKnownToRefuse(const PausedMail& mail) const {
   const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
@@ -80,37 +78,29 @@ void DestinationAutoPause::NoteTaken(const std::string& destination, const std::
   }
 }
 
-std::optional<AttemptReport> DestinationAutoPause::Judge(const std::string& destination,
-                                                         std::string_view reverse_path,
-                                                         const AttemptReport& report) {
+bool DestinationAutoPause::Observe(const std::string& destination, std::string_view reverse_path,
+                                   const AttemptReport& report) {
   if (!env_.policy.Current()->settings().pause_when_refused || !env_.level.Has(Feature::kPauses) ||
       env_.level.Has(Feature::kTestedPauses)) {
-    return std::nullopt;
+    return false;
   }
   const std::string sender = SenderDomainOf(reverse_path);
   const smtp::Answer* refusal = nullptr;
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     const RefusalWatch::Answer answer = AnswerOf(one);
     if (answer == RefusalWatch::Answer::kTaken) NoteTaken(destination, sender);
-    if (RefusesSender(one)) {
+    if (RefusesRelayOrSender(one)) {
       refusal = &one.answer;
       TakeOver(destination, sender);
     }
     const bool is_answer = one.answer.from_remote || answer == RefusalWatch::Answer::kTaken;
     if (is_answer) watch_.OnAnswer(destination, sender, answer);
   }
-  if (refusal == nullptr) return std::nullopt;
+  if (refusal == nullptr) return false;
   const bool everybody = watch_.Refuses(destination);
-  if (!everybody && !watch_.Refuses(destination, sender)) return std::nullopt;
+  if (!everybody && !watch_.Refuses(destination, sender)) return false;
   Pause(MailOf(destination, everybody ? "" : sender), *refusal);
-  AttemptReport softened = report;
-  softened.wait = kDueAgain;
-  for (smtp::RecipientOutcome& one : softened.outcomes) {
-    if (!RefusesSender(one)) continue;
-    one.outcome = smtp::OutcomeClass::kTemporary;
-    one.answer.MakeTemporary();
-  }
-  return softened;
+  return true;
 }
 
 void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& answer) {

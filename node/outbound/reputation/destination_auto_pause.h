@@ -30,14 +30,17 @@
 
 namespace holdfast::node {
 
+// Whether the refusal counts towards such a pause.
+bool RefusesRelayOrSender(const smtp::RecipientOutcome& one);
+
 class DestinationAutoPause {
  public:
   explicit DestinationAutoPause(const NodeEnv& env) : env_(env) {}
 
-  // Takes the result of an attempt with mail from `sender`, a reverse-path. Returns a replacement
-  // report if rejections were made temporary.
-  std::optional<AttemptReport> Judge(const std::string& destination, std::string_view sender,
-                                     const AttemptReport& report);
+  // Takes the result of an attempt with mail from `sender`, a reverse-path. Returns whether it
+  // has a refusal that a pause covers.
+  bool Observe(const std::string& destination, std::string_view sender,
+               const AttemptReport& report);
 
   // Whether the destination last rejected all senders. It then gets one attempt at a time.
   bool IsOnTrial(std::string_view destination) const {

@@ -31,9 +31,8 @@ class DestinationAutoPauseTest : public ::testing::Test {
   }
   // Whether the reply causes a bounce.
   bool IsFinal(smtp::About about, int detail = 25, const std::string& sender = "news@shop.test") {
-    const std::optional<AttemptReport> other = destination_auto_pause_.Judge(
-        "big.test", sender, Report(smtp::OutcomeClass::kPermanent, about, detail));
-    return !other || other->outcomes[0].outcome == smtp::OutcomeClass::kPermanent;
+    return !destination_auto_pause_.Observe("big.test", sender,
+                                            Report(smtp::OutcomeClass::kPermanent, about, detail));
   }
   // The scope of the pause in the last proposal.
   std::string Paused() const {
@@ -90,9 +89,9 @@ TEST_F(DestinationAutoPauseTest, EveryAuthenticationFailurePausesTheSendersDomai
     report.outcomes[0].answer.meaning =
         smtp::ClassifyAnswer(smtp::Phase::kFinalDot, report.outcomes[0].answer);
     for (int i = 0; i < 19; ++i) {
-      EXPECT_FALSE(destination_auto_pause_.Judge(destination, "news@shop.test", report));
+      EXPECT_FALSE(destination_auto_pause_.Observe(destination, "news@shop.test", report));
     }
-    ASSERT_TRUE(destination_auto_pause_.Judge(destination, "news@shop.test", report)) << detail;
+    ASSERT_TRUE(destination_auto_pause_.Observe(destination, "news@shop.test", report)) << detail;
     EXPECT_EQ(Paused(), format("sender/{}/@shop.test", destination));
   }
 }
@@ -122,7 +121,7 @@ TEST_F(DestinationAutoPauseTest, APauseOfAnotherNodeIsBelieved) {
   publish(kPausedByNode);
   EXPECT_FALSE(IsFinal(smtp::About::kAddress, 26));
   EXPECT_TRUE(IsFinal(smtp::About::kAddress, 26, "a@other.test"));
-  (void)destination_auto_pause_.Judge(
+  (void)destination_auto_pause_.Observe(
       "big.test", "news@shop.test",
       Report(smtp::OutcomeClass::kDelivered, smtp::About::kMessage, 0));
   EXPECT_TRUE(IsFinal(smtp::About::kAddress, 26)) << "it has taken such mail since";

@@ -8,7 +8,6 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/config/pool_settings.h"
-#include "node/outbound/delivery/repairable_refusals.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
@@ -59,14 +58,6 @@ void ForgetUnreached(command::SourceHistory* history) {
   history->clear_refused();
 }
 
-void KeepQueued(ReplyCause cause, AttemptReport* report) {
-  for (smtp::RecipientOutcome& one : report->outcomes) {
-    if (one.outcome != OutcomeClass::kPermanent || one.answer.meaning.cause != cause) continue;
-    one.outcome = OutcomeClass::kTemporary;
-    one.answer.MakeTemporary();
-  }
-}
-
 }  // namespace
 
 bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) {
@@ -97,8 +88,8 @@ struct WideRefusals::Case {
     return {path.hop,      task.destination, path.used, SenderDomainOf(task.mailer.sender),
             task.queue_id, report.started};
   }
-  Verdict Unchanged() const {
-    return {report, task.source ? task.source->history : command::SourceHistory()};
+  WideFacts FactsOn(ReplyCause cause) const {
+    return {cause, task.source ? task.source->history : command::SourceHistory(), FirstInterval()};
   }
   absl::Duration FirstInterval() const {
     return std::min(PauseTest().interval, LimitsOf(*policy, task.destination).backoff.first);
@@ -192,8 +183,8 @@ WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
   return of;
 }
 
-std::optional<WideRefusals::Verdict> WideRefusals::Judge(const AttemptTask& task,
-                                                         const AttemptReport& report) {
+std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
+                                               const AttemptReport& report) {
   if (!env_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused) {
     return std::nullopt;
   }
@@ -208,32 +199,31 @@ std::optional<WideRefusals::Verdict> WideRefusals::Judge(const AttemptTask& task
   }
   const Case of = CaseOf(task, report);
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
-    if (of.IsWide(report.outcomes[i])) return JudgeRefusal(of, i);
+    if (of.IsWide(report.outcomes[i])) return ObserveRefusal(of, i);
   }
   for (size_t i = 0; i < report.outcomes.size() && !of.hosted; ++i) {
     const smtp::RecipientOutcome& one = report.outcomes[i];
-    if (IsUnrecognized(one)) return JudgeRefusal(of, i);
+    if (IsUnrecognized(one)) return ObserveRefusal(of, i);
     const auto is_same = [&](const Pause& pause) {
       return pause.Holds(of.now) && pause.mail.stops_mail() &&
              one.answer.meaning.IsCertainly(pause.test->cause);
     };
     if (one.outcome != OutcomeClass::kPermanent || !of.HasPause(is_same)) continue;
-    Verdict verdict = of.Unchanged();
-    KeepQueued(one.answer.meaning.cause, &verdict.report);
-    verdict.report.wait = of.FirstInterval();
-    return verdict;
+    WideFacts facts = of.FactsOn(one.answer.meaning.cause);
+    facts.is_paused = true;
+    return facts;
   }
   const bool is_moved = task.source && !task.source->is_local && !task.source->is_shaped();
   if (!is_moved || !report.destination_failed || report.outcomes.front().answer.from_remote) {
     return std::nullopt;
   }
   // The other node, or its network, has failed.
-  Verdict verdict = of.Unchanged();
-  if (!UntriedAddresses({of.path.used}, verdict.history).empty())
-    verdict.history.add_refused(of.path.used);
-  Move(of, INT_MAX, &verdict);
-  verdict.history.set_settled(task.source->history.settled());
-  return verdict;
+  WideFacts facts = of.FactsOn(ReplyCause::kUnknown);
+  if (!UntriedAddresses({of.path.used}, facts.history).empty())
+    facts.history.add_refused(of.path.used);
+  Move(of, INT_MAX, &facts);
+  facts.history.set_settled(task.source->history.settled());
+  return facts;
 }
 
 void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& report) {
@@ -250,8 +240,8 @@ void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& repo
   log_.Expire(of.now);
 }
 
-void WideRefusals::Move(const Case& of, int addresses_max, Verdict* verdict) {
-  command::SourceHistory& history = verdict->history;
+void WideRefusals::Move(const Case& of, int addresses_max, WideFacts* facts) {
+  command::SourceHistory& history = facts->history;
   const auto block = [&history](const std::string& address) {
     if (address.empty() || UntriedAddresses({address}, history).empty()) return false;
     history.add_blocked(address);
@@ -264,54 +254,42 @@ void WideRefusals::Move(const Case& of, int addresses_max, Verdict* verdict) {
   if (std::count(open.begin(), open.end(), of.path.own) == 0) block(of.path.own);
   const bool has_next = !UntriedAddresses(open, history).empty();
   history.set_settled(!has_next || (history.blocked_size() >= addresses_max && !is_trial));
-  verdict->moves = !history.settled() && (is_new || is_trial);
-  if (verdict->moves && verdict->report.wait == absl::ZeroDuration()) {
-    verdict->report.wait = absl::Microseconds(1);
-  }
+  facts->has_untried_address = !history.settled();
+  facts->moves = !history.settled() && (is_new || is_trial);
 }
 
-std::optional<WideRefusals::Verdict> WideRefusals::JudgeRefusal(const Case& of, size_t position) {
+std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t position) {
   const smtp::RecipientOutcome& one = of.report.outcomes[position];
   const ReplyCause cause = one.answer.meaning.cause;
   const bool is_wide = of.IsWide(one);
-  Verdict verdict = of.Unchanged();
-  command::SourceHistory& history = verdict.history;
+  WideFacts facts = of.FactsOn(cause);
+  command::SourceHistory& history = facts.history;
   const bool was_settled = history.settled();
   if (of.task.source && !of.task.source->is_shaped()) ForgetUnreached(&history);
   if (history.first_refused_us() == 0 && one.outcome == OutcomeClass::kPermanent) {
     history.set_first_refused_us(absl::ToUnixMicros(of.now));
   }
   if (const int addresses = of.AddressesToTry(one); addresses > 0) {
-    Move(of, addresses, &verdict);
+    Move(of, addresses, &facts);
   } else {
     history.set_settled(true);
   }
   absl::Time first = was_settled ? of.task.accepted : of.now;
   if (history.first_refused_us() != 0) first = absl::FromUnixMicros(history.first_refused_us());
-  const LoggedRefusal refusal = log_.Add(Describe(of, position, verdict), first);
-  const bool is_paused = FollowEvidence(of, refusal);
+  const LoggedRefusal refusal = log_.Add(Describe(of, position, history), first);
+  facts.is_paused = FollowEvidence(of, refusal);
   const bool on_probation = of.HasPause([&](const Pause& pause) {
     return pause.test->cause == cause && pause.IsOnProbation(of.now);
   });
-  if (!is_wide && !is_paused && !on_probation) return std::nullopt;
-  const bool is_final =
-      history.settled() && !is_paused && !on_probation &&
-      (refusal.sender_works || of.now >= std::max(first, of.LastEnd()) + kDeferralMax);
-  // RepairableRefusals logs and defers these.
-  const bool is_fault = of.configured && IsConfigurationFault(one.answer.meaning, false);
-  if (!history.settled() || (!is_final && !is_fault && !of.hosted))
-    KeepQueued(cause, &verdict.report);
-  // Only mail that is due can be a trial, or flow when the pause ends.
-  const bool is_early =
-      !was_settled && history.settled() && !of.hosted && one.outcome == OutcomeClass::kPermanent;
-  if ((is_paused || is_early) && verdict.report.wait == absl::ZeroDuration()) {
-    verdict.report.wait = of.FirstInterval();
-  }
-  return verdict;
+  if (!is_wide && !facts.is_paused && !on_probation) return std::nullopt;
+  facts.is_suspected = on_probation || (!refusal.sender_works &&
+                                        of.now < std::max(first, of.LastEnd()) + kDeferralMax);
+  facts.ran_out_of_addresses = !was_settled && history.settled();
+  return facts;
 }
 
 LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
-                                     const Verdict& verdict) const {
+                                     const command::SourceHistory& history) const {
   using Blames = LoggedRefusal::Blames;
   const smtp::RecipientOutcome& one = of.report.outcomes[position];
   const queue::Originator& mailer = of.task.mailer;
@@ -327,7 +305,7 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
   if (is_address || of.path.pooled) {
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
-  refusal.blames = of.Blame(one, verdict.history, refusal.is_weak);
+  refusal.blames = of.Blame(one, history, refusal.is_weak);
   // Incoming mail must not pause a sender whose domain it may have forged.
   if (of.task.vouched == MailTrust::kNobody &&
       (refusal.blames == Blames::kSender || refusal.blames == Blames::kOnlySender)) {
@@ -402,16 +380,34 @@ void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::stri
        {"reason", reason}});
 }
 
-void WideRefusals::NoteFault(const AttemptTask& task, const AttemptReport& report,
-                             bool passed_spf) {
-  const auto fault = std::find_if(report.outcomes.begin(), report.outcomes.end(), [&](auto& one) {
-    return one.answer.from_remote && IsConfigurationFault(one.answer.meaning, passed_spf);
-  });
-  if (fault == report.outcomes.end() || !env_.level.Has(Feature::kTestedPauses)) return;
-  const Case of = CaseOf(task, report);
-  if (!of.configured || of.hosted) return;
+void WideRefusals::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
+                             const AttemptVerdict& verdict) {
+  const AttemptReport& report = facts.report;
+  for (size_t i = 0; facts.configured && i < report.outcomes.size(); ++i) {
+    const smtp::Answer& answer = report.outcomes[i].answer;
+    if (!answer.from_remote || !IsConfigurationFault(answer.meaning, facts.passed_spf)) continue;
+    if (!verdict.moves && !facts.hosted && env_.level.Has(Feature::kTestedPauses)) {
+      RecordFault(CaseOf(task, report), answer);
+    }
+    if (verdict.recipients[i].rule != OutcomeRule::kConfigurationFault ||
+        absl::AbsDuration(report.ended - fault_logged_) < absl::Minutes(1)) {
+      return;
+    }
+    fault_logged_ = report.ended;
+    const smtp::ReplyExplanation* const known = answer.meaning.explanation;
+    Log(LogLevel::kError, "next_hop_refuses_relay",
+        {{"destination", task.destination},
+         {"remote", report.host.remote},
+         {"cause", smtp::ToString(answer.meaning.cause)},
+         {"reason", smtp::Printable(answer.ToString(), kEvidenceReplyBytesMax)},
+         {"advice", known == nullptr ? "" : known->advice}});
+    return;
+  }
+}
+
+void WideRefusals::RecordFault(const Case& of, const smtp::Answer& answer) {
   for (const Pause* pause : of.pauses) {
-    if (!pause->mail.is_fault || report.started > pause->until) continue;
+    if (!pause->mail.is_fault || of.report.started > pause->until) continue;
     if (pause->Holds(of.now) && pause->until < of.now + kAutoPauseDuration / 2) {
       Pause extended = *pause;
       extended.until = of.now + kAutoPauseDuration;
@@ -421,8 +417,8 @@ void WideRefusals::NoteFault(const AttemptTask& task, const AttemptReport& repor
   }
   Begin(of, {.kind = PausedKind::kNextHop, .place = of.path.hop, .is_fault = true},
         format("mail for {} stays queued until the route or the next hop is corrected: {}",
-               task.destination, EvidenceText(fault->answer)),
-        {.cause = fault->answer.meaning.cause});
+               of.task.destination, EvidenceText(answer)),
+        {.cause = answer.meaning.cause});
 }
 
 }  // namespace holdfast::node

@@ -1,14 +1,10 @@
 // node/outbound/reputation/wide_refusals.h
-// WideRefusals decides what follows from a refusal that may concern more than its message: of our
-// address, of a sender's domain, of unencrypted mail, or of relaying by a configured next hop.
+// WideRefusals keeps the evidence on refusals that may concern more than their message: of our
+// address, of a sender's domain, of unencrypted mail, or of relaying by a configured next hop. It
+// finds the source addresses that are left to try, and begins a pause when there are enough such
+// refusals (refusal_log.h). For hosted domains it pauses only addresses.
 //
-//   1. If another source address may be accepted, the mail is retried from it at once.
-//   2. Otherwise it is deferred until a delivery refutes the wider fault, or for an hour.
-//   3. Enough such refusals begin a pause (refusal_log.h), during which the mail stays queued.
-//
-// An unrecognized refusal is final unless a pause covers it. For hosted domains only step 1 and the
-// pause of an address apply; node/backup_mx/outage decides the rest. Below feature level 4 this
-// class does nothing, and DestinationAutoPause applies.
+// Below feature level 4 it only logs configuration faults, and DestinationAutoPause applies.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
@@ -21,6 +17,7 @@
 
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "node/outbound/reputation/pause_writer.h"
 #include "node/outbound/reputation/refusal_log.h"
 #include "proto/command.pb.h"
@@ -37,26 +34,23 @@ class WideRefusals {
   WideRefusals(const NodeEnv& env, PathLookup path_of)
       : env_(env), path_of_(std::move(path_of)), writer_(env) {}
 
-  struct Verdict {
-    AttemptReport report;            // To record instead.
-    command::SourceHistory history;  // For the unit's row.
-    bool moves = false;              // The failure says nothing about the destination yet.
-  };
-  // For every attempt. nullopt: the report stands.
-  std::optional<Verdict> Judge(const AttemptTask& task, const AttemptReport& report);
-  // Records a configuration fault of a route (repairable_refusals.h), so that it is announced even
-  // if too little mail waits for a pause.
-  void NoteFault(const AttemptTask& task, const AttemptReport& report, bool passed_spf);
+  // For every attempt. nullopt: nothing suggests a wider fault.
+  std::optional<WideFacts> Observe(const AttemptTask& task, const AttemptReport& report);
+  // Logs a configuration fault, at most once a minute. It also records the fault, so that it is
+  // announced even if too little mail waits for a pause.
+  void OnVerdict(const AttemptTask& task, const AttemptFacts& facts, const AttemptVerdict& verdict);
 
  private:
   struct Case;
 
   void OnDelivery(const AttemptTask& task, const AttemptReport& report);
   Case CaseOf(const AttemptTask& task, const AttemptReport& report) const;
-  std::optional<Verdict> JudgeRefusal(const Case& of, size_t position);
+  void RecordFault(const Case& of, const smtp::Answer& answer);
+  std::optional<WideFacts> ObserveRefusal(const Case& of, size_t position);
   // Notes the failure of the attempt's address, and decides whether the mail moves.
-  static void Move(const Case& of, int addresses_max, Verdict* verdict);
-  LoggedRefusal Describe(const Case& of, size_t position, const Verdict& verdict) const;
+  static void Move(const Case& of, int addresses_max, WideFacts* facts);
+  LoggedRefusal Describe(const Case& of, size_t position,
+                         const command::SourceHistory& history) const;
   // Returns whether a pause for this cause covers the attempt, or is about to.
   bool FollowEvidence(const Case& of, const LoggedRefusal& refusal);
   void Begin(const Case& of, const PausedMail& mail, const std::string& reason, PauseTest test);
@@ -65,6 +59,7 @@ class WideRefusals {
   const PathLookup path_of_;
   PauseWriter writer_;
   RefusalLog log_;
+  absl::Time fault_logged_ = absl::InfinitePast();
   absl::Duration next_expiry_;  // Clock::SinceBoot().
 };
 

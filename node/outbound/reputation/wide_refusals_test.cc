@@ -73,12 +73,14 @@ class WideRefusalsTest : public ::testing::Test {
       one = {refusal.outcome, smtp::Phase::kRcpt, answer, refusal.about, refusal.elsewhere};
     }
     trials_.OnDone(*task, report);
-    const std::optional<WideRefusals::Verdict> verdict = refusals_.Judge(*task, report);
+    AttemptFacts facts(report);
+    facts.wide = refusals_.Observe(*task, report);
+    const AttemptVerdict verdict = Decide(facts);
     Commit();
     ++task->attempts_before;
-    if (!verdict || verdict->report.HasOutcome(smtp::OutcomeClass::kPermanent)) return "final";
-    task->source->history = verdict->history;
-    return verdict->moves ? "moves" : "deferred";
+    if (!verdict.report.HasOutcome(smtp::OutcomeClass::kTemporary)) return "final";
+    task->source->history = *verdict.history;
+    return verdict.moves ? "moves" : "deferred";
   }
   void Refuse(int messages, const std::string& domain = "a.test", const char* text = kListedReply) {
     for (int i = 0; i < messages; ++i) Attempt(Mail(domain), text);

@@ -50,15 +50,15 @@ void ExpiryGuard::Note(const Attempt& attempt) {
   }
 }
 
-std::optional<ExpiryGuard::Delay> ExpiryGuard::Judge(const Attempt& attempt,
-                                                     const std::vector<std::string>& open,
-                                                     command::SourceHistory* history) {
+std::optional<ExpiryDelay> ExpiryGuard::Judge(const Attempt& attempt,
+                                              const std::vector<std::string>& open,
+                                              command::SourceHistory* history) {
   const MailPath& path = attempt.path;
   const absl::Time now = attempt.report.ended;
   if (history->unanswered_us() != 0 && HasTemporaryReply(attempt.report)) {
     const absl::Duration delayed = now - absl::FromUnixMicros(history->unanswered_us());
     if (delayed >= kDelayMax) return std::nullopt;
-    return Delay{
+    return ExpiryDelay{
         std::max(attempt.report.wait, std::clamp(delayed, kGreylistedWaitMin, kGreylistedWaitMax))};
   }
   if (FindUnanswered(attempt.report) == nullptr) return std::nullopt;
@@ -83,7 +83,7 @@ std::optional<ExpiryGuard::Delay> ExpiryGuard::Judge(const Attempt& attempt,
                             now - hop->backoff_ended >= kBackoffEndInterval;
   if (ends_backoff) hop->backoff_ended = now;
   const absl::Duration least = hop != nullptr ? kBackoffEndInterval : kSecondNodeWaitMin;
-  return Delay{std::clamp(delayed, least, kSecondNodeWaitMax), ends_backoff};
+  return ExpiryDelay{std::clamp(delayed, least, kSecondNodeWaitMax), ends_backoff};
 }
 
 }  // namespace holdfast::node

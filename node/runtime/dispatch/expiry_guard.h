@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "node/outbound/delivery/attempt.h"
+#include "node/outbound/reputation/attempt_facts.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "proto/command.pb.h"
 
@@ -40,14 +41,10 @@ class ExpiryGuard {
   // For each attempt that was made.
   void Note(const Attempt& attempt);
 
-  struct Delay {
-    absl::Duration wait;
-    bool ends_backoff = false;
-  };
   // For mail past its expiry that is unanswered or was delayed before. `open`: the addresses that
   // are not paused. nullopt: it may expire.
-  std::optional<Delay> Judge(const Attempt& attempt, const std::vector<std::string>& open,
-                             command::SourceHistory* history);
+  std::optional<ExpiryDelay> Judge(const Attempt& attempt, const std::vector<std::string>& open,
+                                   command::SourceHistory* history);
 
  private:
   // A next hop whose last attempt was unanswered.

@@ -19,7 +19,7 @@ class ExpiryGuardTest : public ::testing::Test {
     guard_.Note({report, path, tunnel_failed});
     return !guard_.Judge({report, path, tunnel_failed}, open_, &history_);
   }
-  std::optional<ExpiryGuard::Delay> OtherMailInBackoff() {
+  std::optional<ExpiryDelay> OtherMailInBackoff() {
     command::SourceHistory history;
     return guard_.Judge({ReportWithoutAttempt(1, "timeout", now_), path_}, open_, &history);
   }

@@ -12,10 +12,10 @@
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/render/templated_mail.h"
-#include "node/outbound/reputation/pause_trials.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/features.h"
 #include "node/replication/control/hosted_domains.h"
+#include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
@@ -68,12 +68,12 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       options_(options),
       rows_(parts.groups.Rows(group)),
       route_lookup_(parts.policy, parts.next_hops, parts.clock,
-                    [&self_pause = parts.self_pause](std::string_view destination) {
+                    [&self_pause = parts.judge.untested_pauses()](std::string_view destination) {
                       return self_pause.IsOnTrial(destination);
                     }),
       scheduler_(options.scheduler, route_lookup_, parts.permits, group.value()),
       next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock,
-                      parts.trials),
+                      parts.judge.trials()),
       notices_(parts.store, group, options.hostname, parts.next_queue_id),
       outcomes_(notices_, parts.next_hops),
       recorder_(std::make_shared<Recorder>(group, parts.groups, parts.apply, parts.policy)),
@@ -138,7 +138,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     // Not what this leader proposed itself: two units could drive each other round.
     if (asked != nullptr && asked->by_operator) {
       under_way_.AskAgain(asked->key, asked->destination);
-      if (leads_) parts_.trials.Hasten(asked->destination);
+      if (leads_) parts_.judge.trials().Hasten(asked->destination);
     }
     const queue::QueueId* const stopped = StoppedBy(event);
     if (stopped != nullptr && under_way_.HasAnyOf(*stopped)) {
@@ -270,8 +270,8 @@ void GroupDuties::RunScheduler(bool all_due) {
   }
   // Before it grants by the old one.
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const std::pair pauses(policy->pauses(),
-                         parts_.self_pause.changes() + parts_.next_hops.ramp_changes());
+  const std::pair pauses(
+      policy->pauses(), parts_.judge.untested_pauses().changes() + parts_.next_hops.ramp_changes());
   const bool other_pauses = std::exchange(pauses_, pauses) != pauses;
   const bool other_domains =
       std::exchange(hosted_domains_, policy->hosted_domains()) != policy->hosted_domains();
@@ -366,7 +366,7 @@ void GroupDuties::EnterGate(const std::shared_ptr<AttemptTask>& task, const queu
           });
         };
         if (!failed_already.empty()) return go();
-        parts_.trials.Await(task, std::move(go));
+        parts_.judge.trials().Await(task, std::move(go));
       },
       task->mailer.subqueue.bulk);
 }
@@ -484,9 +484,8 @@ void GroupDuties::FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task,
 }
 
 void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
-                                const AttemptReport& heard) {
-  const std::optional<AttemptReport> pooled = JudgeSource(*task, heard);
-  const AttemptReport& report = pooled ? *pooled : heard;
+                                const AttemptReport& report) {
+  AttemptFacts facts = parts_.judge.Observe(*task, report);
   parts_.metrics.attempts_running.Add(-1);
   task->memory.Release();
   parts_.gate.Leave(task->destination, task->mailer.subqueue.bulk);
@@ -494,7 +493,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   const std::optional<queue::QueueId> id = queue::QueueId::Parse(task->queue_id);
   HOLDFAST_CHECK(id.has_value());
   queue::AttemptEnded found = FindingOf({*id, task->unit}, task->attempt_id, report);
-  if (!report.not_sent && (task->moves || (task->source && task->source->spares_destination))) {
+  if (!report.not_sent && facts.SparesDestination()) {
     found.kind = queue::AttemptEnded::Kind::kAnswered;
   }
   // Of those who are all suppressed the destination has not heard.
@@ -516,13 +515,15 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
     EndUntried(*task, *view, intended,
                [this, task, key = found.key, report] { AwaitContent(*task, key, report); });
   } else {
-    parts_.self_stop.Hear(view->row.envelope().auth_user(), report);
-    const std::optional<AttemptReport> judged = Judge(*task, report, *view);
-    const AttemptReport& result = judged ? *judged : report;
-    if (outcomes_.MayReportDelay(*view, task->unit, result, *parts_.policy.Current())) {
+    // An older build ends at fields that it does not know.
+    if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
+    const AttemptVerdict verdict =
+        parts_.judge.Judge(*task, *view, state_version_, std::move(facts));
+    if (verdict.ends_backoff) under_way_.AskAgain(found.key, task->destination);
+    if (outcomes_.MayReportDelay(*view, task->unit, verdict.report, *parts_.policy.Current())) {
       view = views_.ShowAll(GroupReader(*rows_), *id, parts_.clock.Now());
     }
-    RecordOutcome(*task, result, *view, found);
+    RecordOutcome(*task, verdict, *view, found);
   }
 }
 
@@ -553,8 +554,9 @@ void GroupDuties::AwaitContent(const AttemptTask& task, const queue::UnitKey& ke
   LetNextSuspectIn(task.attempt_id);
 }
 
-void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& report,
+void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& verdict,
                                 const queue::MessageView& view, const queue::AttemptEnded& found) {
+  const AttemptReport& report = verdict.report;
   // The policy of this moment judges, which may have changed while the attempt ran.
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const uint64_t attempt_id = task.attempt_id;
@@ -562,10 +564,8 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptReport& re
                                     *policy, random_.Next());
   if (task.source && task.source->outcome) *made.outcome.mutable_source() = *task.source->outcome;
   AddSuppressions(task, report, &made.outcome);
-  // An older build ends at fields that it does not know.
-  if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
-  if (task.refusals != nullptr && state_version_ >= LevelOf(Feature::kTestedPauses)) {
-    *made.outcome.mutable_source()->mutable_history() = *task.refusals;
+  if (verdict.history && state_version_ >= LevelOf(Feature::kTestedPauses)) {
+    *made.outcome.mutable_source()->mutable_history() = *verdict.history;
   }
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
@@ -609,6 +609,11 @@ void GroupDuties::ProposeRetry(const std::set<std::string>& queue_ids) {
   retry.mutable_retry()->set_actor(std::string(queue::kQueueActor));
   retry.mutable_retry()->set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   recorder_->Propose(std::move(retry), {});
+}
+
+void GroupDuties::ReturnPermits(const AttemptTask& task) {
+  const queue::UnitKey key{*queue::QueueId::Parse(task.queue_id), task.unit};
+  scheduler_.OnConnectionFree({key, task.attempt_id, queue::AttemptEnded::Kind::kNotSent, ""});
 }
 
 void GroupDuties::RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done) {

@@ -32,10 +32,7 @@
 #include "node/outbound/bounce/notice_writer.h"
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/delivery/early_intent.h"
-#include "node/outbound/delivery/repairable_refusals.h"
 #include "node/outbound/limits/route_selector.h"
-#include "node/outbound/reputation/destination_auto_pause.h"
-#include "node/outbound/reputation/user_auto_suspend.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
@@ -50,7 +47,6 @@
 #include "node/runtime/dispatch/message_holds.h"
 #include "node/runtime/dispatch/next_hop_entry.h"
 #include "node/runtime/dispatch/noted_attempts.h"
-#include "node/runtime/dispatch/outbound_monitor.h"
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
 #include "node/runtime/dispatch/retry_sweep.h"
@@ -64,12 +60,12 @@
 
 namespace holdfast::node {
 
+class AttemptJudge;
 class OutageService;
 class PathMonitor;
-class PauseTrials;
 class SendCheck;
 class SourceEntry;
-class WideRefusals;
+struct AttemptVerdict;
 
 struct DutyParts : NodeEnv {
   raft::GroupHost& host;
@@ -84,11 +80,7 @@ struct DutyParts : NodeEnv {
   queue::AttemptPermits& permits;
   NextHops& next_hops;
   ProviderAuthGate& logins;
-  DestinationAutoPause& self_pause;
-  WideRefusals& refusals;
-  PauseTrials& trials;
-  UserAutoSuspend& self_stop;
-  OutboundMonitor& outbound;
+  AttemptJudge& judge;
   std::function<std::string()> next_queue_id;
   OutageService* outages = nullptr;  // May be null.
   SendCheck* send_check = nullptr;   // May be null.
@@ -191,9 +183,7 @@ class GroupDuties {
   void IntendEarly(AttemptTask& task);
   command::Intent MakeIntent(const AttemptTask& task) const;
   void FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task, const std::string& why);
-  void OnAttemptDone(const std::shared_ptr<AttemptTask>& task, const AttemptReport& heard);
-  // Returns the report to use instead, if the source address or a wider fault may be the cause.
-  std::optional<AttemptReport> JudgeSource(AttemptTask& task, const AttemptReport& heard);
+  void OnAttemptDone(const std::shared_ptr<AttemptTask>& task, const AttemptReport& report);
   // An intent of the attempt is open, or may be one day.
   bool IsIntended(const AttemptTask& task, const AttemptReport& report,
                   const queue::MessageView& view) const;
@@ -202,15 +192,7 @@ class GroupDuties {
                   std::function<void()> end);
   void AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
                     const AttemptReport& report);
-  // Returns the report to record instead, if refusals are to be temporary or mail must not expire.
-  std::optional<AttemptReport> Judge(AttemptTask& task, const AttemptReport& report,
-                                     const queue::MessageView& view);
-  // Tells the OutboundMonitor. Returns the report to record instead, if mail must not expire yet.
-  std::optional<AttemptReport> CheckOutbound(const AttemptTask& task, const AttemptReport& report,
-                                             const queue::MessageView& view);
-  std::optional<AttemptReport> AwaitSecondNode(AttemptTask& task, const AttemptReport& report,
-                                               const queue::MessageView& view);
-  void RecordOutcome(const AttemptTask& task, const AttemptReport& report,
+  void RecordOutcome(const AttemptTask& task, const AttemptVerdict& verdict,
                      const queue::MessageView& view, const queue::AttemptEnded& found);
   void EndGrant(const queue::UnitKey& key, uint64_t attempt_id, queue::AttemptEnded::Kind kind,
                 std::string text);
@@ -285,7 +267,6 @@ class GroupDuties {
   // Clock::SinceBoot(), so that a wall clock that is set back stops nothing.
   absl::Duration next_sweep_;
   absl::Duration next_stale_sweep_;
-  RepairableRefusals repairable_;
 };
 
 }  // namespace holdfast::node

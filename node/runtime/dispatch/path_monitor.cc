@@ -360,20 +360,21 @@ void PathMonitor::Tick() {
   RetryDeferred();
 }
 
-std::optional<ExpiryGuard::Delay> PathMonitor::DelayExpiry(AttemptTask& task,
-                                                           const AttemptReport& report) {
+std::optional<ExpiryDelay> PathMonitor::DelayExpiry(const AttemptTask& task,
+                                                    const AttemptVerdict& verdict) {
+  const AttemptReport& report = verdict.report;
   const View view = ViewOf(task);
   if (report.broken_at && IsOnThisMachine(*report.broken_at, view.path.used)) return std::nullopt;
-  auto history = std::make_shared<command::SourceHistory>();
-  if (task.refusals != nullptr) {
-    *history = *task.refusals;
+  command::SourceHistory history;
+  if (verdict.history) {
+    history = *verdict.history;
   } else if (task.source) {
-    *history = task.source->outcome ? task.source->outcome->history() : task.source->history;
+    history = task.source->outcome ? task.source->outcome->history() : task.source->history;
   }
   const bool tunnel_failed =
       task.source && parts_.sources.TunnelFailed(*task.source, report.started);
-  const auto delay = expiry_.Judge({report, view.path, tunnel_failed}, view.open, history.get());
-  if (delay) task.refusals = std::move(history);
+  auto delay = expiry_.Judge({report, view.path, tunnel_failed}, view.open, &history);
+  if (delay) delay->history = std::move(history);
   return delay;
 }
 

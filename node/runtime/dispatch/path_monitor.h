@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "node/outbound/delivery/attempt_runner.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "node/outbound/reputation/path_check.h"
 #include "node/outbound/reputation/pause_writer.h"
 #include "node/runtime/dispatch/expiry_guard.h"
@@ -60,8 +61,8 @@ class PathMonitor {
   bool OnAttempt(const AttemptTask& task, const AttemptReport& report);
   // For the attempts of all nodes that have ended a recipient. `bytes`: the size of the message.
   void OnRecorded(const queue::AttemptRecorded& attempt, uint64_t bytes);
-  // See ExpiryGuard::Judge(). Sets `task.refusals`.
-  std::optional<ExpiryGuard::Delay> DelayExpiry(AttemptTask& task, const AttemptReport& report);
+  // See ExpiryGuard::Judge().
+  std::optional<ExpiryDelay> DelayExpiry(const AttemptTask& task, const AttemptVerdict& verdict);
   // Call at every tick of the node.
   static constexpr absl::Duration kTickInterval = absl::Seconds(1);
   void Tick();

@@ -7,10 +7,9 @@
 #include "base/awaited.h"
 #include "node/backup_mx/outage/outage_service.h"
 #include "node/outbound/pools/pools.h"
-#include "node/outbound/reputation/pause_trials.h"
-#include "node/outbound/reputation/wide_refusals.h"
 #include "node/outbound/suppression/pending_forwarder.h"
 #include "node/outbound/suppression/send_check.h"
+#include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 
@@ -44,8 +43,6 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       logins_(
           parts.clock, edges.read_secret, [&peers = parts.peers] { return peers.nodes().size(); },
           edges.tokens),
-      destination_auto_pause_(parts),
-      user_auto_suspend_(parts),
       outbound_(options.self, OutboundParts()) {
   edges.seed = rng.Next();
   MakePools(edges);
@@ -59,6 +56,8 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       std::move(edges), parts.store, *intents, parts.clock);
   MakePathMonitor();
   MakeOutageService();
+  judge_ = std::make_unique<AttemptJudge>(AttemptJudge::Parts{
+      parts_, shares_.next_hops(), *sources_, *paths_, outbound_, outages_.get()});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   MakeDuties(rng);
@@ -94,9 +93,6 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
       parts_, options_.boot_id, edges.lanes.back().executor, *edges.connector, read_local});
   sources_ = std::make_unique<SourceEntry>(
       SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops()});
-  const PathLookup path_of = [this](const AttemptTask& task) { return sources_->PathOf(task); };
-  refusals_ = std::make_unique<WideRefusals>(parts_, path_of);
-  trials_ = std::make_unique<PauseTrials>(parts_, shares_.next_hops(), path_of);
 }
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
@@ -119,27 +115,11 @@ void QueueGroups::MakeOutageService() {
 }
 
 void QueueGroups::MakeDuties(Random& rng) {
-  const DutyParts parts{parts_,
-                        parts_.host,
-                        parts_.store,
-                        parts_.metrics,
-                        *runner_,
-                        gate_,
-                        suspects_gate_,
-                        parts_.notes,
-                        shares_.permits(),
-                        shares_.next_hops(),
-                        logins_,
-                        destination_auto_pause_,
-                        *refusals_,
-                        *trials_,
-                        user_auto_suspend_,
-                        outbound_,
-                        parts_.next_queue_id,
-                        outages_.get(),
-                        send_check_.get(),
-                        sources_.get(),
-                        paths_.get()};
+  const DutyParts parts{
+      parts_,         parts_.host,    parts_.store,         parts_.metrics,    *runner_,
+      gate_,          suspects_gate_, parts_.notes,         shares_.permits(), shares_.next_hops(),
+      logins_,        *judge_,        parts_.next_queue_id, outages_.get(),    send_check_.get(),
+      sources_.get(), paths_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -203,7 +183,7 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("tunnels", apply, pools_->server());
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
-  duties.AddTicked("pause_trials", apply, *trials_);
+  duties.AddTicked("pause_trials", apply, judge_->trials());
   if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);
   if (send_check_ != nullptr) duties.AddTicked("suppression_checks", apply, *send_check_);
   if (parts_.tables != nullptr) AddPendingForwarders(parts_, *parts_.tables);

@@ -159,17 +159,14 @@ class QueueGroups final : public IntentRecorder {
   AttemptGate suspects_gate_{1, 1};  // One at a time.
   ShareExchange shares_;
   ProviderAuthGate logins_;
-  DestinationAutoPause destination_auto_pause_;
-  UserAutoSuspend user_auto_suspend_;
   OutboundMonitor outbound_;
   std::unique_ptr<Pools> pools_;
   std::unique_ptr<SourceEntry> sources_;
-  std::unique_ptr<WideRefusals> refusals_;
-  std::unique_ptr<PauseTrials> trials_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<OutageService> outages_;
+  std::unique_ptr<AttemptJudge> judge_;
   std::unique_ptr<SendCheck> send_check_;
   // Index i belongs to queue group i + 1.
   std::vector<std::unique_ptr<GroupDuties>> duties_;

@@ -347,39 +347,26 @@ bool SourceEntry::Prepare(AttemptTask& task) {
   return true;
 }
 
-std::optional<AttemptReport> SourceEntry::Judge(const AttemptTask& task,
-                                                const AttemptReport& report) {
+SourceFacts SourceEntry::Observe(const AttemptTask& task, const AttemptReport& report,
+                                 bool is_wide) {
   Source& source = *task.source;
-  if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return std::nullopt;
+  if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return {};
   const bool tunnel_failed = TunnelFailed(source, source.chosen);
   auto [verdict, reply] = SourceVerdictOf(report, tunnel_failed);
   const bool is_blocked = verdict == SourceVerdict::kBlocked;
   const bool stays = source.request.pool.empty() &&
                      std::all_of(report.outcomes.begin(), report.outcomes.end(), IsAboutWhatWeSend);
-  if (task.refusals != nullptr || stays) verdict = SourceVerdict::kNeutral;
+  if (is_wide || stays) verdict = SourceVerdict::kNeutral;
   SourceSelector::Judgement judged = parts_.pools.selector().Judge(
       *task.policy->settings().pools, source, source.history, verdict, reply);
   source.outcome = std::move(judged.use);
   if (is_blocked) source.outcome->set_deferred(true);
-  if (task.refusals != nullptr)
-    source.spares_destination = source.IsBound() && report.destination_failed;
-  if (verdict == SourceVerdict::kAccepted || verdict == SourceVerdict::kNeutral)
-    return std::nullopt;
-  source.spares_destination =
-      source.IsBound() && (verdict != SourceVerdict::kNotForMail || tunnel_failed);
-  AttemptReport changed = report;
-  // A reply rule's wait stands.
-  if (judged.retry_at_once && changed.wait == absl::ZeroDuration()) {
-    changed.wait = absl::Microseconds(1);
-  }
-  for (smtp::RecipientOutcome& one : changed.outcomes) {
-    const bool is_about_address =
-        one.outcome == smtp::OutcomeClass::kPermanent && one.about == smtp::About::kAddress;
-    if (!is_about_address || !judged.keep_queued) continue;
-    one.outcome = smtp::OutcomeClass::kTemporary;
-    one.answer.MakeTemporary();
-  }
-  return changed;
+  if (is_wide) return {.concerns_only_address = source.IsBound() && report.destination_failed};
+  if (verdict == SourceVerdict::kAccepted || verdict == SourceVerdict::kNeutral) return {};
+  return {.may_be_accepted = judged.keep_queued,
+          .has_free_address = judged.retry_at_once,
+          .concerns_only_address =
+              source.IsBound() && (verdict != SourceVerdict::kNotForMail || tunnel_failed)};
 }
 
 }  // namespace holdfast::node

@@ -18,6 +18,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/attempt_facts.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/env/node_env.h"
@@ -39,9 +40,8 @@ class SourceEntry {
   // Decides `task.source` now if the next hop is known, and otherwise when the attempt has looked
   // it up. False: the attempt must not begin.
   bool Prepare(AttemptTask& task);
-  // Fills the source's `outcome`. Returns the report to record instead, if the mail is to be tried
-  // from another address.
-  std::optional<AttemptReport> Judge(const AttemptTask& task, const AttemptReport& report);
+  // Fills the source's `outcome`. `is_wide`: WideRefusals deals with the failure.
+  SourceFacts Observe(const AttemptTask& task, const AttemptReport& report, bool is_wide);
   // For either end of an attempt's connection. Until one is beyond loopback, nodes with a shared
   // address (shared_addresses.h) are assumed to be on one machine, and are on no path.
   void NoteEndpoint(const smtp::IpAddress& ip) { beyond_loopback_ |= !ip.IsLoopback(); }

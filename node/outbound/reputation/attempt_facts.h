@@ -1,0 +1,79 @@
+// node/outbound/reputation/attempt_facts.h
+// AttemptFacts is all that Decide() knows about an attempt (outcome_rules.h). The classes that keep
+// evidence each supply a part, and change no outcome themselves. By default there is no evidence.
+// Threads: values.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "node/outbound/delivery/attempt.h"
+#include "proto/command.pb.h"
+
+namespace holdfast::node {
+
+// From WideRefusals: a failure that may concern more than its message.
+struct WideFacts {
+  smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;  // Of the refusals that this is about.
+  command::SourceHistory history = {};                  // For the unit's row.
+  absl::Duration trial_interval = {};
+  bool has_untried_address = false;
+  bool moves = false;                 // That address is to be tried at once.
+  bool ran_out_of_addresses = false;  // With this attempt.
+  bool is_paused = false;             // A pause for this cause covers the mail, or is about to.
+  bool is_suspected = false;          // Neither a delivery nor time has refuted the wider fault.
+};
+
+// From SourceEntry and PathMonitor: what the attempt says about its source address.
+struct SourceFacts {
+  bool may_be_accepted = false;  // From another address of its pool, or from this one later.
+  bool has_free_address = false;
+  bool concerns_only_address = false;
+  bool is_stalled = false;     // It broke at an address that is paused for that.
+  bool tunnel_failed = false;  // It broke because the node that holds the address has failed.
+};
+
+// From the guard of a hosted domain's primary: why one refusal is not believed yet.
+struct PrimaryDoubt {
+  enum class Kind { kNone, kUnreachable, kKnownRecipient, kReturning, kStateUnknown };
+  Kind kind = Kind::kNone;
+  absl::Duration wait = {};
+  bool postpones_expiry = false;
+  absl::Time until = absl::InfinitePast();  // With kKnownRecipient.
+};
+
+// From OutboundMonitor and ExpiryGuard: the mail is past its expiry, but only one node has had its
+// failure.
+struct ExpiryDelay {
+  absl::Duration wait;
+  bool ends_backoff = false;
+  std::optional<command::SourceHistory> history = std::nullopt;  // It names that node.
+};
+
+struct RecipientFacts {
+  bool dsn_withheld = false;
+  PrimaryDoubt doubt = {};
+};
+
+struct AttemptFacts {
+  explicit AttemptFacts(const AttemptReport& heard)
+      : report(heard), recipients(heard.outcomes.size()) {}
+
+  // The failure says nothing about the destination, whose other mail need not wait.
+  bool SparesDestination() const {
+    return (wide && wide->moves) || source.is_stalled || source.concerns_only_address;
+  }
+
+  const AttemptReport& report;             // Outlives this.
+  std::vector<RecipientFacts> recipients;  // In the order of its outcomes.
+  bool configured = false;                 // A route or a hosted domain names the host.
+  bool hosted = false;
+  bool passed_spf = false;  // The sender did, on arrival.
+  absl::Duration first_retry;
+  std::optional<WideFacts> wide;
+  SourceFacts source;
+  bool has_untested_pause = false;  // From DestinationAutoPause.
+  std::optional<ExpiryDelay> expiry_delay;
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,66 @@
+// node/outbound/reputation/outcome_rules.h
+// Decide() settles what follows from an attempt: which failures are final, when the other
+// recipients are due again, and whether they may expire. It applies an ordered list of named rules.
+// A recipient belongs to the first rule that claims it; a later rule may still change the wait,
+// which all recipients share.
+//
+// `ops/dev reference` copies the list into docs/guides/refused-mail.md, and tests/outcomes records
+// the results.
+// Threads: pure functions.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "node/outbound/reputation/attempt_facts.h"
+
+namespace holdfast::node {
+
+// In the order in which they are applied.
+enum class OutcomeRule : uint8_t {
+  kReplyRule,
+  kOtherAddress,
+  kPaused,
+  kSuspectedFault,
+  kPoolAddress,
+  kStalledPath,
+  kLostTunnel,
+  kConfigurationFault,
+  kUnreportedFullMailbox,
+  kPrimaryUnreachable,
+  kKnownRecipient,
+  kPrimaryReturning,
+  kPrimaryUnknown,
+  kUntestedPause,
+  kSecondNode,
+  kTemporary,
+  kPermanent,
+};
+
+// Names are stored in rows and shown to programs, so they never change.
+std::string_view RuleName(OutcomeRule rule);
+std::optional<OutcomeRule> ParseOutcomeRule(std::string_view name);
+// "NAME: when it applies; what follows", for operators.
+std::string DescribeRule(OutcomeRule rule);
+
+struct RecipientRuling {
+  std::optional<OutcomeRule> rule;                // Absent: it was delivered, or not attempted.
+  absl::Time final_after = absl::InfinitePast();  // The rule's deadline, if it has one.
+};
+
+struct AttemptVerdict {
+  // To be recorded. Deferred refusals are temporary, and `wait` and `postpones_expiry` are set.
+  AttemptReport report;
+  std::vector<RecipientRuling> recipients;  // In the order of its outcomes.
+  bool moves = false;                        // AttemptFacts::SparesDestination().
+  std::optional<command::SourceHistory> history = std::nullopt;  // For the unit's row.
+  bool ends_backoff = false;                                     // Of the destination.
+};
+
+AttemptVerdict Decide(const AttemptFacts& facts);
+
+// For a reply of a configured next hop. `passed_spf`: the sender passed SPF on arrival.
+bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf);
+
+}  // namespace holdfast::node

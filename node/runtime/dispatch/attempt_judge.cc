@@ -1,0 +1,90 @@
+#include "node/runtime/dispatch/attempt_judge.h"
+
+#include <algorithm>
+
+#include "node/backup_mx/outage/outage_service.h"
+#include "node/backup_mx/outage/refusal_guard.h"
+#include "node/outbound/bounce/backscatter.h"
+#include "node/outbound/bounce/expiry.h"
+#include "node/outbound/delivery/attempt_finding.h"
+#include "node/outbound/delivery/reply_rules.h"
+#include "node/runtime/dispatch/path_monitor.h"
+#include "node/runtime/dispatch/source_entry.h"
+
+namespace holdfast::node {
+
+AttemptJudge::AttemptJudge(const Parts& parts)
+    : parts_(parts),
+      path_of_(
+          [&sources = parts.sources](const AttemptTask& task) { return sources.PathOf(task); }),
+      refusals_(parts, path_of_),
+      trials_(parts, parts.next_hops, path_of_),
+      untested_pauses_(parts),
+      users_(parts) {}
+
+AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport& report) {
+  if (report.broken_at) parts_.sources.NoteEndpoint(report.broken_at->hop.endpoint.address);
+  if (const auto ip = smtp::IpAddress::Parse(report.host.local)) parts_.sources.NoteEndpoint(*ip);
+  trials_.OnDone(task, report);
+  AttemptFacts facts(report);
+  facts.wide = refusals_.Observe(task, report);
+  if (task.source) facts.source = parts_.sources.Observe(task, report, facts.wide.has_value());
+  facts.source.is_stalled = parts_.paths.OnAttempt(task, report);
+  facts.source.tunnel_failed = task.source && FindUnanswered(report) != nullptr &&
+                               parts_.sources.TunnelFailed(*task.source, report.started);
+  return facts;
+}
+
+bool AttemptJudge::IsExpired(const AttemptTask& task, const queue::MessageView& message,
+                             absl::Time now) const {
+  return now >= ExpiryOf(message, task.destination, *parts_.policy.Current(), parts_.next_hops);
+}
+
+void AttemptJudge::AddReceiverFacts(const AttemptTask& task, const queue::MessageView& message,
+                                    AttemptFacts* facts) {
+  const AttemptReport& report = facts->report;
+  if (parts_.outages != nullptr) parts_.outages->AddDoubts(task, message, facts);
+  if (!parts_.level.Has(Feature::kTestedPauses)) {
+    // Refusals that a pool or a primary explains are no evidence against the destination.
+    const bool is_explained = facts->hosted || facts->source.may_be_accepted;
+    facts->has_untested_pause = untested_pauses_.Observe(
+        task.destination, task.mailer.sender, is_explained ? Decide(*facts).report : report);
+  }
+  if (task.source && !task.source->is_local) return;
+  const absl::Duration wait = parts_.outbound.OnAttempt(
+      task, report, [&] { return IsExpired(task, message, report.ended); });
+  if (wait > absl::ZeroDuration()) facts->expiry_delay = {wait};
+}
+
+AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::MessageView& message,
+                                   uint32_t state_version, AttemptFacts facts) {
+  const PolicySnapshot& policy = *task.policy;
+  const command::Envelope& envelope = message.row.envelope();
+  facts.configured = ReplyContextOf(policy, task.destination, envelope.sender()).configured;
+  facts.hosted = policy.Hosted(task.destination) != nullptr;
+  facts.passed_spf = envelope.sender_spf() == "pass";
+  const std::vector<absl::Duration>& waits = policy.DestinationFor(task.destination).retry.waits;
+  if (!waits.empty()) facts.first_retry = waits.front();
+  for (size_t i = 0; i < facts.recipients.size(); ++i) {
+    facts.recipients[i].dsn_withheld =
+        DsnRestrictionFor(envelope, task.recipients[i].index, policy) == DsnRestriction::kWithheld;
+  }
+  if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
+  AttemptVerdict verdict = Decide(facts);
+
+  // Only deferred mail expires, so this fact depends on all the others.
+  const bool was_delayed = task.source && task.source->history.unanswered_us() != 0;
+  if ((was_delayed || FindUnanswered(facts.report) != nullptr) &&
+      state_version >= LevelOf(Feature::kTestedPauses) &&
+      IsExpired(task, message, facts.report.ended)) {
+    facts.expiry_delay = parts_.paths.DelayExpiry(task, verdict);
+    if (facts.expiry_delay) verdict = Decide(facts);
+  }
+  refusals_.OnVerdict(task, facts, verdict);
+  users_.Hear(envelope.auth_user(), verdict.report);
+  if (parts_.outages != nullptr) parts_.outages->OnVerdict(verdict);
+  AddGuardRemarks(&verdict);
+  return verdict;
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,59 @@
+// node/runtime/dispatch/attempt_judge.h
+// AttemptJudge tells the holders of evidence about each attempt of this node, collects their facts,
+// and calls Decide() (node/outbound/reputation/outcome_rules.h).
+//
+//   AttemptFacts facts = judge.Observe(task, report);             // For every attempt.
+//   AttemptVerdict verdict = judge.Judge(task, message, version, facts); // If its outcome is recorded.
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
+#pragma once
+
+#include "node/outbound/reputation/destination_auto_pause.h"
+#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/reputation/user_auto_suspend.h"
+#include "node/outbound/reputation/wide_refusals.h"
+#include "node/runtime/dispatch/outbound_monitor.h"
+#include "queue/queue_view.h"
+
+namespace holdfast::node {
+
+class OutageService;
+class PathMonitor;
+class SourceEntry;
+
+class AttemptJudge {
+ public:
+  struct Parts : NodeEnv {
+    const NextHops& next_hops;
+    SourceEntry& sources;
+    PathMonitor& paths;
+    OutboundMonitor& outbound;
+    OutageService* outages = nullptr;  // May be null.
+  };
+  explicit AttemptJudge(const Parts& parts);
+
+  // The result refers to `report`.
+  AttemptFacts Observe(const AttemptTask& task, const AttemptReport& report);
+  // `message` is from before the attempt, and `state_version` that of its group.
+  AttemptVerdict Judge(const AttemptTask& task, const queue::MessageView& message,
+                       uint32_t state_version, AttemptFacts facts);
+
+  PauseTrials& trials() { return trials_; }
+  const DestinationAutoPause& untested_pauses() const { return untested_pauses_; }
+
+ private:
+  void AddReceiverFacts(const AttemptTask& task, const queue::MessageView& message,
+                        AttemptFacts* facts);
+  bool IsExpired(const AttemptTask& task, const queue::MessageView& message, absl::Time now) const;
+
+  const Parts parts_;
+  const PathLookup path_of_;
+  WideRefusals refusals_;
+  PauseTrials trials_;
+  DestinationAutoPause untested_pauses_;
+  UserAutoSuspend users_;
+};
+
+}  // namespace holdfast::node
