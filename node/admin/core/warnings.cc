@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
 #include "proto/admin.pb.h"
@@ -68,6 +69,11 @@ std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time 
                                     until, pause.Because())
                            : format("delivery of mail from {} is paused until {}: {}",
                                     pause.TargetText(), until, pause.Because()));
+  }
+  if (PauseStore::IsFull(policy.pauses().get(), now)) {
+    warnings.insert(warnings.begin(),
+                    "no further automatic pause can begin, because too many are in force; see "
+                    "`holdfast action list`");
   }
   return warnings;
 }

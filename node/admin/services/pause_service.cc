@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <string_view>
 #include <utility>
 
@@ -16,12 +15,12 @@
 #include "node/config/written_names.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/shared_addresses.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
 #include "node/runtime/actions/automatic_actions.h"
 #include "node/security/auth/users.h"
 #include "proto/pauses.grpc.pb.h"
-#include "proto/record.pb.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/ip_address.h"
 
@@ -29,12 +28,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kLongest = absl::Hours(30 * 24);
-constexpr size_t kExpiredDeletesMax = 100;
 constexpr size_t kEndedAtOnce = 100;
 constexpr int kConflictRetries = 3;
-
-// The record's name, and the open part of its value.
-using NewPauseRecord = std::pair<std::string, std::string>;
 
 absl::StatusOr<std::string> ReadPauseTarget(const std::string& written, bool is_hop) {
   std::string text(Trimmed(written));
@@ -99,10 +94,19 @@ absl::StatusOr<PausedMail> ReadMail(const admin::PausedPlace& asked) {
   return mail;
 }
 
-record::Pause Stored(const RecordRow* row) {
-  record::Pause pause;
-  if (row != nullptr) (void)pause.ParseFromString(RecordStore::OpenPart(*row));
-  return pause;
+// Whether resuming `asked` ends this pause: its own, or a narrower automatic one there. A host's
+// name alone covers all its ports.
+bool IsResumedBy(const Pause& pause, const PausedMail& asked) {
+  const PausedMail& mail = pause.mail;
+  if (mail.RecordName() == asked.RecordName()) return true;
+  if (pause.actor != kPausedByNode || !asked.source.empty()) return false;
+  const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(mail.place);
+  const bool is_there =
+      mail.kind == PausedKind::kNextHop
+          ? mail.place == asked.place || (server.ok() && server->host == asked.place)
+          : mail.place == asked.place && mail.kind == asked.kind;
+  return is_there &&
+         (asked.is_everybodys() || (mail.sender == asked.sender && mail.user == asked.user));
 }
 
 // A trial may change the record between its reading and the operator's change.
@@ -194,18 +198,12 @@ class PauseService final : public AdminMethods<admin::Pauses> {
       return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
                         mail.user);
     }
-    const RecordRow* const row = records->Find(kPauseKind, name);
-    if (row == nullptr && records->All(kPauseKind).size() >= kPausesMax) {
-      return MakeStatus(
-          absl::StatusCode::kResourceExhausted,
-          "the limit of {} pauses is reached; use one pause for .big.example, or for all mail",
-          kPausesMax);
-    }
-    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records);
-    const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
+    HOLDFAST_ASSIGN_OR_RETURN(const RecordEdit edit,
+                              PauseStore::OperatorBegins(ReadPauses(*records).get(), mail, now,
+                                                         *duration, request.reason()));
     SetTimestamp(now + *duration, response->mutable_until());
-    return Change(*records, {{name, NewPause(former, now, *duration, request.reason())}}, call,
-                  NoteOf(call, format("{} for {}", name, DurationText(*duration))));
+    return records_.Change({edit}, NoteOf(call, format("{} for {}", name, DurationText(*duration))),
+                           call.deadline);
   }
 
   absl::Status TryEnd(const AdminCall& call, const admin::PauseEndRequest& request) {
@@ -216,32 +214,26 @@ class PauseService final : public AdminMethods<admin::Pauses> {
       if (!source) return absl::InvalidArgumentError("invalid source: expected an IP address");
       mail.source = source->ToString() + request.source_address().substr(address.size());
     }
-    const std::shared_ptr<const RecordSnapshot> records = records_.Current();
-    const std::string name = mail.RecordName();
-    std::vector<std::string> ended = {name};
-    if (mail.source.empty()) AddAutomaticPauses(mail, &ended);
-    std::erase_if(ended, [&](const std::string& one) {
-      const record::Pause pause = Stored(records->Find(kPauseKind, one));
-      return absl::FromUnixMicros(pause.until_us()) <= clock_.Now();
-    });
-    if (ended.empty()) return NotPaused(*records, mail);
-    std::vector<NewPauseRecord> changes;
-    for (const std::string& one : ended) {
-      record::Pause pause = Stored(records->Find(kPauseKind, one));
-      pause.set_until_us(absl::ToUnixMicros(clock_.Now()));
-      changes.emplace_back(one, pause.SerializeAsString());
+    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
+    if (pauses == nullptr) return NotPaused(mail);
+    std::vector<RecordEdit> edits;
+    for (const Pause& pause : pauses->records()) {
+      if (!pause.Holds(clock_.Now()) || !IsResumedBy(pause, mail)) continue;
+      if (edits.size() < kEndedAtOnce || &pause == pauses->Find(mail))
+        edits.push_back(PauseStore::OperatorEnds(pause, clock_.Now()));
     }
-    return Change(*records, changes, call, NoteOf(call, name));
+    if (edits.empty()) return NotPaused(mail);
+    return records_.Change(edits, NoteOf(call, mail.RecordName()), call.deadline);
   }
 
-  absl::Status NotPaused(const RecordSnapshot& records, const PausedMail& mail) const {
+  absl::Status NotPaused(const PausedMail& mail) const {
     const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
     const HostedDomain* const domain = policy->Hosted(mail.place);
     if (domain != nullptr && mail.kind == PausedKind::kDestination) {
       const PausedMail primary{PausedKind::kNextHop,
                                HostPortName(domain->route->host, domain->route->port)};
-      const record::Pause pause = Stored(records.Find(kPauseKind, primary.RecordName()));
-      if (absl::FromUnixMicros(pause.until_us()) > clock_.Now()) {
+      const Pause* const pause = policy->pauses() ? policy->pauses()->Find(primary) : nullptr;
+      if (pause != nullptr && pause->Holds(clock_.Now())) {
         return MakeStatus(absl::StatusCode::kNotFound,
                           "{} is not paused, but its primary is; run: holdfast destination resume "
                           "--next-hop '{}'",
@@ -251,49 +243,6 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     return MakeStatus(absl::StatusCode::kNotFound,
                       "{} is not paused; `holdfast destination list` shows the pauses",
                       mail.Text());
-  }
-
-  // Adds the narrower automatic pauses there. A host's name alone covers all its ports.
-  void AddAutomaticPauses(const PausedMail& asked, std::vector<std::string>* names) const {
-    const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
-    if (pauses == nullptr) return;
-    for (const Pause& pause : pauses->records()) {
-      const PausedMail& mail = pause.mail;
-      if (pause.actor != kPausedByNode || !pause.Holds(clock_.Now())) continue;
-      const absl::StatusOr<PrimaryAddress> server = PrimaryAddress::Parse(mail.place);
-      const bool is_there =
-          mail.kind == PausedKind::kNextHop
-              ? mail.place == asked.place || (server.ok() && server->host == asked.place)
-              : mail.place == asked.place && mail.kind == asked.kind;
-      const bool is_theirs =
-          asked.is_everybodys() || (mail.sender == asked.sender && mail.user == asked.user);
-      const std::string name = mail.RecordName();
-      if (is_there && is_theirs && name != asked.RecordName() && names->size() < kEndedAtOnce) {
-        names->push_back(name);
-      }
-    }
-  }
-
-  // Also deletes pauses that ended long ago.
-  absl::Status Change(const RecordSnapshot& records, const std::vector<NewPauseRecord>& pauses,
-                      const AdminCall& call, const ChangeNote& note) {
-    std::vector<RecordEdit> edits;
-    std::set<std::string> changed;
-    for (const auto& [name, pause] : pauses) {
-      const RecordRow* const row = records.Find(kPauseKind, name);
-      edits.push_back(
-          {std::string(kPauseKind), name, row == nullptr ? 0 : row->version, false, pause, ""});
-      changed.insert(name);
-    }
-    for (const RecordRow& other : records.All(kPauseKind)) {
-      if (edits.size() > pauses.size() + kExpiredDeletesMax) break;
-      if (changed.contains(other.name) ||
-          PauseCounts(absl::FromUnixMicros(Stored(&other).until_us()), clock_.Now())) {
-        continue;
-      }
-      edits.push_back({std::string(kPauseKind), other.name, other.version, true, "", ""});
-    }
-    return records_.Change(edits, note, call.deadline);
   }
 
   RecordStore& records_;

@@ -9,12 +9,10 @@
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/replication/control/pauses.h"
 #include "proto/command.pb.h"
-#include "proto/record.pb.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr int kPauseRecordsPerCommand = 50;
 // Exchange delays each refusal by five seconds.
 constexpr absl::Duration kMailboxProbeTimeout = absl::Minutes(1);
 constexpr size_t kOffersProbesPerStep = 5;
@@ -259,7 +257,7 @@ void OutageCoordinator::ProbeOffers(const PrimaryIndex& index) {
 }
 
 bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::string& domain,
-                                 const GuardPause& pause, command::SetRecords* set) const {
+                                 const GuardPause& pause) {
   const absl::Time now = parts_.clock.Now();
   const PausedMail mail = domain.empty() ? PausedMail{PausedKind::kNextHop, primary.next_hop}
                                          : PausedMail{PausedKind::kDestination, domain};
@@ -268,33 +266,19 @@ bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::strin
   if (former != nullptr && (former->from >= pause.since || former->Holds(pause.since))) {
     return !former->Holds(now);
   }
-  const size_t records = pauses_ == nullptr ? 0 : pauses_->records().size();
-  // Without a record the attempts go on, but their refusals stay temporary.
-  if (former == nullptr && records + static_cast<size_t>(set->changes_size()) >= kPausesMax) {
-    return now >= pause.since + kGuardPauseOnFewRefusals;
+  std::optional<PauseTest> test;
+  if (parts_.level.Has(Feature::kTestedPauses)) {
+    test = {.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
+            .interval = primary.times.probe_interval};
   }
-  if (set->changes_size() >= kPauseRecordsPerCommand) return false;
-  record::Value value;
-  const absl::Duration duration = pause.until - pause.since;
-  const PauseTest test{.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
-                       .interval = primary.times.probe_interval};
-  value.set_open(parts_.level.Has(Feature::kTestedPauses)
-                     ? NewTestedPause(former, pause.since, duration, pause.reason, test)
-                     : NewPause(former, pause.since, duration, pause.reason));
-  command::RecordChange& change = *set->add_changes();
-  change.set_kind(std::string(kPauseKind));
-  change.set_name(mail.RecordName());
-  change.set_expected_version(former == nullptr ? 0 : former->version);
-  change.set_value(value.SerializeAsString());
-  if (set->changes_size() == 1) set->set_reason(pause.reason);
-  set->mutable_detail()->append(set->changes_size() == 1 ? "" : " ").append(change.name());
-  return false;
+  // If the proposal fails, the next step repeats it.
+  pause_store_.Begin(mail, pause.until - pause.since, pause.reason, test, pause.since);
+  // Without a record the attempts go on, but their refusals stay temporary.
+  return PauseStore::IsFull(pauses_.get(), now) && now >= pause.since + kGuardPauseOnFewRefusals;
 }
 
 void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
   pauses_ = parts_.policy.Current()->pauses();
-  command::Command command;
-  command::SetRecords& set = *command.mutable_set_records();
   for (const auto& [name, row] : rows_.primaries) {
     const PrimaryDomains* const primary = row.state->pauses.empty() ? nullptr : index.Find(name);
     if (primary == nullptr) continue;
@@ -302,7 +286,7 @@ void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
     for (const auto& [domain, pause] : row.state->pauses) {
       const auto current = monitor.state().pauses.find(domain);
       if (current == monitor.state().pauses.end() || current->second != pause) continue;
-      if (IsLifted(*primary, domain, pause, &set)) {
+      if (IsLifted(*primary, domain, pause)) {
         const Pause* const ended =
             pauses_ == nullptr ? nullptr : pauses_->Find({PausedKind::kDestination, domain});
         monitor.OnResumed(domain, StorableNow(parts_.clock),
@@ -310,14 +294,6 @@ void OutageCoordinator::FollowPauses(const PrimaryIndex& index) {
       }
     }
   }
-  if (set.changes_size() == 0 || std::exchange(pausing_, true)) return;
-  set.set_actor(std::string(kPausedByNode));
-  set.set_verb("destination pause");
-  set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  // If the proposal fails, the next step repeats it.
-  parts_.groups.ProposeHere(
-      kControlGroup, std::move(command), {},
-      [this](const raft::ProposeResult&) { parts_.apply.Post([this] { pausing_ = false; }); });
 }
 
 void OutageCoordinator::DeleteOldRows(const PrimaryIndex& index, TableBatch* batch) const {

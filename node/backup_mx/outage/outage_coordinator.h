@@ -7,7 +7,7 @@
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
-// Limits:   one write of states and one of pauses at a time; kProbesMax probes.
+// Limits:   one write of states at a time; kProbesMax probes.
 #pragma once
 
 #include <absl/time/time.h>
@@ -25,6 +25,7 @@
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/backup_mx/outage/primary_monitor.h"
 #include "node/outbound/delivery/primary_probe.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
@@ -85,9 +86,8 @@ class OutageCoordinator {
   Watched& WatchedOf(const std::string& name, const PrimaryDomains& primary);
   // Tells the monitors of pauses that were lifted, and writes the records that are missing.
   void FollowPauses(const PrimaryIndex& index);
-  // Whether the pause is over. Otherwise adds its record to `set`, if that is missing.
-  bool IsLifted(const PrimaryDomains& primary, const std::string& domain, const GuardPause& pause,
-                command::SetRecords* set) const;
+  // Whether the pause is over. Otherwise proposes its record, if that is missing.
+  bool IsLifted(const PrimaryDomains& primary, const std::string& domain, const GuardPause& pause);
   void Advance(const PrimaryDomains& primary, bool suspects_network, PrimaryMonitor& monitor);
   // Calls `done` in the apply context, if the primary is still watched.
   using ProbeDone = std::function<void(PrimaryMonitor&, const PrimaryProbeReport&, absl::Time now)>;
@@ -108,7 +108,7 @@ class OutageCoordinator {
   size_t probes_ = 0;
   bool leading_ = false;
   bool writing_ = false;
-  bool pausing_ = false;
+  PauseStore pause_store_{parts_};
   bool suspected_ = false;
 };
 

@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/recent_outcomes.h"
 #include "node/outbound/suppression/suppression_table.h"
@@ -172,9 +172,6 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     const Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
     const absl::Time now = env_.clock.Now();
     if (!policy->settings().pause_when_refused) return true;
-    if (former == nullptr && pauses != nullptr && pauses->records().size() >= kPausesMax) {
-      return true;
-    }
     if (former != nullptr) {
       // Refusals from before the end of a pause do not begin another.
       const auto is_new = [former](const RefusedRecipient& one) { return one.at > former->until; };
@@ -186,11 +183,9 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
                episode.refusals.size() + episode.delivered,
                episode.accepts_others ? "it has accepted others so far, so check the list"
                                       : "it accepts nobody, so their suppressions are withdrawn");
-    ProposePause(env_.groups, mail, former,
-                 NewTestedPause(former, now, kMassFailurePause, reason,
-                                {.cause = smtp::ReplyCause::kNoSuchRecipient}),
-                 "destination pause", reason, now, [](const auto&) {});
-    return false;
+    pause_store_.Begin(mail, kMassFailurePause, reason,
+                       PauseTest{.cause = smtp::ReplyCause::kNoSuchRecipient});
+    return PauseStore::IsFull(pauses.get(), now);
   }
 
   bool Withdraw(const PausedMail& mail, std::span<const RefusedRecipient> refusals) {
@@ -213,6 +208,7 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
   }
 
   const NodeEnv env_;
+  PauseStore pause_store_{env_};
   TableStore& tables_;
   const std::shared_ptr<const RecentOutcomes> outcomes_;
   int64_t domains_ = 0;               // In the last pass.

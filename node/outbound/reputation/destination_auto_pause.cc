@@ -104,28 +104,17 @@ bool DestinationAutoPause::Observe(const std::string& destination, std::string_v
 }
 
 void DestinationAutoPause::Pause(const PausedMail& mail, const smtp::Answer& answer) {
-  const absl::Time now = env_.clock.Now();
-  const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
-  const std::string name = mail.RecordName();
-  const node::Pause* const former = pauses == nullptr ? nullptr : pauses->Find(mail);
-  // Concurrent attempts get the same reply, and another node may have paused it already.
-  if (former != nullptr && former->Holds(now)) return;
-  if (former == nullptr && pauses != nullptr && pauses->all().size() >= kPausesMax) return;
-  if (!asked_.insert(name).second) return;
   const std::string whose = mail.is_everybodys() ? "this cluster" : mail.sender;
   const std::string reason =
       format("the destination rejects all mail from {}: {}. {}", whose, MeaningOf(answer),
              smtp::Printable(answer.ToString(), kAnswerBytesMax));
+  // If the proposal fails, the next such reply repeats it.
+  if (!pause_store_.Begin(mail, kAutoPauseDuration, reason, std::nullopt)) return;
   Log(LogLevel::kError, "refused_everywhere",
       {{"destination", mail.place},
        {"sender", mail.is_everybodys() ? "*" : mail.sender},
        {"reason", reason},
        {"advice", "its mail stays queued; fix the cause, then run: holdfast destination resume"}});
-  // If the proposal fails, the next such reply repeats it.
-  ProposePause(env_.groups, mail, former, NewPause(former, now, kAutoPauseDuration, reason),
-               "destination pause", reason, now, [this, name](const raft::ProposeResult&) {
-                 env_.apply.Post([this, name] { asked_.erase(name); });
-               });
 }
 
 }  // namespace holdfast::node

@@ -14,14 +14,13 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/outbound/reputation/refusal_watch.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/pauses.h"
@@ -60,7 +59,7 @@ class DestinationAutoPause {
 
   const NodeEnv env_;
   RefusalWatch watch_;
-  std::set<std::string> asked_;  // Pauses that are being proposed.
+  PauseStore pause_store_{env_};
   // When this node last delivered mail covered by an automatic pause, by the pause's name.
   std::map<std::string, absl::Time> taken_;
 };

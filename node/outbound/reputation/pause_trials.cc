@@ -17,9 +17,6 @@ constexpr absl::Duration kClaimVisibleWithin = absl::Seconds(1);
 constexpr absl::Duration kUpkeepInterval = absl::Seconds(1);
 constexpr absl::Duration kLargeTrialWait = absl::Minutes(5);
 constexpr size_t kUpkeepChangesMax = 10;
-// An ended pause still extends the expiry of queued mail, and voids the evidence before its end.
-constexpr absl::Duration kEndedPauseKept = absl::Hours(7 * 24);
-constexpr absl::Duration kEndedPauseKeptLeast = absl::Hours(2);
 
 bool IsTrialDue(const Pause* pause, absl::Time now) {
   return pause != nullptr && pause->is_tested() && pause->Holds(now) && pause->Opens() <= now;
@@ -122,7 +119,7 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
       now + std::min(pause->test->interval + absl::AbsDuration(now - pause->from), kIntervalMax);
   claimed.test->last_trial = best.task->recipients.front().recipient.mailbox;
   // The contest is not erased while its claim is proposed.
-  const bool proposed = writer_.Update(claimed, [this, &contest](bool written) {
+  const bool proposed = pause_store_.Update(claimed, [this, &contest](bool written) {
     contest.claim = written ? Claim::kWon : Claim::kLost;
     contest.since = env_.clock.SinceBoot();
   });
@@ -172,7 +169,8 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
     const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
                           (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
                            report.outcomes.front().answer.meaning.certain);
-    writer_.Update(WithTrialAt(*tested, now + (is_clear ? kRepeatAfter : tested->test->interval)));
+    pause_store_.Update(
+        WithTrialAt(*tested, now + (is_clear ? kRepeatAfter : tested->test->interval)));
   }
   if (!delivered) return;
   const MailPath path = path_of_(task);
@@ -205,7 +203,7 @@ void PauseTrials::Hasten(const std::string& destination) {
   policy->pauses()->At(PausedKind::kNextHop, path_of_(any).hop, &pauses);
   policy->pauses()->At(PausedKind::kNextHop, "*", &pauses);
   for (const Pause* pause : pauses) {
-    if (pause->is_tested() && pause->Opens() > now) writer_.Update(WithTrialAt(*pause, now));
+    if (pause->is_tested() && pause->Opens() > now) pause_store_.Update(WithTrialAt(*pause, now));
   }
 }
 
@@ -224,7 +222,7 @@ void PauseTrials::WritePassed(const Pauses& pauses) {
       continue;
     }
     passed.version = current->version;
-    writer_.End(passed, "a message was delivered");
+    pause_store_.End(passed, "a message was delivered");
     ++one;
   }
 }
@@ -250,20 +248,16 @@ void PauseTrials::Tick() {
 
 void PauseTrials::Tidy(const PolicySnapshot& policy) {
   const absl::Time now = env_.clock.Now();
-  const bool is_crowded = policy.pauses()->records().size() > kPausesMax / 2;
   size_t changes = 0;
   for (const Pause& pause : policy.pauses()->records()) {
     if (!pause.test || pause.test->route.empty() || changes >= kUpkeepChangesMax) continue;
     const PauseTest& test = *pause.test;
-    if (!pause.Holds(now)) {
-      const absl::Duration kept =
-          is_crowded || !pause.mail.stops_mail() ? kEndedPauseKeptLeast : kEndedPauseKept;
-      if (pause.earlier.empty() && now > pause.until + kept) changes += writer_.Delete(pause);
-    } else if (test.route !=
-               BackoffKey(policy.RouteFor(test.destination, test.sender), test.destination)) {
-      changes += writer_.End(pause, "the route has changed");
+    if (!pause.Holds(now)) continue;
+    if (test.route !=
+        BackoffKey(policy.RouteFor(test.destination, test.sender), test.destination)) {
+      changes += pause_store_.End(pause, "the route has changed");
     } else if (!policy.settings().pause_when_refused && !pause.mail.is_fault) {
-      changes += writer_.End(pause, "the policy has turned automatic pauses off");
+      changes += pause_store_.End(pause, "the policy has turned automatic pauses off");
     }
   }
 }

@@ -6,8 +6,7 @@
 // lets one message through. A node with untried mail proposes first. A delivery ends the pause.
 // Each node then starts with one attempt at a time, and adds one with each delivery.
 //
-// The control group's leader also ends pauses that a new policy has made pointless, and deletes old
-// records.
+// The control group's leader also ends pauses that a new policy has made pointless.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
@@ -28,7 +27,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
 #include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/reputation/pause_store.h"
 
 namespace holdfast::node {
 
@@ -40,7 +39,7 @@ class PauseTrials {
   static constexpr absl::Duration kRampTime = absl::Seconds(10);
 
   PauseTrials(const NodeEnv& env, const NextHops& next_hops, PathLookup path_of)
-      : env_(env), next_hops_(next_hops), path_of_(std::move(path_of)), writer_(env) {}
+      : env_(env), next_hops_(next_hops), path_of_(std::move(path_of)), pause_store_(env) {}
 
   // Calls `go` once, usually inside the call. The caller then checks the pauses as always, except
   // that tested ones do not stop a trial.
@@ -83,7 +82,7 @@ class PauseTrials {
   const NodeEnv env_;
   const NextHops& next_hops_;
   const PathLookup path_of_;
-  PauseWriter writer_;
+  PauseStore pause_store_;
   // These three are by record name.
   std::map<std::string, Contest> contests_;
   std::map<std::string, Ramp> ramps_;

@@ -364,7 +364,7 @@ void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::stri
   test.route =
       BackoffKey(of.task.policy->RouteFor(test.destination, test.sender), test.destination);
   test.receiver = of.path.receiver;
-  if (!writer_.Begin(mail, duration, reason, test) || mail.is_fault) return;
+  if (!pause_store_.Begin(mail, duration, reason, test) || mail.is_fault) return;
   if (mail.stops_mail()) {
     Log(LogLevel::kError, "refused_everywhere",
         {{"destination", mail.place},
@@ -411,7 +411,7 @@ void WideRefusals::RecordFault(const Case& of, const smtp::Answer& answer) {
     if (pause->Holds(of.now) && pause->until < of.now + kAutoPauseDuration / 2) {
       Pause extended = *pause;
       extended.until = of.now + kAutoPauseDuration;
-      writer_.Update(extended);
+      pause_store_.Update(extended);
     }
     return;
   }

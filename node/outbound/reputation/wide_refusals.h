@@ -18,7 +18,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/outbound/reputation/refusal_log.h"
 #include "proto/command.pb.h"
 
@@ -32,7 +32,7 @@ class WideRefusals {
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);
 
   WideRefusals(const NodeEnv& env, PathLookup path_of)
-      : env_(env), path_of_(std::move(path_of)), writer_(env) {}
+      : env_(env), path_of_(std::move(path_of)), pause_store_(env) {}
 
   // For every attempt. nullopt: nothing suggests a wider fault.
   std::optional<WideFacts> Observe(const AttemptTask& task, const AttemptReport& report);
@@ -57,7 +57,7 @@ class WideRefusals {
 
   const NodeEnv env_;
   const PathLookup path_of_;
-  PauseWriter writer_;
+  PauseStore pause_store_;
   RefusalLog log_;
   absl::Time fault_logged_ = absl::InfinitePast();
   absl::Duration next_expiry_;  // Clock::SinceBoot().

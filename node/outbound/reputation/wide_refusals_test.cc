@@ -246,7 +246,7 @@ TEST_F(WideRefusalsTest, MailForThePostmasterEndsNoPause) {
 
 TEST_F(WideRefusalsTest, AResumedPauseNeedsNewEvidence) {
   Refuse(9);
-  PauseWriter writer(env_);
+  PauseStore writer(env_);
   writer.End(TheOnlyPause(), "resumed");
   Commit();
   Refuse(4);

@@ -28,8 +28,6 @@
 namespace holdfast::node {
 
 inline constexpr std::string_view kPauseKind = "pause";
-// The list is scanned periodically.
-inline constexpr size_t kPausesMax = 1000;
 // The actor of automatic pauses.
 inline constexpr std::string_view kPausedByNode = "holdfastd";
 // For this long after a successful trial, the same refusal restores a pause.

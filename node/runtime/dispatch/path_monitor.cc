@@ -313,7 +313,7 @@ void PathMonitor::BeginPause(const PathFinding& finding) {
   const std::string reason =
       format("deliveries from node {} stall or break where node {} succeeds ({})",
              test.failing_node, sample.sources[finding.witness].holder.value(), sample.why);
-  if (!writer_.Begin(mail, kAutoPauseDuration, reason, test)) return;
+  if (!pause_store_.Begin(mail, kAutoPauseDuration, reason, test)) return;
   Log(LogLevel::kError, "address_paused",
       {{"address", mail.source},
        {"receiver", test.receiver},

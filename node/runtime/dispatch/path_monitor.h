@@ -31,7 +31,7 @@
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/outbound/reputation/path_check.h"
-#include "node/outbound/reputation/pause_writer.h"
+#include "node/outbound/reputation/pause_store.h"
 #include "node/runtime/dispatch/expiry_guard.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
@@ -55,7 +55,7 @@ class PathMonitor {
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
     std::function<void(const AttemptTask&)> return_permits;
   };
-  explicit PathMonitor(const Parts& parts) : parts_(parts), writer_(parts) {}
+  explicit PathMonitor(const Parts& parts) : parts_(parts), pause_store_(parts) {}
 
   // For every attempt. Returns whether it failed on a paused address, and is to be repeated now.
   bool OnAttempt(const AttemptTask& task, const AttemptReport& report);
@@ -97,7 +97,7 @@ class PathMonitor {
   void ReviewInDoubt();
 
   const Parts parts_;
-  PauseWriter writer_;
+  PauseStore pause_store_;
   PathCheck check_;
   std::vector<PathOrder> orders_;  // Waiting for permits.
   ExpiryGuard expiry_;

@@ -184,6 +184,7 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
   duties.AddTicked("pause_trials", apply, judge_->trials());
+  PauseStore::AddCollector(parts_);
   if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);
   if (send_check_ != nullptr) duties.AddTicked("suppression_checks", apply, *send_check_);
   if (parts_.tables != nullptr) AddPendingForwarders(parts_, *parts_.tables);
