@@ -41,6 +41,7 @@ void RunExplainReply(Session& session, const admin::ExplainReplyRequest& request
   print("scope", response.scope());
   print("certain", response.certain() ? "yes" : "no");
   print("rule", response.rule());
+  print("outcome rule", response.outcome_rule());
   print("action", response.action());
   print("bounce class", response.bounce_class());
   print("advice", response.advice());

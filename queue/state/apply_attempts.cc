@@ -291,6 +291,8 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
     row->set_code(said.code());
     row->set_enhanced(BoundedText(said.enhanced(), 16));
     row->set_text(BoundedText(said.text(), kReplyTextBytesMax));
+    row->set_rule(BoundedText(said.rule(), 32));
+    row->set_final_after_us(said.final_after_us());
     RecipientFinal final = FinalOf(key.queue_id, message, *unit, *row, outcome.ended_us());
     SetHost(said, recorded, &final.reply);
     final.dsn_withheld = said.dsn_withheld();
@@ -302,7 +304,7 @@ bool ApplyStep::SettleRecipients(const command::AttemptOutcome& outcome, Outcome
       ++recorded.deferred;
       events.push_back(RecipientDeferred{final.message, final.address, final.destination,
                                          final.reply, final.attempts, final.at,
-                                         absl::FromUnixMicros(unit->due_us())});
+                                         absl::FromUnixMicros(unit->due_us()), row->rule()});
       continue;
     }
     unit->set_recipients_open(unit->recipients_open() - 1);

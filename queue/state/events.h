@@ -151,6 +151,7 @@ struct RecipientDeferred {
   uint32_t attempts = 0;
   absl::Time at;
   absl::Time next_due;
+  std::string rule = {};  // As in command.RecipientOutcome.
 };
 
 struct MessageHeld {

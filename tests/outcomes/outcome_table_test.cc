@@ -19,6 +19,7 @@
 #include "node/replication/env/test_env.h"
 #include "node/replication/tables/fake_tables.h"
 #include "node/runtime/dispatch/attempt_judge.h"
+#include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 #include "smtp/client/answer.h"
@@ -183,6 +184,11 @@ class JudgingNode {
     const smtp::Answer& answer = report.outcomes[0].answer;
     unit.mutable_recipients(0)->set_code(answer.from_remote ? answer.code : 0);
     unit.mutable_recipients(0)->set_text(format("{}", fmt::join(answer.lines, " / ")));
+    command::AttemptOutcome outcome;
+    outcome.add_recipients()->set_result(command::RESULT_DEFERRED);
+    if (tables_.level.Has(Feature::kStoredRules)) StampRules(verdict, &outcome);
+    unit.mutable_recipients(0)->set_rule(outcome.recipients(0).rule());
+    unit.mutable_recipients(0)->set_final_after_us(outcome.recipients(0).final_after_us());
     if (is_expired && !report.postpones_expiry) return "X";
     return format("D{}{}{}",
                   report.wait == absl::ZeroDuration() ? "" : absl::FormatDuration(report.wait),
@@ -276,7 +282,7 @@ std::string OutcomeTable() {
   for (const auto& [name, failure] : Failures()) {
     for (const char* host : {"mx", "route", "primary", "returning"}) {
       std::string previous;
-      for (const uint32_t level : {3, 4}) {
+      for (const uint32_t level : {3, 4, 5}) {
         const std::string columns = ColumnsOf(level, host, failure);
         if (std::exchange(previous, columns) == columns) continue;
         table += format("{}, {}, {}, from level {}{}\n", name, ToString(failure.phase), host, level,

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "node/outbound/bounce/expiry.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "node/security/auth/users.h"
 #include "queue/dsn/explain.h"
 #include "queue/state/dead_letters.h"
@@ -78,6 +79,15 @@ void FillLastAttempt(const queue::rows::UnitRow& unit, const queue::rows::Recipi
   }
   out->set_remote(own ? recipient.remote() : unit.last_remote());
   out->set_tls(own ? recipient.tls() : unit.last_tls());
+}
+
+void FillOutcomeRule(const queue::rows::RecipientRow& recipient, admin::RecipientStatus* out) {
+  out->set_outcome_rule(recipient.rule());
+  if (recipient.rule().empty() && !recipient.enhanced().empty() && recipient.code() < 500) {
+    out->set_outcome_rule(std::string(RuleName(OutcomeRule::kTemporary)));
+  }
+  if (recipient.final_after_us() == 0) return;
+  SetTimestamp(absl::FromUnixMicros(recipient.final_after_us()), out->mutable_final_after());
 }
 
 std::string OutcomeText(const queue::UnitView& unit, const queue::rows::RecipientRow& recipient) {
@@ -188,6 +198,7 @@ void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers
         SetTimestamp(ExpiryOf(view, unit.row.destination(), policy), out.mutable_expires());
       }
       out.set_last_status(StatusText(recipient));
+      if (open) FillOutcomeRule(recipient, &out);
       FillLastAttempt(unit.row, recipient, &out);
     }
   }

@@ -63,6 +63,17 @@ std::string MatchedRuleText(const smtp::ReplyMeaning& meaning, smtp::ReplyRules 
   return text;
 }
 
+OutcomeRule FirstRuleFor(const smtp::RecipientOutcome& one, bool configured) {
+  AttemptReport report;
+  report.outcomes = {one};
+  AttemptFacts facts(report);
+  facts.configured = configured;
+  if (SuggestsWiderFault(one, configured)) {
+    facts.wide = WideFacts{.cause = one.answer.meaning.cause, .is_suspected = true};
+  }
+  return *Decide(facts).recipients.front().rule;
+}
+
 std::string DeferralAction(const smtp::RecipientOutcome& one, absl::Duration wait) {
   if (wait > absl::ZeroDuration())
     return format("the mail is deferred for {}", absl::FormatDuration(wait));
@@ -117,10 +128,12 @@ absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::Repl
     response->set_advice(
         format("{}{}{}", known->meaning, known->meaning.empty() ? "" : "; ", known->advice));
   }
+  const OutcomeRule rule = FirstRuleFor(one, request.configured());
+  response->set_outcome_rule(std::string(RuleName(rule)));
   if (one.outcome != smtp::OutcomeClass::kPermanent) {
     response->set_action(
         DeferralAction(one, phase < smtp::Phase::kMail ? absl::ZeroDuration() : wait));
-  } else if (request.configured() && IsConfigurationFault(meaning, /*passed_spf=*/false)) {
+  } else if (rule == OutcomeRule::kConfigurationFault) {
     response->set_action("the mail is deferred, and a configuration fault is reported");
   } else {
     response->set_action(BounceAction(one, request.configured()));

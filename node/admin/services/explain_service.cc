@@ -15,6 +15,7 @@
 #include "node/admin/core/queue_position.h"
 #include "node/admin/explain/route_question.h"
 #include "node/outbound/delivery/mail_trust.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "proto/explain.grpc.pb.h"
 #include "queue/state/subqueue_rows.h"
 #include "smtp/dkim/dkim_header.h"
@@ -147,6 +148,14 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   return absl::OkStatus();
 }
 
+void AddOutcomeRule(const admin::RecipientStatus& recipient, admin::ExplainResponse* response) {
+  const std::optional<OutcomeRule> rule = ParseOutcomeRule(recipient.outcome_rule());
+  if (!rule) return;
+  std::string text = DescribeRule(*rule);
+  if (recipient.has_final_after()) text += format(" (until {})", TimeText(recipient.final_after()));
+  AddLine("outcome rule", text, "", response);
+}
+
 absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequest& request,
                                      admin::WhyResponse* response) const {
   std::vector<LateGroup> late;
@@ -182,6 +191,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, &one, &wait));
     if (!read.ok()) AddLine("content", std::string(Message(read)), "", &one);
     parts_.explainer.AddLastAnswer(recipient.last_status(), recipient.remote(), &one);
+    AddOutcomeRule(recipient, &one);
     if (!own.empty()) {
       AddLine("now", own, advice, &one);
     } else if (!shown.message().state_reason().empty() && wait.text.empty()) {

@@ -143,7 +143,7 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
   const queue::Reply& reply = deferred.reply;
   const PrimaryDeferral found =
       ClassifyDeferral(smtp::RecordedReply(reply.code, reply.enhanced, reply.text, reply.remote),
-                       parts_.policy.Current()->settings().reply_rules);
+                       parts_.policy.Current()->settings().reply_rules, deferred.rule);
   const DeferralKind deferral = found.kind;
   if (deferral == DeferralKind::kUnreachable) parts_.status.NoteFailure(domain.primary, started);
   // The sweep has missed an attempt that was in progress at the return.

@@ -163,12 +163,19 @@ bool IsOrdinaryRefusal(smtp::ReplyCause cause) {
          cause == kSender || cause == kSenderDomain || cause == kSpf || cause == kGreylisting;
 }
 
-PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules) {
-  // A remote cannot imitate the remark with a temporary reply of its own.
-  const bool guarded = (reply.code == 0 || reply.code >= 500) && reply.text.ends_with(kGuardRemark);
+PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules,
+                                 std::string_view rule, int64_t final_after_us) {
+  bool guarded = rule == RuleName(OutcomeRule::kPrimaryReturning);
+  absl::Time until = rule == RuleName(OutcomeRule::kKnownRecipient)
+                         ? absl::FromUnixMicros(final_after_us)
+                         : kNotYet;
+  // A remote cannot imitate a remark with a temporary reply of its own.
+  if (rule.empty() && (reply.code == 0 || reply.code >= 500)) {
+    guarded = reply.text.ends_with(kGuardRemark);
+    until = DoubtedUntil(reply.text);
+  }
   if (reply.code == 0) return {guarded ? DeferralKind::kRefused : DeferralKind::kUnreachable};
   if (reply.code == smtp::kServiceClosing) return {DeferralKind::kUnreachable};
-  const absl::Time until = reply.code >= 500 ? DoubtedUntil(reply.text) : kNotYet;
   reply.text = WithoutRemark(reply.text);
   reply.configured = true;
   const smtp::ReplyMeaning meaning = smtp::ClassifyReply(reply, rules);

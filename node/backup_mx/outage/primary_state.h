@@ -29,7 +29,7 @@ inline constexpr absl::Time kNotYet = absl::InfinitePast();
 inline constexpr uint32_t kRampFirstConnections = 2;
 // A node may see the end of the guard this much later than the leader.
 inline constexpr absl::Duration kGuardSlack = absl::Seconds(10);
-// Ends the reply text of each refusal that the guard has made temporary.
+// Below Feature::kStoredRules, ends the reply text of each refusal that the guard has deferred.
 inline constexpr std::string_view kGuardRemark =
     "treated as temporary because the primary has just returned";
 // With the limits in primary_monitor.h, this keeps the state within a table row.
@@ -132,7 +132,7 @@ enum class DeferralKind {
   kUnreachable,  // No reply, or 421.
   kBroken,       // It answers, but its mail system does not work, at least for this recipient.
   kRefused,      // A permanent refusal that the guard made temporary.
-  kDoubted,      // The same without an outage, for a known recipient; see DoubtRemark().
+  kDoubted,      // The same without an outage, for a known recipient.
   kRelay,        // It refuses relaying, our address, or a sender that passed SPF here.
   kMailbox,      // About one mailbox, message or sender.
   kOther,
@@ -142,12 +142,14 @@ struct PrimaryDeferral {
   smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;
   absl::Time doubted_until = kNotYet;  // With kDoubted.
 };
-// Ends the reply text of a known recipient's refusal, which becomes final at `until`.
+// Like kGuardRemark, for a known recipient's refusal, which becomes final at `until`.
 std::string DoubtRemark(absl::Time until);
 // The reply text without kGuardRemark or DoubtRemark().
 std::string_view WithoutRemark(std::string_view text);
-// The reply's code is 0 if there was none.
-PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules);
+// The reply's code is 0 if there was none. `rule` and its deadline are those of the recipient's
+// row; without a rule, the remarks are read.
+PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules,
+                                 std::string_view rule = {}, int64_t final_after_us = 0);
 
 // Whether a primary that has all its mailboxes refuses or defers mail for this cause too.
 bool IsOrdinaryRefusal(smtp::ReplyCause cause);

@@ -21,8 +21,8 @@ PrimaryDeferral LastDeferralOf(const GuardView& view, const queue::rows::UnitRow
   for (const queue::rows::RecipientRow& row : unit.recipients()) {
     if (row.recipient() != recipient || unit.attempts() == 0) continue;
     return ClassifyDeferral(
-        smtp::RecordedReply(row.code(), row.enhanced(), row.text(), unit.last_remote()),
-        view.rules);
+        smtp::RecordedReply(row.code(), row.enhanced(), row.text(), unit.last_remote()), view.rules,
+        row.rule(), row.final_after_us());
   }
   return {};
 }

@@ -36,7 +36,8 @@ struct GuardView {
 void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
                    const std::vector<AttemptRecipient>& recipients, AttemptFacts* facts);
 
-// Appends the guard's remarks (primary_state.h) to the replies that it has deferred.
+// Appends the guard's remarks (primary_state.h) to the replies that it has deferred. Below
+// Feature::kStoredRules, a row has no other place for the rule.
 void AddGuardRemarks(AttemptVerdict* verdict);
 
 }  // namespace holdfast::node

@@ -83,7 +83,7 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   refusals_.OnVerdict(task, facts, verdict);
   users_.Hear(envelope.auth_user(), verdict.report);
   if (parts_.outages != nullptr) parts_.outages->OnVerdict(verdict);
-  AddGuardRemarks(&verdict);
+  if (state_version < LevelOf(Feature::kStoredRules)) AddGuardRemarks(&verdict);
   return verdict;
 }
 

@@ -1,7 +1,7 @@
 // node/runtime/dispatch/failure_stamp.h
 // Puts the class of each bounce into its outcome. Apply cannot classify replies itself, because
 // the reply table differs between builds. Only for a group at state version 3 or later.
-// Threads: a pure function.
+// Threads: pure functions.
 #pragma once
 
 #include <string>
@@ -9,6 +9,7 @@
 
 #include "node/outbound/bounce/bounce_class.h"
 #include "node/outbound/delivery/attempt.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {
@@ -23,6 +24,19 @@ inline void StampBounceClasses(const AttemptReport& report, command::AttemptOutc
     const smtp::ReplyMeaning meaning =
         answer.from_remote ? answer.meaning : smtp::ClassifyReply({0, answer.enhanced, one.text()});
     one.set_bounce_class(std::string(BounceClass(meaning)));
+  }
+}
+
+// The same for the rule of each deferral, from Feature::kStoredRules on.
+inline void StampRules(const AttemptVerdict& verdict, command::AttemptOutcome* outcome) {
+  for (size_t i = 0; i < verdict.recipients.size(); ++i) {
+    const auto& [rule, final_after] = verdict.recipients[i];
+    command::RecipientOutcome& one = *outcome->mutable_recipients(static_cast<int>(i));
+    if (one.result() != command::RESULT_DEFERRED || !rule) continue;
+    if (rule == OutcomeRule::kTemporary && one.code() < 500) continue;
+    one.set_rule(std::string(RuleName(*rule)));
+    if (final_after != absl::InfinitePast())
+      one.set_final_after_us(absl::ToUnixMicros(final_after));
   }
 }
 

@@ -570,6 +570,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
   if (state_version_ >= 3) StampBounceClasses(report, &made.outcome);
+  if (state_version_ >= LevelOf(Feature::kStoredRules)) StampRules(verdict, &made.outcome);
   if (state_version_ >= 4) {
     const auto is_known = [this](const HostedDomain& domain, std::string_view address) {
       return parts_.outages == nullptr || parts_.outages->IsKnown(domain, address);
