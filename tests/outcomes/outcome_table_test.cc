@@ -206,6 +206,7 @@ class JudgingNode {
   const NodeEnv env_ = TestEnv(groups_, peers_, policy_, tables_.level, clock_, 0U);
   boost::asio::io_context io_;
   NextHops next_hops_;
+  RecentSuccesses successes_;
   queue::AttemptPermits permits_{{}, nullptr};
   OwnHostRegistry own_hosts_{{},
                              clock_,
@@ -219,10 +220,11 @@ class JudgingNode {
   Pools pools_{{env_, 1, io_.get_executor(), smtp::TcpConnector(), OwnAddresses}};
   SourceEntry sources_{{env_, pools_, permits_, next_hops_}};
   OutboundMonitor outbound_{NodeId{1}, {env_, [](const auto&, const auto&) {}}};
-  PathMonitor paths_{{env_, runner_, sources_, outbound_, permits_, next_hops_, {}, {}}};
+  PathMonitor paths_{
+      {env_, runner_, sources_, outbound_, permits_, next_hops_, successes_, {}, {}}};
   OutageStatus status_{policy_, env_.registry};
   OutageService outages_{{env_, tables_.store, status_, {}}, permits_, next_hops_};
-  AttemptJudge judge_{{env_, next_hops_, sources_, paths_, outbound_, &outages_}};
+  AttemptJudge judge_{{env_, next_hops_, successes_, sources_, paths_, outbound_, &outages_}};
 };
 
 // The cause is given, so that the table does not depend on the built-in phrases.

@@ -1,7 +1,6 @@
 #include "node/outbound/reputation/path_check.h"
 
 #include <algorithm>
-#include <bit>
 
 namespace holdfast::node {
 namespace {
@@ -14,24 +13,8 @@ constexpr absl::Duration kFailedProbesFor = absl::Seconds(10);
 constexpr absl::Duration kPathBackoffMin = absl::Seconds(10);
 constexpr absl::Duration kPathBackoffMax = absl::Minutes(5);
 constexpr absl::Duration kPathLifetime = absl::Minutes(10);
-constexpr uint64_t kFirstSizeClassBytes = 16 << 10;
-
-size_t DeliverySizeClass(uint64_t bytes) {
-  return static_cast<size_t>(std::bit_width(bytes / kFirstSizeClassBytes));
-}
 
 }  // namespace
-
-void PromptDeliveries::Add(uint64_t bytes, absl::Time started) {
-  const size_t classes = DeliverySizeClass(bytes) + 1;
-  if (by_class_.size() < classes) by_class_.resize(classes, absl::InfinitePast());
-  for (size_t i = 0; i < classes; ++i) by_class_[i] = std::max(by_class_[i], started);
-}
-
-absl::Time PromptDeliveries::LastAsLargeAs(uint64_t bytes) const {
-  const size_t index = DeliverySizeClass(bytes);
-  return index < by_class_.size() ? by_class_[index] : absl::InfinitePast();
-}
 
 void PathCheck::OnFailure(const PathKey& key, PathFailure failure, absl::Duration now) {
   if (paths_.size() >= kPathsMax && !paths_.contains(key)) {

@@ -72,19 +72,6 @@ struct PathFinding {
   size_t witness = 0;
 };
 
-// When the last prompt deliveries from one address to one host began, by size. A receiver that
-// scans mail may answer small messages at once and still be slow for everybody's large ones.
-class PromptDeliveries {
- public:
-  void Add(uint64_t bytes, absl::Time started);
-  // Of a message in the same size class or a higher one. The first class ends at 16 KiB, and each
-  // further one at twice the size.
-  absl::Time LastAsLargeAs(uint64_t bytes) const;
-
- private:
-  std::vector<absl::Time> by_class_;
-};
-
 class PathCheck {
  public:
   static constexpr size_t kPathsMax = 2000;

@@ -100,17 +100,5 @@ TEST_F(PathCheckTest, ExaminesALimitedNumberAtATime) {
   EXPECT_EQ(probes_, 2 * PathCheck::kRoundsMax);
 }
 
-TEST(PromptDeliveriesTest, ASmallMessageIsNoEvidenceForALargeOne) {
-  const absl::Time earlier = absl::FromUnixSeconds(1000);
-  const absl::Time later = earlier + absl::Seconds(1);
-  PromptDeliveries prompt;
-  prompt.Add(500, later);
-  prompt.Add(600'000, earlier);
-  EXPECT_EQ(prompt.LastAsLargeAs(10'000), later);
-  EXPECT_EQ(prompt.LastAsLargeAs(50'000), earlier);
-  EXPECT_EQ(prompt.LastAsLargeAs(1'000'000), earlier);
-  EXPECT_EQ(prompt.LastAsLargeAs(1'200'000), absl::InfinitePast());
-}
-
 }  // namespace
 }  // namespace holdfast::node

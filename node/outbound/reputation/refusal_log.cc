@@ -17,10 +17,11 @@ constexpr size_t kSendersToWiden = 5;
 constexpr size_t kWeakDomainsToPause = 10;
 
 // Of the next hop, the destination and the sender.
-std::array<size_t, 3> ScopeHashes(const LoggedAttempt& one) {
-  const std::hash<std::string> hash;
-  return {hash(one.source), hash(format("{} {}", one.source, one.destination)),
-          hash(format("{} {} {}", one.source, one.destination, one.sender))};
+std::array<Coordinates, 3> ScopesOfAttempt(const LoggedAttempt& one) {
+  return {
+      {{.source = one.source, .host = one.hop},
+       {.source = one.source, .host = one.hop, .domain = one.destination},
+       {.source = one.source, .host = one.hop, .domain = one.destination, .sender = one.sender}}};
 }
 
 struct RefusalTally {
@@ -43,20 +44,19 @@ struct RefusalTally {
 LoggedRefusal RefusalLog::Add(LoggedRefusal refusal, absl::Time first_refused) {
   if (hops_.size() >= kHopsMax && !hops_.contains(refusal.hop)) {
     hops_.erase(std::min_element(hops_.begin(), hops_.end(), [](const auto& a, const auto& b) {
-      return a.second.refusals.back().started < b.second.refusals.back().started;
+      return a.second.back().started < b.second.back().started;
     }));
   }
-  Hop& hop = hops_[refusal.hop];
-  const auto works = [&](size_t scope) {
-    const auto found = hop.deliveries.find(scope);
-    return found != hop.deliveries.end() && found->second > first_refused;
+  std::deque<LoggedRefusal>& hop = hops_[refusal.hop];
+  const auto works = [&](const Coordinates& scope) {
+    return successes_.Last(scope) > first_refused;
   };
-  const std::array<size_t, 3> scopes = ScopeHashes(refusal);
+  const std::array<Coordinates, 3> scopes = ScopesOfAttempt(refusal);
   refusal.hop_works |= works(scopes[0]);
   refusal.destination_works |= works(scopes[1]);
   refusal.sender_works |= works(scopes[2]);
-  if (hop.refusals.size() >= kRefusalsPerHopMax) hop.refusals.pop_front();
-  hop.refusals.push_back(refusal);
+  if (hop.size() >= kRefusalsPerHopMax) hop.pop_front();
+  hop.push_back(refusal);
   return refusal;
 }
 
@@ -65,12 +65,9 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
   std::vector<LoggedRefusal> confirmed;
   const auto found = hops_.find(delivery.hop);
   if (found == hops_.end()) return confirmed;
-  Hop& hop = found->second;
-  if (hop.deliveries.size() >= kDeliveriesPerHopMax) hop.deliveries.clear();
-  for (const size_t scope : ScopeHashes(delivery)) {
-    hop.deliveries[scope] = std::max(hop.deliveries[scope], delivery.started);
-  }
-  for (LoggedRefusal& one : hop.refusals) {
+  for (const Coordinates& scope : ScopesOfAttempt(delivery))
+    successes_.Add(scope, delivery.started);
+  for (LoggedRefusal& one : found->second) {
     if (one.started > delivery.started) continue;
     const bool is_there = one.destination == delivery.destination;
     if (one.source == delivery.source || one.blames > Blames::kAddress) {
@@ -88,9 +85,8 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
 }
 
 void RefusalLog::Expire(absl::Time now) {
-  std::erase_if(hops_, [now](const auto& one) {
-    return one.second.refusals.back().started < now - kLifetime;
-  });
+  std::erase_if(hops_,
+                [now](const auto& one) { return one.second.back().started < now - kLifetime; });
 }
 
 std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last,
@@ -100,7 +96,7 @@ std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last
   if (hop == hops_.end() || last.blames == Blames::kNothingYet) return std::nullopt;
   const std::string source = last.blames == Blames::kAddress ? last.source : "";
   RefusalTally at_hop, at_destination, of_sender;
-  for (const LoggedRefusal& one : hop->second.refusals) {
+  for (const LoggedRefusal& one : hop->second) {
     if (one.started <= std::max(since, last.started - kLifetime) || one.cause != last.cause ||
         one.blames != last.blames || (one.is_weak && !last.is_weak) ||
         (!source.empty() && one.source != source)) {
@@ -127,17 +123,6 @@ std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last
   if (!source.empty() || !of_sender.Suffices(1, 1)) return std::nullopt;
   return Finding{{.place = last.destination, .sender = last.sender, .stream = last.stream},
                  of_sender.messages.size()};
-}
-
-void RefusalLog::AddKnown(std::string_view mailbox) {
-  const uint64_t hash = std::hash<std::string_view>()(mailbox);
-  known_.resize(kKnownMailboxesMax);
-  known_[hash % kKnownMailboxesMax] = static_cast<uint32_t>(hash >> 32);
-}
-
-bool RefusalLog::IsKnown(std::string_view mailbox) const {
-  const uint64_t hash = std::hash<std::string_view>()(mailbox);
-  return !known_.empty() && known_[hash % kKnownMailboxesMax] == hash >> 32;
 }
 
 }  // namespace holdfast::node

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/outbound/reputation/recent_successes.h"
 #include "node/replication/control/pauses.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -57,9 +58,10 @@ class RefusalLog {
  public:
   static constexpr size_t kHopsMax = 500;
   static constexpr size_t kRefusalsPerHopMax = 100;
-  static constexpr size_t kDeliveriesPerHopMax = 500;
-  static constexpr size_t kKnownMailboxesMax = size_t{1} << 16;
   static constexpr absl::Duration kLifetime = absl::Hours(2);
+
+  // `successes` outlives it.
+  explicit RefusalLog(RecentSuccesses& successes) : successes_(successes) {}
 
   bool empty() const { return hops_.empty(); }
   // `first_refused`: when that message was first refused. Returns what was stored.
@@ -75,18 +77,9 @@ class RefusalLog {
   // The pause that `last` and similar refusals after `since` justify.
   std::optional<Finding> Explain(const LoggedRefusal& last, absl::Time since) const;
 
-  // Mailboxes that have accepted mail from this node.
-  void AddKnown(std::string_view mailbox);
-  bool IsKnown(std::string_view mailbox) const;
-
  private:
-  struct Hop {
-    std::deque<LoggedRefusal> refusals;       // Oldest first; never empty.
-    std::map<size_t, absl::Time> deliveries;  // The last one, by the hash of its scope.
-  };
-
-  std::map<std::string, Hop> hops_;
-  std::vector<uint32_t> known_;  // Hashes; a new one replaces the one at its position.
+  RecentSuccesses& successes_;
+  std::map<std::string, std::deque<LoggedRefusal>> hops_;  // Oldest first; none is empty.
 };
 
 }  // namespace holdfast::node

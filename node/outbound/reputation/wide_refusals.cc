@@ -229,7 +229,7 @@ std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
 void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& report) {
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
     if (report.outcomes[i].outcome != OutcomeClass::kDelivered) continue;
-    log_.AddKnown(task.recipients[i].recipient.mailbox);
+    successes_.Add({.mailbox = task.recipients[i].recipient.mailbox}, report.started);
   }
   if (log_.empty() || !ShowsAcceptance(task, report)) return;
   const Case of = CaseOf(task, report);
@@ -298,7 +298,8 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
   refusal.reply = EvidenceText(one.answer);
   const std::string& mailbox = of.task.recipients[position].recipient.mailbox;
   if (one.phase >= smtp::Phase::kRcpt) refusal.mailbox = mailbox;
-  refusal.is_weak = !of.IsWide(one) && !log_.IsKnown(mailbox);
+  refusal.is_weak =
+      !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
   const bool is_address = IsAboutAddress(one);
   refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
                       (refusal.is_weak && !of.configured) || !of.IsFromPreferredHost();

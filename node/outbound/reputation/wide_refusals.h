@@ -31,8 +31,8 @@ class WideRefusals {
  public:
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);
 
-  WideRefusals(const NodeEnv& env, PathLookup path_of)
-      : env_(env), path_of_(std::move(path_of)), pause_store_(env) {}
+  WideRefusals(const NodeEnv& env, PathLookup path_of, RecentSuccesses& successes)
+      : env_(env), path_of_(std::move(path_of)), pause_store_(env), successes_(successes) {}
 
   // For every attempt. nullopt: nothing suggests a wider fault.
   std::optional<WideFacts> Observe(const AttemptTask& task, const AttemptReport& report);
@@ -58,7 +58,8 @@ class WideRefusals {
   const NodeEnv env_;
   const PathLookup path_of_;
   PauseStore pause_store_;
-  RefusalLog log_;
+  RecentSuccesses& successes_;
+  RefusalLog log_{successes_};
   absl::Time fault_logged_ = absl::InfinitePast();
   absl::Duration next_expiry_;  // Clock::SinceBoot().
 };

@@ -119,7 +119,8 @@ class WideRefusalsTest : public ::testing::Test {
     return path_;
   };
   const NodeEnv env_ = TestEnv(groups_, apply_, policy_, level_, clock_);
-  WideRefusals refusals_{env_, path_of_};
+  RecentSuccesses successes_;
+  WideRefusals refusals_{env_, path_of_, successes_};
   PauseTrials trials_{env_, next_hops_, path_of_};
 };
 

@@ -17,7 +17,7 @@ AttemptJudge::AttemptJudge(const Parts& parts)
     : parts_(parts),
       path_of_(
           [&sources = parts.sources](const AttemptTask& task) { return sources.PathOf(task); }),
-      refusals_(parts, path_of_),
+      refusals_(parts, path_of_, parts.successes),
       trials_(parts, parts.next_hops, path_of_),
       untested_pauses_(parts),
       users_(parts) {}

@@ -27,6 +27,7 @@ class AttemptJudge {
  public:
   struct Parts : NodeEnv {
     const NextHops& next_hops;
+    RecentSuccesses& successes;
     SourceEntry& sources;
     PathMonitor& paths;
     OutboundMonitor& outbound;

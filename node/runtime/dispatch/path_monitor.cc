@@ -44,10 +44,6 @@ constexpr uint64_t kFirstTrialBytes = 1500;
 constexpr size_t kRetriesPerCommand = 200;
 constexpr size_t kPathEvidenceBytesMax = 300;
 
-size_t DeliveryHash(const std::string& address, const std::string& remote) {
-  return 31 * std::hash<std::string>()(address) + std::hash<std::string>()(remote);
-}
-
 PathReach ReachOf(const AttemptTask& task, smtp::Phase phase) {
   if (phase < smtp::Phase::kContent) return {phase};
   return {phase, std::min(task.transaction.content_bytes, kComparedBytesMax)};
@@ -184,22 +180,22 @@ void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t byt
   const absl::Duration took = attempt.ended - attempt.started;
   // The other node's clock may be ahead.
   const absl::Time started = std::min(attempt.started, parts_.clock.Now() - took);
-  const size_t of_address = DeliveryHash(attempt.local, attempt.remote);
   // The second entry is read if nodes share the address. An outcome names only its leader.
-  for (const size_t hash : {of_address, of_address + attempt.attempt.node_id}) {
-    Delivery& last = deliveries_[hash % kDeliveriesMax];
-    if (last.hash != hash) last = {hash};
-    last.any = std::max(last.any, started);
-    if (took < kStallAfter) last.prompt.Add(bytes, started);
+  for (const uint64_t node : {uint64_t{0}, attempt.attempt.node_id}) {
+    Coordinates at{.source = attempt.local, .node = node, .host = attempt.remote};
+    parts_.successes.Add(at, started);
+    at.prompt_bytes = bytes;
+    if (took < kStallAfter) parts_.successes.Add(at, started);
   }
 }
 
-PathMonitor::Delivery PathMonitor::LastDelivery(const MailPath& path, const Source& source,
-                                                const AttemptStage& stage) const {
-  size_t hash = DeliveryHash(source.For(stage.hop.endpoint.address)->ToString(), stage.remote);
-  if (IsSharedName(SourceEntry::NameOn(path, source))) hash += source.holder.value();
-  const Delivery& last = deliveries_[hash % kDeliveriesMax];
-  return last.hash == hash ? last : Delivery();
+absl::Time PathMonitor::LastDelivery(const MailPath& path, const Source& source,
+                                     const AttemptStage& stage, uint64_t prompt_bytes) const {
+  const bool is_shared = IsSharedName(SourceEntry::NameOn(path, source));
+  return parts_.successes.Last({.source = source.For(stage.hop.endpoint.address)->ToString(),
+                                .node = is_shared ? source.holder.value() : 0,
+                                .host = stage.remote,
+                                .prompt_bytes = prompt_bytes});
 }
 
 std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
@@ -212,11 +208,10 @@ std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
     if (!source.For(stage.hop.endpoint.address) || std::ranges::count(view.open, address) == 0) {
       continue;
     }
-    const Delivery last = LastDelivery(view.path, source, stage);
+    const auto last = [&](uint64_t bytes) { return LastDelivery(view.path, source, stage, bytes); };
     if (address == view.path.used) {
-      if (!after_dot || last.any < *stage.dot_sent) chosen.front() = source;
-    } else if (!after_dot ||
-               last.prompt.LastAsLargeAs(view.task.transaction.content_bytes) > *stage.dot_sent) {
+      if (!after_dot || last(0) < *stage.dot_sent) chosen.front() = source;
+    } else if (!after_dot || last(view.task.transaction.content_bytes) > *stage.dot_sent) {
       if (nodes.insert(source.holder).second) chosen.push_back(source);
     }
   }
@@ -277,8 +272,8 @@ bool PathMonitor::TryProbe(PathOrder order) {
     if (result == StageResult::kUnanswered && parts_.sources.TunnelFailed(source, started)) {
       result = StageResult::kInconclusive;
     } else if (result == StageResult::kInconclusive && order.source != 0 &&
-               LastDelivery(order.sample->path, source, order.sample->stage)
-                       .prompt.LastAsLargeAs(0) > started - kComparedFor) {
+               LastDelivery(order.sample->path, source, order.sample->stage, /*prompt_bytes=*/1) >
+                   started - kComparedFor) {
       result = StageResult::kPassed;  // Greylisting refuses the probe, but not the witness's mail.
     }
     check_.OnProbe(order, result, parts_.clock.SinceBoot());

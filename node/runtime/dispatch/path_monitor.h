@@ -32,6 +32,7 @@
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/outbound/reputation/path_check.h"
 #include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/reputation/recent_successes.h"
 #include "node/runtime/dispatch/expiry_guard.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
@@ -44,7 +45,6 @@ class PathMonitor {
   // Earlier ones wait for their next regular attempt.
   static constexpr size_t kDeferredMax = 10'000;
   static constexpr size_t kInDoubtMax = 100;
-  static constexpr size_t kDeliveriesMax = 4096;
 
   struct Parts : NodeEnv {
     AttemptRunner& runner;
@@ -52,6 +52,7 @@ class PathMonitor {
     OutboundMonitor& outbound;
     queue::AttemptPermits& permits;
     const NextHops& next_hops;
+    RecentSuccesses& successes;
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
     std::function<void(const AttemptTask&)> return_permits;
   };
@@ -74,12 +75,6 @@ class PathMonitor {
     GroupId group;
     std::string queue_id;
   };
-  // When the last delivery from one address to one host began, and the last prompt ones.
-  struct Delivery {
-    size_t hash = 0;
-    absl::Time any = absl::InfinitePast();
-    PromptDeliveries prompt = {};
-  };
 
   View ViewOf(const AttemptTask& task) const;
   void OnSlow(const SlowAttempt& slow);
@@ -88,8 +83,8 @@ class PathMonitor {
                bool asks_outbound);
   // The attempt's source, and one witness for each other node; empty if either is missing.
   std::vector<Source> SourcesToCompare(const View& view, const AttemptStage& stage) const;
-  Delivery LastDelivery(const MailPath& path, const Source& source,
-                        const AttemptStage& stage) const;
+  absl::Time LastDelivery(const MailPath& path, const Source& source, const AttemptStage& stage,
+                          uint64_t prompt_bytes) const;
   // False: a limit is reached.
   bool TryProbe(PathOrder order);
   void BeginPause(const PathFinding& finding);
@@ -105,7 +100,6 @@ class PathMonitor {
   // Attempts that broke after their dot, until later deliveries can be compared with them.
   std::deque<SlowAttempt> in_doubt_;
   std::shared_ptr<const Pauses> pauses_;  // For which `deferred_` was searched.
-  std::vector<Delivery> deliveries_ = std::vector<Delivery>(kDeliveriesMax);  // By hash.
 };
 
 }  // namespace holdfast::node

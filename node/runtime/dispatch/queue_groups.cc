@@ -57,7 +57,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   MakePathMonitor();
   MakeOutageService();
   judge_ = std::make_unique<AttemptJudge>(AttemptJudge::Parts{
-      parts_, shares_.next_hops(), *sources_, *paths_, outbound_, outages_.get()});
+      parts_, shares_.next_hops(), successes_, *sources_, *paths_, outbound_, outages_.get()});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   MakeDuties(rng);
@@ -99,7 +99,7 @@ void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().Add
 
 void QueueGroups::MakePathMonitor() {
   paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
-      parts_, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(),
+      parts_, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(), successes_,
       [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
       [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); }});
 }

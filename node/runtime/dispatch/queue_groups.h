@@ -34,6 +34,7 @@
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/outbound/limits/share_exchange.h"
+#include "node/outbound/reputation/recent_successes.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
@@ -160,6 +161,7 @@ class QueueGroups final : public IntentRecorder {
   ShareExchange shares_;
   ProviderAuthGate logins_;
   OutboundMonitor outbound_;
+  RecentSuccesses successes_;
   std::unique_ptr<Pools> pools_;
   std::unique_ptr<SourceEntry> sources_;
   std::unique_ptr<IntentRecorder> watch_;
