@@ -30,6 +30,7 @@ std::vector<std::string> LocalWarnings(const LocalSources& sources) {
       sources.health.slow_link(),    ProcessClock().Warning(),
       DnssecWarning(sources.dnssec), sources.history != nullptr ? sources.history->Warning() : ""};
   all.push_back(sources.health.duplicate_node());
+  all.push_back(sources.health.outbound_fault());
   all.push_back(sources.health.store_damage());
   all.push_back(sources.health.backup().warning);
   all.push_back(sources.health.unapplied_policy());

@@ -27,12 +27,19 @@ void OutboundCheck::OnFailed(const OutboundTarget& target, GroupId group, std::s
   if (!failing_.contains(target.name)) MakeRoom();
   const auto [found, is_new] = failing_.try_emplace(target.name);
   Entry& entry = found->second;
-  if (is_new) entry.first_failed = entry.due = now;
+  if (is_new) entry.first_failed = now;
+  if (is_new || target.delay < entry.target.delay) entry.due = now + target.delay;
   entry.target = target;
   entry.why = std::move(why);
   entry.groups.insert(group);
   entry.last_failed = now;
   entry.failed_since = true;
+}
+
+void OutboundCheck::OnBypassed(const std::string& name) {
+  const auto found = failing_.find(name);
+  if (found != failing_.end() && found->second.target.delay > absl::ZeroDuration())
+    failing_.erase(found);
 }
 
 void OutboundCheck::MakeRoom() {
@@ -58,8 +65,8 @@ absl::Duration OutboundCheck::ExpiryDelay(const std::string& name, absl::Duratio
   if (entry.finding == Finding::kNotLocal) {
     if (now - entry.found_at < options_.result_lifetime) return absl::ZeroDuration();
     entry.finding = Finding::kNone;
-    entry.due = now;
   }
+  if (!entry.urgent_since) entry.due = now;
   entry.urgent_since = entry.urgent_since.value_or(now);
   // The result must still be valid when the mail is due again.
   return std::clamp(now - *entry.urgent_since, options_.backoff_min, options_.result_lifetime / 2);
@@ -245,9 +252,10 @@ OutboundState OutboundCheck::State() const {
     for (const GroupId group : entry.groups) {
       state.better_for[group].insert(entry.reached_by.begin(), entry.reached_by.end());
     }
-    if (!lost_path_ || !state.lost_path.empty()) continue;
-    state.lost_path = format("no outbound path to {}, which node {} reaches: {}", name,
-                             entry.reached_by.begin()->value(), entry.why);
+    std::string& text = lost_path_ ? state.lost_path : state.isolated_fault;
+    if (!text.empty()) continue;
+    text = format("no outbound path to {}, which node {} reaches: {}", name,
+                  entry.reached_by.begin()->value(), entry.why);
   }
   if (state.lost_path.empty()) return state;
   // Once the path is lost, the remaining failures are not examined one by one.

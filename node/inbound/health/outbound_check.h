@@ -1,6 +1,6 @@
 // node/inbound/health/outbound_check.h
-// OutboundCheck decides whether a next hop that this node fails to connect to is down, or whether
-// the fault is this node's: a firewall, a lost route, a dead resolver.
+// OutboundCheck decides whether a next hop that this node cannot use is at fault, or this node:
+// its firewall, route, resolver or trusted certificates. To *reach* it is to get past that failure.
 //
 // After a failure the other nodes probe the next hop. If none reaches it, it is down, and nothing
 // follows. If one does, this node probes it too, because it may just have come back. Only if that
@@ -24,6 +24,7 @@
 #include <string>
 #include <vector>
 
+#include <memory>
 #include "base/strong_id.h"
 
 namespace holdfast::node {
@@ -49,11 +50,16 @@ struct OutboundCheckOptions {
   absl::Duration result_lifetime = absl::Minutes(10);
 };
 
+struct PathResult;  // node/outbound/delivery/connect_probe.h
+
 // A next hop, and mail that is routed to it.
 struct OutboundTarget {
   std::string name;  // "smtp.example:587"
   std::string destination;
   std::string sender;
+  std::shared_ptr<const PathResult> failure = nullptr;  // Null: no host has answered.
+  // Its first examination waits for so long, unless mail is about to expire.
+  absl::Duration delay = {};
 };
 
 struct ProbeOrder {
@@ -77,6 +83,8 @@ struct OutboundState {
   std::set<NodeId> better;
   // The same by group, for groups with mail that has failed there since OnHandedOver().
   std::map<GroupId, std::set<NodeId>> better_for;
+  // Like `lost_path`, for a fault that leaves most next hops working.
+  std::string isolated_fault = {};
 };
 
 class OutboundCheck {
@@ -86,6 +94,8 @@ class OutboundCheck {
 
   void OnReached(const OutboundTarget& target, absl::Duration now);
   void OnFailed(const OutboundTarget& target, GroupId group, std::string why, absl::Duration now);
+  // Its mail leaves through another node, so a delayed examination is not needed.
+  void OnBypassed(const std::string& name);
   void OnHandedOver(GroupId group);
 
   // For how long mail that has just failed there must be kept beyond its expiry, so that it does

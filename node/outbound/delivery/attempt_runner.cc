@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "node/outbound/delivery/attempt_conversation.h"
 #include "node/outbound/delivery/attempt_finding.h"
-#include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/pools/source.h"
 #include "smtp/client/connection_pool.h"
@@ -149,15 +148,15 @@ void AttemptRunner::Probe(RouteProbeTask task, std::function<void(RouteProbeRepo
       });
 }
 
-void AttemptRunner::ProbeConnection(RouteProbeTask task, std::function<void(bool)> done) {
+void AttemptRunner::ProbeConnection(RouteProbeTask task, std::function<void(PathResult)> done) {
   absl::StatusOr<ProbeTarget> place = ProbeTargetFor(task);
-  if (!place.ok()) return done(false);
-  boost::asio::co_spawn(lanes_.front()->executor,
-                        RunConnectProbe(*std::move(place), std::move(task)),
-                        [done = std::move(done)](const std::exception_ptr& error, bool reached) {
-                          HOLDFAST_CHECK(error == nullptr) << "a probe threw an exception";
-                          done(reached);
-                        });
+  if (!place.ok()) return done({smtp::Phase::kRoute});
+  boost::asio::co_spawn(
+      lanes_.front()->executor, RunConnectProbe(*std::move(place), std::move(task)),
+      [done = std::move(done)](const std::exception_ptr& error, PathResult result) {
+        HOLDFAST_CHECK(error == nullptr) << "a probe threw an exception";
+        done(result);
+      });
 }
 
 void AttemptRunner::ProbeStage(const RouteSettings& route, const Source& source,

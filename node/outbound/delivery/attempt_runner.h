@@ -26,6 +26,7 @@
 #include "node/config/settings.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/attempt_edges.h"
+#include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/outbound/delivery/primary_probe.h"
 #include "node/outbound/delivery/route_probe.h"
@@ -102,7 +103,7 @@ class AttemptRunner {
   // Goes the way of an attempt without mail. `done` follows on any thread, unless the node stops.
   void Probe(RouteProbeTask task, std::function<void(RouteProbeReport)> done);
   // RunConnectProbe(); `done` as for Probe().
-  void ProbeConnection(RouteProbeTask task, std::function<void(bool)> done);
+  void ProbeConnection(RouteProbeTask task, std::function<void(PathResult)> done);
   // RunStageProbe(); `done` as for Probe().
   void ProbeStage(const RouteSettings& route, const Source& source, const StageProbe& probe,
                   const std::function<void(StageResult)>& done);

@@ -4,7 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include <tuple>
 #include "node/outbound/delivery/route_options.h"
+#include "node/outbound/delivery/sts_enforcement.h"
 #include "smtp/dns/mx_lookup.h"
 
 namespace holdfast::node {
@@ -13,9 +15,11 @@ namespace {
 constexpr absl::Duration kConnectProbeTimeout = absl::Seconds(10);
 constexpr size_t kConnectProbeHostsMax = 3;
 
-bool IsSilence(smtp::OutcomeClass outcome, smtp::Phase phase, const smtp::Answer& answer) {
-  return outcome == smtp::OutcomeClass::kTemporary && phase <= smtp::Phase::kGreeting &&
-         !answer.from_remote;
+PathResult OffersOf(const smtp::Capabilities& host) {
+  return {.phase = smtp::Phase::kMail,
+          .bytes = host.size_bytes_max.value_or(UINT64_MAX),
+          .eight_bit = host.eight_bit_mime,
+          .smtputf8 = host.smtputf8};
 }
 
 }  // namespace
@@ -23,16 +27,57 @@ bool IsSilence(smtp::OutcomeClass outcome, smtp::Phase phase, const smtp::Answer
 bool ReachedNoHost(const AttemptReport& report) {
   return report.destination_failed && !report.outcomes.empty() &&
          std::ranges::all_of(report.outcomes, [](const smtp::RecipientOutcome& one) {
-           return IsSilence(one.outcome, one.phase, one.answer);
+           return one.outcome == smtp::OutcomeClass::kTemporary &&
+                  one.phase <= smtp::Phase::kGreeting && !one.answer.from_remote;
          });
 }
 
-boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask task) {
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes) {
+  using Code = smtp::EnhancedCode;
+  const bool permanent = one.outcome == smtp::OutcomeClass::kPermanent;
+  if (!permanent && one.outcome != smtp::OutcomeClass::kTemporary) return std::nullopt;
+  const smtp::Answer& answer = one.answer;
+  if (answer.from_remote &&
+      (one.about == smtp::About::kPace || one.about == smtp::About::kAddress ||
+       answer.meaning.cause == smtp::ReplyCause::kReputation ||
+       answer.meaning.cause == smtp::ReplyCause::kContent)) {
+    return std::nullopt;
+  }
+  if (one.phase < smtp::Phase::kAuth) return PathResult{one.phase, permanent, answer.from_remote};
+  const PathResult missing{.phase = smtp::Phase::kMail,
+                           .permanent = true,
+                           .bytes = answer.enhanced == Code{5, 3, 4} ? content_bytes : 0,
+                           .eight_bit = answer.enhanced == Code{5, 6, 3},
+                           .smtputf8 = answer.enhanced == Code{5, 6, 7}};
+  const bool lacks_any = missing.bytes > 0 || missing.eight_bit || missing.smtputf8;
+  return lacks_any && !answer.from_remote ? std::optional(missing) : std::nullopt;
+}
+
+bool Overcomes(const PathResult& probe, const PathResult& failure) {
+  using enum smtp::Phase;
+  if (probe.phase == kRoute)
+    return failure.phase == kRoute && probe.permanent && !failure.permanent;
+  if (failure.phase <= kGreeting && !failure.refused) {
+    return (probe.phase > kGreeting || probe.refused) &&
+           !(probe.is_approximate && failure.permanent);
+  }
+  return probe.phase == kMail && probe.bytes >= failure.bytes &&
+         (probe.eight_bit || !failure.eight_bit) && (probe.smtputf8 || !failure.smtputf8);
+}
+
+boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProbeTask task) {
   const std::optional<smtp::Route> route = RouteOf(task.Route(), task.destination);
-  if (!route) co_return true;
+  if (!route) co_return PathResult{smtp::Phase::kRoute, /*permanent=*/true};
   smtp::RoutePlan plan =
       co_await smtp::PlanRoute(target.resolver, *route, std::move(target.plan), target.seed);
-  if (plan.hops.empty()) co_return plan.failure->permanent;
+  if (plan.hops.empty()) co_return PathResult{smtp::Phase::kRoute, plan.failure->permanent};
+  PathResult furthest;
+  if (!task.connect) co_return furthest;
+  StsEnforcement their_policy(target.sts, task.policy->settings(), task.Route(), task.destination,
+                              target.clock);
+  their_policy.Begin(target.executor, target.resolver);
+  co_await their_policy.Await();
+  their_policy.Demand(&plan);
   smtp::ClientTimeouts& timeouts = target.options.timeouts;
   for (absl::Duration* one : {&timeouts.connect, &timeouts.greeting, &timeouts.command,
                               &timeouts.tls_handshake, &timeouts.quit}) {
@@ -44,14 +89,19 @@ boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask 
     smtp::Connection::Opened opened =
         co_await smtp::Connection::Open(target.executor, std::move(hops), target.options);
     if (opened.connection != nullptr) {
+      furthest = OffersOf(opened.connection->capabilities());
       co_await opened.connection->Quit();
-      co_return true;
+      break;
     }
     smtp::NoteNotReached(target.resolver, *route);
     const smtp::SessionFailure& failure = opened.failures.back().failure;
-    if (!IsSilence(failure.outcome, failure.phase, failure.answer)) co_return true;
+    if (std::tie(failure.phase, failure.answer.from_remote) >
+        std::tie(furthest.phase, furthest.refused)) {
+      furthest = {failure.phase, failure.outcome == smtp::OutcomeClass::kPermanent,
+                  failure.answer.from_remote};
+    }
   }
-  co_return false;
+  co_return furthest;
 }
 
 }  // namespace holdfast::node

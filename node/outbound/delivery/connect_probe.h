@@ -1,22 +1,43 @@
 // node/outbound/delivery/connect_probe.h
-// Tests whether this node has a network path to a next hop: DNS, a connection, the greeting. It
-// sends no mail and does not authenticate. A host that answers at all, even with a refusal, counts
-// as reached.
-// Threads: those of ProbeTarget's executor.
+// Tests how far this node gets with a next hop: DNS, a connection, the greeting, EHLO and TLS. It
+// sends no mail and does not authenticate. Nodes compare the result with the failure of an attempt.
+// Threads: those of ProbeTarget's executor; the other functions are pure.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
+#include <optional>
 
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/route_probe.h"
 
 namespace holdfast::node {
 
-// Whether the attempt failed in a way that RunConnectProbe() can reproduce: DNS did not answer, or
-// no host sent a greeting.
+// Where a probe or an attempt ended.
+struct PathResult {
+  smtp::Phase phase = smtp::Phase::kConnect;  // kMail: the session was ready for mail.
+  bool permanent = false;
+  bool refused = false;  // By a reply of the host.
+  // With kMail: what the host offered to a probe, or what an attempt needed and was not offered.
+  uint64_t bytes = 0;
+  bool eight_bit = false;
+  bool smtputf8 = false;
+  // From a build before 0.5.0, which reports only whether a host or DNS gave any answer.
+  bool is_approximate = false;
+};
+
+// Whether DNS did not answer, or no host sent a greeting.
 bool ReachedNoHost(const AttemptReport& report);
 
-// True also if DNS says for certain that there is no host, because that is an answer.
-boost::asio::awaitable<bool> RunConnectProbe(ProbeTarget target, RouteProbeTask task);
+// A failure that may be this node's, and that a probe can reproduce: any before AUTH, and a missing
+// extension. Replies about our rate or reputation are left out, because other rules decide whether
+// such mail moves.
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes);
+
+// Whether the node that made `probe` would not have had `failure`, and has reached a host or a
+// final answer from DNS.
+bool Overcomes(const PathResult& probe, const PathResult& failure);
+
+// Without `task.connect`, kConnect means that DNS has named a host.
+boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProbeTask task);
 
 }  // namespace holdfast::node

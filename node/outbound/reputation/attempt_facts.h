@@ -50,9 +50,16 @@ struct ExpiryDelay {
   std::optional<command::SourceHistory> history = std::nullopt;  // It names that node.
 };
 
+// From SecondOpinions: no other node has had this permanent failure yet.
+struct Unconfirmed {
+  absl::Duration wait;
+  bool is_refuted = false;  // Another node gets further.
+};
+
 struct RecipientFacts {
   bool dsn_withheld = false;
   PrimaryDoubt doubt = {};
+  std::optional<Unconfirmed> unconfirmed = std::nullopt;
 };
 
 struct AttemptFacts {
@@ -70,6 +77,9 @@ struct AttemptFacts {
   bool hosted = false;
   bool passed_spf = false;  // The sender did, on arrival.
   absl::Duration first_retry;
+  absl::Time domain_accepted = absl::InfinitePast();  // Its last delivery, by any node.
+  // The deadline that the rule known_domain set at the last attempt, if it did.
+  std::optional<absl::Time> domain_awaited_until = std::nullopt;
   std::optional<WideFacts> wide;
   SourceFacts source;
   bool has_untested_pause = false;  // From DestinationAutoPause.

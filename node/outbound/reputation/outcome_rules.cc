@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/reputation/destination_auto_pause.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kRetryAtOnce = absl::Microseconds(1);
+constexpr absl::Duration kKnownDomainTime = absl::Hours(1);
 
 // One rule's view of one failed recipient. A rule returns whether it claims the recipient, which
 // every rule but the last defers.
@@ -38,6 +40,26 @@ bool DoubtsPrimary(const Ruling& on) {
   if (doubt.wait > absl::ZeroDuration()) on.result.wait = doubt.wait;
   on.result.postpones_expiry |= doubt.postpones_expiry;
   on.verdict.final_after = doubt.until;
+  return true;
+}
+
+// Nodes often share a resolver, so their agreement proves little about such a domain.
+bool AwaitsKnownDomain(const Ruling& on) {
+  if (!on.is_permanent() || on.failure.phase != smtp::Phase::kRoute || on.verdict.rule)
+    return false;
+  const absl::Time now = on.result.ended;
+  absl::Time until = on.facts.domain_accepted + kKnownDomainTime;
+  if (on.facts.domain_awaited_until) {
+    until = std::max(until, *on.facts.domain_awaited_until);
+  } else if (now < until) {
+    until = now + kKnownDomainTime;
+  }
+  if (now >= until) return false;
+  const absl::Duration waited = now - (until - kKnownDomainTime);
+  on.result.wait =
+      std::min({std::max(waited, absl::Minutes(1)), on.facts.first_retry, until - now});
+  on.result.postpones_expiry = true;
+  on.verdict.final_after = until;
   return true;
 }
 
@@ -136,6 +158,20 @@ constexpr NamedRule kOutcomeRules[] = {
        on.result.wait = absl::Minutes(1);  // Not a retry interval as well.
        return true;
      }},
+    {OutcomeRule::kKnownDomain, "known_domain",
+     "DNS has no host for a domain that accepted mail in the last hour", "retried for an hour",
+     AwaitsKnownDomain},
+    {OutcomeRule::kUnconfirmed, "unconfirmed",
+     "DNS has no host, or the host refuses all mail or lacks an extension, and no other node "
+     "confirms that",
+     "deferred, and moves to a node that succeeds",
+     [](const Ruling& on) {
+       if (!on.recipient.unconfirmed || on.verdict.rule) return false;
+       on.WaitUnlessSet(on.recipient.unconfirmed->wait);
+       // A refutation can last, so the next rule decides about that mail.
+       on.result.postpones_expiry |= !on.recipient.unconfirmed->is_refuted;
+       return true;
+     }},
     {OutcomeRule::kSecondNode, "second_node",
      "the mail would expire on a failure that only one node has had",
      "deferred until another node has tried",
@@ -145,6 +181,10 @@ constexpr NamedRule kOutcomeRules[] = {
        on.result.postpones_expiry = true;
        return !on.is_permanent();
      }},
+    {OutcomeRule::kPathFailure, "path_failure",
+     "DNS, the connection, the greeting or TLS fails temporarily",
+     "retried until it expires, and moves to a node that succeeds",
+     [](const Ruling& on) { return !on.is_permanent() && PathFailureOf(on.failure, 0); }},
     {OutcomeRule::kTemporary, "temporary", "any other temporary failure",
      "retried until it expires", [](const Ruling& on) { return !on.is_permanent(); }},
     {OutcomeRule::kPermanent, "permanent", "any other permanent failure", "bounced",

@@ -33,7 +33,10 @@ enum class OutcomeRule : uint8_t {
   kPrimaryReturning,
   kPrimaryUnknown,
   kUntestedPause,
+  kKnownDomain,
+  kUnconfirmed,
   kSecondNode,
+  kPathFailure,
   kTemporary,
   kPermanent,
 };

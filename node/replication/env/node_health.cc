@@ -41,6 +41,16 @@ void NodeHealth::SetNoOutboundPath(std::string why) {
   no_outbound_path_ = std::move(why);
 }
 
+void NodeHealth::SetOutboundFault(std::string why) {
+  MutexLock lock(mutex_);
+  outbound_fault_ = std::move(why);
+}
+
+std::string NodeHealth::outbound_fault() const {
+  MutexLock lock(mutex_);
+  return outbound_fault_;
+}
+
 std::string NodeHealth::cannot_lead() const {
   MutexLock lock(mutex_);
   return no_secrets_.empty() ? no_outbound_path_ : no_secrets_;

@@ -65,6 +65,9 @@ class NodeHealth {
   std::string no_secrets() const;
   // This node fails to connect to next hops that other nodes reach. It still accepts mail.
   void SetNoOutboundPath(std::string why);
+  // The same for a few next hops, which does not keep it from leading.
+  void SetOutboundFault(std::string why);
+  std::string outbound_fault() const;
   // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
   std::string cannot_lead() const;
   // Replication to or from this node does not work, so it refuses mail.
@@ -131,6 +134,7 @@ class NodeHealth {
   std::string clock_off_ ABSL_GUARDED_BY(mutex_);
   std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
   std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
+  std::string outbound_fault_ ABSL_GUARDED_BY(mutex_);
   std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
   std::string slow_link_ ABSL_GUARDED_BY(mutex_);
   std::string store_damage_ ABSL_GUARDED_BY(mutex_);

@@ -71,6 +71,7 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
                                        absl::Duration now) {
   LeaderFaults faults{!parts_.health.no_secrets().empty(), parts_.queues.outbound().State(), {}};
   parts_.health.SetNoOutboundPath(faults.outbound.lost_path);
+  parts_.health.SetOutboundFault(faults.outbound.isolated_fault);
   const bool could_lead = std::exchange(cannot_lead_, parts_.health.cannot_lead()).empty();
   if (could_lead && !cannot_lead_.empty()) {
     Log(LogLevel::kWarn, "cannot_lead", {{"reason", cannot_lead_}});

@@ -50,9 +50,28 @@ void AttemptJudge::AddReceiverFacts(const AttemptTask& task, const queue::Messag
     facts->has_untested_pause = untested_pauses_.Observe(
         task.destination, task.mailer.sender, is_explained ? Decide(*facts).report : report);
   }
-  if (task.source && !task.source->is_local) return;
+}
+
+void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageView& message,
+                                AttemptFacts* facts) {
+  const AttemptReport& report = facts->report;
+  const smtp::RecipientOutcome* refuted = nullptr;
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
+    const auto failure = PathFailureOf(report.outcomes[i], task.transaction.content_bytes);
+    if (!failure || !failure->permanent) continue;
+    const auto& unconfirmed = facts->recipients[i].unconfirmed = opinions_.Of(task, *failure);
+    if (unconfirmed && unconfirmed->is_refuted) refuted = &report.outcomes[i];
+  }
+  if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) {
+    facts->domain_accepted = parts_.successes.Last({.domain = task.destination});
+    for (const queue::rows::RecipientRow& row : message.units[task.unit].row.recipients()) {
+      if (row.rule() != RuleName(OutcomeRule::kKnownDomain)) continue;
+      facts->domain_awaited_until = absl::FromUnixMicros(row.final_after_us());
+    }
+  }
+  if (facts->SparesDestination()) return;
   const absl::Duration wait = parts_.outbound.OnAttempt(
-      task, report, [&] { return IsExpired(task, message, report.ended); });
+      task, report, refuted, [&] { return IsExpired(task, message, report.ended); });
   if (wait > absl::ZeroDuration()) facts->expiry_delay = {wait};
 }
 
@@ -70,6 +89,7 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
         DsnRestrictionFor(envelope, task.recipients[i].index, policy) == DsnRestriction::kWithheld;
   }
   if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
+  AddNodeFacts(task, message, &facts);
   AttemptVerdict verdict = Decide(facts);
 
   // Only deferred mail expires, so this fact depends on all the others.

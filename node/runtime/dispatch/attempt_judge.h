@@ -2,8 +2,8 @@
 // AttemptJudge tells the holders of evidence about each attempt of this node, collects their facts,
 // and calls Decide() (node/outbound/reputation/outcome_rules.h).
 //
-//   AttemptFacts facts = judge.Observe(task, report);             // For every attempt.
-//   AttemptVerdict verdict = judge.Judge(task, message, version, facts); // If its outcome is recorded.
+//   AttemptFacts facts = judge.Observe(task, report);      // For every attempt.
+//   verdict = judge.Judge(task, message, version, facts);  // If its outcome is recorded.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
@@ -15,6 +15,7 @@
 #include "node/outbound/reputation/user_auto_suspend.h"
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/runtime/dispatch/second_opinions.h"
 #include "queue/queue_view.h"
 
 namespace holdfast::node {
@@ -41,12 +42,15 @@ class AttemptJudge {
   AttemptVerdict Judge(const AttemptTask& task, const queue::MessageView& message,
                        uint32_t state_version, AttemptFacts facts);
 
+  SecondOpinions& opinions() { return opinions_; }
   PauseTrials& trials() { return trials_; }
   const DestinationAutoPause& untested_pauses() const { return untested_pauses_; }
 
  private:
   void AddReceiverFacts(const AttemptTask& task, const queue::MessageView& message,
                         AttemptFacts* facts);
+  void AddNodeFacts(const AttemptTask& task, const queue::MessageView& message,
+                    AttemptFacts* facts);
   bool IsExpired(const AttemptTask& task, const queue::MessageView& message, absl::Time now) const;
 
   const Parts parts_;
@@ -55,6 +59,7 @@ class AttemptJudge {
   PauseTrials trials_;
   DestinationAutoPause untested_pauses_;
   UserAutoSuspend users_;
+  SecondOpinions opinions_{parts_, parts_.outbound};
 };
 
 }  // namespace holdfast::node

@@ -465,13 +465,14 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
   // to connect may take minutes, in which a crash would leave in doubt what nobody has sent.
   if (task->slot.warm && (!task->source || task->source->MayIntendEarly())) IntendEarly(*task);
   Context* const apply = &parts_.apply;
-  parts_.runner.Start(std::move(task),
-                      [this, apply](std::shared_ptr<AttemptTask> done, AttemptReport report) {
-                        auto shared = std::make_shared<AttemptReport>(std::move(report));
-                        apply->Post([this, done = std::move(done), shared = std::move(shared)] {
-                          OnAttemptDone(done, *shared);
-                        });
-                      });
+  parts_.runner.Start(
+      std::move(task), [this, apply](std::shared_ptr<AttemptTask> done, AttemptReport report) {
+        auto shared = std::make_shared<AttemptReport>(std::move(report));
+        apply->Post([this, done = std::move(done), shared = std::move(shared)] {
+          parts_.judge.opinions().Await(*done, *shared,
+                                        [this, done, shared] { OnAttemptDone(done, *shared); });
+        });
+      });
 }
 
 // The destination rests, and this unit has no time left to wait for its recovery.

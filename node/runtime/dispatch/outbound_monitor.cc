@@ -6,13 +6,16 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/outbound/delivery/connect_probe.h"
+#include "node/outbound/pools/source.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kPeerProbeTimeout = absl::Seconds(50);
 constexpr absl::Duration kProbeSlack = absl::Seconds(3);
+// A host that has answered is more likely at fault itself. If its connections stall, PathMonitor
+// can move just that mail in this time.
+constexpr absl::Duration kAnsweredHostDelay = absl::Seconds(45);
 
 // The peer is still running, and has had all the time that a call allows. Hosts with broken DNS can
 // take longer than that. A call that ends otherwise says nothing about the next hop.
@@ -22,9 +25,35 @@ bool ProbeTookTooLong(const std::optional<HeardBeat>& heartbeat, absl::Duration 
          now - asked > kPeerProbeTimeout - kProbeSlack;
 }
 
-ProbeResult ProbeResultOf(const absl::StatusOr<peer_call::Answer>& answer, bool took_too_long) {
+PathResult ReadPathResult(const peer_call::Probe& probe) {
+  if (!probe.has_phase())
+    return {.phase = smtp::Phase::kGreeting, .refused = probe.reached(), .is_approximate = true};
+  const uint32_t phase = std::min(probe.phase(), static_cast<uint32_t>(smtp::Phase::kMail));
+  return {static_cast<smtp::Phase>(phase),
+          probe.permanent(),
+          probe.refused(),
+          probe.bytes_max(),
+          probe.eight_bit(),
+          probe.smtputf8()};
+}
+
+void WritePathResult(const PathResult& result, peer_call::Probe* probe) {
+  static_assert(static_cast<int>(smtp::Phase::kMail) == 6, "the numbers are sent to other builds");
+  probe->set_reached(Overcomes(result, {smtp::Phase::kRoute}));
+  probe->set_phase(static_cast<uint32_t>(result.phase));
+  probe->set_permanent(result.permanent);
+  probe->set_refused(result.refused);
+  probe->set_bytes_max(result.bytes);
+  probe->set_eight_bit(result.eight_bit);
+  probe->set_smtputf8(result.smtputf8);
+}
+
+ProbeResult ProbeResultOf(const absl::StatusOr<PathResult>& answer, const OutboundTarget& target,
+                          bool took_too_long) {
   if (answer.ok()) {
-    return answer->probe().reached() ? ProbeResult::kReached : ProbeResult::kNotReached;
+    return Overcomes(*answer, target.failure ? *target.failure : PathResult())
+               ? ProbeResult::kReached
+               : ProbeResult::kNotReached;
   }
   if (absl::IsDeadlineExceeded(answer.status()) && took_too_long) return ProbeResult::kNotReached;
   return absl::IsUnimplemented(answer.status()) ? ProbeResult::kUnsupported
@@ -34,17 +63,29 @@ ProbeResult ProbeResultOf(const absl::StatusOr<peer_call::Answer>& answer, bool 
 }  // namespace
 
 absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report,
+                                          const smtp::RecipientOutcome* refuted,
                                           const std::function<bool()>& expired) {
   if (IsOff() || report.not_sent || report.outcomes.empty()) return absl::ZeroDuration();
-  const OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
+  OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (!ReachedNoHost(report)) {
+  const smtp::RecipientOutcome& first = refuted != nullptr ? *refuted : report.outcomes.front();
+  const bool is_tunneled = task.source && !task.source->is_local;
+  const std::optional<PathResult> failure = PathFailureOf(first, task.transaction.content_bytes);
+  if (!failure || (refuted == nullptr && !report.destination_failed)) {
+    if (first.phase == smtp::Phase::kRoute) return absl::ZeroDuration();
     MutexLock lock(mutex_);
-    if (report.outcomes.front().phase > smtp::Phase::kRoute) check_.OnReached(target, now);
+    is_tunneled ? check_.OnBypassed(target.name) : check_.OnReached(target, now);
     return absl::ZeroDuration();
   }
+  // With a tunnel, only DNS and TLS are this node's work.
+  if (is_tunneled && first.phase != smtp::Phase::kRoute && first.phase != smtp::Phase::kStartTls)
+    return absl::ZeroDuration();
+  target.failure = std::make_shared<const PathResult>(*failure);
+  if (refuted == nullptr && !ReachedNoHost(report)) target.delay = kAnsweredHostDelay;
+  // Other mail for that next hop succeeds, and must not clear this failure.
+  if (failure->phase == smtp::Phase::kMail) target.name += " with all its extensions";
   const bool is_expired = expired();
-  const std::vector<std::string>& lines = report.outcomes.front().answer.lines;
+  const std::vector<std::string>& lines = first.answer.lines;
   MutexLock lock(mutex_);
   // A report without hosts is from ReportWithoutAttempt(), which only repeats an earlier failure of
   // any kind.
@@ -97,45 +138,45 @@ void OutboundMonitor::Tick() {
   for (const ProbeOrder& order : orders) Start(order);
 }
 
-void OutboundMonitor::Start(const ProbeOrder& order) {
-  if (order.node == self_) {
-    parts_.probe({order.target.destination, order.target.sender, parts_.policy.Current()},
-                 [this, order](bool reached) {
-                   Finish(order, reached ? ProbeResult::kReached : ProbeResult::kNotReached);
-                 });
-    return;
-  }
+void OutboundMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration timeout,
+                            std::function<void(absl::StatusOr<PathResult>)> done) {
+  if (node == self_) return parts_.probe(std::move(task), std::move(done));
   peer_call::Request request;
-  request.mutable_probe()->set_destination(order.target.destination);
-  request.mutable_probe()->set_sender(order.target.sender);
-  const absl::Duration asked = parts_.clock.SinceBoot();
-  parts_.peers.Call(order.node, std::move(request), kPeerProbeTimeout,
-                    [this, order, asked](const absl::StatusOr<peer_call::Answer>& answer) {
-                      const bool took_too_long = ProbeTookTooLong(
-                          parts_.peers.beats().Of(order.node), asked, parts_.clock.SinceBoot());
-                      Finish(order, ProbeResultOf(answer, took_too_long));
+  request.mutable_probe()->set_destination(task.destination);
+  request.mutable_probe()->set_sender(task.sender.value_or(""));
+  request.mutable_probe()->set_dns_only(!task.connect);
+  parts_.peers.Call(node, std::move(request), timeout,
+                    [done = std::move(done)](const absl::StatusOr<peer_call::Answer>& answer) {
+                      if (!answer.ok()) return done(answer.status());
+                      done(ReadPathResult(answer->probe()));
                     });
 }
 
-void OutboundMonitor::Finish(const ProbeOrder& order, ProbeResult result) {
-  const absl::Duration now = parts_.clock.SinceBoot();
-  MutexLock lock(mutex_);
-  check_.OnProbe(order, result, now);
+void OutboundMonitor::Start(const ProbeOrder& order) {
+  const auto finish = [this, order,
+                       asked = parts_.clock.SinceBoot()](const absl::StatusOr<PathResult>& answer) {
+    const absl::Duration now = parts_.clock.SinceBoot();
+    const bool took_too_long = ProbeTookTooLong(parts_.peers.beats().Of(order.node), asked, now);
+    MutexLock lock(mutex_);
+    check_.OnProbe(order, ProbeResultOf(answer, order.target, took_too_long), now);
+  };
+  Probe(order.node, {order.target.destination, order.target.sender, parts_.policy.Current()},
+        kPeerProbeTimeout, finish);
 }
 
 void OutboundMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
   if (IsOff()) return reply(absl::UnimplementedError("this node does not probe"));
   // The default policy would route the mail elsewhere.
   if (!parts_.policy.known()) return reply(absl::UnavailableError("the policy is not known yet"));
-  if (probes_for_peers_.fetch_add(1) >= kProbesForPeersMax) {
+  if (probes_for_peers_.fetch_add(1) >= kProbesForPeersMax * (asked.dns_only() ? 4 : 1)) {
     probes_for_peers_.fetch_sub(1);
     return reply(absl::ResourceExhaustedError("too many probes are running"));
   }
-  parts_.probe({asked.destination(), asked.sender(), parts_.policy.Current()},
-               [this, reply = std::move(reply)](bool reached) {
+  parts_.probe({asked.destination(), asked.sender(), parts_.policy.Current(), !asked.dns_only()},
+               [this, reply = std::move(reply)](const PathResult& result) {
                  probes_for_peers_.fetch_sub(1);
                  peer_call::Answer answer;
-                 answer.mutable_probe()->set_reached(reached);
+                 WritePathResult(result, answer.mutable_probe());
                  reply(std::move(answer));
                });
 }

@@ -3,7 +3,7 @@
 // on other nodes, and probes for the other nodes in turn. On a single node it does nothing.
 // Threads:  thread-safe.
 // Lifetime: what Parts refers to outlives it, and it outlives the callbacks of calls and probes.
-// Limits:   kProbesForPeersMax probes for other nodes at a time.
+// Limits:   kProbesForPeersMax probes for other nodes at a time, and more that only ask DNS.
 #pragma once
 
 #include <absl/time/time.h>
@@ -16,6 +16,7 @@
 #include "base/mutex.h"
 #include "node/inbound/health/outbound_check.h"
 #include "node/outbound/delivery/attempt.h"
+#include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
@@ -27,14 +28,16 @@ class OutboundMonitor {
  public:
   struct Parts : NodeEnv {
     // AttemptRunner::ProbeConnection(). Null: nothing is probed.
-    std::function<void(RouteProbeTask, std::function<void(bool)>)> probe;
+    std::function<void(RouteProbeTask, std::function<void(PathResult)>)> probe;
   };
   static constexpr uint32_t kProbesForPeersMax = 48;
 
   OutboundMonitor(NodeId self, Parts parts) : self_(self), parts_(std::move(parts)), check_(self) {}
 
-  // Returns OutboundCheck::ExpiryDelay(); zero unless the attempt reached no host and `expired`.
+  // `refuted`: a permanent failure of the attempt that another node does not have, or null. Returns
+  // OutboundCheck::ExpiryDelay(); zero unless the failure may be this node's and `expired`.
   absl::Duration OnAttempt(const AttemptTask& task, const AttemptReport& report,
+                           const smtp::RecipientOutcome* refuted,
                            const std::function<bool()>& expired);
   // For an attempt that is still waiting for its connection or greeting.
   void OnStall(const AttemptTask& task, std::string why);
@@ -46,13 +49,15 @@ class OutboundMonitor {
   // Call at every tick of the node.
   static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
   void Tick();
+  bool IsOff() const { return parts_.probe == nullptr || parts_.peers.alone(); }
+  // `node` may be this one, which has no timeout. `done` is called on any thread.
+  void Probe(NodeId node, RouteProbeTask task, absl::Duration timeout,
+             std::function<void(absl::StatusOr<PathResult>)> done);
   // Serves another node's probe request.
   void Answer(const peer_call::Probe& asked, PeerAnswer reply);
 
  private:
-  bool IsOff() const { return parts_.probe == nullptr || parts_.peers.alone(); }
   void Start(const ProbeOrder& order);
-  void Finish(const ProbeOrder& order, ProbeResult result);
 
   const NodeId self_;
   const Parts parts_;

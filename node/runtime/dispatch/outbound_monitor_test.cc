@@ -26,7 +26,7 @@ class OutboundMonitorTest : public ::testing::Test {
     smtp::RecipientOutcome& outcome = report.outcomes.emplace_back();
     outcome.outcome = smtp::OutcomeClass::kTemporary;
     outcome.phase = smtp::Phase::kConnect;
-    return monitor_.OnAttempt(task, report, [] { return true; }) == absl::ZeroDuration();
+    return monitor_.OnAttempt(task, report, nullptr, [] { return true; }) == absl::ZeroDuration();
   }
   void ReceiveHeartbeat() { peers_.beat_table.Put(NodeId{2}, {}, clock_.SinceBoot()); }
 

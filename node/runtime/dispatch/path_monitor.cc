@@ -180,6 +180,7 @@ void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t byt
   const absl::Duration took = attempt.ended - attempt.started;
   // The other node's clock may be ahead.
   const absl::Time started = std::min(attempt.started, parts_.clock.Now() - took);
+  parts_.successes.Add({.domain = attempt.destination}, started);
   // The second entry is read if nodes share the address. An outcome names only its leader.
   for (const uint64_t node : {uint64_t{0}, attempt.attempt.node_id}) {
     Coordinates at{.source = attempt.local, .node = node, .host = attempt.remote};

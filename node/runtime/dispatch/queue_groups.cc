@@ -79,7 +79,7 @@ ShareExchange::Parts QueueGroups::ShareParts() {
 OutboundMonitor::Parts QueueGroups::OutboundParts() {
   OutboundMonitor::Parts parts{parts_, nullptr};
   if (options_.mutation == NodeMutation::kNoRouteProbe) return parts;
-  parts.probe = [this](RouteProbeTask task, std::function<void(bool)> done) {
+  parts.probe = [this](RouteProbeTask task, std::function<void(PathResult)> done) {
     runner_->ProbeConnection(std::move(task), std::move(done));
   };
   return parts;

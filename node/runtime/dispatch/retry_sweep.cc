@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/outbound/reputation/outcome_rules.h"
 #include "proto/queue_rows.pb.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
@@ -11,13 +12,16 @@
 namespace holdfast::node {
 namespace {
 
-bool IsDeferredWithoutReply(const queue::rows::UnitRow& unit) {
+bool MayHaveFailedByNode(const queue::rows::UnitRow& unit) {
   if (unit.attempts() == 0 || (unit.closed_size() > 0 && unit.closed().rbegin()->in_doubt())) {
     return false;
   }
   // Code 0: the text is the node's own.
   return std::ranges::any_of(unit.recipients(), [](const queue::rows::RecipientRow& row) {
-    return row.end() == queue::rows::RecipientRow::OPEN && row.code() == 0;
+    const std::optional<OutcomeRule> rule = ParseOutcomeRule(row.rule());
+    return row.end() == queue::rows::RecipientRow::OPEN &&
+           (row.code() == 0 ||
+            (rule >= OutcomeRule::kUnconfirmed && rule <= OutcomeRule::kPathFailure));
   });
 }
 
@@ -51,7 +55,7 @@ std::set<std::string> RetrySweep::Step(const queue::TablesReader& reader, absl::
     const absl::StatusOr<queue::rows::UnitRow> unit = queue::ReadUnit(reader, key);
     // A unit that also fails on this node moves ahead of the scan, and must not be retried again.
     if (!unit.ok() || unit->last_node_id() == self_.value()) continue;
-    if (unit->due_us() > absl::ToUnixMicros(now) && IsDeferredWithoutReply(*unit)) {
+    if (unit->due_us() > absl::ToUnixMicros(now) && MayHaveFailedByNode(*unit)) {
       found.insert(key.queue_id.ToString());
     }
   }

@@ -1,0 +1,119 @@
+#include "node/runtime/dispatch/second_opinions.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kDnsOpinionTimeout = absl::Seconds(5);
+constexpr absl::Duration kSessionOpinionTimeout = absl::Seconds(15);
+constexpr absl::Duration kOpinionLifetime = absl::Seconds(30);
+constexpr absl::Duration kOpinionWaitMin = absl::Seconds(2);
+constexpr absl::Duration kOpinionWaitMax = absl::Minutes(10);
+
+std::string OpinionKey(const AttemptTask& task, const PathResult& failure) {
+  return OutboundMonitor::NextHopName(task) + (failure.phase == smtp::Phase::kRoute ? " DNS" : "");
+}
+
+bool RefutesFailure(const PathResult& probe, const PathResult& failure) {
+  return failure.phase == smtp::Phase::kMail ? Overcomes(probe, failure)
+                                             : probe.phase > failure.phase;
+}
+
+bool SharesFailure(const PathResult& probe, const PathResult& failure) {
+  return probe.phase == failure.phase && (probe.permanent || probe.phase == smtp::Phase::kMail);
+}
+
+}  // namespace
+
+void SecondOpinions::Await(const AttemptTask& task, const AttemptReport& report,
+                           std::function<void()> go) {
+  for (const smtp::RecipientOutcome& one : report.outcomes) {
+    if (one.outcome != smtp::OutcomeClass::kPermanent || probes_.IsOff()) continue;
+    const std::optional<PathResult> failure = PathFailureOf(one, task.transaction.content_bytes);
+    Round* const round = failure ? Begin(task, *failure) : nullptr;
+    // The record of a final dot must not wait, because a crash would repeat the delivery.
+    if (round != nullptr && !report.intent_made) return round->waiters.push_back(std::move(go));
+  }
+  go();
+}
+
+SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const PathResult& failure) {
+  const absl::Duration now = env_.clock.SinceBoot();
+  const std::string key = OpinionKey(task, failure);
+  Round next{now, now, now, now};
+  if (const auto found = rounds_.find(key); found != rounds_.end()) {
+    Round& last = found->second;
+    if (last.missing > 0) return &last;
+    const bool is_confirmed =
+        last.Any(SharesFailure, failure) && !last.Any(RefutesFailure, failure);
+    if (now - last.answered < (is_confirmed ? kOpinionLifetime : kOpinionWaitMin)) return nullptr;
+    if (!is_confirmed && now - last.answered < 2 * kOpinionWaitMax) {
+      next.first_asked = last.first_asked;
+      if (!last.Any(RefutesFailure, failure)) next.unrefuted_since = last.unrefuted_since;
+      if (last.others.empty()) next.unanswered_since = last.unanswered_since;
+    }
+    rounds_.erase(found);
+  }
+  if (running_ >= kRoundsMax) return nullptr;
+  if (rounds_.size() >= kNextHopsMax) {
+    std::erase_if(rounds_, [](const auto& one) { return one.second.missing == 0; });
+  }
+  const bool connect = failure.phase > smtp::Phase::kRoute;
+  std::vector<NodeId> nodes = env_.peers.peers();
+  std::erase_if(nodes, [&](NodeId node) {
+    const std::optional<HeardBeat> heartbeat = env_.peers.beats().Of(node);
+    return !heartbeat || now - heartbeat->heard > Peers::kSilentAfter;
+  });
+  if (connect) nodes.push_back(env_.self);
+  Round& round = rounds_[key] = std::move(next);
+  round.missing = nodes.size();
+  if (nodes.empty()) return nullptr;
+  ++running_;
+  for (const NodeId node : nodes) {
+    probes_.Probe(
+        node, {task.destination, task.transaction.reverse_path, task.policy, connect},
+        connect ? kSessionOpinionTimeout : kDnsOpinionTimeout,
+        [this, &round, node](const absl::StatusOr<PathResult>& answer) {
+          env_.apply.Post([this, &round, node, answer] { OnAnswer(round, node, answer); });
+        });
+  }
+  return &round;
+}
+
+void SecondOpinions::OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer) {
+  if (node == env_.self) {
+    if (answer.ok()) round.own = *answer;
+  } else if (answer.ok() && !answer->is_approximate) {
+    round.others.push_back(*answer);
+  } else if (answer.ok() || absl::IsUnimplemented(answer.status())) {
+    round.has_old_builds = true;
+  }
+  if (--round.missing > 0) return;
+  --running_;
+  round.answered = env_.clock.SinceBoot();
+  for (const auto& go : std::exchange(round.waiters, {})) go();
+}
+
+std::optional<Unconfirmed> SecondOpinions::Of(const AttemptTask& task,
+                                              const PathResult& failure) const {
+  if (probes_.IsOff() || env_.peers.peers().empty()) return std::nullopt;
+  const auto found = rounds_.find(OpinionKey(task, failure));
+  if (found == rounds_.end() || found->second.missing > 0) return Unconfirmed{kOpinionWaitMin};
+  const Round& round = found->second;
+  const absl::Duration waited = round.answered - round.first_asked;
+  const absl::Duration wait = std::clamp(waited, kOpinionWaitMin, kOpinionWaitMax);
+  // A signature or a conversion can make a message too large for a limit that all nodes see.
+  const bool differs =
+      failure.phase != smtp::Phase::kMail || !round.own || !Overcomes(*round.own, failure);
+  if (differs && round.Any(RefutesFailure, failure)) return Unconfirmed{wait, /*is_refuted=*/true};
+  if (round.Any(SharesFailure, failure) || (round.others.empty() && round.has_old_builds))
+    return std::nullopt;
+  const bool is_overdue = round.others.empty()
+                              ? round.answered - round.unanswered_since >= kUnansweredMax
+                              : round.answered - round.unrefuted_since >= kInconclusiveMax;
+  return is_overdue ? std::nullopt : std::optional(Unconfirmed{wait});
+}
+
+}  // namespace holdfast::node

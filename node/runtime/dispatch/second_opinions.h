@@ -1,0 +1,67 @@
+// node/runtime/dispatch/second_opinions.h
+// SecondOpinions asks the other nodes before a permanent failure that may be this node's ends mail
+// (PathFailureOf). The attempt waits for their probes, so a mistyped domain still bounces with its
+// first attempt. One round of probes serves all mail for a next hop.
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything given outlives it. Stop the apply context before destroying it.
+// Limits:   the constants below. Beyond them, and after a restart, mail is deferred and asks again.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <algorithm>
+#include "node/outbound/reputation/attempt_facts.h"
+#include "node/runtime/dispatch/outbound_monitor.h"
+
+namespace holdfast::node {
+
+class SecondOpinions {
+ public:
+  static constexpr size_t kNextHopsMax = 10'000;
+  static constexpr size_t kRoundsMax = 32;
+  // The failure stands after so long without an answer, or with only other failures as answers.
+  static constexpr absl::Duration kUnansweredMax = absl::Minutes(1);
+  static constexpr absl::Duration kInconclusiveMax = absl::Hours(1);
+
+  SecondOpinions(const NodeEnv& env, OutboundMonitor& probes) : env_(env), probes_(probes) {}
+
+  // For every attempt. Calls `go` once, inside the call unless the attempt has such a failure.
+  void Await(const AttemptTask& task, const AttemptReport& report, std::function<void()> go);
+  // nullopt: the failure stands.
+  std::optional<Unconfirmed> Of(const AttemptTask& task, const PathResult& failure) const;
+
+ private:
+  // Times are Clock::SinceBoot().
+  struct Round {
+    // The start of the consecutive rounds that have confirmed nothing, that have also refuted
+    // nothing, and that got no answer at all.
+    absl::Duration first_asked, unrefuted_since, unanswered_since;
+    absl::Duration answered;
+    size_t missing = 0;
+    bool has_old_builds = false;
+    std::optional<PathResult> own = std::nullopt;
+    std::vector<PathResult> others = {};
+    std::vector<std::function<void()>> waiters = {};
+
+    bool Any(bool (*matches)(const PathResult&, const PathResult&),
+             const PathResult& failure) const {
+      return std::ranges::any_of(others, [&](const auto& one) { return matches(one, failure); });
+    }
+  };
+
+  // Returns the round that is running; null if the last one is recent enough, or at a limit.
+  Round* Begin(const AttemptTask& task, const PathResult& failure);
+  void OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer);
+
+  const NodeEnv env_;
+  OutboundMonitor& probes_;
+  std::map<std::string, Round> rounds_;
+  size_t running_ = 0;
+};
+
+}  // namespace holdfast::node
