@@ -82,6 +82,8 @@ struct AttemptTask {
   std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
   std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
   std::shared_ptr<Source> source;                  // Null: it leaves from this node's address.
+  // If the attempt does not begin, its mail is due again then, and other mail goes first.
+  std::optional<absl::Time> postponed_until;
   // One snapshot serves the whole attempt.
   std::shared_ptr<const PolicySnapshot> policy;
   // Crashes make it suspect: no other suspect is attempted beside it.

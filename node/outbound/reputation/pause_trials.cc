@@ -6,6 +6,7 @@
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/pause_evidence.h"
 
 namespace holdfast::node {
 namespace {
@@ -41,6 +42,7 @@ uint32_t TrialRank(const AttemptTask& task, const PauseTest& test) {
 // For an additional trial.
 Pause WithTrialAt(Pause pause, absl::Time time) {
   pause.test->next_trial = std::min(pause.test->next_trial, time);
+  pause.test->next_repeat = std::min(pause.test->next_repeat, time);
   return pause;
 }
 
@@ -94,12 +96,22 @@ void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<
 }
 
 void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
+  const PauseTest& test = *pause.test;
+  const absl::Time now = env_.clock.Now();
+  const uint32_t differences =
+      HasEvidence(pause) ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
+  if (differences == 0 && now < test.next_repeat &&
+      env_.clock.SinceBoot() > hastened_ + kRepeatAfter) {
+    waiter.task->postponed_until = std::min(test.next_repeat, now + test.interval);
+    return waiter.go();
+  }
   Contest& contest = contests_[pause.mail.RecordName()];
   if (contest.waiters.empty()) contest = {pause.mail, {}, env_.clock.SinceBoot()};
   waiter.task->slot.behind = true;
   // A claim names its message, which must stay the first.
-  const uint32_t rank =
-      contest.claim == Contest::Claim::kNone ? TrialRank(*waiter.task, *pause.test) : UINT32_MAX;
+  const uint32_t rank = contest.claim == Contest::Claim::kNone
+                            ? TrialRank(*waiter.task, test) + 3 * (kDifferencesMax - differences)
+                            : UINT32_MAX;
   contest.waiters.emplace(rank, std::move(waiter));
 }
 
@@ -118,6 +130,13 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   claimed.test->next_trial =
       now + std::min(pause->test->interval + absl::AbsDuration(now - pause->from), kIntervalMax);
   claimed.test->last_trial = best.task->recipients.front().recipient.mailbox;
+  if (HasEvidence(*pause)) {
+    PauseTest& test = *claimed.test;
+    if (test.quick_trials > 0) --test.quick_trials;
+    const bool is_soon = test.quick_trials > 0 || DifferencesFromEvidence(*best.task, test) == 0;
+    test.next_repeat = test.next_trial;
+    test.next_trial = now + (is_soon ? std::min(test.interval, kRepeatAfter) : test.interval);
+  }
   // The contest is not erased while its claim is proposed.
   const bool proposed = pause_store_.Update(claimed, [this, &contest](bool written) {
     contest.claim = written ? Claim::kWon : Claim::kLost;
@@ -171,6 +190,10 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
                            report.outcomes.front().answer.meaning.certain);
     pause_store_.Update(
         WithTrialAt(*tested, now + (is_clear ? kRepeatAfter : tested->test->interval)));
+  } else if (tested != nullptr && !is_accepted && HasEvidence(*tested)) {
+    Pause refused = *tested;
+    AddToEvidence(RefusedMailOf(task), &*refused.test);
+    pause_store_.Update(refused);
   }
   if (!delivered) return;
   const MailPath path = path_of_(task);
@@ -195,6 +218,7 @@ void PauseTrials::Hasten(const std::string& destination) {
   const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
   const absl::Time now = env_.clock.Now();
   if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
+  hastened_ = env_.clock.SinceBoot();
   AttemptTask any;
   any.policy = policy;
   any.destination = destination;
@@ -210,6 +234,7 @@ void PauseTrials::Hasten(const std::string& destination) {
 void PauseTrials::Pass(const Pause& pause, const AttemptTask& task) {
   Pause& passed = passed_[pause.mail.RecordName()] = pause;
   passed.test->passed = true;
+  if (HasEvidence(pause)) NarrowEvidence(task, &*passed.test);
   passed.test->passed_sender = SenderDomainOf(task.mailer.sender);
 }
 

@@ -6,6 +6,9 @@
 // lets one message through. A node with untried mail proposes first. A delivery ends the pause.
 // Each node then starts with one attempt at a time, and adds one with each delivery.
 //
+// Mail outside the evidence (pause_evidence.h) gets a trial in every interval. Mail within it gets
+// one at doubling intervals, and is postponed in between, so that it takes no other mail's turn.
+//
 // The control group's leader also ends pauses that a new policy has made pointless.
 //
 // Threads:  owned by the apply context.
@@ -35,7 +38,7 @@ class PauseTrials {
  public:
   static constexpr absl::Duration kIntervalMax = absl::Minutes(8);
   // After a trial that said nothing about the pause.
-  static constexpr absl::Duration kRepeatAfter = absl::Seconds(5);
+  static constexpr absl::Duration kRepeatAfter = kQuickTrialWait;
   static constexpr absl::Duration kRampTime = absl::Seconds(10);
 
   PauseTrials(const NodeEnv& env, const NextHops& next_hops, PathLookup path_of)
@@ -70,6 +73,9 @@ class PauseTrials {
     std::deque<Waiter> waiters;
   };
 
+  bool HasEvidence(const Pause& pause) const {
+    return pause.mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence);
+  }
   void Compete(const Pause& pause, Waiter waiter);
   // Returns whether the contest is over. `pause` may be null.
   bool Advance(const Pause* pause, Contest& contest);
@@ -89,6 +95,7 @@ class PauseTrials {
   std::map<std::string, Pause> passed_;    // Their end is not written yet.
   std::map<uint64_t, PausedMail> trials_;  // By attempt id.
   absl::Duration next_upkeep_;
+  absl::Duration hastened_ = -absl::InfiniteDuration();
 };
 
 }  // namespace holdfast::node

@@ -26,8 +26,10 @@ std::array<Coordinates, 3> ScopesOfAttempt(const LoggedAttempt& one) {
 
 struct RefusalTally {
   std::set<std::string_view> messages, mailboxes, domains, senders;
+  std::vector<const LoggedRefusal*> refusals;
 
   void Add(const LoggedRefusal& one) {
+    refusals.push_back(&one);
     messages.insert(one.queue_id);
     mailboxes.insert(one.mailbox.empty() ? one.queue_id : one.mailbox);
     domains.insert(one.destination);
@@ -114,15 +116,19 @@ std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last
     if (!last.hop.empty() &&
         at_hop.Suffices(senders, last.is_weak ? kWeakDomainsToPause : kSeveral)) {
       return Finding{{.kind = PausedKind::kNextHop, .place = last.hop, .source = source},
-                     at_hop.messages.size()};
+                     at_hop.messages.size(),
+                     at_hop.refusals};
     }
     if (at_destination.Suffices(senders, 1)) {
-      return Finding{{.place = last.destination, .source = source}, at_destination.messages.size()};
+      return Finding{{.place = last.destination, .source = source},
+                     at_destination.messages.size(),
+                     at_destination.refusals};
     }
   }
   if (!source.empty() || !of_sender.Suffices(1, 1)) return std::nullopt;
   return Finding{{.place = last.destination, .sender = last.sender, .stream = last.stream},
-                 of_sender.messages.size()};
+                 of_sender.messages.size(),
+                 of_sender.refusals};
 }
 
 }  // namespace holdfast::node

@@ -48,6 +48,8 @@ struct LoggedRefusal : LoggedAttempt {
   std::string reply = {};    // With its meaning, for operators.
   // An unrecognized reply for a mailbox that may not exist. It counts only with ten domains.
   bool is_weak = false;
+  // It is within the evidence of a pause that other mail has ended (pause_evidence.h).
+  bool is_narrowed = false;
   // The scopes for which it is no evidence.
   bool hop_works = false;
   bool destination_works = false;
@@ -73,6 +75,7 @@ class RefusalLog {
   struct Finding {
     PausedMail mail;
     size_t messages = 0;
+    std::vector<const LoggedRefusal*> refusals = {};  // Valid until the log changes.
   };
   // The pause that `last` and similar refusals after `since` justify.
   std::optional<Finding> Explain(const LoggedRefusal& last, absl::Time since) const;

@@ -12,6 +12,7 @@
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/pause_evidence.h"
 
 namespace holdfast::node {
 namespace {
@@ -23,6 +24,8 @@ constexpr int kNodesPerMessageMax = 2;
 constexpr int kPoolAddressesPerMessageMax = 4;
 // After that a pause needs new evidence, so that one odd mailbox cannot keep restoring it.
 constexpr uint32_t kRestorationsMax = 2;
+// A few bad domains can pause a whole next hop, so its other mail is tried soon.
+constexpr uint32_t kQuickTrialsOfNextHop = 8;
 constexpr size_t kEvidenceReplyBytesMax = 300;
 
 bool IsAboutSender(ReplyCause cause) {
@@ -307,10 +310,24 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
   refusal.blames = of.Blame(one, history, refusal.is_weak);
+  const absl::Time first_refused = history.first_refused_us() != 0
+                                       ? absl::FromUnixMicros(history.first_refused_us())
+                                   : of.task.attempts_before > 0 ? of.task.accepted
+                                                                 : of.now;
+  for (const Pause* pause : of.pauses) {
+    if (pause->test->cause != refusal.cause) continue;
+    const KnownRefusal known =
+        FindInEvidence(*pause, {mailbox, refusal.destination, refusal.sender}, first_refused);
+    refusal.is_narrowed |= known != KnownRefusal::kNone;
+    refusal.hop_works |= refusal.is_narrowed;
+    if (known != KnownRefusal::kOfMailbox) continue;
+    refusal.destination_works = true;
+    refusal.sender_works |= pause->test->passed_sender == refusal.sender;
+  }
   // Incoming mail must not pause a sender whose domain it may have forged.
   if (of.task.vouched == MailTrust::kNobody &&
       (refusal.blames == Blames::kSender || refusal.blames == Blames::kOnlySender)) {
-    refusal.sender_works = !of.IsWide(one);
+    refusal.sender_works |= !of.IsWide(one);
     if (of.IsWide(one)) refusal.blames = Blames::kNothingYet;
   }
   return refusal;
@@ -332,14 +349,22 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
     if (pause->Holds(of.now) && (stops_mail || !blames_mail)) return true;
     // If the trial had another sender, this one may be the cause.
     const bool is_same = !stops_mail || (blames_mail && test.passed_sender == refusal.sender);
-    if (is_same && pause->IsOnProbation(of.now) && refusal.started >= pause->until &&
-        test.restorations < kRestorationsMax) {
+    // Only mail like that of the trial shows that the fault of a narrowed pause is back.
+    const bool is_like_trial =
+        test.refused.empty() ||
+        (!refusal.is_narrowed && (pause->mail.kind == PausedKind::kDestination ||
+                                  test.last_trial.ends_with("@" + refusal.destination)));
+    if (is_same && is_like_trial && pause->IsOnProbation(of.now) &&
+        refusal.started >= pause->until && test.restorations < kRestorationsMax) {
       restored = pause;
     }
   }
   if (restored != nullptr) {
     Begin(of, restored->mail, restored->reason,
-          {.cause = refusal.cause, .restorations = restored->test->restorations + 1});
+          {.cause = refusal.cause,
+           .restorations = restored->test->restorations + 1,
+           .refused = restored->test->refused},
+          {&refusal});
     return true;
   }
   const std::optional<RefusalLog::Finding> found = log_.Explain(refusal, of.LastEnd());
@@ -350,12 +375,17 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
         format("the {} rejects all mail from {}: {} ({} messages in a row)",
                mail.kind == PausedKind::kNextHop ? "next hop" : "destination",
                whose.empty() ? "this cluster" : whose, refusal.reply, found->messages),
-        {.cause = refusal.cause});
+        {.cause = refusal.cause}, found->refusals);
   return true;
 }
 
 void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::string& reason,
-                         PauseTest test) {
+                         PauseTest test, const std::vector<const LoggedRefusal*>& evidence) {
+  if (mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence)) {
+    for (const LoggedRefusal* one : evidence)
+      AddToEvidence({one->mailbox, one->destination, one->sender}, &test);
+    if (mail.kind == PausedKind::kNextHop) test.quick_trials = kQuickTrialsOfNextHop;
+  }
   const bool is_fixed = !mail.source.empty() && of.FixedPause();
   const absl::Duration duration =
       is_fixed ? of.policy->settings().pools->shaping.block_pause : kAutoPauseDuration;

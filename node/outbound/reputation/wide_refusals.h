@@ -53,7 +53,8 @@ class WideRefusals {
                          const command::SourceHistory& history) const;
   // Returns whether a pause for this cause covers the attempt, or is about to.
   bool FollowEvidence(const Case& of, const LoggedRefusal& refusal);
-  void Begin(const Case& of, const PausedMail& mail, const std::string& reason, PauseTest test);
+  void Begin(const Case& of, const PausedMail& mail, const std::string& reason, PauseTest test,
+             const std::vector<const LoggedRefusal*>& evidence = {});
 
   const NodeEnv env_;
   const PathLookup path_of_;

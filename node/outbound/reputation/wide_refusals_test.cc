@@ -107,7 +107,7 @@ class WideRefusalsTest : public ::testing::Test {
   ManualContext apply_;
   PolicyHolder policy_;
   PolicySettings settings_ = ReadPolicy("").settings;
-  FeatureLevel level_{{1, 4}, [](const absl::Status&) {}};
+  FeatureLevel level_{kBuildLevels, [](const absl::Status&) {}};
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   std::map<std::string, RecordRow> rows_;
   std::string remote_ = "mx.test [192.0.2.25]:25";
@@ -228,6 +228,50 @@ TEST_F(WideRefusalsTest, AfterASuccessDeliveryRampsUpAndTheSameRefusalRestoresTh
   EXPECT_EQ(started, 3);
   EXPECT_EQ(Attempt(early, kListedReply), "deferred");
   EXPECT_EQ(InForce(), "[a.test]");
+}
+
+TEST_F(WideRefusalsTest, MailOutsideTheEvidenceIsTriedEachMinute) {
+  level_.Agree(5);
+  for (const char* local : {"a", "b", "c", "a", "b"}) Attempt(Mail("a.test", local), kListedReply);
+  for (int minute = 0; minute < 20; ++minute) {
+    clock_.Advance(absl::Minutes(1));
+    const Task within = Mail("a.test", "c"), outside = Mail();
+    if (minute > 0) {
+      ASSERT_FALSE(BecomesTrial(within));
+      ASSERT_TRUE(within->postponed_until) << "it would keep its place before other mail";
+    }
+    ASSERT_TRUE(BecomesTrial(outside)) << minute;
+    Attempt(outside, kListedReply);
+    ASSERT_FALSE(BecomesTrial(Mail()));
+  }
+}
+
+// The pauses of hosted domains and mass failures begin without evidence.
+TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
+  level_.Agree(5);
+  PauseStore(env_).Begin({.place = "a.test"}, absl::Hours(4), "",
+                         PauseTest{.cause = smtp::ReplyCause::kNoSuchRecipient});
+  Commit();
+  const Task unknown = Mail();
+  clock_.Advance(absl::Minutes(1));
+  ASSERT_TRUE(BecomesTrial(unknown));
+  Attempt(unknown, "User unknown");
+  clock_.Advance(absl::Minutes(1));
+  EXPECT_FALSE(BecomesTrial(unknown));
+  EXPECT_TRUE(BecomesTrial(Mail()));
+}
+
+TEST_F(WideRefusalsTest, RefusalsWithinTheEvidenceDoNotWidenANarrowedPause) {
+  level_.Agree(5);
+  for (const char* domain : {"a.test", "b.test", "c.test"}) Refuse(2, domain);
+  ASSERT_EQ(InForce(), "[next hop mx.test]");
+  Attempt(Mail("good.test"), "");
+  for (const char* domain : {"a.test", "b.test", "c.test", "d.test"}) Refuse(3, domain);
+  EXPECT_EQ(InForce(), "");
+  Refuse(2);
+  EXPECT_EQ(InForce(), "[a.test]");
+  Refuse(1, "good.test");
+  EXPECT_EQ(InForce(), "[a.test][next hop mx.test]");
 }
 
 TEST_F(WideRefusalsTest, ABackupMxPausesNoOtherHost) {

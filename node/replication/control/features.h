@@ -49,7 +49,8 @@ enum class Feature : uint32_t {
 
   kAcmePreviousDirectory = 5,
   kSetAsideEvents = 5,
-  kStoredRules = 5,  // A recipient's row names the rule that deferred it.
+  kPauseEvidence = 5,  // The last three members of PauseTest.
+  kStoredRules = 5,    // A recipient's row names the rule that deferred it.
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -67,7 +67,10 @@ PauseTest ReadPauseTest(const record::PauseTest& stored) {
           .route = stored.route(),
           .receiver = stored.receiver(),
           .failing_node = stored.failing_node(),
-          .trial_bytes_min = stored.trial_bytes_min()};
+          .trial_bytes_min = stored.trial_bytes_min(),
+          .refused = {stored.refused().begin(), stored.refused().end()},
+          .next_repeat = absl::FromUnixMicros(stored.next_repeat_us()),
+          .quick_trials = stored.quick_trials()};
 }
 
 void WritePauseTest(const PauseTest& test, record::PauseTest* stored) {
@@ -85,6 +88,9 @@ void WritePauseTest(const PauseTest& test, record::PauseTest* stored) {
   stored->set_receiver(test.receiver);
   stored->set_failing_node(test.failing_node);
   stored->set_trial_bytes_min(test.trial_bytes_min);
+  stored->mutable_refused()->Assign(test.refused.begin(), test.refused.end());
+  stored->set_next_repeat_us(absl::ToUnixMicros(test.next_repeat));
+  stored->set_quick_trials(test.quick_trials);
 }
 
 absl::Time CreditedUntil(const Pause& pause) {
@@ -260,6 +266,10 @@ std::string NewTestedPause(const Pause* former, absl::Time now, absl::Duration d
                            const std::string& reason, PauseTest test) {
   Pause pause = PauseAfter(former, now, duration, reason);
   test.next_trial = now + test.interval;
+  if (test.quick_trials > 0) {
+    test.next_repeat = test.next_trial;
+    test.next_trial = now + std::min(test.interval, kQuickTrialWait);
+  }
   test.credited_until = pause.until;
   pause.test = std::move(test);
   return EncodePause(pause);

@@ -32,6 +32,7 @@ inline constexpr std::string_view kPauseKind = "pause";
 inline constexpr std::string_view kPausedByNode = "holdfastd";
 // For this long after a successful trial, the same refusal restores a pause.
 inline constexpr absl::Duration kPauseProbation = absl::Minutes(10);
+inline constexpr absl::Duration kQuickTrialWait = absl::Seconds(5);
 // Special values of PausedMail::stream.
 inline constexpr std::string_view kBulkStreams = "(bulk)";
 inline constexpr std::string_view kNoStream = "(none)";
@@ -75,7 +76,10 @@ struct PauseTest {
   std::string receiver = {};  // As in `holdfast pool list`.
   // Not 0: nothing was refused, but connections from this node's address stall or break.
   uint64_t failing_node = 0;
-  uint64_t trial_bytes_min = 0;  // A smaller message does not test the pause.
+  uint64_t trial_bytes_min = 0;        // A smaller message does not test the pause.
+  std::vector<uint32_t> refused = {};  // See node/outbound/reputation/pause_evidence.h.
+  absl::Time next_repeat = {};         // Mail within that evidence is no trial before this.
+  uint32_t quick_trials = 0;           // So many more trials come after kQuickTrialWait.
 };
 
 struct Pause {

@@ -537,10 +537,11 @@ bool GroupDuties::IsIntended(const AttemptTask& task, const AttemptReport& repor
 
 void GroupDuties::EndUntried(const AttemptTask& task, const queue::MessageView& view, bool intended,
                              std::function<void()> end) {
-  if (!intended) return end();
-  recorder_->Outcome(outcomes_.MakeUntried(view, task.unit, KeyOf(task.attempt_id), task.recipients,
-                                           parts_.clock.Now()),
-                     [end = std::move(end), witness = task.witness] { end(); });
+  if (!intended && !task.postponed_until) return end();
+  MadeOutcome made = outcomes_.MakeUntried(view, task.unit, KeyOf(task.attempt_id), task.recipients,
+                                           parts_.clock.Now());
+  if (task.postponed_until) made.outcome.set_next_due_us(absl::ToUnixMicros(*task.postponed_until));
+  recorder_->Outcome(std::move(made), [end = std::move(end), witness = task.witness] { end(); });
 }
 
 void GroupDuties::AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
