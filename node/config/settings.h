@@ -46,6 +46,7 @@ struct RouteSettings {
   std::string ehlo_name;               // Empty: the node's own.
   std::string client_certificate;      // The name of its secret; empty: none. With TLS only.
   bool keep_provider_fields = false;
+  std::optional<uint32_t> dkim_signatures_max;
   int line = 0;  // Of the policy's text; 0: it is the default.
 };
 

@@ -170,6 +170,9 @@ void ReadRouteTrust(const ConfigScope& scope, const PolicyReadOptions& options,
     scope.Problem("tls", "implicit_tls and TLS_NONE cannot be combined; remove one");
   }
   scope.ReadFlag("keep_provider_fields", &route->keep_provider_fields);
+  if (scope.Has("dkim_signatures_max")) {
+    scope.ReadNumber("dkim_signatures_max", &route->dkim_signatures_max.emplace(), 0, 100);
+  }
   if (scope.Has("ehlo_name")) {
     const std::string text = scope.Text("ehlo_name");
     const std::optional<std::string> key = smtp::DomainKey(text);

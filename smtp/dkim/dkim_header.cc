@@ -87,9 +87,12 @@ std::string FromDomain(const std::vector<DkimHeaderField>& fields) {
   return key.starts_with('[') ? "" : key;
 }
 
+bool IsAmazonSes(std::string_view host) {
+  return host.starts_with("email-smtp") && host.ends_with(".amazonaws.com");
+}
+
 Stamps StampsAt(std::string_view host) {
-  const bool is_ses = host.starts_with("email-smtp") && host.ends_with(".amazonaws.com");
-  return is_ses ? Stamps::kReplaced : Stamps::kKept;
+  return IsAmazonSes(host) ? Stamps::kReplaced : Stamps::kKept;
 }
 
 absl::StatusOr<SignedFields> SelectFields(const std::vector<DkimHeaderField>& fields, Stamps stamps,

@@ -63,6 +63,7 @@ struct SignedFields {
 enum class Stamps { kKept, kReplaced };
 // `host`: the next hop's name in lower case. Only Amazon SES is known to replace them.
 Stamps StampsAt(std::string_view host);
+bool IsAmazonSes(std::string_view host);
 
 // `bulk`: also the fields for feedback loops. kInvalidArgument: a field occurs too often.
 absl::StatusOr<SignedFields> SelectFields(const std::vector<DkimHeaderField>& fields,

@@ -101,11 +101,15 @@ struct ReplyRule {
 };
 using ReplyRules = std::span<const ReplyRule>;
 
+// A setting of the route that a reply objects to.
+enum class RefusedSetting : uint8_t { kNone, kSigning, kEhloName, kTls };
+
 // For operators.
 struct ReplyExplanation {
   std::string_view meaning;  // Empty: the reply is our own, and needs no paraphrase.
   std::string_view advice;
   std::string_view source = {};  // Where the provider documents it.
+  RefusedSetting setting = RefusedSetting::kNone;
 };
 
 // A row of the built-in table. An empty condition matches everything, and `|` separates

@@ -208,6 +208,20 @@ constexpr Note kNoPtr = {
 constexpr Note kNoEncryption = {
     "the receiver requires TLS",
     "set tls: TLS_ENCRYPT for this route",
+    {},
+    RefusedSetting::kTls,
+};
+constexpr Note kSecondSignature = {
+    "the receiver accepts only one DKIM signature",
+    "set dkim_signatures_max: 1 for this route",
+    {},
+    RefusedSetting::kSigning,
+};
+constexpr Note kEhloNameNote = {
+    "the receiver refuses the name in our EHLO",
+    "set ehlo_name for this route, or the node's hostname, to a public name of our address",
+    {},
+    RefusedSetting::kEhloName,
 };
 constexpr Note kRelayingNote = {
     "the host does not accept mail for this domain from this relay",
@@ -320,6 +334,15 @@ constexpr ReplyRow kRows[] = {
 
     // Our own replies, when a host fails DANE or MTA-STS.
     {kPolicy, "", "", "(mta-sts)|(dane)|(dane and mta-sts)", &kTlsPolicyNote},
+
+    // Settings of the route.
+    {kPolicy, "", "",
+     "{duplicate,multiple,too many,more than one,only one} ~dkim{-, }signature|duplicate "
+     "header*dkim-signature",
+     &kSecondSignature},
+    {kClientAddress, "", "",
+     "helo command rejected: {need fully,invalid name,host not found}|invalid {helo,ehlo}",
+     &kEhloNameNote},
 
     // Google. Its replies end in "gsmtp", but stored ones may be cut off before that. IANA has
     // X.7.27 and X.7.30 for a null MX and REQUIRETLS, so these also need a word.

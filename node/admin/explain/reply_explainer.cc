@@ -66,6 +66,7 @@ std::string MatchedRuleText(const smtp::ReplyMeaning& meaning, smtp::ReplyRules 
 OutcomeRule FirstRuleFor(const smtp::RecipientOutcome& one, bool configured) {
   AttemptReport report;
   report.outcomes = {one};
+  report.dkim = "assumed";
   AttemptFacts facts(report);
   facts.configured = configured;
   if (SuggestsWiderFault(one, configured)) {
@@ -133,7 +134,7 @@ absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::Repl
   if (one.outcome != smtp::OutcomeClass::kPermanent) {
     response->set_action(
         DeferralAction(one, phase < smtp::Phase::kMail ? absl::ZeroDuration() : wait));
-  } else if (rule == OutcomeRule::kConfigurationFault) {
+  } else if (rule == OutcomeRule::kConfigurationFault || rule == OutcomeRule::kOwnSetting) {
     response->set_action("the mail is deferred, and a configuration fault is reported");
   } else {
     response->set_action(BounceAction(one, request.configured()));

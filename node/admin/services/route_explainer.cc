@@ -12,6 +12,7 @@
 #include "node/admin/explain/reply_explainer.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
+#include "node/outbound/delivery/signed_content.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/security/domains/domain_signer.h"
@@ -159,7 +160,13 @@ void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
                    response);
   }
   if (domain.empty()) return;
-  const auto keys = parts_.dkim.For(domain, parts_.policy.Current()->settings().also_sign_as);
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const RouteSettings& route =
+      RouteProbeTask{question.destination, question.sender, policy}.Route();
+  const size_t signatures_max = SignaturesMax(route, route.host);
+  if (signatures_max == 0)
+    return AddLine("DKIM", "not signed: the route has dkim_signatures_max: 0", "", response);
+  const auto keys = parts_.dkim.For(domain, policy->settings().also_sign_as);
   if (!keys.ok()) {
     return AddLine("DKIM", format("waits for the key of {}: {}", domain, Message(keys.status())),
                    "", response);
@@ -177,6 +184,7 @@ void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
   }
   std::vector<std::string> names;
   for (const std::shared_ptr<const DkimSigningKey>& key : *keys) {
+    if (names.size() == signatures_max) break;
     names.push_back(format("{}, selector {}", key->name.domain, key->name.selector));
   }
   AddLine("DKIM", format("signed for {}", fmt::join(names, "; and for ")), "", response);

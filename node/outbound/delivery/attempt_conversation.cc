@@ -495,7 +495,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   }
   LogConversion(*task_, content.converted());
   PrefixedContent prefixed(content);
-  SignedContent leaving(prefixed, runner_.dkim_, smtp::StampsAt(connection_->remote().host));
+  SignedContent leaving(prefixed, runner_.dkim_, route_, connection_->remote().host);
   absl::Status signing;
   if (tokens != nullptr && !tokens->feedback_id.empty()) {
     signing = co_await prefixed.AddFields(tokens, task_.get(), runner_.dkim_);

@@ -23,6 +23,10 @@ bool HasSignature(const std::vector<smtp::DkimHeaderField>& fields) {
 
 }  // namespace
 
+size_t SignaturesMax(const RouteSettings& route, std::string_view host) {
+  return route.dkim_signatures_max.value_or(smtp::IsAmazonSes(host) ? 1 : UINT32_MAX);
+}
+
 void SignedContent::LogUnsigned(const AttemptTask& mail, std::string_view domain,
                                 std::string_view why) {
   if (!keys_->IsFirstReport(mail.queue_id)) return;
@@ -62,7 +66,8 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
   }
   const std::string domain = may_sign ? smtp::FromDomain(fields) : "";
   const std::string& also = mail.policy->settings().also_sign_as;
-  if (domain.empty()) co_return absl::OkStatus();
+  const size_t present = std::ranges::count(fields, "dkim-signature", &smtp::DkimHeaderField::name);
+  if (domain.empty() || present >= signatures_max_) co_return absl::OkStatus();
   if (keys_->Has(domain)) {
     if (cfbl_domain_.ends_with(format(".{}", domain))) cfbl_domain_.clear();
   } else if (!keys_->Has(also) && !keys_->Has(cfbl_domain_)) {
@@ -78,6 +83,7 @@ boost::asio::awaitable<absl::Status> SignedContent::Sign(const AttemptTask& mail
       keys_->For(domain, also, cfbl_domain_);
   if (!keys.ok()) key_problem_ = std::string(Message(keys.status()));
   if (!keys.ok() || keys->empty()) co_return absl::OkStatus();
+  keys->resize(std::min(keys->size(), signatures_max_ - present));
   smtp::DkimContent whole(smtp::DkimContent::kAll, stamps_,
                           mail.stream != nullptr && mail.stream->origin.bulk);
   read = co_await Read(whole);

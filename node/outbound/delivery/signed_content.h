@@ -3,7 +3,7 @@
 // clients and DSNs, if the From domain or the relay's own domain has a key. It must sign what the
 // next hop receives, so it comes after all conversions (smtp/client/fitted_content.h):
 //
-//   SignedContent content(fitted, keys, StampsAt(next_hop));
+//   SignedContent content(fitted, keys, route, next_hop);
 //   status = co_await content.Sign(mail, fitted.converted());
 //   if (!content.key_problem().empty()) defer: unsigned mail might be rejected
 //   transaction.content_bytes += content.field_bytes();
@@ -29,11 +29,18 @@
 
 namespace holdfast::node {
 
+// How many signatures a message for that host may have, including those that it came with.
+size_t SignaturesMax(const RouteSettings& route, std::string_view host);
+
 class SignedContent final : public smtp::BodySource {
  public:
   // `keys` may be null: nothing is signed.
-  SignedContent(smtp::StoredBody& content, DkimKeys* keys, smtp::Stamps stamps)
-      : content_(content), keys_(keys), stamps_(stamps) {}
+  SignedContent(smtp::StoredBody& content, DkimKeys* keys, const RouteSettings& route,
+                std::string_view host)
+      : content_(content),
+        keys_(keys),
+        stamps_(smtp::StampsAt(host)),
+        signatures_max_(SignaturesMax(route, host)) {}
 
   // Before Sign(). The domain of a CFBL-Address outside the From domain signs too (RFC 9477 3.1.3).
   void SetCfblDomain(const std::string& domain) { cfbl_domain_ = domain; }
@@ -57,6 +64,7 @@ class SignedContent final : public smtp::BodySource {
   smtp::StoredBody& content_;
   DkimKeys* const keys_;
   const smtp::Stamps stamps_;
+  const size_t signatures_max_;
   std::shared_ptr<const std::string> field_;  // One for each key. Null: none.
   bool field_given_ = false;
   std::string cfbl_domain_;

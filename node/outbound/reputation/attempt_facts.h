@@ -75,6 +75,7 @@ struct AttemptFacts {
   std::vector<RecipientFacts> recipients;  // In the order of its outcomes.
   bool configured = false;                 // A route or a hosted domain names the host.
   bool hosted = false;
+  bool tls_off = false;     // By the route.
   bool passed_spf = false;  // The sender did, on arrival.
   absl::Duration first_retry;
   absl::Time domain_accepted = absl::InfinitePast();  // Its last delivery, by any node.

@@ -26,8 +26,24 @@ struct Ruling {
   bool IsFault(bool passed_spf) const {
     return facts.configured && IsConfigurationFault(failure.answer.meaning, passed_spf);
   }
+  bool RefusesOwnSetting() const {
+    const smtp::ReplyExplanation* const known = failure.answer.meaning.explanation;
+    switch (known == nullptr ? smtp::RefusedSetting::kNone : known->setting) {
+      case smtp::RefusedSetting::kSigning:
+        return !facts.report.dkim.empty();
+      case smtp::RefusedSetting::kEhloName:
+        return true;
+      case smtp::RefusedSetting::kTls:
+        return facts.tls_off;
+      case smtp::RefusedSetting::kNone:
+        break;
+    }
+    return false;
+  }
   // Later rules keep such mail for longer.
-  bool is_left_to_others() const { return facts.hosted || IsFault(/*passed_spf=*/false); }
+  bool is_left_to_others() const {
+    return facts.hosted || IsFault(/*passed_spf=*/false) || RefusesOwnSetting();
+  }
   void WaitUnlessSet(absl::Duration wait) const {
     if (result.wait == absl::ZeroDuration()) result.wait = wait;
   }
@@ -125,6 +141,10 @@ constexpr NamedRule kOutcomeRules[] = {
        on.WaitUnlessSet(std::min(on.facts.first_retry, absl::Minutes(1)));
        return true;
      }},
+    {OutcomeRule::kOwnSetting, "own_setting",
+     "a host refuses a second DKIM signature that the relay added, its EHLO name, or a route "
+     "without TLS",
+     "retried until it expires", [](const Ruling& on) { return on.RefusesOwnSetting(); }},
     {OutcomeRule::kConfigurationFault, "configuration_fault",
      "a route's next hop or a primary refuses relaying, the relay's address, or a sender that "
      "passed SPF on arrival",

@@ -26,6 +26,7 @@ enum class OutcomeRule : uint8_t {
   kPoolAddress,
   kStalledPath,
   kLostTunnel,
+  kOwnSetting,
   kConfigurationFault,
   kUnreportedFullMailbox,
   kPrimaryUnreachable,

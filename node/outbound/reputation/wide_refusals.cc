@@ -48,8 +48,9 @@ bool IsUnrecognized(const smtp::RecipientOutcome& one) {
 std::string EvidenceText(const smtp::Answer& answer) {
   const smtp::ReplyExplanation* const known = answer.meaning.explanation;
   const std::string reply = smtp::Printable(answer.ToString(), kEvidenceReplyBytesMax);
-  return known == nullptr || known->meaning.empty() ? reply
-                                                    : format("{}. {}", known->meaning, reply);
+  if (known == nullptr || known->meaning.empty()) return reply;
+  if (known->setting == smtp::RefusedSetting::kNone) return format("{}. {}", known->meaning, reply);
+  return format("{}; {}. {}", known->meaning, known->advice, reply);
 }
 
 // Nodes that only failed to connect are in both lists. They get another turn once the host answers.
@@ -414,13 +415,16 @@ void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::stri
 void WideRefusals::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
                              const AttemptVerdict& verdict) {
   const AttemptReport& report = facts.report;
-  for (size_t i = 0; facts.configured && i < report.outcomes.size(); ++i) {
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
     const smtp::Answer& answer = report.outcomes[i].answer;
-    if (!answer.from_remote || !IsConfigurationFault(answer.meaning, facts.passed_spf)) continue;
-    if (!verdict.moves && !facts.hosted && env_.level.Has(Feature::kTestedPauses)) {
+    const bool is_setting = verdict.recipients[i].rule == OutcomeRule::kOwnSetting;
+    if (!is_setting &&
+        !(facts.configured && IsConfigurationFault(answer.meaning, facts.passed_spf)))
+      continue;
+    if (!verdict.moves && (is_setting || !facts.hosted) && env_.level.Has(Feature::kTestedPauses)) {
       RecordFault(CaseOf(task, report), answer);
     }
-    if (verdict.recipients[i].rule != OutcomeRule::kConfigurationFault ||
+    if ((!is_setting && verdict.recipients[i].rule != OutcomeRule::kConfigurationFault) ||
         absl::AbsDuration(report.ended - fault_logged_) < absl::Minutes(1)) {
       return;
     }

@@ -81,6 +81,7 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   const command::Envelope& envelope = message.row.envelope();
   facts.configured = ReplyContextOf(policy, task.destination, envelope.sender()).configured;
   facts.hosted = policy.Hosted(task.destination) != nullptr;
+  facts.tls_off = policy.RouteFor(task.destination, envelope.sender()).tls == TlsPolicy::kNone;
   facts.passed_spf = envelope.sender_spf() == "pass";
   const std::vector<absl::Duration>& waits = policy.DestinationFor(task.destination).retry.waits;
   if (!waits.empty()) facts.first_retry = waits.front();
