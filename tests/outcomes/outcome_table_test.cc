@@ -170,6 +170,11 @@ class JudgingNode {
     HostFailover failover(1, heard.started);
     failover.OnNoRoute(failure);
     heard.destination_failed = failover.hosts_failed();
+    judge_.opinions().Await(task, heard, [] {});
+    peer_call::Answer same;
+    same.mutable_probe()->set_phase(static_cast<uint32_t>(failure.phase));
+    same.mutable_probe()->set_permanent(true);
+    while (!peers_.calls.empty()) peers_.Answer(same);
 
     const AttemptVerdict verdict =
         judge_.Judge(task, view, tables_.level.agreed(), judge_.Observe(task, heard));
@@ -219,7 +224,7 @@ class JudgingNode {
   AttemptRunner runner_{{"relay.test", {}, &own_hosts_}, Edges(), *store_, intents_, clock_};
   Pools pools_{{env_, 1, io_.get_executor(), smtp::TcpConnector(), OwnAddresses}};
   SourceEntry sources_{{env_, pools_, permits_, next_hops_}};
-  OutboundMonitor outbound_{NodeId{1}, {env_, [](const auto&, const auto&) {}}};
+  OutboundMonitor outbound_{NodeId{1}, {env_, [](const auto&, const auto& done) { done({}); }}};
   PathMonitor paths_{
       {env_, runner_, sources_, outbound_, permits_, next_hops_, successes_, {}, {}}};
   OutageStatus status_{policy_, env_.registry};

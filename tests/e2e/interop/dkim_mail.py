@@ -20,6 +20,7 @@ import dkim_oracles
 import dns_responder
 import emails
 import harness
+import scripted_smtp
 import sink as sink_module
 from cases import Cases, expect, expect_equal, wait_until
 from emails import signature_of
@@ -334,6 +335,33 @@ def more_than_one_signature(at: World) -> str:
     return dkim_oracles.verify(at.records(), messages)
 
 
+def amazon_ses_gets_one_signature(at: World) -> str:
+    head = HEAD.replace("anna@shop", "anna@both")
+    at.zone[SES] = dns_responder.Answer(records=((dns_responder.A, "127.0.0.1"),))
+    ours = at.arrives("one", "ses", b"x\r\n", head)
+    theirs = at.arrives("theirs", "ses", b"x\r\n", f"DKIM-Signature: a=rsa-sha256; d=client.example\r\n{head}")
+    del at.zone[SES]
+    expect_equal(signers(ours) + signers(theirs), ["both.example rsa-sha256", "client.example rsa-sha256"], "signers")
+    return dkim_oracles.verify(at.records(), {"SES": ours})
+
+
+def a_refused_second_signature_waits_for_the_setting(at: World) -> None:
+    def dot(session):
+        return len(signers(session.content)) > 1 and "554 Transaction failed: Duplicate header 'DKIM-Signature'."
+
+    def route(more):
+        at.node.apply_policy(policy_extra=f'routes {{ destination: "strict.test" next_hop: "{host.hop}" {more} }}')
+
+    def is_reported():
+        return "set dkim_signatures_max: 1" in at.node.cli("status").stdout
+    with scripted_smtp.Host(answers={"DOT": dot}) as host:
+        route("")
+        emails.send(at.node.smtp_port, ["user@strict.test"], b"From: anna@both.example\r\n\r\nx\r\n")
+        wait_until(is_reported, 30, "the setting in the status", poll=0.3)
+        route("dkim_signatures_max: 1")
+        wait_until(lambda: host.taken and not is_reported(), 30, "the delivery, and the end of the fault", poll=0.3)
+
+
 def main() -> int:
     only = sys.argv[1] if len(sys.argv) > 1 else None
     counter = Cases(only)
@@ -344,7 +372,8 @@ def main() -> int:
                      broken_signatures_are_told, rotation, a_record_that_vanishes, import_of_opendkim,
                      import_follows_the_signing_table, import_reads_what_rspamd_and_newer_opendkim_write,
                      records_are_judged_as_verifiers_do, a_key_without_its_record_is_reported,
-                     what_amazon_ses_replaces_is_not_signed, mail_waits_for_its_key, more_than_one_signature):
+                     what_amazon_ses_replaces_is_not_signed, mail_waits_for_its_key, more_than_one_signature,
+                     amazon_ses_gets_one_signature, a_refused_second_signature_waits_for_the_setting):
             counter.run(case.__name__.replace("_", " "), case, at)
     return counter.finish()
 

@@ -1,0 +1,50 @@
+// The rules whose facts tests/outcomes does not produce.
+#include "node/outbound/reputation/outcome_rules.h"
+
+#include <gtest/gtest.h>
+
+#include "smtp/client/answer.h"
+
+namespace holdfast::node {
+namespace {
+
+TEST(OutcomeRulesTest, ADomainThatAcceptedMailLatelyHasAnHourFromItsFirstFailure) {
+  const absl::Time start = absl::FromUnixSeconds(1'700'000'000);
+  AttemptReport report;
+  report.ended = start;
+  report.outcomes.push_back({smtp::OutcomeClass::kPermanent, smtp::Phase::kRoute, {}});
+  AttemptFacts facts(report);
+  facts.first_retry = absl::Minutes(7);
+  facts.domain_accepted = start - absl::Minutes(61);
+  EXPECT_EQ(Decide(facts).recipients[0].rule, OutcomeRule::kPermanent);
+  facts.domain_accepted = start - absl::Minutes(59);
+  for (int i = 0; i < 100 && Decide(facts).recipients[0].rule == OutcomeRule::kKnownDomain; ++i) {
+    const AttemptVerdict verdict = Decide(facts);
+    facts.domain_awaited_until = verdict.recipients[0].final_after;
+    facts.domain_accepted = absl::InfinitePast();  // As after a restart.
+    report.ended += verdict.report.wait;
+  }
+  EXPECT_EQ(report.ended, start + absl::Hours(1));
+}
+
+TEST(OutcomeRulesTest, ASettingIsAtFaultOnlyIfItIsInUse) {
+  for (const char* text :
+       {"Transaction failed: Duplicate header 'DKIM-Signature'.",
+        "Multiple DKIM signatures are not allowed", "5.7.29 Not sent over TLS"}) {
+    smtp::ReceivedReply reply;
+    reply.code = 554;
+    reply.lines = {text};
+    reply.enhanced = smtp::ParseEnhancedCode(text);
+    AttemptReport report;
+    report.outcomes.push_back({smtp::OutcomeClass::kPermanent, smtp::Phase::kFinalDot,
+                               smtp::RemoteRefusal(smtp::Phase::kFinalDot, reply)});
+    AttemptFacts facts(report);
+    EXPECT_EQ(Decide(facts).recipients[0].rule, OutcomeRule::kPermanent) << text;
+    report.dkim = "hf._domainkey.shop.test";
+    facts.tls_off = true;
+    EXPECT_EQ(Decide(facts).recipients[0].rule, OutcomeRule::kOwnSetting) << text;
+  }
+}
+
+}  // namespace
+}  // namespace holdfast::node
