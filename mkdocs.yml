@@ -32,8 +32,7 @@ nav:
       - Highly available smarthost: guides/smarthost-pair.md
       - Rate limits and throttling: guides/rate-limits.md
       - Bounces and DSNs: guides/bounces.md
-      - Reply classification: guides/replies.md
-      - Automatic actions: guides/automatic-actions.md
+      - Refused mail and automatic pauses: guides/refused-mail.md
       - SMTP AUTH and users: guides/users.md
       - Nodemailer: guides/nodemailer.md
       - sendmail: guides/sendmail.md
@@ -101,7 +100,6 @@ nav:
       - Full disk: runbooks/full-disk.md
       - Overloaded node: runbooks/overloaded-node.md
       - Stuck destination: runbooks/stuck-destination.md
-      - Rejected mail: runbooks/refused-mail.md
       - Stolen password: runbooks/stolen-password.md
       - Recover and redeliver mail: runbooks/recover-mail.md
       - Poison message: runbooks/poison-message.md

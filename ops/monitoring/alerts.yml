@@ -309,7 +309,7 @@ groups:
         annotations:
           summary: >-
             Receivers rejected {{ $value | humanizePercentage }} of the mail of {{ $labels.job }} in the last hour. A bounce rate over 5 % harms your reputation.
-          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/refused-mail.md
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/refused-mail.md
 
       - alert: HoldfastMailUnreported
         expr: max by (job) (holdfast_unreported_recipients{kind="failed"}) > 0
@@ -363,7 +363,7 @@ groups:
         annotations:
           summary: >-
             A mailing has paused itself, and waits to be resumed or cancelled. See `holdfast action list`.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/automatic-actions.md
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/refused-mail.md
 
       - alert: HoldfastRelayRefused
         expr: max by (job) (holdfast_automatic_actions{kind=~"address_pause|route_fault"}) > 0
@@ -372,7 +372,7 @@ groups:
         annotations:
           summary: >-
             A next hop refuses this relay or one of its addresses. See `holdfast action list`.
-          runbook_url: file:///usr/share/doc/holdfast/docs/guides/automatic-actions.md
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/refused-mail.md
 
       - alert: HoldfastReceiverRefusesUs
         expr: max by (job, mail) (holdfast_pause_seconds_left{by="node"}) > 0
@@ -381,7 +381,7 @@ groups:
         annotations:
           summary: >-
             Delivery is paused because a receiver rejects all mail: {{ $labels.mail }}. See `holdfast status`.
-          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/refused-mail.md
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/refused-mail.md
 
       - alert: HoldfastPrimaryDown
         # The value is the time until the first message expires.

@@ -10,6 +10,7 @@ import config_fields
 import config_page
 import harness
 import log_events
+import outcome_rules
 from harness import ROOT
 
 PROGRAMS = ("ops/cli/holdfast", "node/holdfastd")
@@ -29,7 +30,8 @@ def api() -> str:
 
 
 # The pages that reference_test.py checks. The lint step checks the log events.
-PAGES = {"docs/reference/configuration.md": configuration, "docs/reference/cli.md": cli, "docs/reference/api.md": api}
+PAGES = {"docs/reference/configuration.md": configuration, "docs/reference/cli.md": cli, "docs/reference/api.md": api,
+         outcome_rules.PAGE: outcome_rules.generate}
 
 
 def main() -> int:
