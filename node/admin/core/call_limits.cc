@@ -2,11 +2,13 @@
 
 #include <google/protobuf/descriptor.h>
 #include <grpc/grpc.h>
+#include <grpcpp/server_context.h>
 #include <grpcpp/support/server_interceptor.h>
 
 #include <list>
 #include <utility>
 
+#include <google/protobuf/message.h>
 #include "base/mutex.h"
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_call.h"
@@ -18,6 +20,8 @@ namespace {
 
 // A call waits for this part of its time, so that the refusal arrives before the deadline.
 constexpr double kWaitingShare = 0.8;
+constexpr std::string_view kReflectionMethod =
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo";
 
 // A semaphore that admits in the order of arrival.
 class CallSlots {
@@ -93,6 +97,25 @@ class SlotHolder final : public grpc::experimental::Interceptor {
   bool holds_ = false;
 };
 
+// gRPC's reflection service parses its requests without our limit on fields, copies each into its
+// response, and keeps both while the stream is open.
+class UnknownFieldDropper final : public grpc::experimental::Interceptor {
+ public:
+  void Intercept(grpc::experimental::InterceptorBatchMethods* batch) override {
+    using Point = grpc::experimental::InterceptionHookPoints;
+    if (batch->QueryInterceptionHookPoint(Point::POST_RECV_MESSAGE) &&
+        batch->GetRecvMessage() != nullptr) {
+      auto* const request = static_cast<google::protobuf::Message*>(batch->GetRecvMessage());
+      request->DiscardUnknownFields();
+      // Only a new message is without the memory of those fields.
+      const std::unique_ptr<google::protobuf::Message> copy(request->New());
+      copy->CopyFrom(*request);
+      request->GetReflection()->Swap(request, copy.get());
+    }
+    batch->Proceed();
+  }
+};
+
 class CallLimits final : public grpc::experimental::ServerInterceptorFactoryInterface {
  public:
   explicit CallLimits(uint32_t threads_max)
@@ -103,6 +126,8 @@ class CallLimits final : public grpc::experimental::ServerInterceptorFactoryInte
 
   grpc::experimental::Interceptor* CreateServerInterceptor(
       grpc::experimental::ServerRpcInfo* call) override {
+    if (call->method() != nullptr && call->method() == kReflectionMethod)
+      return new UnknownFieldDropper;
     // gRPC treats a method that is not registered as a bidirectional stream.
     if (call->type() == grpc::experimental::ServerRpcInfo::Type::BIDI_STREAMING) return nullptr;
     const google::protobuf::MethodDescriptor* const method = FindAdminMethod(call->method());

@@ -9,6 +9,7 @@ import contextlib
 import http.client
 import json
 import os
+import queue
 import resource
 import subprocess
 import sys
@@ -97,8 +98,6 @@ def every_method_counts_before_it_parses(node):
             expect(b"the request is empty" in answer, answer)
             continue
         expect_too_many(node, path_of(method), UNKNOWN_FIELDS[:1_300_000], method.name in CLIENT_STREAMS)
-    # gRPC parses this one itself. The last case sees what that costs.
-    node.call("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", UNKNOWN_FIELDS)
     entries = b"\x0a\x00" * (SIZE // 2)
     expect_too_many(node, "/holdfast.admin.SuppressionTable/SuppressionAdd", entries)
     for method, body, kind in (("SuppressionTable/SuppressionAdd", entries, "proto"),
@@ -112,6 +111,19 @@ def every_method_counts_before_it_parses(node):
              "since": "2020-01-01T00:00:00.5Z", "until": "2099-01-01T00:00:00.5Z"} for number in range(10_000)]
     expect_equal(node.web.call("SuppressionTable/SuppressionAdd", entries=rows)[0], 200, "the status at the limit")
     return f"{len(node.methods)} methods"
+
+
+def open_reflection_streams_do_not_keep_their_requests(node):
+    """gRPC parses these itself. The last case sees what they cost."""
+    call = node.channel.stream_stream("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo")
+    with contextlib.ExitStack() as streams:
+        for _ in range(4):
+            requests = queue.Queue()
+            requests.put(field(7, b"*") + UNKNOWN_FIELDS)
+            responses = call(iter(requests.get, None), timeout=120)
+            streams.callback(list, responses)
+            streams.callback(requests.put, None)
+            expect(b"holdfast.admin.Admin" in next(responses), "the list of services")
 
 
 def a_wide_row_is_refused(node):
@@ -210,7 +222,8 @@ def main():
         node.prepare()
         for case in (every_method_counts_before_it_parses, a_wide_row_is_refused, a_costly_template_is_refused,
                      an_import_names_the_limit_of_recipients, the_cli_refuses_large_files_with_little_memory,
-                     the_node_stayed_within_its_memory, *every_field):
+                     open_reflection_streams_do_not_keep_their_requests, the_node_stayed_within_its_memory,
+                     *every_field):
             counter.run(case.__name__.replace("_", " "), case, node)
     return counter.finish()
 
