@@ -12,6 +12,8 @@
 
 namespace holdfast::node {
 
+inline constexpr absl::Duration kKnownDomainTime = absl::Hours(1);
+
 // From WideRefusals: a failure that may concern more than its message.
 struct WideFacts {
   smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;  // Of the refusals that this is about.
@@ -78,7 +80,7 @@ struct AttemptFacts {
   bool tls_off = false;     // By the route.
   bool passed_spf = false;  // The sender did, on arrival.
   absl::Duration first_retry;
-  absl::Time domain_accepted = absl::InfinitePast();  // Its last delivery, by any node.
+  bool is_known_domain = false;  // Some node has delivered there within kKnownDomainTime.
   // The deadline that the rule known_domain set at the last attempt, if it did.
   std::optional<absl::Time> domain_awaited_until = std::nullopt;
   std::optional<WideFacts> wide;

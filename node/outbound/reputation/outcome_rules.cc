@@ -10,7 +10,6 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kRetryAtOnce = absl::Microseconds(1);
-constexpr absl::Duration kKnownDomainTime = absl::Hours(1);
 
 // One rule's view of one failed recipient. A rule returns whether it claims the recipient, which
 // every rule but the last defers.
@@ -64,17 +63,12 @@ bool AwaitsKnownDomain(const Ruling& on) {
   if (!on.is_permanent() || on.failure.phase != smtp::Phase::kRoute || on.verdict.rule)
     return false;
   const absl::Time now = on.result.ended;
-  absl::Time until = on.facts.domain_accepted + kKnownDomainTime;
-  if (on.facts.domain_awaited_until) {
-    until = std::max(until, *on.facts.domain_awaited_until);
-  } else if (now < until) {
-    until = now + kKnownDomainTime;
-  }
+  const absl::Time until = on.facts.domain_awaited_until.value_or(
+      on.facts.is_known_domain ? now + kKnownDomainTime : now);
   if (now >= until) return false;
   const absl::Duration waited = now - (until - kKnownDomainTime);
   on.result.wait =
       std::min({std::max(waited, absl::Minutes(1)), on.facts.first_retry, until - now});
-  on.result.postpones_expiry = true;
   on.verdict.final_after = until;
   return true;
 }

@@ -15,13 +15,12 @@ TEST(OutcomeRulesTest, ADomainThatAcceptedMailLatelyHasAnHourFromItsFirstFailure
   report.outcomes.push_back({smtp::OutcomeClass::kPermanent, smtp::Phase::kRoute, {}});
   AttemptFacts facts(report);
   facts.first_retry = absl::Minutes(7);
-  facts.domain_accepted = start - absl::Minutes(61);
   EXPECT_EQ(Decide(facts).recipients[0].rule, OutcomeRule::kPermanent);
-  facts.domain_accepted = start - absl::Minutes(59);
+  facts.is_known_domain = true;
   for (int i = 0; i < 100 && Decide(facts).recipients[0].rule == OutcomeRule::kKnownDomain; ++i) {
     const AttemptVerdict verdict = Decide(facts);
     facts.domain_awaited_until = verdict.recipients[0].final_after;
-    facts.domain_accepted = absl::InfinitePast();  // As after a restart.
+    facts.is_known_domain = i != 1;  // Neither a restart nor other deliveries move the deadline.
     report.ended += verdict.report.wait;
   }
   EXPECT_EQ(report.ended, start + absl::Hours(1));

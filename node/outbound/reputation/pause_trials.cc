@@ -101,7 +101,8 @@ void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
   const uint32_t differences =
       HasEvidence(pause) ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
   if (differences == 0 && now < test.next_repeat &&
-      env_.clock.SinceBoot() > hastened_ + kRepeatAfter) {
+      env_.clock.SinceBoot() > hastened_ + kRepeatAfter &&
+      postponed_[pause.mail.RecordName()]++ < kPostponementsMax) {
     waiter.task->postponed_until = std::min(test.next_repeat, now + test.interval);
     return waiter.go();
   }
@@ -133,7 +134,8 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   if (HasEvidence(*pause)) {
     PauseTest& test = *claimed.test;
     if (test.quick_trials > 0) --test.quick_trials;
-    const bool is_soon = test.quick_trials > 0 || DifferencesFromEvidence(*best.task, test) == 0;
+    const bool is_soon = test.quick_trials > 0 || (DifferencesFromEvidence(*best.task, test) == 0 &&
+                                                   now >= test.next_repeat);
     test.next_repeat = test.next_trial;
     test.next_trial = now + (is_soon ? std::min(test.interval, kRepeatAfter) : test.interval);
   }
@@ -253,6 +255,10 @@ void PauseTrials::WritePassed(const Pauses& pauses) {
 }
 
 void PauseTrials::Tick() {
+  if (env_.clock.SinceBoot() >= next_count_) {
+    next_count_ = env_.clock.SinceBoot() + absl::Minutes(1);
+    postponed_.clear();
+  }
   AdvanceRamps();
   const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
   const Pauses* const pauses = policy->pauses().get();

@@ -40,6 +40,8 @@ class PauseTrials {
   // After a trial that said nothing about the pause.
   static constexpr absl::Duration kRepeatAfter = kQuickTrialWait;
   static constexpr absl::Duration kRampTime = absl::Seconds(10);
+  // Of one pause in a minute. Each costs a write; beyond that, such mail takes the trial.
+  static constexpr size_t kPostponementsMax = 1000;
 
   PauseTrials(const NodeEnv& env, const NextHops& next_hops, PathLookup path_of)
       : env_(env), next_hops_(next_hops), path_of_(std::move(path_of)), pause_store_(env) {}
@@ -95,6 +97,8 @@ class PauseTrials {
   std::map<std::string, Pause> passed_;    // Their end is not written yet.
   std::map<uint64_t, PausedMail> trials_;  // By attempt id.
   absl::Duration next_upkeep_;
+  std::map<std::string, size_t> postponed_;  // By record name, until `next_count_`.
+  absl::Duration next_count_;
   absl::Duration hastened_ = -absl::InfiniteDuration();
 };
 

@@ -385,7 +385,7 @@ void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::stri
   if (mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence)) {
     for (const LoggedRefusal* one : evidence)
       AddToEvidence({one->mailbox, one->destination, one->sender}, &test);
-    if (mail.kind == PausedKind::kNextHop) test.quick_trials = kQuickTrialsOfNextHop;
+    test.quick_trials = mail.kind == PausedKind::kNextHop ? kQuickTrialsOfNextHop : 1;
   }
   const bool is_fixed = !mail.source.empty() && of.FixedPause();
   const absl::Duration duration =
@@ -441,8 +441,11 @@ void WideRefusals::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
 }
 
 void WideRefusals::RecordFault(const Case& of, const smtp::Answer& answer) {
+  // Thousands of MX hosts may refuse the same setting.
+  const std::string place = of.configured ? of.path.hop : "*";
   for (const Pause* pause : of.pauses) {
-    if (!pause->mail.is_fault || of.report.started > pause->until) continue;
+    if (!pause->mail.is_fault || pause->mail.place != place || of.report.started > pause->until)
+      continue;
     if (pause->Holds(of.now) && pause->until < of.now + kAutoPauseDuration / 2) {
       Pause extended = *pause;
       extended.until = of.now + kAutoPauseDuration;
@@ -450,7 +453,7 @@ void WideRefusals::RecordFault(const Case& of, const smtp::Answer& answer) {
     }
     return;
   }
-  Begin(of, {.kind = PausedKind::kNextHop, .place = of.path.hop, .is_fault = true},
+  Begin(of, {.kind = PausedKind::kNextHop, .place = place, .is_fault = true},
         format("mail for {} stays queued until the route or the next hop is corrected: {}",
                of.task.destination, EvidenceText(answer)),
         {.cause = answer.meaning.cause});

@@ -59,11 +59,13 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
     const auto failure = PathFailureOf(report.outcomes[i], task.transaction.content_bytes);
     if (!failure || !failure->permanent) continue;
-    const auto& unconfirmed = facts->recipients[i].unconfirmed = opinions_.Of(task, *failure);
+    facts->is_known_domain =
+        parts_.successes.Last({.domain = task.destination}) > report.ended - kKnownDomainTime;
+    const auto& unconfirmed = facts->recipients[i].unconfirmed =
+        opinions_.Of(task, *failure, facts->is_known_domain);
     if (unconfirmed && unconfirmed->is_refuted) refuted = &report.outcomes[i];
   }
   if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) {
-    facts->domain_accepted = parts_.successes.Last({.domain = task.destination});
     for (const queue::rows::RecipientRow& row : message.units[task.unit].row.recipients()) {
       if (row.rule() != RuleName(OutcomeRule::kKnownDomain)) continue;
       facts->domain_awaited_until = absl::FromUnixMicros(row.final_after_us());

@@ -8,7 +8,7 @@ namespace {
 
 constexpr absl::Duration kDnsOpinionTimeout = absl::Seconds(5);
 constexpr absl::Duration kSessionOpinionTimeout = absl::Seconds(15);
-constexpr absl::Duration kOpinionLifetime = absl::Seconds(30);
+constexpr absl::Duration kOpinionLifetime = absl::Seconds(20);
 constexpr absl::Duration kOpinionWaitMin = absl::Seconds(2);
 constexpr absl::Duration kOpinionWaitMax = absl::Minutes(10);
 
@@ -22,7 +22,8 @@ bool RefutesFailure(const PathResult& probe, const PathResult& failure) {
 }
 
 bool SharesFailure(const PathResult& probe, const PathResult& failure) {
-  return probe.phase == failure.phase && (probe.permanent || probe.phase == smtp::Phase::kMail);
+  return probe.phase == failure.phase &&
+         (probe.phase == smtp::Phase::kMail ? !Overcomes(probe, failure) : probe.permanent);
 }
 
 }  // namespace
@@ -33,8 +34,9 @@ void SecondOpinions::Await(const AttemptTask& task, const AttemptReport& report,
     if (one.outcome != smtp::OutcomeClass::kPermanent || probes_.IsOff()) continue;
     const std::optional<PathResult> failure = PathFailureOf(one, task.transaction.content_bytes);
     Round* const round = failure ? Begin(task, *failure) : nullptr;
-    // The record of a final dot must not wait, because a crash would repeat the delivery.
-    if (round != nullptr && !report.intent_made) return round->waiters.push_back(std::move(go));
+    // An open intent must not wait, because a crash would leave the mail in doubt.
+    if (round != nullptr && !report.intent_made && task.early_intent == nullptr)
+      return round->waiters.push_back(std::move(go));
   }
   go();
 }
@@ -48,13 +50,13 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
     if (last.missing > 0) return &last;
     const bool is_confirmed =
         last.Any(SharesFailure, failure) && !last.Any(RefutesFailure, failure);
-    if (now - last.answered < (is_confirmed ? kOpinionLifetime : kOpinionWaitMin)) return nullptr;
+    if (now - last.answered < kOpinionLifetime) return nullptr;
     if (!is_confirmed && now - last.answered < 2 * kOpinionWaitMax) {
       next.first_asked = last.first_asked;
-      if (!last.Any(RefutesFailure, failure)) next.unrefuted_since = last.unrefuted_since;
+      if (!last.Any(RefutesFailure, failure) || last.Any(SharesFailure, failure))
+        next.unrefuted_since = last.unrefuted_since;
       if (last.others.empty()) next.unanswered_since = last.unanswered_since;
     }
-    rounds_.erase(found);
   }
   if (running_ >= kRoundsMax) return nullptr;
   if (rounds_.size() >= kNextHopsMax) {
@@ -66,6 +68,7 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
     const std::optional<HeardBeat> heartbeat = env_.peers.beats().Of(node);
     return !heartbeat || now - heartbeat->heard > Peers::kSilentAfter;
   });
+  next.only_old_builds = !nodes.empty();
   if (connect) nodes.push_back(env_.self);
   Round& round = rounds_[key] = std::move(next);
   round.missing = nodes.size();
@@ -85,10 +88,11 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
 void SecondOpinions::OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer) {
   if (node == env_.self) {
     if (answer.ok()) round.own = *answer;
-  } else if (answer.ok() && !answer->is_approximate) {
-    round.others.push_back(*answer);
-  } else if (answer.ok() || absl::IsUnimplemented(answer.status())) {
-    round.has_old_builds = true;
+  } else if (answer.ok() ? !answer->is_approximate : !absl::IsUnimplemented(answer.status())) {
+    round.only_old_builds = false;
+    // A node that is slow or busy could be asked, and counts as one with another failure.
+    if (!absl::IsUnavailable(answer.status()))
+      round.others.push_back(answer.value_or(PathResult{smtp::Phase::kRoute}));
   }
   if (--round.missing > 0) return;
   --running_;
@@ -96,20 +100,25 @@ void SecondOpinions::OnAnswer(Round& round, NodeId node, const absl::StatusOr<Pa
   for (const auto& go : std::exchange(round.waiters, {})) go();
 }
 
-std::optional<Unconfirmed> SecondOpinions::Of(const AttemptTask& task,
-                                              const PathResult& failure) const {
+std::optional<Unconfirmed> SecondOpinions::Of(const AttemptTask& task, const PathResult& failure,
+                                              bool is_known_domain) const {
   if (probes_.IsOff() || env_.peers.peers().empty()) return std::nullopt;
   const auto found = rounds_.find(OpinionKey(task, failure));
-  if (found == rounds_.end() || found->second.missing > 0) return Unconfirmed{kOpinionWaitMin};
+  if (found == rounds_.end() || found->second.missing > 0 ||
+      env_.clock.SinceBoot() > found->second.answered + kOpinionLifetime) {
+    return Unconfirmed{kOpinionWaitMin * (1 << std::min(task.attempts_before, 3U))};
+  }
   const Round& round = found->second;
   const absl::Duration waited = round.answered - round.first_asked;
-  const absl::Duration wait = std::clamp(waited, kOpinionWaitMin, kOpinionWaitMax);
+  const absl::Duration wait = std::clamp(waited, kOpinionLifetime, kOpinionWaitMax);
   // A signature or a conversion can make a message too large for a limit that all nodes see.
-  const bool differs =
-      failure.phase != smtp::Phase::kMail || !round.own || !Overcomes(*round.own, failure);
-  if (differs && round.Any(RefutesFailure, failure)) return Unconfirmed{wait, /*is_refuted=*/true};
-  if (round.Any(SharesFailure, failure) || (round.others.empty() && round.has_old_builds))
-    return std::nullopt;
+  if (failure.bytes > 0 && round.own && Overcomes(*round.own, failure)) return std::nullopt;
+  const bool is_shared = round.Any(SharesFailure, failure);
+  if (!round.Any(RefutesFailure, failure)) {
+    if (is_shared || round.only_old_builds) return std::nullopt;
+  } else if (!is_shared || is_known_domain) {
+    return Unconfirmed{wait, /*is_refuted=*/true};
+  }
   const bool is_overdue = round.others.empty()
                               ? round.answered - round.unanswered_since >= kUnansweredMax
                               : round.answered - round.unrefuted_since >= kInconclusiveMax;

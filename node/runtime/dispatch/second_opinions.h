@@ -24,7 +24,7 @@ class SecondOpinions {
  public:
   static constexpr size_t kNextHopsMax = 10'000;
   static constexpr size_t kRoundsMax = 32;
-  // The failure stands after so long without an answer, or with only other failures as answers.
+  // The failure stands after so long without an answer, or with only inconclusive ones.
   static constexpr absl::Duration kUnansweredMax = absl::Minutes(1);
   static constexpr absl::Duration kInconclusiveMax = absl::Hours(1);
 
@@ -32,8 +32,10 @@ class SecondOpinions {
 
   // For every attempt. Calls `go` once, inside the call unless the attempt has such a failure.
   void Await(const AttemptTask& task, const AttemptReport& report, std::function<void()> go);
-  // nullopt: the failure stands.
-  std::optional<Unconfirmed> Of(const AttemptTask& task, const PathResult& failure) const;
+  // nullopt: the failure stands. If the other nodes disagree, one of their resolvers may invent
+  // addresses, so that refutes the failure only for a known domain.
+  std::optional<Unconfirmed> Of(const AttemptTask& task, const PathResult& failure,
+                                bool is_known_domain) const;
 
  private:
   // Times are Clock::SinceBoot().
@@ -43,7 +45,7 @@ class SecondOpinions {
     absl::Duration first_asked, unrefuted_since, unanswered_since;
     absl::Duration answered;
     size_t missing = 0;
-    bool has_old_builds = false;
+    bool only_old_builds = false;
     std::optional<PathResult> own = std::nullopt;
     std::vector<PathResult> others = {};
     std::vector<std::function<void()>> waiters = {};

@@ -12,7 +12,7 @@ namespace {
 // Node 1 has found that a domain does not exist.
 class SecondOpinionsTest : public testing::Test {
  protected:
-  enum Peer { kAgrees, kFindsHost, kHasNoDns, kTimesOut, kIsOld };
+  enum Peer { kAgrees, kFindsHost, kHasNoDns, kTimesOut, kIsDown, kIsOld };
 
   // What follows for two concurrent attempts, if the other nodes answer in this way.
   std::string Ask(std::initializer_list<Peer> answers) {
@@ -31,10 +31,11 @@ class SecondOpinionsTest : public testing::Test {
       answer->mutable_probe()->set_permanent(peer == kAgrees);
       if (peer != kIsOld) answer->mutable_probe()->set_phase(peer == kFindsHost ? 1 : 0);
       if (peer == kTimesOut) answer = absl::DeadlineExceededError("");
+      if (peer == kIsDown) answer = absl::UnavailableError("");
       peers_.Answer(answer);
     }
     EXPECT_EQ(ended, 2);
-    const auto doubt = opinions_.Of(task, *PathFailureOf(report.outcomes[0], 0));
+    const auto doubt = opinions_.Of(task, *PathFailureOf(report.outcomes[0], 0), is_known_domain_);
     if (!doubt) return "stands";
     clock_.Advance(doubt->wait);
     return doubt->is_refuted ? "refuted" : "open";
@@ -45,6 +46,7 @@ class SecondOpinionsTest : public testing::Test {
     return absl::ToInt64Minutes(clock_.Now() - start);
   }
 
+  bool is_known_domain_ = false;
   FakePeers peers_{{NodeId{2}, NodeId{3}}};
   ManualClock clock_{absl::UnixEpoch()};
   const NodeEnv env_ = TestEnv(peers_, clock_);
@@ -57,15 +59,18 @@ TEST_F(SecondOpinionsTest, OneConfirmationServesAllMailOfTheDestination) {
   EXPECT_EQ(Ask({}), "stands");
 }
 
-TEST_F(SecondOpinionsTest, ANodeThatFindsAHostOutweighsOneThatAgrees) {
-  for (int i = 0; i < 20; ++i) ASSERT_EQ(Ask({kAgrees, kFindsHost}), "refuted");
-  EXPECT_EQ(Ask({kTimesOut, kTimesOut}), "open");
+TEST_F(SecondOpinionsTest, ANodeThatFindsAHostOutweighsOneThatAgreesOnlyForAKnownDomain) {
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(Ask({kIsDown, kFindsHost}), "refuted");
+  EXPECT_EQ(Ask({kIsDown, kIsOld}), "open");
+  EXPECT_EQ(MinutesUntilItStands({kAgrees, kFindsHost}), 50);
+  is_known_domain_ = true;
+  EXPECT_EQ(Ask({}), "refuted");
 }
 
 TEST_F(SecondOpinionsTest, MailDoesNotWaitForAConfirmationForever) {
-  EXPECT_EQ(MinutesUntilItStands({kTimesOut, kTimesOut}), 1);
+  EXPECT_EQ(MinutesUntilItStands({kIsDown, kIsDown}), 1);
   clock_.Advance(absl::Hours(1));
-  EXPECT_EQ(MinutesUntilItStands({kHasNoDns, kTimesOut}), 67);
+  EXPECT_EQ(MinutesUntilItStands({kHasNoDns, kTimesOut}), 60);
   clock_.Advance(absl::Hours(1));
   EXPECT_EQ(Ask({kIsOld, kIsOld}), "stands");
 }
