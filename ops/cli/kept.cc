@@ -9,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "ops/cli/confirmation.h"
 #include "ops/cli/output/table_print.h"
@@ -69,7 +70,20 @@ void PrintTold(uint64_t told, Session& session) {
   session.out() << format("the sender was already told about {}\n", CountOf(told, "recipient"));
 }
 
-void PrintSkipped(const admin::SkippedCopies& skipped, std::string_view verb, Session& session) {
+// The command removes no opt-outs, because it names no address.
+std::string SuppressedText(const admin::KeptSelection& selection, const std::string& to) {
+  const std::string& address = to.empty() ? selection.recipient() : to;
+  std::string domain = address.substr(address.rfind('@') + 1);
+  if (domain.empty()) domain = selection.domains_size() == 1 ? selection.domains(0) : "DOMAIN";
+  return format(
+      "the address is suppressed (after wrong bounces, run `holdfast suppression remove "
+      "--domain {}` and redeliver again)",
+      ShellWord(Shown(domain)));
+}
+
+void PrintSkipped(const admin::SkippedCopies& skipped, const admin::RedeliverBeginRequest& request,
+                  std::string_view verb, Session& session) {
+  const std::string suppressed = SuppressedText(request.selection(), request.to());
   for (const auto& [count, why] :
        {std::pair{skipped.told(), "the sender was already told (add --include told)"},
         {skipped.spam(), "refused as spam (add --include spam)"},
@@ -78,6 +92,8 @@ void PrintSkipped(const admin::SkippedCopies& skipped, std::string_view verb, Se
          "the address was never listed or verified (add --include never-known)"},
         {skipped.in_doubt(),
          "removed during delivery, so it may or may not have arrived (add --include in-doubt)"},
+        {skipped.suppressed(), suppressed.c_str()},
+        {skipped.suppressed_by_policy(), "the address is in the policy's `suppressions`"},
         {skipped.suspended(), "the user is suspended or was removed"},
         {skipped.waiting(), "an earlier redelivery is still queued"}}) {
     if (count > 0) session.out() << format("{} {}: {}\n", verb, CountOf(count, "recipient"), why);
@@ -100,6 +116,9 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
     skipped.set_never_known(skipped.never_known() + part.skipped().never_known());
     skipped.set_in_doubt(skipped.in_doubt() + part.skipped().in_doubt());
     skipped.set_suspended(skipped.suspended() + part.skipped().suspended());
+    skipped.set_suppressed(skipped.suppressed() + part.skipped().suppressed());
+    skipped.set_suppressed_by_policy(skipped.suppressed_by_policy() +
+                                     part.skipped().suppressed_by_policy());
     skipped.set_waiting(skipped.waiting() + part.skipped().waiting());
     total.set_incomplete(part.incomplete());
     request.set_page_token(part.next_page_token());
@@ -109,7 +128,7 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   session.out() << format("would queue {} ({}) for {}\n", CountOf(total.messages(), "message"),
                           BytesText(total.bytes()), CountOf(total.recipients(), "recipient"));
   PrintTold(total.told(), session);
-  PrintSkipped(total.skipped(), "would skip", session);
+  PrintSkipped(total.skipped(), request, "would skip", session);
 }
 
 // A job only counts what it skips. A dry run finds the reasons, unless that takes long.
@@ -118,6 +137,9 @@ void ExplainSkipped(Session& session, const admin::RedeliveryJob& job) {
                           CountOf(job.skipped(), "recipient"));
   admin::RedeliverBeginRequest request;
   *request.mutable_selection() = job.selection();
+  if (job.selection().until().seconds() == job.begun().seconds()) {
+    request.mutable_selection()->clear_until();
+  }
   request.set_to(job.to());
   request.set_partial(true);
   request.set_dry_run(true);
@@ -125,7 +147,7 @@ void ExplainSkipped(Session& session, const admin::RedeliveryJob& job) {
   session.AllowSeconds(session.options().timeout_seconds);
   if (!session.Ask(&KeptStub::RedeliverBegin, request, &left).ok()) return;
   left.mutable_skipped()->clear_waiting();  // By now that includes the job's own mail.
-  if (left.next_page_token().empty()) PrintSkipped(left.skipped(), " ", session);
+  if (left.next_page_token().empty()) PrintSkipped(left.skipped(), request, " ", session);
 }
 
 void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
@@ -351,6 +373,11 @@ void AddKeptJobs(CLI::App* kept, Session& session) {
                     TimeText(job.selection().since()), SelectedText(job)});
     }
     table.Print(session.out());
+    if (std::ranges::any_of(response.jobs(),
+                            [](const auto& job) { return job.skipped() + job.suppressed() > 0; })) {
+      session.err() << "note: `holdfast redeliver --dry-run` with a job's selection says why mail "
+                       "is skipped, such as for a suppressed address\n";
+    }
   });
 }
 

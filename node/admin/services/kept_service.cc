@@ -1,6 +1,7 @@
 #include "node/admin/services/kept_service.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 #include <utility>
@@ -17,6 +18,7 @@
 #include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/redelivery.h"
 #include "node/backup_mx/outage/outage_status.h"
+#include "node/outbound/suppression/suppression_table.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
@@ -212,10 +214,25 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     return absl::OkStatus();
   }
 
+  // The attempt checks again, also if the table cannot be read here.
+  RedeliveryPlan::Suppressed SuppressionOf(const command::Envelope& envelope,
+                                           const std::string& address) const {
+    using enum RedeliveryPlan::Suppressed;
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    if (policy->Suppressed(address) != nullptr) return kByPolicy;
+    if (envelope.stream().empty()) return kNo;
+    const auto row = FindSuppression(
+        parts_.relay.tables().reader(), AddressHash(address),
+        {envelope.auth_user(), envelope.stream(), "", envelope.bulk()}, parts_.clock.Now(),
+        {parts_.level.Has(Feature::kOptOuts), envelope.ignores_opt_outs(), &policy->settings()});
+    return row.value_or(std::nullopt) ? kByTable : kNo;
+  }
+
   absl::StatusOr<RedeliveryPlan> Plan(const admin::RedeliveryJob& job,
                                       const PolicySnapshot& policy) const {
-    HOLDFAST_ASSIGN_OR_RETURN(RedeliveryPlan plan, PlanRedelivery(job, policy));
+    HOLDFAST_ASSIGN_OR_RETURN(RedeliveryPlan plan, PlanRedelivery(job, policy, parts_.clock.Now()));
     plan.users = parts_.records.Current();
+    plan.suppressed = std::bind_front(&KeptService::SuppressionOf, this);
     // An older node that resumed such a job would select other mail.
     if (SelectsDeadLetters(job.selection()) || job.selection().all()) {
       HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kDeadLetters));
@@ -232,10 +249,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     job.set_reason(request.reason());
     SetTimestamp(parts_.clock.Now(), job.mutable_begun());
     // Mail that is delivered from now on reaches the restored primary anyway.
-    const admin::KeptSelection& asked = request.selection();
-    if (!asked.has_until() || asked.until().seconds() > job.begun().seconds()) {
-      *job.mutable_selection()->mutable_until() = job.begun();
-    }
+    if (!job.selection().has_until()) *job.mutable_selection()->mutable_until() = job.begun();
     return job;
   }
 

@@ -95,7 +95,7 @@ class DeadLettersTest : public ::testing::Test {
     command::Command begin;
     begin.mutable_kept_copies()->mutable_begin()->set_job(job_.job());
     rows_.Apply(begin);
-    return **NextRedelivery(rows_.tables(), *PlanRedelivery(job_, *policy_), *policy_, Now(),
+    return **NextRedelivery(rows_.tables(), *PlanRedelivery(job_, *policy_, Now()), *policy_, Now(),
                             [&id] { return TestId(++id).ToString(); });
   }
   queue::rows::RedeliveryJobRow Job(uint32_t id) {
@@ -186,6 +186,27 @@ TEST_F(DeadLettersTest, AcrossDomainsDsnsSpamAndToldMailAreSkippedUnlessAsked) {
     selection_.add_include(kind);
     EXPECT_EQ(Redeliver(job += 100), 1u) << kind;
   }
+}
+
+TEST_F(DeadLettersTest, AJobTakesPostdatedMailButNoneThatFailedAfterItBegan) {
+  second_ += 30 * kDay;
+  Fail(1, {});
+  second_ -= 30 * kDay;
+  selection_.set_unreported(true);
+  job_.mutable_begun()->set_seconds(absl::ToUnixSeconds(Now()));
+  Fail(2, {});
+  selection_.mutable_until()->set_seconds(job_.begun().seconds() + kDay);
+  EXPECT_EQ(Redeliver(100), 0u);
+  *selection_.mutable_until() = job_.begun();
+  EXPECT_EQ(Redeliver(200), 1u);
+}
+
+TEST_F(DeadLettersTest, APostdatedDigestDoesNotHoldUpTheNext) {
+  Fail(1, {});
+  EXPECT_EQ(NextDigests(30 * kDay).size(), 2u);
+  second_ -= 30 * kDay;
+  Fail(2, {});
+  EXPECT_EQ(NextDigests().size(), 2u);
 }
 
 TEST_F(DeadLettersTest, ConcurrentJobsQueueACopyOnce) {

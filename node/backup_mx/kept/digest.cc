@@ -90,9 +90,10 @@ std::optional<DigestProposal> NextDigest(const DigestInput& input, const DigestA
   const DeadLetterSettings& settings = input.survey.options().policy->settings().dead_letters;
   const auto last = queue::ReadDigestState(*input.groups.front(), audience.contact);
   if (!last.ok() || !NeedsDigest(*last, audience)) return std::nullopt;
-  const absl::Time allowed =
-      last->created_us() == 0 ? absl::InfinitePast()
-                              : absl::FromUnixMicros(last->created_us()) + settings.digest_interval;
+  const absl::Time created = absl::FromUnixMicros(last->created_us());
+  // A digest that a wrong clock has dated ahead must not hold up the next ones.
+  const bool has_last = last->created_us() != 0 && created < input.now + absl::Hours(1);
+  const absl::Time allowed = has_last ? created + settings.digest_interval : absl::InfinitePast();
   const absl::Time due = std::max(allowed, absl::FromUnixMicros(last->due_us()));
   // A shortened `digest_delay` also applies to a digest that is scheduled already.
   const int64_t latest_us = absl::ToUnixMicros(input.now + settings.digest_delay);

@@ -101,7 +101,8 @@ bool HasRecipient(const MailSelection& selection, const std::string& address) {
 }
 
 bool HasTime(const MailSelection& selection, int64_t us) {
-  return us >= selection.since_us && us < selection.until_us;
+  return us >= selection.since_us && us < selection.until_us &&
+         (us < selection.gap_from_us || us >= selection.gap_until_us);
 }
 
 bool HasCopy(const MailSelection& selection, const FoundCopy& copy) {

@@ -36,6 +36,9 @@ struct MailSelection {
   std::string delimiters;            // Of address extensions.
   int64_t since_us = std::numeric_limits<int64_t>::min();
   int64_t until_us = std::numeric_limits<int64_t>::max();
+  // Mail of this period is left out.
+  int64_t gap_from_us = 0;
+  int64_t gap_until_us = 0;
   std::string job;  // Copies that this job's own deliveries made are left out.
   // Also waiting messages of mailings, whose bodies are a template. They cannot be redelivered.
   bool with_mailings = false;

@@ -11,6 +11,9 @@
 namespace holdfast::node {
 namespace {
 
+// More than healthy clocks differ, plus the duration of a step.
+constexpr absl::Duration kPostdatedMin = absl::Minutes(2);
+
 absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   // ASCII only, because the messages may lack SMTPUTF8.
   const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(address);
@@ -65,6 +68,16 @@ bool IsOfSuspendedUser(const RedeliveryPlan& plan, const queue::rows::SharedCont
   return user->stopped() || content.accepted_us() < user->added_us();
 }
 
+bool SkipsSuppressed(const RedeliveryPlan& plan, const command::Envelope& envelope,
+                     const std::string& address, admin::SkippedCopies* skipped) {
+  using enum RedeliveryPlan::Suppressed;
+  if (!plan.suppressed) return false;
+  const auto found = plan.suppressed(envelope, plan.to ? plan.to->address() : address);
+  if (found == kByTable) skipped->set_suppressed(skipped->suppressed() + 1);
+  if (found == kByPolicy) skipped->set_suppressed_by_policy(skipped->suppressed_by_policy() + 1);
+  return found != kNo;
+}
+
 // Counts the copy if it is skipped.
 bool SkipsCopy(const queue::TablesReader& rows, const RedeliveryPlan& plan,
                const SelectedMail& mail, size_t copy, admin::SkippedCopies* skipped) {
@@ -84,7 +97,7 @@ bool SkipsCopy(const queue::TablesReader& rows, const RedeliveryPlan& plan,
   } else if (plan.skips_in_doubt && letter.in_doubt()) {
     skipped->set_in_doubt(skipped->in_doubt() + 1);
   } else {
-    return false;
+    return SkipsSuppressed(plan, mail.content.envelope(), mail.KeyOf(copy).address, skipped);
   }
   return true;
 }
@@ -117,7 +130,7 @@ command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& 
 }  // namespace
 
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
-                                              const PolicySnapshot& policy) {
+                                              const PolicySnapshot& policy, absl::Time now) {
   const admin::KeptSelection& asked = job.selection();
   const bool is_undelivered = asked.failed() || SelectsDeadLetters(asked);
   if (asked.all() && !is_undelivered) {
@@ -128,6 +141,12 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
   plan.job = queue::QueueId::Parse(job.job()).value_or(queue::QueueId());
   HOLDFAST_ASSIGN_OR_RETURN(plan.selection, ResolveSelection(asked, policy));
   plan.selection.job = job.job();
+  if (job.has_begun()) {
+    MailSelection& selection = plan.selection;
+    selection.gap_from_us = job.begun().seconds() * 1'000'000 + job.begun().nanos() / 1000;
+    selection.gap_until_us = absl::ToUnixMicros(now + kPostdatedMin);
+    if (selection.until_us == selection.gap_from_us) selection.until_us = MailSelection().until_us;
+  }
   HOLDFAST_RETURN_IF_ERROR(ChooseSkipped(asked, &plan));
   if (!asked.has_since() && !is_undelivered && !asked.waiting()) {
     return absl::InvalidArgumentError(

@@ -31,11 +31,16 @@ struct RedeliveryPlan {
   bool skips_never_known = false;
   bool skips_in_doubt = true;
   std::shared_ptr<const RecordSnapshot> users = nullptr;  // Null: none is suspended.
+  enum class Suppressed { kNo, kByTable, kByPolicy };
+  // Null: no address is suppressed.
+  std::function<Suppressed(const command::Envelope&, const std::string& address)> suppressed =
+      nullptr;
 };
 
-// Checks a job. Its `job` may be empty, for a dry run.
+// Checks a job. Its `job` may be empty, for a dry run. Mail that has ended since the job began is
+// left out, but not mail that a wrong clock has dated after `now`.
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
-                                              const PolicySnapshot& policy);
+                                              const PolicySnapshot& policy, absl::Time now);
 
 // Removes the recipients that are not to be redelivered, counts them, and returns their number.
 uint64_t SkipCopies(const queue::TablesReader& rows, const RedeliveryPlan& plan, MailPage* page,

@@ -45,6 +45,10 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
     "skipped, because the sending user is suspended or was replaced": sum(
       (page) => page.skipped?.suspended,
     ),
+    "skipped, because the address is suppressed": sum((page) => page.skipped?.suppressed),
+    "skipped, because the policy suppresses the address": sum(
+      (page) => page.skipped?.suppressedByPolicy,
+    ),
     "may get the mail twice, because the sender got a bounce": sum((page) => page.told),
   };
   return (
