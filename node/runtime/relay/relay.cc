@@ -15,6 +15,7 @@
 #include "node/replication/groups/group_service.h"
 #include "node/runtime/actions/action_announcer.h"
 #include "node/runtime/relay/node_options.h"
+#include "node/runtime/relay/postdated_retries.h"
 
 namespace holdfast::node {
 namespace {
@@ -139,6 +140,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
   duties_.AddTicked("tables", edges.timers, tables_);
   duties_.AddTicked("duplicate_checks", edges.timers, *replays_);
   duties_.AddTicked("cluster", edges.timers, *cluster_);
+  AddPostdatedRetries(env_);
   AddMassFailureWatch(env_, tables_, queues_.send_check()->outcomes());
 }
 
