@@ -393,6 +393,7 @@ void Node::Impl::AddDuties() {
     state_.health.SetDuplicateNode(node_.room.DuplicateWarning());
   };
   const auto files = [this](const DutyPass&) {
+    clock_file_->Tick();
     node_.disk_watch->Look();
     if (!settings_.store_only) InspectSecrets();
     node_.certificates.Look();
@@ -463,6 +464,7 @@ absl::Status Node::Impl::WaitForMail(const std::function<bool()>& give_up) const
 }
 
 absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
+  clock_file_.emplace(settings_.data_dir, ReadKernelBootId(), ProcessClock());
   AnswerEarly();
   HOLDFAST_RETURN_IF_ERROR(OpenStore(give_up));
   node_.early->WaitsNoMore();

@@ -11,6 +11,7 @@
 #include "node/bulk_services.h"
 #include "node/node.h"
 #include "node/node_components.h"
+#include "node/runtime/store/clock_file.h"
 
 namespace holdfast::node {
 
@@ -72,6 +73,7 @@ class Node::Impl {
   AdminServices admin_{node_};
   std::atomic<bool> forming_{false};
   size_t sessions_max_ = 0;
+  std::optional<ClockFile> clock_file_;
   std::string seed_policy_text_;
   absl::Status seed_status_;
   std::atomic<uint64_t> seed_compared_with_{0};  // The policy version at CheckPolicyFile().

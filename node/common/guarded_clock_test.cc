@@ -11,8 +11,9 @@ class GuardedClockTest : public testing::TestWithParam<int> {
   void Compare(const std::vector<absl::Duration>& others, size_t voters) {
     for (int i = 0; i < 2; ++i) {
       Pass(absl::Seconds(1));
-      std::vector<absl::Duration> ahead;
-      for (const absl::Duration other : others) ahead.push_back(true_time_ + other - system_.Now());
+      std::vector<GuardedClock::Peer> ahead;
+      for (const absl::Duration other : others)
+        ahead.push_back({true_time_ + other - system_.Now(), other});
       clock_.Compare(ahead, voters);
     }
   }
@@ -32,7 +33,7 @@ TEST_P(GuardedClockTest, AJumpOfOneNodeIsIgnoredFromItsFirstMoment) {
   Compare({right_, right_}, 3);
   system_.JumpWall(jump_);
   EXPECT_EQ(clock_.Now(), true_time_);
-  clock_.Compare({right_, right_}, 3);  // Measured just before the jump.
+  clock_.Compare({{right_}, {right_}}, 3);  // Measured just before the jump.
   EXPECT_EQ(clock_.Now(), true_time_);
   Pass(absl::Hours(5));
   Compare({right_, right_}, 3);
@@ -44,14 +45,58 @@ TEST_P(GuardedClockTest, AJumpOfOneNodeIsIgnoredFromItsFirstMoment) {
   EXPECT_EQ(clock_.Warning(), "");
 }
 
-TEST_P(GuardedClockTest, AJumpIsFollowedOnlyWhenAQuorumAgrees) {
+TEST_P(GuardedClockTest, AJumpIsFollowedOnlyWhenAQuorumHasAgreedForAnHour) {
   Compare({right_, right_, right_, right_}, 5);
   system_.JumpWall(jump_);
   Compare({}, 5);
+  Pass(absl::Hours(5));
   Compare({jump_, right_}, 5);
   EXPECT_EQ(clock_.Now(), true_time_);
+  Pass(absl::Minutes(59));
+  Compare({jump_, jump_, right_}, 5);
+  EXPECT_EQ(clock_.Now(), true_time_);
+  Pass(absl::Minutes(1));
   Compare({jump_, jump_, right_}, 5);
   EXPECT_EQ(clock_.Now(), true_time_ + jump_);
+}
+
+TEST_P(GuardedClockTest, AQuorumFollowsAJumpOfMinutesAtOnce) {
+  const absl::Duration jump = absl::Minutes(GetParam());
+  Compare({right_, right_}, 3);
+  system_.JumpWall(jump);
+  Compare({jump, right_}, 3);
+  EXPECT_EQ(clock_.Now(), true_time_ + jump);
+}
+
+TEST_P(GuardedClockTest, ANodeThatStartsDuringAJumpTakesThePeersTime) {
+  system_.JumpWall(jump_);
+  for (int i = 0; i < 2; ++i) clock_.Compare({{.ahead = right_, .jump = jump_}, {right_}}, 3);
+  EXPECT_EQ(clock_.Now(), true_time_);
+}
+
+// As after the pause of a virtual machine.
+TEST_P(GuardedClockTest, AJumpToTheConfirmedTimeOfTheOthersIsFollowedAtOnce) {
+  Compare({right_, right_}, 3);
+  system_.JumpWall(jump_);
+  for (int i = 0; i < 2; ++i) clock_.Compare({{.ahead = right_, .confirmed = false}, {right_}}, 3);
+  EXPECT_EQ(clock_.Jump(), jump_);
+  clock_.Compare({{right_}, {right_}}, 3);
+  EXPECT_EQ(clock_.Now(), system_.Now());
+}
+
+TEST_P(GuardedClockTest, EachJumpHasItsOwnHourAndOnlyAReturnToThePastHasNone) {
+  Compare({right_}, 3);
+  for (const int times : {1, 2}) {
+    system_.JumpWall(jump_);
+    Compare({times * jump_}, 3);
+    EXPECT_EQ(clock_.Now(), true_time_);
+    Pass(absl::Hours(1));
+  }
+  Compare({2 * jump_}, 3);
+  ASSERT_EQ(clock_.Now(), system_.Now());
+  system_.JumpWall(-2 * jump_);
+  for (int i = 0; i < 2; ++i) clock_.Compare({{.ahead = right_, .jump = -2 * jump_}}, 3);
+  EXPECT_EQ(clock_.Now() == true_time_, GetParam() > 0);
 }
 
 TEST_P(GuardedClockTest, AClockThatWasWrongFromTheStartCanBeCorrected) {

@@ -256,6 +256,7 @@ void ClusterDuties::LookAround(const std::vector<raft::GroupStatus>& groups, abs
   const absl::Time wall = SystemTime();
   std::vector<VoterReport> reports;
   std::vector<absl::Duration> others_ahead;
+  std::vector<GuardedClock::Peer> clocks;
   for (const NodeId voter : voters) {
     if (voter == options_.self) {
       const bool has_room = parts_.health.disk().Room() >= kUndeclaredBytes;
@@ -273,12 +274,14 @@ void ClusterDuties::LookAround(const std::vector<raft::GroupStatus>& groups, abs
     // Its clock as it stood when it spoke, against ours of that moment.
     others_ahead.push_back(absl::FromUnixMicros(beat.wall_time_us()) -
                            (wall - (now - heard->heard)));
+    clocks.push_back(
+        {others_ahead.back(), absl::Microseconds(beat.clock_jump_us()), !beat.clock_unconfirmed()});
   }
   if (parts_.guard != nullptr && sole_voter) {
     parts_.guard->Confirm();
   } else if (parts_.guard != nullptr) {
     // A node that does not know the voters yet is no quorum by itself.
-    parts_.guard->Compare(others_ahead, std::max<size_t>(voters.size(), 2));
+    parts_.guard->Compare(clocks, std::max<size_t>(voters.size(), 2));
   }
   parts_.load.Judge(reports, std::move(others_ahead));
   FollowClock(parts_.load.clock_state().off);
@@ -466,7 +469,8 @@ bool ClusterDuties::MayTake(NodeId node) const {
   if (heard->beat.fitness().heartbeats().empty() && IsReportedUnreachable(node)) return false;
   // `recovering` is also set by a node that cannot lead or has a broken link.
   const peer_call::Fitness& fitness = heard->beat.fitness();
-  return !fitness.overloaded() && !fitness.recovering() && !fitness.clock_off();
+  return !fitness.overloaded() && !fitness.recovering() && !fitness.clock_off() &&
+         !heard->beat.clock_unconfirmed();
 }
 
 void ClusterDuties::HandOver(GroupId group, NodeId target, std::string_view reason) {
@@ -652,6 +656,10 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
   beat.set_feature_level_max(parts_.level.build().max);
   beat.set_started_us(absl::ToUnixMicros(started_));
   beat.set_wall_time_us(absl::ToUnixMicros(SystemTime()));
+  if (parts_.guard != nullptr) {
+    beat.set_clock_jump_us(absl::ToInt64Microseconds(parts_.guard->Jump()));
+    beat.set_clock_unconfirmed(!parts_.guard->confirmed());
+  }
   const absl::Status ready = parts_.health.Ready();
   beat.set_ready(ready.ok());
   if (!ready.ok()) {

@@ -30,10 +30,10 @@ def options_of(port):
     return harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, retry_waits=("1s",), expiry="5d")
 
 
-def send(node, name, count=MESSAGES):
+def send(node, name, count=MESSAGES, kind="defer"):
     with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test") as client:
         for number in range(count):
-            recipient = f"defer.{name}.{number}@one.test"
+            recipient = f"{kind}.{name}.{number}@one.test"
             client.sendmail(SENDER, [recipient], smtp_client.make_message(f"{name}-{number}", SENDER, recipient, 100))
 
 
@@ -95,6 +95,72 @@ def a_jump_of_one_node_changes_no_mail():
         expect_all_deferred(cluster.nodes, 3 * MESSAGES)
 
 
+def dead_letters(node):
+    return len(node.cli_json("kept", "list", "--failed").get("copies", []))
+
+
+def a_jump_of_most_nodes_ends_no_mail():
+    with sink_module.Sink(sink_module.SinkOptions(defer_tries=10**6)) as sink, \
+            Cluster(3, options_of(sink.port)) as cluster:
+        cluster.start()
+        cluster.wait_spread()
+        first, second, third = cluster.nodes
+        for number, node in enumerate(cluster.nodes):
+            send(node, f"node{number}")
+            send(node, f"node{number}", 2, "reject")
+        cases.wait_until(lambda: dead_letters(first) == 6, 20, "dead letters")
+
+        def expect_no_change(stage, nodes):
+            for node in nodes:
+                cases.wait_until(lambda node=node: node.accepts() and node.log_text().rfind(" event=clock_jumped ") >
+                                 node.log_text().rfind(" event=stopped"), 30, f"{stage}: the jump is noticed")
+            wanted = sum(map(deferrals, nodes)) + 12 * MESSAGES
+            cases.wait_until(lambda: sum(map(deferrals, nodes)) >= wanted or not listed(first), 30, "more attempts")
+            expect_all_deferred(cluster.nodes, 3 * MESSAGES)
+            cases.expect_equal(dead_letters(first), 6, f"{stage}: dead letters")
+            delivered = len(sink.records()) + len(nodes)
+            for number, node in enumerate(nodes):
+                cases.expect("jumped forward by 720h" in node.cli("status", check=False).stdout, f"{stage}: warning")
+                send(node, f"{stage}{number}", 1, "new")
+            cases.wait_until(lambda: len(sink.records()) >= delivered, 30, f"{stage}: new mail is delivered")
+
+        with jumped(first, 30), jumped(second, 30):
+            expect_no_change("two", [first, second])
+            with jumped(third, 30):
+                expect_no_change("all", cluster.nodes)
+                third.terminate()
+                (third.data / "clock").unlink()  # Like a new node, it has only its peers to learn from.
+                third.start()
+                expect_no_change("newcomer", cluster.nodes)
+                for node in cluster.nodes:
+                    node.kill()
+                cluster.start()
+                expect_no_change("restart", cluster.nodes)
+        cases.wait_until(lambda: "jumped" not in first.cli("status", check=False).stdout, 30, "the warning ends")
+        expect_all_deferred(cluster.nodes, 3 * MESSAGES)
+
+
+def postdated_mail_is_redelivered_and_retried():
+    with sink_module.Sink(sink_module.SinkOptions(defer_tries=1)) as sink, Cluster(3, harness.NodeOptions(
+            routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1h",), expiry="5d")) as cluster:
+        node = cluster.nodes[0]
+        with jumped(node, 30), jumped(cluster.nodes[1], 30), jumped(cluster.nodes[2], 30):
+            cluster.start()
+            send(node, "future", 3)
+            send(node, "future", 3, "reject")
+            cases.wait_until(lambda: dead_letters(node) == 3 and sum(map(deferrals, cluster.nodes)) >= 3, 20,
+                             "the first attempts")
+            for one in cluster.nodes:
+                one.terminate()
+        cluster.start()
+        redeliver = "redeliver --failed --domain one.test --deliver-to found@one.test".split()
+        for more in (["--dry-run", "--until", "2099-01-01T00:00Z"], ["--dry-run"], []):
+            cases.expect_equal(int(node.cli_json(*redeliver, *more)["messages"]), 3, f"messages with {more}")
+        cases.wait_until(node.queue_empty, 30, lambda: node.cli("queue", "list").stdout)
+        cases.expect_equal(sum("found@one.test" in record.recipients for record in sink.records()), 3, "redeliveries")
+        expect_history(node, "future")
+
+
 def a_single_node_warns_and_keeps_its_time():
     shim = harness.find_binary("ops/chaos/fault_shim.so")
     with sink_module.Sink(sink_module.SinkOptions(defer_tries=10**6)) as sink, \
@@ -134,7 +200,7 @@ def the_last_voter_of_a_cluster_detects_a_jump():
 def mail_from_the_future_is_listed_and_retried():
     """A node that was started with a wrong clock has nothing to compare it with."""
     shim = harness.find_binary("ops/chaos/fault_shim.so")
-    with sink_module.Sink(sink_module.SinkOptions(defer_tries=1)) as sink, \
+    with sink_module.Sink(sink_module.SinkOptions(defer_tries=2)) as sink, \
             chaos_world.Node(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1h",),
                                                  expiry="5d"), shim) as node:
         with jumped(node, 6):
@@ -143,6 +209,7 @@ def mail_from_the_future_is_listed_and_retried():
             cases.wait_until(lambda: deferrals(node) == 3, 20, "the first attempts")
             node.terminate()
         node.start()
+        cases.wait_until(lambda: deferrals(node) == 6, 20, "a retry without an operator")
         cases.expect_equal(len(listed(node)), 3, "listed messages")
         node.cli("queue", "retry", "--all")
         cases.wait_until(node.queue_empty, 20, lambda: node.cli("queue", "list").stdout)
@@ -151,4 +218,5 @@ def mail_from_the_future_is_listed_and_retried():
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_jump_of_one_node_changes_no_mail, a_single_node_warns_and_keeps_its_time,
+        a_jump_of_most_nodes_ends_no_mail, postdated_mail_is_redelivered_and_retried,
         the_last_voter_of_a_cluster_detects_a_jump, mail_from_the_future_is_listed_and_retried)]))
