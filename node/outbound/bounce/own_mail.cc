@@ -39,4 +39,13 @@ command::Enqueue EnqueueOwnMail(const OwnMail& mail) {
   return enqueue;
 }
 
+void UseQueueIdAsIdempotencyKey(command::Command* command) {
+  constexpr absl::Duration kKeyLifetime = absl::Hours(90 * 24);
+  command::Idempotency& claim = *command->mutable_idempotency();
+  claim.set_key(command->enqueue().queue_id());
+  claim.set_digest(claim.key());
+  claim.set_stamped_us(command->enqueue().accepted_us());
+  claim.set_expires_us(claim.stamped_us() + absl::ToInt64Microseconds(kKeyLifetime));
+}
+
 }  // namespace holdfast::node

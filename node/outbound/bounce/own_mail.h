@@ -27,4 +27,8 @@ struct OwnMail {
 };
 command::Enqueue EnqueueOwnMail(const OwnMail& mail);
 
+// For an Enqueue that a new leader may repeat after a long downtime. A group
+// forgets a queue id an hour after the delivery, but this key only after 90 days. Feature level 3.
+void UseQueueIdAsIdempotencyKey(command::Command* command);
+
 }  // namespace holdfast::node

@@ -153,6 +153,7 @@ std::optional<AnnouncementMail> WriteAnnouncementMail(const record::Announcement
   enqueue = EnqueueOwnMail({queue_id, message_id, *to, mail.content, date,
                             policy.DestinationFor(to->destination()).retry.null_sender_expiry});
   enqueue.mutable_envelope()->set_is_digest(true);  // Its failure must cause no further mail.
+  UseQueueIdAsIdempotencyKey(&mail.command);
   return mail;
 }
 
