@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/backup_mx/kept/digest.h"
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/state/dead_letters.h"
@@ -126,13 +127,33 @@ bool CopySweeper::HasExpired(const Group& group) const {
          env_.groups.LeaderOf(group.id).here && env_.health.MayStamp().ok();
 }
 
+bool CopySweeper::AwaitsDigest(const Group& group, const queue::CopyKey& key) const {
+  if (!env_.policy.known()) return true;
+  const std::shared_ptr<const PolicySnapshot> policy = env_.policy.Current();
+  const DeadLetterSettings& settings = policy->settings().dead_letters;
+  if (!settings.digest || policy->settings().postmaster_address.empty()) return false;
+  const auto copy = queue::ReadCopy(GroupReader(*group.rows), key);
+  const auto last = queue::ReadDigestState(GroupReader(*groups_.front().rows), "");
+  if (!copy.ok() || !last.ok()) return false;
+  if (IsNewSince(*last, {{{group.id.value() - 1, copy->letter().sequence()}}})) return true;
+  const absl::Time created = absl::FromUnixMicros(last->created_us());
+  return absl::FromUnixMicros(key.ended_us) + absl::Seconds(copy->keep_seconds()) < created &&
+         absl::AbsDuration(env_.clock.Now() - created) < settings.digest_interval / 2;
+}
+
 void CopySweeper::Expire(const DutyPass& pass, const Group& group) {
   std::vector<queue::CopyKey> expired;
   for (const KeptPeriod& period : group.totals.periods()) {
     const std::vector<queue::CopyKey> copies = queue::ListOldestCopies(
         GroupReader(*group.rows), period, period.oldest_us(),
         ExpiredBefore(period, env_.clock.Now()), kCopiesPerPass - expired.size());
-    expired.insert(expired.end(), copies.begin(), copies.end());
+    // Those with a shorter retention were counted for the digest when they failed.
+    const bool needs_digest = period.category() >= queue::rows::COPY_UNREPORTED &&
+                              absl::Seconds(period.keep_seconds()) >= queue::kDigestReach;
+    for (const queue::CopyKey& key : copies) {
+      if (needs_digest && AwaitsDigest(group, key)) break;
+      expired.push_back(key);
+    }
   }
   if (expired.size() == kCopiesPerPass) pass.RunAgainIn(absl::ZeroDuration());
   if (!expired.empty()) Drop(pass, group, command::DropCopies::EXPIRED, expired);

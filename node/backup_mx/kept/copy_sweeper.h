@@ -1,7 +1,9 @@
 // node/backup_mx/kept/copy_sweeper.h
 // CopySweeper proposes the commands that drop kept copies.
 //
-//  - Expiry: the leader of a group drops its copies at the end of their retention period.
+//  - Expiry: the leader of a group drops its copies at the end of their retention period. An
+//    unreported dead letter that no digest has covered by then, as after a long downtime, stays
+//    until half a `digest_interval` after the postmaster's next digest.
 //  - Eviction: a node whose own disk is short of space drops the oldest copies of all groups, led
 //    here or not. It begins while there is still room for new mail. The store returns space with a
 //    delay, so a round evicts a bounded part, and the next one follows kEvictionPause after the
@@ -56,6 +58,7 @@ class CopySweeper {
   void ReadTotals();
   void ConsiderEviction();
   bool HasExpired(const Group& group) const;
+  bool AwaitsDigest(const Group& group, const queue::CopyKey& key) const;
   void Expire(const DutyPass& pass, const Group& group);
   void Evict(const DutyPass& pass);
   void Drop(const DutyPass& pass, const Group& group, command::DropCopies::Cause cause,

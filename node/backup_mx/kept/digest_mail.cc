@@ -188,9 +188,13 @@ class DigestText {
       if (left_ == 0) break;
       const auto content = queue::ReadSharedContent(*in_.groups[one.group], one.copy.content());
       if (!content.ok()) continue;
+      absl::Time until =
+          absl::FromUnixMicros(one.key.ended_us) + absl::Seconds(one.copy.keep_seconds());
+      if (until < in_.now) {  // See CopySweeper.
+        until = in_.now + in_.survey.options().policy->settings().dead_letters.digest_interval / 2;
+      }
       AddRecipient(one.key.queue_id, content->envelope().sender(), one.key.address, "kept until",
-                   absl::FromUnixMicros(one.key.ended_us) + absl::Seconds(one.copy.keep_seconds()),
-                   one.copy.letter().reason());
+                   until, one.copy.letter().reason());
     }
   }
 

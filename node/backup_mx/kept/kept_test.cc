@@ -48,7 +48,7 @@ class KeptQueue : public TestQueue {
 
   // An unreported dead letter.
   void Fail(uint32_t id, bool spam, uint64_t bytes = 5 * kMiB,
-            const std::vector<std::string>& to = {"b@one.test"}) {
+            const std::vector<std::string>& to = {"b@one.test"}, uint32_t keep_seconds = 3600) {
     command::Command command;
     command.mutable_raise_state_version()->set_version(queue::kDeadLetterStateVersion);
     Apply(command);
@@ -58,7 +58,7 @@ class KeptQueue : public TestQueue {
     command = queue::testing::MakeOutcome(
         {.id = id, .at = 1.0 * id, .results = std::vector(to.size(), command::RESULT_BOUNCED)});
     for (auto& said : *command.mutable_outcomes()->mutable_attempts(0)->mutable_recipients()) {
-      said.set_keep_seconds(3600);
+      said.set_keep_seconds(keep_seconds);
       said.mutable_failure()->set_spam(spam);
     }
     ASSERT_TRUE(Apply(command).verdict.ok());
@@ -293,6 +293,33 @@ TEST_F(CopySweeperTest, ALeaderWithACorrectClockDropsWhatHasExpired) {
   Run(2);
   EXPECT_EQ(Left(0), (Found{"1 a@one.test", "9 a@one.test"}));
   EXPECT_EQ(Left(1).size(), 3u);
+}
+
+TEST_F(CopySweeperTest, UnreportedMailOutlastsADowntimeUntilItsDigestCanBeActedOn) {
+  PolicySettings settings = policy_.Current()->settings();
+  settings.postmaster_address = "pm@ops.test";
+  policy_.Publish(std::make_shared<const PolicySnapshot>(1, settings));
+  policy_.SetKnown(true);
+  KeptQueue& rows = groups_.queues[0];
+  rows.Fail(1, /*spam=*/false, 1000, {"b@one.test"}, 7 * 86400);
+  rows.Fail(2, /*spam=*/false);
+  groups_.leader.here = true;
+  const auto left_after = [&](int hours) {
+    clock_.Advance(absl::Hours(hours));
+    Run(2);
+    MailSelection failed;
+    failed.kind = MailSelection::Kind::kFailed;
+    return rows.Select(failed);
+  };
+  EXPECT_EQ(left_after(35 * 24), Found{"1 b@one.test"});
+  command::Command command;
+  command::Digest& digest = *command.mutable_kept_copies()->mutable_digest();
+  digest.mutable_state()->set_version(1);
+  digest.mutable_state()->set_created_us(absl::ToUnixMicros(clock_.Now()));
+  digest.mutable_state()->add_sequences(2);
+  ASSERT_TRUE(rows.Apply(command).verdict.ok());
+  EXPECT_EQ(left_after(11), Found{"1 b@one.test"});
+  EXPECT_EQ(left_after(1), Found());
 }
 
 TEST_F(CopySweeperTest, ExpiryCatchesUpInBatches) {
