@@ -314,8 +314,9 @@ class MixedSim {
 
   // All nodes are stopped meanwhile. Afterwards they have an hour for a digest.
   void SkipDays(int days) {
-    // The time that is skipped would also expire DSNs and digests.
-    Await(kMixedWaitMax, [this] { return notices_.empty(); });
+    // The time that is skipped would also expire DSNs and digests, and use up the hour for the
+    // first digest. Mail may still fail during this wait.
+    Await(kMixedWaitMax, [this] { return notices_.empty() && !mixed_.AwaitsFirstDigest(); });
     StopAll();
     skipped_ += absl::Hours(24 * days);
     RunFor(absl::Hours(24 * days));
@@ -326,14 +327,17 @@ class MixedSim {
 
   // Reaches the next digest, the expiry of the remaining mail, and the digest about that.
   void Expire() {
+    const auto failures = [this] {
+      return counts_["bounced"] + counts_["expired"] + counts_["removed"];
+    };
     for (const int days : {1, 35, 1}) {
       if (failed() || (is_reported() && mail_.Unsettled().empty())) return;
-      uint64_t bounced = 0;
-      // Mail that bounces just after the day's digest belongs in the next one.
+      uint64_t before = 0;
+      // Mail that fails just after the day's digest belongs in the next one.
       do {
-        bounced = counts_["bounced"];
+        before = failures();
         SkipDays(days);
-      } while (days == 1 && !is_reported() && counts_["bounced"] > bounced);
+      } while (days == 1 && !is_reported() && failures() > before);
       if (days == 1 && !is_reported()) break;
     }
     const std::string open = mixed_.Unreported() + mail_.Unsettled();

@@ -42,6 +42,11 @@ TEST_F(MixedSimTest, AMassFailurePausesBulkMailAndSuppressesNobody) {
   }
 }
 
+TEST_F(MixedSimTest, MailThatExpiresJustAfterADigestIsInTheNext) {
+  const char* const policy = R"(domain_profiles { name: "default" expiry: "12h" })";
+  EXPECT_EQ(RunMixedSim({.seed = 17, .more_policy = policy}).error, "");
+}
+
 TEST_F(MixedSimTest, FindsAMassFailureWithoutAPause) {
   ExpectError({.seed = 6, .level = 3, .checks = {.reported = false}}, "is not paused in time");
 }
