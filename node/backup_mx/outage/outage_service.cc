@@ -128,6 +128,7 @@ void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
       const HostedDomain* const domain = policy->Hosted(ended->destination);
       if (domain == nullptr) continue;
       totals_.OnEnded(number, *ended);
+      parts_.status.bounces().OnEnded(*ended);
       if (delivered) {
         coordinator_.OnOutcome(*domain, {std::nullopt, domain->name, ended->address, started,
                                          message.accepted, "", true, message.sender});

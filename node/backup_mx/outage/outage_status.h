@@ -26,6 +26,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/backup_mx/hosted/hosted_hooks.h"
+#include "node/backup_mx/outage/bounce_streaks.h"
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/common/metrics.h"
 #include "node/replication/control/hosted_domains.h"
@@ -130,6 +131,10 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   void SetVerifiedLookup(IsVerified verified);
   bool WasVerified(const HostedDomain& domain, std::string_view address) const;
 
+  // Only in the apply context.
+  BounceStreaks& bounces() { return bounces_; }
+  const BounceStreaks& bounces() const { return bounces_; }
+
   // For ETRN.
   void RequestProbe(const HostedDomain& domain);
 
@@ -153,6 +158,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   Counter& notices_queued_;
   Counter& quota_deferrals_;
   std::atomic<const Clock*> clock_{nullptr};
+  BounceStreaks bounces_;
   mutable Mutex mutex_;
   absl::Time delivered_at_ ABSL_GUARDED_BY(mutex_) = kNotYet;
   std::unordered_map<std::string, std::shared_ptr<const PrimaryState>> states_
