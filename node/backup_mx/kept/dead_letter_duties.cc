@@ -27,6 +27,29 @@ struct SurveyReaders {
   SurveyedGroups groups;
 };
 
+// Leaves out the streaks whose mail was erased or has expired.
+std::vector<BounceStreak> RecoverableStreaks(const BounceStreaks& streaks,
+                                             const SurveyedGroups& groups) {
+  std::vector<BounceStreak> recoverable;
+  for (BounceStreak& streak : streaks.List()) {
+    const queue::KeyRange range =
+        queue::CopiesOf(streak.domain, absl::ToUnixMicros(streak.since), INT64_MAX);
+    std::vector<int64_t> ended_us;
+    for (const queue::TablesReader* rows : groups) {
+      rows->Scan(range.from, range.to, BounceStreaks::kMessagesMin,
+                 [&](std::string_view key, std::string_view) {
+                   if (const auto copy = queue::DecodeCopyKey(key))
+                     ended_us.push_back(copy->ended_us);
+                   return true;
+                 });
+    }
+    if (ended_us.size() < BounceStreaks::kMessagesMin) continue;
+    streak.since = absl::FromUnixMicros(std::ranges::min(ended_us));
+    recoverable.push_back(std::move(streak));
+  }
+  return recoverable;
+}
+
 }  // namespace
 
 DeadLetterDuties::DeadLetterDuties(Parts parts) : parts_(std::move(parts)) {
@@ -83,7 +106,9 @@ void DeadLetterDuties::Step(const DutyPass& pass) {
 void DeadLetterDuties::Advance(const DutyPass& pass) {
   if (!survey_->done()) return;
   if (!audiences_) {
-    parts_.status.Set(survey_->totals());
+    UndeliveredTotals totals = survey_->totals();
+    totals.refusing = RecoverableStreaks(parts_.outages.bounces(), SurveyReaders(rows_).groups);
+    parts_.status.Set(std::move(totals));
     audiences_.emplace();
     if (survey_->options().for_digests) audiences_ = DigestAudiences(*survey_);
   }

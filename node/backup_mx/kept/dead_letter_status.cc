@@ -93,6 +93,13 @@ std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
     warnings.push_back(
         format("mail for {} {}; see `holdfast {}`", RecipientCountText(count), what, command));
   };
+  for (const BounceStreak& streak : totals.refusing) {
+    warnings.push_back(format(
+        "the primary of {0} has refused the last {1} messages and accepted none; check its spam "
+        "filter; run `holdfast redeliver --failed --domain {0} --since {2}`",
+        streak.domain, streak.messages,
+        absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", streak.since, absl::UTCTimeZone())));
+  }
   add(totals.unreported - totals.never_known, "has failed, and no sender was told",
       "kept list --unreported");
   add(totals.never_known,

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "node/backup_mx/outage/bounce_streaks.h"
 #include "node/common/metrics.h"
 
 namespace holdfast::node {
@@ -46,6 +47,8 @@ struct UndeliveredTotals : UndeliveredCounts {
   // One of the full mailboxes.
   std::string full_mailbox;
   std::string full_mailbox_domain;
+  // Hosted domains that accept nothing. `since` is the time of the oldest copy that is left.
+  std::vector<BounceStreak> refusing;
 };
 
 // "1 recipient", "2 recipients".

@@ -286,6 +286,11 @@ TEST_F(DeadLettersTest, EachAddressGetsOneDigestADayOfItsOwnMail) {
   EXPECT_TRUE(NextDigests(2 * kDay).empty());
 }
 
+TEST_F(DeadLettersTest, ADigestOfSpamNamesItsDomainAndTheCommand) {
+  Fail(1, {.spam = true});
+  EXPECT_TRUE(Has(NextDigests()["one@ops.test"], "--cause content --domain one.test"));
+}
+
 TEST_F(DeadLettersTest, AFloodAndUnkeptMailAreCounted) {
   for (uint32_t id = 1; id <= 110; ++id) Fail(id, {});
   Fail(111, {.keep_seconds = 0});

@@ -36,9 +36,11 @@ class DigestText {
         0, out_);
     AddCounts(last.losses(), next.losses());
     std::vector<std::tuple<bool, bool, std::string>> ranked;
+    std::vector<std::string> counted;
     for (const std::string& name : audience_.domains) {
       const DomainSurvey& domain = in_.survey.domains().at(name);
       const UndeliveredCounts& counts = domain.counts;
+      if (counts.spam + counts.quarantine_expired > 0) counted.push_back(name);
       if (counts.unreported + counts.quarantined + counts.expiring + counts.mailbox_full == 0)
         continue;
       ranked.emplace_back(counts.expiring == 0, !IsNewSince(last, domain.marks), name);
@@ -46,7 +48,9 @@ class DigestText {
     std::sort(ranked.begin(), ranked.end());
     const size_t named = std::min(ranked.size(), kDigestDomainsMax);
     for (size_t i = 0; i < named; ++i) AddDomain(std::get<2>(ranked[i]), kDigestListedMax / named);
-    if (named < ranked.size()) out_ += "\r\nFurther domains are only counted above.\r\n";
+    AddCounted(counted);
+    if (std::max(ranked.size(), counted.size()) > kDigestDomainsMax)
+      out_ += "\r\nFurther domains are only counted above.\r\n";
     return std::move(out_);
   }
 
@@ -82,6 +86,25 @@ class DigestText {
         {"events --since 2d --types unreported"});
     add(next.mailing_failures() - last.mailing_failures(), "Failed in mailings without a summary",
         {"mailing list", "mailing failures ID"});
+  }
+
+  // Such mail is not listed, but its domain and the command that recovers it are named.
+  void AddCounted(std::vector<std::string> names) {
+    const auto& domains = in_.survey.domains();
+    std::ranges::stable_sort(names, std::greater<>(),
+                             [&](const auto& name) { return domains.at(name).counts.spam; });
+    names.resize(std::min(names.size(), kDigestDomainsMax));
+    for (const std::string& name : names) {
+      const auto add = [&](uint64_t count, std::string_view what, std::string_view options) {
+        if (!AddHeading(count, format("{} at {}", what, DigestValue(name)))) return;
+        out_ += format(
+            "If this mail is wanted, repair the filter and run:\r\n  holdfast redeliver {} "
+            "--domain {}\r\n",
+            options, ShellWord(DigestValue(name)));
+      };
+      add(domains.at(name).counts.spam, "Refused as spam", "--failed --unreported --cause content");
+      add(domains.at(name).counts.quarantine_expired, "Expired in quarantine", "--quarantined");
+    }
   }
 
   void AddDomain(const std::string& name, size_t listed_max) {

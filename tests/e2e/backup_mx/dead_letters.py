@@ -188,6 +188,49 @@ def run_advised(node, text, command, *flags):
     return node.cli(*shlex.split(re.search(f"holdfast ({command}[^`\r\n]*)", text)[1]), *flags).stdout
 
 
+def suppressed_recipients_are_counted():
+    answers = {"RCPT": "550 5.1.1 User unknown"}
+    with scripted_smtp.Host(answers=answers) as wrong, scripted_smtp.Host() as outside, World(
+            policy='streams { name: "orders" }', domains=(), postfix_primary=False,
+            routes={"*": wrong.hop, "outside.test": outside.hop}) as world:
+        node = world.node
+        for name in "abc":
+            accept(world, f"{name}@far.test", name, source=TRUSTED,
+                   content=f"X-Holdfast-Stream: orders\r\nSubject: {name}\r\n\r\nx\r\n".encode())
+            wait_output(node, "suppression list", f"{name}@far.test")
+        answers["RCPT"] = None
+        node.apply_policy(policy_extra=node.options.policy_extra + 'suppressions { address: "c@far.test" }')
+        redeliver = "redeliver --failed --domain far.test".split()
+        for more in (["--dry-run"], []):
+            said = node.cli(*redeliver, *more).stdout
+            for text in (" 0 messages", "2 recipients: the address is suppressed", "1 recipient: the address is in"):
+                expect(text in said, said)
+        run_advised(node, said, "suppression remove")
+        node.cli(*redeliver)
+        cases.wait_until(lambda: sorted(wrong.delivered()) == ["a@far.test", "b@far.test"], SECONDS, "deliveries")
+
+
+def a_domain_that_accepts_nothing_is_reported():
+    answers = {"DOT": SPAM}
+    with scripted_smtp.Host(answers=answers) as primary, scripted_smtp.Host() as outside, World(
+            policy=SOON, domains=(), postfix_primary=False, routes={"*": outside.hop}) as world:
+        node = world.node
+        world.host(DOMAIN, "--contact", CONTACT, primary=primary.hop)
+        users = [f"user{number}@{DOMAIN}" for number in range(10)]
+        world.load_recipients(users)
+        for number, user in enumerate(4 * users):
+            accept(world, user, f"wanted{number}", sender=f"sender{number}@outside.test")
+        for command in ("status", "overview"):
+            wait_output(node, command, f"{DOMAIN} has refused the last 40")
+        digest = wait_digest(outside, CONTACT, f"Refused as spam at {DOMAIN}: 40")
+        expect("queue 40 messages" in run_advised(node, digest, "redeliver", "--dry-run"), digest)
+        answers["DOT"] = None
+        run_advised(node, node.cli("status", check=False).stdout, "redeliver")
+        cases.wait_until(lambda: len(primary.delivered()) == 40, SECONDS, "deliveries")
+        cases.wait_until(lambda: "has refused" not in node.cli("status", check=False).stdout, SECONDS,
+                         "the warning ends", poll=0.5)
+
+
 def the_advice_recovers_only_wanted_mail():
     replies = {"alice": "552 5.2.2 Quota exceeded", "guess": "550 5.1.1 User unknown", "left": REFUSAL}
     answers = {"RCPT": lambda session: replies.get(re.search(r"<(\w+)", session.last["RCPT"])[1])}
@@ -257,6 +300,8 @@ if __name__ == "__main__":
         ("removed mail is restored", removed_mail_is_restored),
         ("the advice recovers only wanted mail", the_advice_recovers_only_wanted_mail),
         ("removal during the final dot is not repeated", removal_during_the_final_dot_is_not_repeated),
+        ("suppressed recipients are counted", suppressed_recipients_are_counted),
+        ("a domain that accepts nothing is reported", a_domain_that_accepts_nothing_is_reported),
         ("actions say how they end", actions_say_how_they_end),
         ("a suspended user is skipped", a_suspended_user_is_skipped),
         ("a filter releases quarantine only on request", a_filter_releases_quarantine_only_on_request),
