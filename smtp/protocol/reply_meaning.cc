@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/phrases.h"
+#include "smtp/protocol/reply_subject.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -162,6 +163,18 @@ bool IsPermanentReply(const ReplyFacts& reply) {
   return (reply.code != 0 ? reply.code / 100 : reply.enhanced.class_digit) == 5;
 }
 
+bool IsCertainMatch(const ReplyRow& row, std::string_view text) {
+  switch (row.needs) {
+    case ReplyRow::Needs::kRecipientAsSubject:
+      return !FindPhrase(WithoutOtherSubjects(text), row.words).empty() && !NamesFailedLookup(text);
+    case ReplyRow::Needs::kNoOtherWords:
+      return HasNoOtherWords(text);
+    case ReplyRow::Needs::kNothing:
+      break;
+  }
+  return row.certain && row.cause != ReplyCause::kUnknown;
+}
+
 ReplyMeaning MeaningInTable(const ReplyFacts& reply) {
   const std::string code =
       reply.code != 0 ? std::to_string(reply.code) : format("{}.", reply.enhanced.class_digit);
@@ -183,7 +196,7 @@ ReplyMeaning MeaningInTable(const ReplyFacts& reply) {
     if (phrase.empty() && !row.words.empty()) continue;
     return {.cause = row.cause,
             .scope = row.scope.value_or(TraitsOf(row.cause).scope),
-            .certain = row.certain && row.cause != ReplyCause::kUnknown,
+            .certain = IsCertainMatch(row, text),
             .wait = absl::Minutes(row.wait_minutes),
             .explanation = row.explanation,
             .row = &row,
@@ -199,12 +212,14 @@ void FitToStage(const ReplyFacts& reply, ReplyMeaning& meaning) {
   if (meaning.scope == ReplyScope::kMailbox && before_rcpt) {
     meaning.cause = before_mail ? ReplyCause::kUnknown : ReplyCause::kSender;
     meaning.scope = ReplyScope::kSender;
-    meaning.certain = false;
+    meaning.certain = meaning.doubtful = false;
     meaning.explanation = nullptr;
   }
   if (meaning.cause == ReplyCause::kContent && before_rcpt) meaning.certain = false;
   if (before_mail && meaning.scope != ReplyScope::kSourceAddress) meaning.scope = ReplyScope::kHost;
-  if (meaning.scope == ReplyScope::kMailbox && reply.shared) meaning.certain = false;
+  if (meaning.scope == ReplyScope::kMailbox && reply.shared) {
+    meaning.certain = meaning.doubtful = false;
+  }
   if (meaning.cause != ReplyCause::kServer || IsPermanentReply(reply) ||
       reply.code == kServiceClosing) {
     return;
@@ -269,13 +284,16 @@ ReplyMeaning ClassifyReply(const ReplyFacts& reply, ReplyRules rules) {
       // that user blocks the sender. There, words alone are not enough.
       const bool by_words = deciding.enhanced.subject != 1 && meaning.row->code.empty();
       const bool may_exist = by_words && reply.stage > ReplyStage::kRcpt;
-      if (may_exist || !IsPermanentReply(deciding)) meaning.certain = false;
+      meaning.doubtful = !meaning.certain;
+      if (may_exist || !IsPermanentReply(deciding)) meaning.certain = meaning.doubtful = false;
     }
   }
   meaning.rule = rule;
   if (rule) meaning.wait = rules[*rule].wait;
   const bool is_deferred = !IsPermanentReply(reply) || meaning.wait > absl::ZeroDuration();
-  if (meaning.cause == ReplyCause::kNoSuchRecipient && is_deferred) meaning.certain = false;
+  if (meaning.cause == ReplyCause::kNoSuchRecipient && is_deferred) {
+    meaning.certain = meaning.doubtful = false;
+  }
   FitToStage(reply, meaning);
   if (meaning.explanation == nullptr) meaning.explanation = GeneralExplanation(meaning.cause);
   return meaning;

@@ -6,6 +6,7 @@
 // The policy's rules are tried first, then the built-in table (reply_table.cc). Whichever matches:
 //   - A reply before RCPT is never about the recipient.
 //   - A 4yz never establishes that an address does not exist.
+//   - An address certainly does not exist only if the words are about the recipient.
 //   - An unrecognized reply concerns the host before MAIL, and otherwise the message.
 // The table ignores addresses that the reply repeats. If the reply quotes another server's reply,
 // the status code of that one counts.
@@ -125,6 +126,9 @@ struct ReplyRow {
   int wait_minutes = 0;                     // With `smarthost`.
   bool certain = true;
   std::optional<ReplyScope> scope = std::nullopt;  // If it is not the usual one of the cause.
+  // What else a certain result needs (reply_subject.h).
+  enum class Needs : uint8_t { kNothing, kRecipientAsSubject, kNoOtherWords };
+  Needs needs = Needs::kNothing;
 };
 
 // All rows, in the order in which they are tried.
@@ -141,8 +145,10 @@ struct ReplyMeaning {
   std::optional<size_t> rule = std::nullopt;  // The index of the policy's rule that matched.
   const ReplyRow* row = nullptr;              // Null if none matched, or if the rule set the cause.
   std::string_view phrase = {};               // The alternative of the row's words that matched.
+  // A permanent refusal of this one recipient suggests kNoSuchRecipient, but does not state it.
+  bool doubtful = false;
 
-  // Nothing less may count against a recipient.
+  // Nothing less may count against a recipient at once.
   bool IsCertainly(ReplyCause wanted) const { return certain && cause == wanted; }
 };
 

@@ -181,5 +181,55 @@ TEST(ReplyMeaningTest, EveryRowIsWellFormed) {
   }
 }
 
+TEST(ReplyMeaningTest, OnlyAStatementAboutTheRecipientIsCertain) {
+  for (const char* code : {"550", "550 5.1.1", "550 5.7.1"}) {
+    for (const char* predicate : {"not found", "does not exist", "could not be found", "unknown"}) {
+      const auto of = [&](const char* subject) {
+        return Classified(format("{} {} {}", code, subject, predicate));
+      };
+      for (const char* subject : {"Address", "The recipient's e-mail address", "Sorry, this user",
+                                  "Destination mailbox", "mx.b.example Account <a@b.example>"}) {
+        EXPECT_EQ(of(subject), "unknown_recipient mailbox") << subject << " " << predicate;
+      }
+      for (const char* subject :
+           {"Return address", "The sending account", "Your address", "HELO address"}) {
+        EXPECT_EQ(of(subject), "sender sender") << subject << " " << predicate;
+      }
+      for (const char* subject :
+           {"Billing account", "Forwarding e-mail address", "User database", "Address book",
+            "SASL user", "Author's mailbox", "Mailbox server", "User's key", "Host address"}) {
+        EXPECT_NE(of(subject), "unknown_recipient mailbox") << subject << " " << predicate;
+      }
+    }
+  }
+}
+
+TEST(ReplyMeaningTest, AStatusIsCertainWithWordsThatAgreeOrWithNone) {
+  for (const char* line :
+       {"550 5.1.1", "550 5.1.1 <a@b.example>: Recipient address rejected",
+        "550 5.1.1 https://b.example/help x7si2 - gsmtp", "550 5.1.1 Benutzer unbekannt",
+        "550 5.1.1 Unknown user jane", "550 There is no user by that name",
+        "550 Requested action not taken: mailbox unavailable (S2017062302)",
+        "550 5.1.1 The email account that you tried to reach does not exist. Please check it"}) {
+    EXPECT_EQ(Classified(line), "unknown_recipient mailbox") << line;
+  }
+}
+
+TEST(ReplyMeaningTest, OtherWordsLeaveAPermanentRefusalOfOneRecipientDoubtful) {
+  for (const char* line :
+       {"550 5.1.1 Directory lookup failed", "550 5.1.1 Insufficient storage for this recipient",
+        "550 5.1.1 Postfach voll", "550 5.1.1 192.0.2.1 listed in bl.example",
+        "550 Mailbox unavailable: server is in maintenance", "550 5.1.1 No such file or directory",
+        "550 5.1.1 ???? ??????", "550 5.1.1 Server error", "550 User not found: LDAP is down",
+        "550 Address not found in the list of subscribers"}) {
+    ReplyFacts reply = RecordedReply(line);
+    EXPECT_TRUE(ClassifyReply(reply).doubtful && !ClassifyReply(reply).certain) << line;
+    EXPECT_FALSE(ClassifyReply({450, reply.enhanced, reply.text}).doubtful) << line;
+    EXPECT_FALSE(ClassifyReply({550, reply.enhanced, reply.text, ReplyStage::kMail}).doubtful);
+    reply.shared = true;
+    EXPECT_FALSE(ClassifyReply(reply).doubtful) << line;
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::smtp

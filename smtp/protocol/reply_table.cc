@@ -252,6 +252,18 @@ constexpr ReplyRow Uncertain(ReplyRow row) {
   return row;
 }
 
+// The words state that something does not exist, which need not be the recipient.
+constexpr ReplyRow IfAboutRecipient(ReplyRow row) {
+  row.needs = ReplyRow::Needs::kRecipientAsSubject;
+  return row;
+}
+
+// Servers also use this status or phrase for other refusals, and then say so.
+constexpr ReplyRow IfAlone(ReplyRow row) {
+  row.needs = ReplyRow::Needs::kNoOtherWords;
+  return row;
+}
+
 constexpr ReplyRow ForOneDomain(ReplyRow row) {
   row.scope = ReplyScope::kDomain;
   return row;
@@ -284,6 +296,10 @@ constexpr std::string_view kSenderRefused =
     "{rejected,refused,denied,blocked,blacklisted,blocklisted,invalid,unknown,not$,does,must}|"
     "{invalid,unknown,bad,blocked,banned,unverified,unauthori,unroutable,unrouteable,no such,"
     "not a valid,verify}{zed,sed,} {envelope ,}{sender,originator,return path,from address}";
+constexpr std::string_view kSenderDoesNotExist =
+    "{your,return,sending,sender,sender's,from,reply to,bounce,originating,helo,ehlo} "
+    "{e-mail ,email ,mail ,}{address,account,user,mailbox} {is ,was ,does ,could ,}"
+    "{not ,doesn't ,wasn't ,couldn't ,cannot ,}{be ,}{found,exist,known,unknown,invalid}";
 constexpr std::string_view kQuotaExceeded =
     "{mailbox,mail box,inbox,mailfolder,maildir,folder,account} ~full$|over ~quota|overquota|"
     "quota ~{exceed,full,reached,violation}|quotaexceeded|exceed{s,ed,} ~{quota,storage}|"
@@ -300,8 +316,17 @@ constexpr std::string_view kAddressDoesNotExist =
     "^ {: ,... ,}{does not,doesn't} exist|recipient address rejected: {does not,doesn't} exist|"
     "{not,unable to,couldn't,cannot} {find,locate} {the ,this ,}{user,recipient,mailbox}|not a "
     "{valid,known} {user,recipient,mailbox}|"
-    "not our {user,customer}|not a registered gateway user|not in ~recipient list|"
+    "address {is ,}{unknown,not known}|no {user,recipient,account} {here,by,found,with,of,named}|"
+    "{account,address} {that ,}you ~{does not,doesn't} exist|"
     "unrout{e,}able address|not listed in ~{directory,address book}";
+// These say the same only with a status about the address.
+constexpr std::string_view kAddressStatuses = "1.1|1.2|1.3|1.6|1.10";
+constexpr std::string_view kAddressIsBad =
+    "{bad,invalid,malformed} {destination ,recipient ,e-mail ,email ,}{mailbox,address}|"
+    "not a valid ~address|{recipient,user,mailbox} {is ,has ,}{no longer,moved}|null mx|"
+    "{host,domain} {name ,}{unknown,not found}|find any host|"
+    "{benutzer,postfach,adresse,utilisateur,destinataire,usuario,destinatario,utente} "
+    "{unbekannt,existiert nicht,inconnu,desconocido,sconosciuto}";
 constexpr std::string_view kMailboxIsDisabled =
     "{mailbox,account,user,recipient,address} ~{disabled,inactive,suspended,deactivated,locked,"
     "frozen,expired,not active}|{disabled,inactive,suspended} "
@@ -421,6 +446,7 @@ constexpr ReplyRow kRows[] = {
     {kRelaying, "45|55|57", "", kRelayingDenied},
     Uncertain({kNoSuchRecipient, "55", "", "no such domain"}),
     {kSender, "", "1.", kSenderRefused},
+    {kSender, "", "1.", kSenderDoesNotExist},
     {kSender, "", "1.", "recipient preferences"},
     {kMailboxFull, "", "1.", kQuotaExceeded},
 
@@ -428,7 +454,9 @@ constexpr ReplyRow kRows[] = {
     {kRate, "", "", "too many ~{invalid,unknown,bad,nonexistent,non existent}"},
 
     // A status and a statement that agree outrank the single words below.
-    {kNoSuchRecipient, "5", "1.1|1.2|1.6|1.10", "user unknown|unknown user|no such"},
+    IfAboutRecipient(
+        {kNoSuchRecipient, "5", "1.1|1.2|1.6|1.10",
+         "user unknown|unknown user|no such ~{user,recipient,mailbox,address,account,domain}"}),
 
     // Rate limits, some of which come as 5yz. X.4.5 is congestion, X.7.28 a mail flood.
     {kRate, "", "4.5|7.28"},
@@ -471,6 +499,7 @@ constexpr ReplyRow kRows[] = {
      "rejected|invalid {helo,ehlo}|is an open relay"},
     {kSender, "", "1.7|1.8"},
     {kSender, "", "", kSenderRefused},
+    {kSender, "", "", kSenderDoesNotExist},
     {kPolicy, "", "", "{recipient,user,mailbox,email address} ~{black,block}{ ,}list"},
     // After the content, these words may also be about a link or a header.
     {kClientAddress, "", "", kAddressListed, nullptr, ReplyStage::kData},
@@ -485,11 +514,14 @@ constexpr ReplyRow kRows[] = {
     {kMailboxFull, "", "", kQuotaExceeded},
     {kMailboxDisabled, "", "", kMailboxIsDisabled},
     {kRecipientBusy, "", "", "receiving mail too|too many recent messages"},
-    {kNoSuchRecipient, "", "", kAddressDoesNotExist},
+    {kNoSuchRecipient, "", "",
+     "not our {user,customer}|not a registered gateway user|not in ~recipient list"},
+    IfAboutRecipient({kNoSuchRecipient, "", "", kAddressDoesNotExist}),
     // X.4.4 is also used for a failed lookup.
     {kNoSuchRecipient, "5", "4.4", "host not found|invalid domain|illegal host"},
     // A bouncing server's own lookup. In an SMTP reply, the same words may be about the sender.
     {kNoSuchRecipient, "5.", "", "no such domain|^ domain does not exist"},
+    {kNoSuchRecipient, "5", "", "^ {: ,... ,}host unknown"},
 
     // RFC 3463.
     {kMailboxFull, "", "2.2"},
@@ -510,10 +542,12 @@ constexpr ReplyRow kRows[] = {
     {kUnknown, "", "",
      "temporar|try ~later|quota|limit$|too many|disabled|suspended|loop{s,}$|"
      "unverified address|or not local|header$"},
-    {kNoSuchRecipient, "", "1.1|1.2|1.3|1.6|1.10"},
-    {kNoSuchRecipient, "", "", "mailbox unavailable"},
+    IfAboutRecipient({kNoSuchRecipient, "", kAddressStatuses, kAddressIsBad}),
+    IfAlone({kNoSuchRecipient, "", kAddressStatuses}),
+    IfAlone({kNoSuchRecipient, "", "", "mailbox unavailable"}),
     // Cisco. By itself, X.1.0 may be about either address.
-    {kNoSuchRecipient, "550", "1.0", "#5.1.0 address rejected"},
+    IfAlone({kNoSuchRecipient, "550", "1.0", "#5.1.0 address rejected"}),
+    IfAlone({kNoSuchRecipient, "55", "", "unknown {e-mail ,email ,}address|nobody {here,by}"}),
     Uncertain({kNoSuchRecipient, "", "", "{not,doesn't} exist|invalid address"}),
     // RFC 5321 4.2.3. It also stands for a message that is too large.
     Uncertain({kSize, "552", "", "", nullptr, ReplyStage::kMail}),

@@ -110,7 +110,7 @@ ReportedFailure ClassifyFailure(const Report& report, const ReportedRecipient& r
   const bool may_exist =
       failure.enhanced.subject != 1 && !failure.meaning.rule &&
       !FindPhrase(ToLowerAscii(report.explanation), "{account,mailbox} is disabled").empty();
-  if (!permanent || may_exist) failure.meaning.certain = false;
+  if (!permanent || may_exist) failure.meaning.certain = failure.meaning.doubtful = false;
   return failure;
 }
 

@@ -26,6 +26,9 @@ NO_ADDRESS = {"userunknown", "hostunknown", "hasmoved"}
 # Model-labelled: what the samples say about a missing or unusable address where Sisimai gives another reason.
 SAYS_NO_ADDRESS = re.compile(r"user unknown|unknown user|no such user|does not exist|not found|doesn't have a|"
                              r"invalid address|address syntax|does not accept mail", re.I)
+# Model-labelled: whether a sample suppresses, where its words contradict Sisimai. The first says "inactive email
+# address", and the others "The email account that you tried to reach does not exist".
+OWN_READING = {"rhost-apple-04.eml": False, "rfc3464-42.eml": True, "rfc3464-66.eml": True}
 ARF_TYPES = {"abuse": "complained", "opt-out": "complained", "auth-failure": "unclassified"}
 
 
@@ -78,7 +81,8 @@ def bounces(world):
     expect_equal({events[path]["type"] for path in replies}, {"unclassified"}, "mail that is no bounce")
 
     def agreement(some, least):
-        differing = [path.name for path in some if ours[path] != any(soft == 0 for _, soft in answers[path])]
+        differing = [path.name for path in some
+                     if ours[path] != OWN_READING.get(path.name, any(soft == 0 for _, soft in answers[path]))]
         expect(len(differing) <= (1 - least) * len(some), f"{len(differing)} of {len(some)} differ: {differing}")
         return f"{len(some) - len(differing)} of {len(some)}"
     standard = [path for path in paths if has_part(path, "message/delivery-status")]
