@@ -10,6 +10,7 @@
 #include "smtp/mime/mime_reader.h"
 #include "smtp/mime/subject_text.h"
 #include "smtp/protocol/address.h"
+#include "smtp/reports/html_text.h"
 #include "smtp/reports/text_bounce.h"
 
 namespace holdfast::smtp {
@@ -75,6 +76,8 @@ class ReportParts final : public MimeVisitor {
   }
 
   std::string explanation;
+  std::string html;
+  std::string preamble;  // Of a multipart without delimiters: its whole body.
   std::string status;
   std::string feedback;
   std::string original;
@@ -82,8 +85,11 @@ class ReportParts final : public MimeVisitor {
  private:
   void OnHeader(bool of_message, size_t levels) override {
     const bool outermost = std::exchange(first_header_, false);
+    in_preamble_ = outermost;
+    preamble.clear();
     if (of_message && !outermost && std::exchange(unwrap_, false)) {
       explanation.clear();
+      html.clear();
       return;
     }
     if (attached_at_ && !of_message && levels <= *attached_at_) attached_at_.reset();
@@ -110,14 +116,17 @@ class ReportParts final : public MimeVisitor {
     if (name.starts_with("rfc822") || name == "global" || name == "global-headers") {
       return &original;
     }
-    return nullptr;
+    if (type.is("text", "html")) return &html;
+    return type.type == "text" || type.type == "multipart" ? &explanation : nullptr;
   }
 
   void OnText(std::string_view text) override {
     if (target_ != nullptr) Append(text, *target_);
   }
   void OnLineEnd() override { OnText("\r\n"); }
-  void OnBetween(std::string_view /*bytes*/) override {}
+  void OnBetween(std::string_view bytes) override {
+    if (in_preamble_) Append(bytes, preamble);
+  }
 
   void OnBodyEnd(bool /*last*/) override {
     if (target_ == nullptr) return;
@@ -132,6 +141,7 @@ class ReportParts final : public MimeVisitor {
 
   bool unwrap_;
   bool first_header_ = true;
+  bool in_preamble_ = false;
   bool in_original_header_ = false;
   std::optional<size_t> attached_at_;  // Inside an attached message: the multiparts around it.
   std::string* target_ = nullptr;
@@ -213,7 +223,9 @@ ReportParts FindReportParts(std::string_view content) {
   ReportParts parts(content, /*unwrap=*/false);
   if (!parts.status.empty() || !parts.feedback.empty()) return parts;
   if (const std::optional<std::string> repaired = WithActualBoundary(content)) {
-    return {*repaired, /*unwrap=*/false};
+    ReportParts found(*repaired, /*unwrap=*/false);
+    // Otherwise that line was no delimiter.
+    if (!found.status.empty() || !found.feedback.empty() || !found.original.empty()) return found;
   }
   // Some gateways attach an inner server's DSN to their own message. It is not returned mail of
   // ours: a DSN that we relay has the null sender, and so gets no return path.
@@ -222,6 +234,14 @@ ReportParts FindReportParts(std::string_view content) {
     return {content, /*unwrap=*/true};
   }
   return parts;
+}
+
+// The texts that may explain a report, the most reliable first; at least one.
+std::vector<std::string> TextsOf(const ReportParts& parts) {
+  std::vector<std::string> texts = {parts.explanation, TextOfHtml(parts.html)};
+  std::erase_if(texts, [](const std::string& text) { return Trimmed(text).empty(); });
+  if (texts.empty()) texts.push_back(parts.preamble);
+  return texts;
 }
 
 }  // namespace
@@ -234,12 +254,13 @@ std::vector<std::string> FieldValues(std::string_view header, std::string_view n
   return values;
 }
 
-Report ParseReport(std::string_view content) {
-  ReportParts parts = FindReportParts(content);
+Report ParseReport(std::string_view content, bool null_sender) {
+  const ReportParts parts = FindReportParts(content);
   Report report;
   const std::string_view header = HeaderSectionOf(content);
   report.subject = ReportLine(SubjectText(header));
-  report.explanation = std::move(parts.explanation);
+  const std::vector<std::string> texts = TextsOf(parts);
+  report.explanation = texts.front();
   report.original_header = HeaderSectionOf(parts.original);
   report.feedback_type = Keyword(FirstValue(parts.feedback, "Feedback-Type"));
   if (!report.feedback_type.empty()) {
@@ -248,7 +269,10 @@ Report ParseReport(std::string_view content) {
     return report;
   }
   report.recipients = ReadRecipients(parts.status);
-  if (report.recipients.empty()) report.recipients = ReadTextBounce(header, report.explanation);
+  for (size_t i = 0; i < texts.size() && report.recipients.empty(); ++i) {
+    report.recipients = ReadTextBounce(header, texts[i], null_sender);
+    if (!report.recipients.empty()) report.explanation = texts[i];
+  }
   if (!report.recipients.empty()) {
     report.kind = ReportKind::kDeliveryStatus;
   } else if (!FirstValue(report.original_header, "X-HmXmrOriginalRecipient").empty()) {

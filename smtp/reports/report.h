@@ -41,7 +41,7 @@ struct ReportedRecipient {
 struct Report {
   ReportKind kind = ReportKind::kUnknown;
   std::string subject;
-  std::string explanation;  // The first text part, which is meant for people.
+  std::string explanation;  // The first text part, or else whatever text there is.
   // The header section of the message that is reported on, as it was returned.
   std::string original_header;
 
@@ -53,7 +53,8 @@ struct Report {
   std::string original_mail_from;
 };
 
-Report ParseReport(std::string_view content);
+// `null_sender`: it came with MAIL FROM:<>, so no person wrote it.
+Report ParseReport(std::string_view content, bool null_sender = false);
 
 // Whether a recipient has asked not to get such mail, or has reported it as phishing. Other types,
 // such as "auth-failure" and "not-spam", are not complaints.

@@ -96,7 +96,21 @@ std::vector<RecipientText> SplitByRecipient(std::string_view text) {
   return parts;
 }
 
-bool IsBounce(std::string_view header, std::string_view subject, std::string_view text) {
+// Whether a sentence says that mail has failed, and not a parcel or a phone call.
+bool StatesMailFailure(std::string_view text) {
+  const std::string line = ReportLine(text, kBounceTextBytesMax);
+  for (std::string_view rest = line; !rest.empty();) {
+    const std::string_view sentence = rest.substr(0, rest.find(". "));
+    rest.remove_prefix(std::min(sentence.size() + 2, rest.size()));
+    const bool names_mail = sentence.find('@') != std::string_view::npos ||
+                            Says(sentence, "message|{e,}mail|recipient|following address");
+    if (names_mail && Says(sentence, kFailureStatements)) return true;
+  }
+  return false;
+}
+
+bool IsBounce(std::string_view header, std::string_view subject, std::string_view text,
+              bool null_sender) {
   const auto has = [header](std::string_view name) { return !FieldValues(header, name).empty(); };
   // "Auto-Submitted: auto-replied" decides nothing, because bounces have it too. A bounce's subject
   // may end with the original one, after a colon.
@@ -106,8 +120,13 @@ bool IsBounce(std::string_view header, std::string_view subject, std::string_vie
   const std::vector<std::string> from = FieldValues(header, "From");
   const bool by_system = !from.empty() && Says(from.front(), kMailSystems);
   const bool by_subject = Says(own, kBounceSubjects);
-  const bool by_text = Says(text, kFailureStatements) || !QuotedReply(text).empty();
-  return by_system ? by_subject || by_text : by_subject && by_text;
+  const std::string reply = QuotedReply(text);
+  // A phone or house number may look like a reply code.
+  const ReplyFacts quoted = RecordedReply(reply);
+  const bool by_reply = quoted.enhanced.class_digit != 0 || !ClassifyReply(quoted).phrase.empty();
+  if (by_system) return by_subject || by_reply || StatesMailFailure(text);
+  if (!by_subject) return null_sender && by_reply;
+  return by_reply || ((null_sender || has("Auto-Submitted")) && StatesMailFailure(text));
 }
 
 }  // namespace
@@ -137,7 +156,8 @@ std::string_view WithoutReturnedMessage(std::string_view text) {
   return text;
 }
 
-std::vector<ReportedRecipient> ReadTextBounce(std::string_view header, std::string_view text) {
+std::vector<ReportedRecipient> ReadTextBounce(std::string_view header, std::string_view text,
+                                              bool null_sender) {
   // The subject of the returned message may say anything.
   std::string notice;
   for (text = WithoutReturnedMessage(text); !text.empty();) {
@@ -145,9 +165,10 @@ std::vector<ReportedRecipient> ReadTextBounce(std::string_view header, std::stri
     if (!EqualsIgnoreCase(line.substr(0, 8), "subject:")) notice.append(line).push_back('\n');
   }
   const std::string subject = SubjectText(header);
-  if (!IsBounce(header, subject, notice)) return {};
-  const bool delayed =
-      Says(notice, kDelayStatements) || Says(subject.substr(0, subject.find(':')), "warning|delay");
+  if (!IsBounce(header, subject, notice, null_sender)) return {};
+  const bool delayed = Says(notice, kDelayStatements) ||
+                       (Says(notice, "action: delayed") && !Says(notice, "action: failed")) ||
+                       Says(subject.substr(0, subject.find(':')), "warning|delay");
   std::vector<ReportedRecipient> recipients;
   for (const RecipientText& part : SplitByRecipient(notice)) {
     ReportedRecipient recipient;

@@ -17,9 +17,10 @@ namespace holdfast::smtp {
 std::string_view WithoutReturnedMessage(std::string_view text);
 
 // The recipients that `text` reports on, with the reply that it quotes for each, or else its own
-// words. Empty unless the header shows that a mail system reports a failure or a delay; automatic
-// replies and mail from people are no bounces, whatever they quote.
-std::vector<ReportedRecipient> ReadTextBounce(std::string_view header, std::string_view text);
+// words. Empty unless a mail system quotes a reply, or states that mail has failed or is delayed.
+// Automatic replies and mail from people are no bounces. `null_sender`: see ParseReport().
+std::vector<ReportedRecipient> ReadTextBounce(std::string_view header, std::string_view text,
+                                              bool null_sender = false);
 
 // `text` as one printable line with single spaces.
 std::string ReportLine(std::string_view text, size_t bytes_max = kReportFieldBytesMax);

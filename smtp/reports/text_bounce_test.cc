@@ -12,8 +12,9 @@ constexpr std::string_view kFromDaemon = "From: MAILER-DAEMON@b.example\nSubject
 constexpr std::string_view kAnnIsUnknown = "<ann@b.example>:\nRemote host said: 550 5.1.1 No\n";
 
 // The addresses that certainly do not exist.
-std::string UnknownIn(std::string_view text, std::string_view header = kFromDaemon) {
-  const Report report = ParseReport(format("{}\n\n{}", header, text));
+std::string UnknownIn(std::string_view text, std::string_view header = kFromDaemon,
+                      bool null_sender = false) {
+  const Report report = ParseReport(format("{}\n\n{}", header, text), null_sender);
   std::string addresses;
   for (const ReportedRecipient& one : report.recipients) {
     if (!ClassifyFailure(report, one).meaning.IsCertainly(ReplyCause::kNoSuchRecipient)) continue;
@@ -54,6 +55,56 @@ TEST(TextBounceTest, AnAliasIsToldFromItsTarget) {
       kFromDaemon, "ann@b.example\n (generated from all@b.example)\n No such user\n");
   ASSERT_EQ(found.size(), 1);
   EXPECT_EQ(found[0].original_recipient, "all@b.example");
+}
+
+TEST(TextBounceTest, AFailureOfSomethingElseIsNoBounce) {
+  for (const char* mail :
+       {"From: ann@b.example\nSubject: Undeliverable parcel\n\n"
+        "My parcel was not delivered. Your shop says that my account does not exist.",
+        "From: postmaster@b.example\nAuto-Submitted: auto-replied\n\n"
+        "We cannot reach you by phone: the customer account was not found in our records.",
+        "From: ann@b.example\nSubject: Away\n\nPlease call: 555 0100",
+        "From: ann@b.example\nSubject: Away\n\nPlease call: 552 0100"}) {
+    for (const bool null_sender : {false, true}) {
+      EXPECT_EQ(ParseReport(mail, null_sender).kind, ReportKind::kUnknown) << mail;
+    }
+  }
+}
+
+TEST(TextBounceTest, TheNullSenderAndAQuotedReplySuffice) {
+  EXPECT_EQ(UnknownIn(kAnnIsUnknown, "From: noreply@b.example\nSubject: Notice", true),
+            "<ann@b.example>");
+}
+
+TEST(TextBounceTest, AnUnknownHostIsAMissingDomain) {
+  EXPECT_EQ(UnknownIn("550 <a@b.example>... Host unknown (Name server: b.example: host not found)"),
+            "<>");
+}
+
+TEST(TextBounceTest, WhateverTextThereIsIsRead) {
+  const std::string html =
+      "<style>p {}</style><!-- said: 554 Spam --><P>&lt;ann&#64;b.example&gt;:<br>\n"
+      "said: <b>550</b>&nbsp;5.1.1 User unknown</P><p>Read our spam policy";
+  const std::string plain(kAnnIsUnknown);
+  const std::pair<std::string, std::string> cases[] = {
+      {"text/html", html},
+      {"text/html", plain},
+      {"text/enriched", plain},
+      {"multipart/mixed", plain},
+      {"multipart/mixed; boundary=b", plain},
+      {"multipart/report; boundary=b", plain},
+      {"multipart/report; boundary=b", plain + "\n--- Original message ---\n"},
+      {"multipart/alternative; boundary=b",
+       "--b\n\nSee the HTML.\n--b\nContent-Type: text/html\n\n" + html + "\n--b--\n"},
+  };
+  for (const auto& [type, body] : cases) {
+    EXPECT_EQ(UnknownIn(body, format("{}\nContent-Type: {}", kFromDaemon, type)), "<ann@b.example>")
+        << type;
+  }
+  for (size_t size = 0; size < html.size(); ++size) {
+    EXPECT_LE(ParseReport("Content-Type: text/html\n\n" + html.substr(0, size)).explanation.size(),
+              size + 2);
+  }
 }
 
 }  // namespace

@@ -58,7 +58,7 @@ class ReportSubmission final : public smtp::Submission {
   }
 
   awaitable<absl::StatusOr<std::string>> Commit(smtp::FinalFacts /*facts*/) override {
-    received_.report = smtp::ParseReport(content_);
+    received_.report = smtp::ParseReport(content_, received_.sender.empty());
     std::string().swap(content_);
     const std::vector<TokenCandidate> candidates = TokensIn(received_.report);
     for (size_t i = 0; i < candidates.size() && !received_.token; ++i) {

@@ -29,6 +29,9 @@ CLASSES = {
     "550 5.1.0 - Unknown address error 554-'5.7.1 Message rejected'": "policy",
     "550 mailbox unavailable, due to policy restrictions": "policy",
     "550 5.2.1 Mailbox temporarily disabled": "other",
+    "550 5.7.1 Return address not found": "policy",
+    "550 5.1.1 Directory lookup failed": "other",
+    "550 There is no user by that name": "unknown_user",
 }
 RULES = """
 reply_rules { match: "wer ist das" cause: "unknown_recipient" }
@@ -104,6 +107,15 @@ def an_automatic_reply_is_no_bounce(world):
     expect("Out of office" not in world.node.log_text(), "the log has the content of a message")
 
 
+def an_html_notice_with_the_null_sender_is_a_bounce(world):
+    address = "html@people.test"
+    reports.send_news(world, [address])
+    header = "From: noreply@people.test\r\nSubject: Notice\r\nContent-Type: text/html"
+    reports.send_report(world, world.wait_for(address)[0].sender,
+                        text_bounce(address, "<b>550 5.1.1 User unknown</b>", header))
+    expect(reports.wait_event(world, "bounced,unclassified", address)["suppresses"], "it does not suppress")
+
+
 def field_manual(world):
     suppressing = {}
     for line in FIELD_MANUAL.read_text().splitlines():
@@ -122,6 +134,7 @@ def main():
             counter.run(f"{bounce_class}: {reply}", has_class, world, reply, bounce_class)
         counter.run("explain --reply takes the stage and the kind of host", explain_takes_the_context, world)
         counter.run("an automatic reply is no bounce, and keeps an excerpt", an_automatic_reply_is_no_bounce, world)
+        counter.run("an HTML notice is a bounce", an_html_notice_with_the_null_sender_is_a_bounce, world)
         if FIELD_MANUAL.exists():
             counter.run("the SMTP Field Manual", field_manual, world)
         else:
