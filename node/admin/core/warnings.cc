@@ -55,9 +55,9 @@ std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time 
   for (const Pause& pause : policy.pauses()->records()) {
     if (!pause.Holds(now)) continue;
     if (!pause.mail.stops_mail()) {
+      const char* const state = pause.mail.avoided_for.empty() ? "is paused" : "is avoided";
       warnings.push_back(format("{} {}: {}; see `holdfast action list`", pause.TargetText(),
-                                pause.mail.is_fault ? "refuses this relay" : "is paused",
-                                pause.reason));
+                                pause.mail.is_fault ? "refuses this relay" : state, pause.reason));
       continue;
     }
     const std::string until =

@@ -39,16 +39,21 @@ std::optional<PausedMail> ReadName(std::string_view name) {
   return mail;
 }
 
-// Also reads the prefixes "stream/NAME/", "source/ADDRESS/" and "fault//".
+// Also reads the prefixes "stream/NAME/", "source/ADDRESS/", "avoid/DOMAIN/" and "fault//".
 std::optional<PausedMail> ReadPrefixedName(std::string_view name) {
   const std::string_view prefix = name.substr(0, name.find('/'));
-  if (prefix != "stream" && prefix != "source" && prefix != "fault") return ReadName(name);
+  if (prefix != "stream" && prefix != "source" && prefix != "fault" && prefix != "avoid") {
+    return ReadName(name);
+  }
   const size_t begin = prefix.size() + 1;
   const size_t end = name.find('/', begin);
   if (end == std::string_view::npos) return std::nullopt;
   std::optional<PausedMail> mail = ReadName(name.substr(end + 1));
   if (!mail) return std::nullopt;
-  (prefix == "stream" ? mail->stream : mail->source) = name.substr(begin, end - begin);
+  const std::string_view value = name.substr(begin, end - begin);
+  if (prefix == "stream") mail->stream = value;
+  if (prefix == "source") mail->source = value;
+  if (prefix == "avoid") mail->avoided_for = value;
   mail->is_fault = prefix == "fault";
   return mail;
 }
@@ -155,6 +160,8 @@ std::optional<Pause> Read(const RecordRow& row) {
 }  // namespace
 
 std::string PausedMail::Text() const {
+  if (avoided_for == "*") return format("host {}", place);
+  if (!avoided_for.empty()) return format("host {} of {}", place, avoided_for);
   if (!source.empty()) return format("address {} at {}", source, PausedMail{kind, place}.Text());
   std::string at = place == "*" ? "" : " at " + place;
   if (stream == kBulkStreams) {
@@ -168,6 +175,7 @@ std::string PausedMail::Text() const {
 }
 
 std::string PausedMail::RecordName() const {
+  if (!avoided_for.empty()) return format("avoid/{}/{}/{}", avoided_for, kNextHop, place);
   if (!stream.empty() || !stops_mail()) {
     const std::string_view prefix = is_fault ? "fault" : source.empty() ? "stream" : "source";
     return format("{}/{}{}/{}", prefix, stream, source,
@@ -200,7 +208,7 @@ Pauses::Pauses(std::vector<Pause> pauses) : pauses_(std::move(pauses)) {
                         [](const Pause& pause) { return pause.mail.stops_mail(); });
   for (const Pause& pause : pauses_) {
     by_name_.emplace(pause.mail.RecordName(), &pause);
-    if (pause.test) {
+    if (pause.test && pause.mail.avoided_for.empty()) {
       by_place_.emplace(pause.mail.place, &pause);
       tested_until_ = std::max(tested_until_, pause.until);
     }

@@ -49,8 +49,10 @@ struct PausedMail {
   std::string stream = {};  // With a sender or user: only their mail in this stream.
   std::string source = {};  // Only this IP address is not used there.
   bool is_fault = false;    // The record only reports a configuration fault of the next hop.
+  // A domain or "*": the place is one host, and that mail prefers its other hosts.
+  std::string avoided_for = {};
 
-  bool stops_mail() const { return source.empty() && !is_fault; }
+  bool stops_mail() const { return source.empty() && !is_fault && avoided_for.empty(); }
   // Whether it applies to all senders.
   bool is_everybodys() const { return sender.empty() && user.empty(); }
   // "big.example", "next hop .big.example", "sender @shop.example at big.example", "user billing".

@@ -32,6 +32,7 @@ AutomaticAction NewAction(const char* kind, const std::string& subject, int64_t 
 
 const char* ActionKindOf(const PausedMail& mail) {
   if (mail.is_fault) return "route_fault";
+  if (!mail.avoided_for.empty()) return "avoided_host";
   if (!mail.source.empty()) return "address_pause";
   if (!mail.is_everybodys()) return "sender_pause";
   return mail.kind == PausedKind::kNextHop ? "next_hop_pause" : "destination_pause";
