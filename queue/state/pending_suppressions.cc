@@ -21,6 +21,8 @@ void AddPendingSuppression(const command::Feedback& feedback, Tables& tables) {
   Pending pending;
   if (is_bounce && feedback.bounce_class() == "full") {
     pending.set_cause(Pending::MAILBOX_FULL);
+  } else if (is_bounce && feedback.doubtful()) {
+    pending.set_cause(Pending::DOUBTFUL_RECIPIENT);
   } else if (!feedback.suppress()) {
     return;
   } else if (is_bounce) {

@@ -93,6 +93,8 @@ std::string BounceAction(const smtp::RecipientOutcome& one, bool configured) {
               : ", and is not suppressed";
   if (meaning.cause == smtp::ReplyCause::kMailboxFull) {
     text += " unless this repeats; hosted mail whose DSN would be withheld is deferred instead";
+  } else if (meaning.doubtful) {
+    text += " unless another message gets such a reply at least a day later";
   } else if (IsConfigurationFault(meaning, /*passed_spf=*/true)) {
     text += configured ? "; it is deferred instead if the sender passed SPF here"
                        : "; for the host of a route or a primary, see --configured";

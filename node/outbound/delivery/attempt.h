@@ -27,6 +27,7 @@
 
 namespace holdfast::node {
 
+class RecentOutcomes;    // node/outbound/suppression/recent_outcomes.h
 struct RecipientTokens;  // node/outbound/suppression/recipient_tokens.h
 struct StreamAttempt;    // node/outbound/suppression/send_check.h
 struct Source;           // node/outbound/pools/source.h
@@ -92,13 +93,15 @@ struct AttemptTask {
   ByteBudget::Reservation memory;
   // Null: the intent is made when the attempt asks for it, before its dot.
   std::shared_ptr<EarlyIntent> early_intent;
-  std::shared_ptr<DotWitness> witness;  // May be null.
+  std::shared_ptr<DotWitness> witness;     // May be null.
+  std::shared_ptr<RecentOutcomes> recent;  // Null: no host is avoided (avoided_hosts.h).
 };
 
 struct AttemptHost {
-  std::string remote;  // "mx1.example.net [192.0.2.1]:25"; empty when nobody was reached.
-  std::string tls;     // "TLSv1.3 TLS_AES_256_GCM_SHA384"
-  std::string local;   // Our own address there.
+  std::string remote;        // "mx1.example.net [192.0.2.1]:25"; empty when nobody was reached.
+  std::string tls;           // "TLSv1.3 TLS_AES_256_GCM_SHA384"
+  std::string local;         // Our own address there.
+  std::string address = {};  // Its HostAddress().
   friend bool operator==(const AttemptHost&, const AttemptHost&) = default;
 };
 

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "node/common/await_callback.h"
 #include "node/outbound/delivery/attempt_finding.h"
+#include "node/outbound/delivery/avoided_hosts.h"
 #include "node/outbound/delivery/prefixed_content.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
@@ -248,7 +249,9 @@ boost::asio::awaitable<bool> AttemptConversation::PlanHosts(const smtp::Route& r
   if (entered.ok()) {
     hops_ = std::move(plan.hops);
     connections_.SetIdentity(Identity());
-    co_return KeepHostsOfSourceFamily();
+    const bool has_hosts = KeepHostsOfSourceFamily();
+    PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
+    co_return has_hosts;
   }
   WaitForNextHop(entered);
   co_return false;
@@ -428,6 +431,7 @@ void AttemptConversation::NoteHost(const smtp::RemoteFacts& remote) {
   std::string name = RemoteText(remote);
   AttemptHost& host = hosts_[name];
   host.remote = std::move(name);
+  host.address = HostAddress(remote.endpoint);
   host.local = remote.local->ToString();
   host.tls = remote.tls.active ? format("{} {}", remote.tls.version, remote.tls.cipher) : "";
 }
@@ -517,6 +521,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     TakeOwnFailure(result.own_failure, stored);
   }
   report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
+  report_.wait = std::max(report_.wait, DistrustAvoidedHost(*task_, runner_.clock_, &result));
   const std::string remote = RemoteText(result.remote);
   NoteHost(result.remote);
   if (task_->witness != nullptr) {

@@ -67,6 +67,7 @@ void FeedbackRecorder::Record(command::Feedback feedback, Done done) {
 void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
   if (!feedback.address_hash().empty()) parts_.describe(feedback);
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
+  if (!parts_.level.Has(Feature::kDoubtfulRefusals)) feedback.clear_doubtful();
   command::Command command;
   *command.mutable_feedback() = feedback;
   const GroupId group = FeedbackGroup(feedback, parts_.queue_groups);

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/limits/route_selector.h"
 #include "node/outbound/reputation/pause_store.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/recent_outcomes.h"
@@ -29,6 +33,7 @@ constexpr absl::Duration kMassFailurePause = absl::Hours(4);
 constexpr uint64_t kEvidenceRowsMin = 5;
 constexpr size_t kEpisodeRefusalsMax = 20'000;
 constexpr size_t kWithdrawalsPerBatch = 500;
+constexpr size_t kPausedSendersMax = 20;  // For one episode.
 
 // The bulk mail of an EvidenceUser().
 PausedMail BulkMailOf(const std::string& user, const std::string& domain) {
@@ -41,6 +46,46 @@ PausedMail BulkMailOf(const std::string& user, const std::string& domain) {
   return mail;
 }
 
+std::string OwnerOfRefusal(const RefusedRecipient& refusal) {
+  return refusal.user.starts_with(kNoUserMark) ? "" : refusal.user;
+}
+
+PausedMail AvoidedHost(const std::string& host, const std::string& domain) {
+  return {
+      .kind = PausedKind::kNextHop, .place = host, .avoided_for = domain.empty() ? "*" : domain};
+}
+
+// What is paused or avoided if the receiver in `scope` is broken. Nothing, if another scope has the
+// same refusals and fits them better.
+std::vector<PausedMail> MailAtBrokenReceiver(const EvidenceScope& scope,
+                                             std::span<const RefusedRecipient> refusals) {
+  if (scope.is_domain()) {
+    std::set<std::string> users;
+    std::vector<PausedMail> mail;
+    for (const RefusedRecipient& one : refusals) {
+      if (mail.size() == kPausedSendersMax) break;
+      if (users.insert(one.user).second) mail.push_back(BulkMailOf(one.user, scope.domain));
+    }
+    return mail;
+  }
+  if (scope.domain.empty() && !SpansSeveral(refusals, &Receiver::domain)) return {};
+  if (scope.host.empty()) return {PausedMail{PausedKind::kNextHop, scope.next_hop}};
+  // Each domain of a hoster may have its own name for the same host.
+  if (refusals.back().receiver.has_other_hosts || SpansSeveral(refusals, &Receiver::next_hop)) {
+    return {AvoidedHost(scope.host, scope.domain)};
+  }
+  return {};
+}
+
+std::string MassFailureReason(const PausedMail& mail, const RefusalEpisode& episode) {
+  std::string receiver = mail.kind == PausedKind::kNextHop ? "next hop" : "domain";
+  if (!mail.avoided_for.empty()) receiver = format("host {}", episode.refusals.back().host_name);
+  return format("the {} called {} of {} recipients unknown; {}", receiver, episode.refusals.size(),
+                episode.refusals.size() + episode.delivered,
+                episode.accepts_others ? "it has accepted others so far, so check the list"
+                                       : "it accepts nobody, so their suppressions are withdrawn");
+}
+
 class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
  public:
   MassFailureWatch(NodeEnv env, TableStore& tables, std::shared_ptr<const RecentOutcomes> outcomes)
@@ -49,8 +94,12 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
   void Begin(const DutyPass& pass) {
     pass.RunAgainIn(std::min(kMassFailurePassInterval + kPassDelayPerDomain * domains_,
                              kEvidenceSettleTime * 2 / 3));
-    // A cached read. A cluster without suppressions has no evidence, and needs no reading thread.
-    if (!tables_.reader().FindList(kSuppressionTable, "").value_or(std::nullopt)) return;
+    EndAvoidance();
+    // Cached reads. A cluster without refusals has no evidence, and needs no reading thread.
+    const auto has = [this](std::string_view table) {
+      return tables_.reader().FindList(table, "").value_or(std::nullopt).has_value();
+    };
+    if (!has(kSuppressionTable) && !has(kDoubtTable)) return;
     tables_.Read(pass.Until([self = shared_from_this()](const absl::Status& status) {
       if (status.ok()) self->Pass();
     }));
@@ -67,6 +116,21 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
   void Write(TableBatch batch) {
     if (batch.empty()) return;
     tables_.Write(std::move(batch), [](const absl::StatusOr<uint64_t>&) {});
+  }
+
+  // For the avoided hosts that have accepted mail from this node.
+  void EndAvoidance() {
+    const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();
+    if (pauses == nullptr || !env_.health.MayStamp().ok()) return;
+    const absl::Time now = env_.clock.Now();
+    for (const Pause& pause : pauses->records()) {
+      const std::string& domain = pause.mail.avoided_for;
+      if (domain.empty() || !pause.Holds(now)) continue;
+      const EvidenceScope scope{.domain = domain == "*" ? "" : domain, .host = pause.mail.place};
+      const std::vector<int64_t> times = outcomes_->DeliveriesTo(scope.ListName())[""];
+      if (times.empty() || absl::FromUnixMicros(times.back()) <= pause.from) continue;
+      pause_store_.End(pause, "a message was delivered");
+    }
   }
 
   void Pass() {
@@ -105,31 +169,63 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     }
   }
 
+  // Includes the refusals that have not settled yet. Empty unless the receiver is broken.
+  std::vector<RefusedRecipient> ReadBrokenEpisode(const EvidenceScope& scope) const {
+    const auto evidence = ReadEvidence(tables_.reader(), scope.ListName(), UINT64_MAX);
+    if (!evidence.ok()) return {};
+    const auto refusals = BrokenEpisode(evidence->all, env_.clock.Now());
+    return {refusals.begin(), refusals.end()};
+  }
+
+  // Whether the domain works, and the list looks bad only because some of its hosts are broken.
+  bool IsDueToHosts(const std::string& domain, RefusalEpisode episode) const {
+    if (!episode.accepts_others) return false;
+    std::map<std::string, size_t> by_host;
+    for (const RefusedRecipient& one : episode.refusals) {
+      if (one.receiver.has_other_hosts) ++by_host[one.receiver.host];
+    }
+    for (const auto& [host, count] : by_host) {
+      if (ReadBrokenEpisode({.domain = domain, .host = host}).empty()) continue;
+      episode.refusals = episode.refusals.subspan(count);  // Only their number matters.
+    }
+    return !episode.is_mass_failure();
+  }
+
   // These return true if nothing was left to do. Otherwise they are called again.
 
   bool Judge(const TableList& list, uint64_t version, TableBatch& cleanup) {
-    const absl::StatusOr<DomainEvidence> evidence =
+    const absl::StatusOr<ScopeEvidence> evidence =
         ReadEvidence(tables_.reader(), list.name, version);
     if (!evidence.ok()) return false;
     const absl::Time now = env_.clock.Now();
-    bool is_done = true;
+    const EvidenceScope scope = EvidenceScope::OfList(list.name);
+    const bool counts_everybody = env_.level.Has(Feature::kHostMassFailures);
+    if (!counts_everybody && !scope.is_domain()) return false;
+    const bool is_broken = counts_everybody && !BrokenEpisode(evidence->all, now).empty();
+    bool is_done = !is_broken || ActOnBrokenReceiver(scope);
     bool has_refusals = false;
-    const auto keep_last = [&](const std::string& user, std::span<const RefusedRecipient> refusals,
-                               size_t count) {
+    // Newer refusals may yet join a recent one to their episode.
+    const absl::Time recent = now - absl::Minutes(1);
+    const absl::Time needed = counts_everybody ? EvidenceNeededFrom(evidence->all, now) : now;
+    const auto keep_last = [&](std::span<const RefusedRecipient> refusals, size_t count) {
       has_refusals |= !refusals.empty();
-      for (size_t i = 0; i + std::min(count, kEpisodeRefusalsMax) < refusals.size(); ++i) {
-        // Newer refusals may yet join a recent one to their episode.
-        if (cleanup.full() || now - refusals[i].at < absl::Minutes(1)) break;
-        DeleteRefusal(list.name, user, refusals[i], cleanup);
+      for (; !refusals.empty() && !cleanup.full(); refusals = refusals.subspan(1)) {
+        const absl::Time at = refusals.front().at;
+        const bool is_needed = refusals.size() <= count || at >= needed;
+        if (at > recent || (is_needed && refusals.size() <= kEpisodeRefusalsMax)) break;
+        DeleteRefusal(list.name, refusals.front(), cleanup);
       }
     };
     for (const auto& [user, own] : evidence->by_user) {
-      const RefusalEpisode episode = LastEpisode(own, evidence->deliveries, now);
-      is_done &= Act(BulkMailOf(user, list.name), episode);
-      keep_last(user, own.refusals, episode.refusals.size());
+      const RefusalEpisode episode =
+          scope.is_domain() ? LastEpisode(own, evidence->all.deliveries, now) : RefusalEpisode();
+      if (!is_broken && episode.is_mass_failure() && !IsDueToHosts(list.name, episode)) {
+        is_done &= Act(BulkMailOf(user, list.name), episode);
+      }
+      keep_last(own.refusals, episode.refusals.size());
       for (const auto& [mailing, refusals] : own.late_refusals) {
         is_done &= JudgeReports(list.name, mailing, refusals);
-        keep_last(user, refusals, now - refusals.back().at > kEpisodeIdleMax ? 0 : refusals.size());
+        keep_last(refusals, now - refusals.back().at > kEpisodeIdleMax ? 0 : refusals.size());
       }
     }
     if (!has_refusals && !evidence->has_newer_refusals) {
@@ -160,10 +256,21 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     return true;
   }
 
+  bool ActOnBrokenReceiver(const EvidenceScope& scope) {
+    const std::vector<RefusedRecipient> refusals = ReadBrokenEpisode(scope);
+    if (refusals.empty()) return false;
+    bool is_done =
+        Withdraw(scope.is_domain() ? scope.domain : scope.next_hop + scope.host, refusals);
+    for (const PausedMail& mail : MailAtBrokenReceiver(scope, refusals)) {
+      is_done &= BeginPause(mail, {refusals});
+    }
+    return is_done;
+  }
+
   bool Act(const PausedMail& mail, const RefusalEpisode& episode) {
     if (!episode.is_mass_failure()) return true;
     const bool is_paused = BeginPause(mail, episode);
-    return (episode.accepts_others || Withdraw(mail, episode.refusals)) && is_paused;
+    return (episode.accepts_others || Withdraw(mail.place, episode.refusals)) && is_paused;
   }
 
   bool BeginPause(const PausedMail& mail, RefusalEpisode episode) {
@@ -178,23 +285,31 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
       const auto count = std::count_if(episode.refusals.begin(), episode.refusals.end(), is_new);
       if (former->Holds(now) || std::cmp_less(count, kMassFailureRecipientsMin)) return true;
     }
-    const std::string reason =
-        format("the domain called {} of {} recipients unknown; {}", episode.refusals.size(),
-               episode.refusals.size() + episode.delivered,
-               episode.accepts_others ? "it has accepted others so far, so check the list"
-                                      : "it accepts nobody, so their suppressions are withdrawn");
-    pause_store_.Begin(mail, kMassFailurePause, reason,
-                       PauseTest{.cause = smtp::ReplyCause::kNoSuchRecipient});
+    PauseTest test{.cause = smtp::ReplyCause::kNoSuchRecipient};
+    if (mail.kind == PausedKind::kNextHop) {
+      test.destination = episode.refusals.back().receiver.domain;
+      test.sender = episode.refusals.back().sender;
+      const RouteSettings& route = policy->RouteFor(test.destination, test.sender);
+      test.route = BackoffKey(route, test.destination);
+      // Each node tests an avoided host by itself.
+      test.interval =
+          mail.stops_mail()
+              ? std::min(test.interval, LimitsOf(*policy, test.destination).backoff.first)
+              : absl::ZeroDuration();
+    }
+    pause_store_.Begin(mail, kMassFailurePause, MassFailureReason(mail, episode), test);
     return PauseStore::IsFull(pauses.get(), now);
   }
 
-  bool Withdraw(const PausedMail& mail, std::span<const RefusedRecipient> refusals) {
+  bool Withdraw(const std::string& receiver, std::span<const RefusedRecipient> refusals) {
+    // A working host may have refused one of them since.
+    const absl::Time until = refusals.back().at + kEvidenceSettleTime;
     bool is_done = true;
     for (std::span<const RefusedRecipient> rest = refusals; !rest.empty();) {
       const size_t count = std::min(rest.size(), kWithdrawalsPerBatch);
       SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
       for (const RefusedRecipient& one : rest.first(count)) {
-        if (!plan.Withdraw(one.address_hash, mail.user).ok()) return false;
+        if (!plan.Withdraw(one.address_hash, OwnerOfRefusal(one), until).ok()) return false;
       }
       rest = rest.subspan(count);
       TableBatch batch = plan.MakeBatch();
@@ -203,7 +318,9 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     }
     if (is_done) return true;
     Log(LogLevel::kWarn, "suppressions_withdrawn",
-        {{"destination", mail.place}, {"user", mail.user}, {"recipients", refusals.size()}});
+        {{"destination", receiver},
+         {"user", OwnerOfRefusal(refusals.back())},
+         {"recipients", refusals.size()}});
     return false;
   }
 

@@ -76,10 +76,13 @@ void ReadDsn(const Token& token, const smtp::Report& report, smtp::ReplyRules ru
   feedback.set_kind(Feedback::BOUNCE);
   feedback.set_bounce_class(std::string(BounceClass(failure.meaning)));
   feedback.set_suppress(failure.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient));
-  const bool counts_against_recipient = feedback.suppress() || feedback.bounce_class() == "full";
+  feedback.set_doubtful(failure.meaning.doubtful);
+  const bool counts_against_recipient =
+      feedback.suppress() || feedback.doubtful() || feedback.bounce_class() == "full";
   if (counts_against_recipient && IsAboutAliasTarget(token, recipient)) {
     feedback.set_bounce_class("other");
     feedback.set_suppress(false);
+    feedback.set_doubtful(false);
   }
 }
 

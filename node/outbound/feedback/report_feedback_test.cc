@@ -104,5 +104,13 @@ TEST(ReportFeedbackTest, TokensAreFoundInFoldedFieldsAndAreBounded) {
   EXPECT_EQ(TokensIn(report).size(), kTokenCandidatesMax);
 }
 
+TEST(ReportFeedbackTest, ADoubtfulBounceIsMarkedUnlessItIsAboutATarget) {
+  smtp::ReportedRecipient failed = Failed("joe@big.example", "550 5.1.1 Postfach voll");
+  const command::Feedback feedback = FeedbackOf(DsnFor({failed}));
+  EXPECT_TRUE(feedback.doubtful() && !feedback.suppress());
+  failed.original_recipient = "jane@big.example";
+  EXPECT_FALSE(FeedbackOf(DsnFor({failed})).doubtful());
+}
+
 }  // namespace
 }  // namespace holdfast::node

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/text.h"
 #include "node/outbound/suppression/token.h"
 #include "node/replication/tables/table_batch.h"
 #include "node/replication/tables/table_reader.h"
@@ -17,6 +18,8 @@ constexpr size_t kOrdinaryDeliveries = 3;
 // One delivery separates two refusals that are further apart than this.
 constexpr absl::Duration kEpisodeGapMax = absl::Minutes(1);
 constexpr absl::Duration kTransactionOverlap = absl::Seconds(5);
+// A list with N bad addresses for each good one hardly ever has a run of N times this many.
+constexpr size_t kUnexplainedRunFactor = 10;
 
 std::string EvidenceKey(char kind, std::string_view user, std::string_view rest) {
   return std::string(1, kind).append(user).append(1, '\0').append(rest);
@@ -28,7 +31,50 @@ size_t CountBetween(std::span<const absl::Time> times, absl::Time from,
                              std::lower_bound(times.begin(), times.end(), from));
 }
 
+// The refusals after the last delivery and the last long silence.
+std::span<const RefusedRecipient> LastRun(const UserEvidence& all, absl::Time now) {
+  size_t first = all.refusals.size();
+  for (absl::Time next = now; first > 0; next = all.refusals[--first].at) {
+    const absl::Time at = all.refusals[first - 1].at;
+    if (next - at > kEpisodeIdleMax || CountBetween(all.deliveries, at) > 0) break;
+  }
+  return std::span(all.refusals).subspan(first);
+}
+
+void SortEvidence(UserEvidence& evidence) {
+  const auto is_earlier = [](const auto& a, const auto& b) { return a.at < b.at; };
+  std::sort(evidence.refusals.begin(), evidence.refusals.end(), is_earlier);
+  for (auto& [mailing, list] : evidence.late_refusals) {
+    std::sort(list.begin(), list.end(), is_earlier);
+  }
+  std::sort(evidence.deliveries.begin(), evidence.deliveries.end());
+}
+
 }  // namespace
+
+// None of the three has a slash in its name.
+EvidenceScope EvidenceScope::OfList(std::string_view name) {
+  EvidenceScope scope;
+  for (std::string* part : {&scope.domain, &scope.next_hop, &scope.host}) {
+    *part = name.substr(0, name.find('/'));
+    name.remove_prefix(std::min(part->size() + 1, name.size()));
+  }
+  return scope;
+}
+
+std::string EvidenceScope::ListName() const {
+  return is_domain() ? domain : format("{}/{}/{}", domain, next_hop, host);
+}
+
+std::vector<EvidenceScope> ScopesOf(const Receiver& receiver) {
+  std::vector<EvidenceScope> scopes = {{.domain = receiver.domain}};
+  if (!receiver.next_hop.empty()) scopes.push_back({.next_hop = receiver.next_hop});
+  if (receiver.host.empty()) return scopes;
+  scopes.push_back({.host = receiver.host});
+  if (receiver.has_other_hosts)
+    scopes.push_back({.domain = receiver.domain, .host = receiver.host});
+  return scopes;
+}
 
 std::string EvidenceUser(const std::string& user, std::string_view sender) {
   return user.empty() ? std::string(1, kNoUserMark).append(CanonicalDomainOf(sender)) : user;
@@ -67,31 +113,63 @@ RefusalEpisode LastEpisode(const UserEvidence& user, std::span<const absl::Time>
   return has_broken || !whole.is_mass_failure() ? end : whole;
 }
 
+absl::Time EvidenceNeededFrom(const UserEvidence& all, absl::Time now) {
+  const std::span<const RefusedRecipient> run = LastRun(all, now);
+  return run.empty() ? now : std::max(all.complete_from, run.front().at - kEpisodeGapMax);
+}
+
+std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::Time now) {
+  const std::span<const RefusedRecipient> run = LastRun(all, now);
+  if (run.size() < kMassFailureRecipientsMin) return {};
+  const absl::Time from = EvidenceNeededFrom(all, now);
+  const auto before = std::span(all.refusals).first(all.refusals.size() - run.size());
+  const auto refused = static_cast<size_t>(std::count_if(
+      before.begin(), before.end(), [from](const auto& one) { return one.at >= from; }));
+  if (run.size() * CountBetween(all.deliveries, from) < kUnexplainedRunFactor * refused) return {};
+  return run;
+}
+
+bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::*part) {
+  std::map<std::string_view, size_t> counts;
+  size_t most = 0;
+  for (const RefusedRecipient& one : refusals) most = std::max(most, ++counts[one.receiver.*part]);
+  return most * 4 <= refusals.size() * 3;
+}
+
 void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch) {
   const bool is_late = pending.destination().empty();
   const std::string domain = is_late ? CanonicalDomainOf(pending.address()) : pending.destination();
   // Only a mailing has a count of the deliveries that its DSNs can be compared with.
   if (is_late && pending.mailing().empty()) return;
-  if (domain.empty() || domain.size() > kTableListNameBytesMax) return;
   suppression_rows::EvidenceRow row;
   row.add_at_us(pending.stamped_us());
   if (is_late) row.set_late_mailing(pending.mailing());
-  batch.Put(
-      kEvidenceTable, domain,
-      EvidenceKey('r', EvidenceUser(pending.user(), pending.sender()), pending.address_hash()),
-      row.SerializeAsString());
+  if (!pending.next_hop().empty() || !pending.host().empty()) {
+    row.set_destination(domain);
+    row.set_sender(pending.sender());
+    row.set_next_hop(pending.next_hop());
+    row.set_host(pending.host());
+    row.set_host_name(pending.host_name());
+    row.set_has_other_hosts(pending.has_other_hosts());
+  }
+  const std::string key =
+      EvidenceKey('r', EvidenceUser(pending.user(), pending.sender()), pending.address_hash());
+  for (const EvidenceScope& scope :
+       ScopesOf({domain, pending.next_hop(), pending.host(), pending.has_other_hosts()})) {
+    const std::string list = scope.ListName();
+    if (list.empty() || list.size() > kTableListNameBytesMax) continue;
+    batch.Put(kEvidenceTable, list, key, row.SerializeAsString());
+  }
 }
 
-void DeleteRefusal(std::string_view domain, std::string_view user, const RefusedRecipient& refusal,
-                   TableBatch& batch) {
-  batch.Delete(kEvidenceTable, domain, EvidenceKey('r', user, refusal.address_hash));
+void DeleteRefusal(std::string_view list, const RefusedRecipient& refusal, TableBatch& batch) {
+  batch.Delete(kEvidenceTable, list, EvidenceKey('r', refusal.user, refusal.address_hash));
 }
 
-absl::Status PutDeliveries(const TableReader& tables, std::string_view domain,
-                           std::string_view user, NodeId node, const std::vector<int64_t>& times_us,
-                           TableBatch& batch) {
+absl::Status PutDeliveries(const TableReader& tables, std::string_view list, std::string_view user,
+                           NodeId node, const std::vector<int64_t>& times_us, TableBatch& batch) {
   const std::string key = EvidenceKey('d', user, std::to_string(node.value()));
-  HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kEvidenceTable, domain, key));
+  HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kEvidenceTable, list, key));
   suppression_rows::EvidenceRow row;
   if (found.row && !row.ParseFromString(found.row->value)) row.Clear();
   // The row may be from before a restart.
@@ -101,13 +179,13 @@ absl::Status PutDeliveries(const TableReader& tables, std::string_view domain,
   if (all.size() > kDeliveriesKept) all.erase(all.begin(), all.end() - kDeliveriesKept);
   row.mutable_at_us()->Assign(all.begin(), all.end());
   const std::string value = row.SerializeAsString();
-  if (!found.row || found.row->value != value) batch.Put(kEvidenceTable, domain, key, value);
+  if (!found.row || found.row->value != value) batch.Put(kEvidenceTable, list, key, value);
   return absl::OkStatus();
 }
 
-absl::StatusOr<DomainEvidence> ReadEvidence(const TableReader& tables, std::string_view domain,
-                                            uint64_t version) {
-  DomainEvidence evidence;
+absl::StatusOr<ScopeEvidence> ReadEvidence(const TableReader& tables, std::string_view list,
+                                           uint64_t version) {
+  ScopeEvidence evidence;
   const auto take = [&evidence, version](const TableRow& stored) {
     suppression_rows::EvidenceRow row;
     const size_t user_end = stored.key.find('\0', 1);
@@ -115,7 +193,8 @@ absl::StatusOr<DomainEvidence> ReadEvidence(const TableReader& tables, std::stri
         row.at_us().empty()) {
       return absl::DataLossError("a row about unknown recipients cannot be parsed");
     }
-    UserEvidence& user = evidence.by_user[stored.key.substr(1, user_end - 1)];
+    const std::string name = stored.key.substr(1, user_end - 1);
+    UserEvidence& user = evidence.by_user[name];
     const absl::Time first = absl::FromUnixMicros(row.at_us(0));
     if (stored.key.front() == 'd') {
       for (const int64_t us : row.at_us()) user.deliveries.push_back(absl::FromUnixMicros(us));
@@ -125,24 +204,24 @@ absl::StatusOr<DomainEvidence> ReadEvidence(const TableReader& tables, std::stri
     } else if (stored.version > version) {
       evidence.has_newer_refusals = true;
     } else {
-      auto& list =
+      auto& refusals =
           row.late_mailing().empty() ? user.refusals : user.late_refusals[row.late_mailing()];
-      list.push_back({first, stored.key.substr(user_end + 1)});
+      refusals.push_back(
+          {first, stored.key.substr(user_end + 1), name, row.sender(),
+           Receiver{row.destination(), row.next_hop(), row.host(), row.has_other_hosts()},
+           row.host_name()});
     }
     return absl::OkStatus();
   };
-  HOLDFAST_RETURN_IF_ERROR(tables.ForEachRow(kEvidenceTable, domain, take));
-  const auto sort = [](std::vector<RefusedRecipient>& list) {
-    std::sort(list.begin(), list.end(), [](const auto& a, const auto& b) { return a.at < b.at; });
-  };
+  HOLDFAST_RETURN_IF_ERROR(tables.ForEachRow(kEvidenceTable, list, take));
+  UserEvidence& all = evidence.all;
   for (auto& [name, user] : evidence.by_user) {
-    sort(user.refusals);
-    for (auto& [mailing, list] : user.late_refusals) sort(list);
-    std::sort(user.deliveries.begin(), user.deliveries.end());
-    evidence.deliveries.insert(evidence.deliveries.end(), user.deliveries.begin(),
-                               user.deliveries.end());
+    SortEvidence(user);
+    all.refusals.insert(all.refusals.end(), user.refusals.begin(), user.refusals.end());
+    all.deliveries.insert(all.deliveries.end(), user.deliveries.begin(), user.deliveries.end());
+    all.complete_from = std::max(all.complete_from, user.complete_from);
   }
-  std::sort(evidence.deliveries.begin(), evidence.deliveries.end());
+  SortEvidence(all);
   return evidence;
 }
 

@@ -1,14 +1,13 @@
 // node/outbound/suppression/mass_failure.h
-// A mass failure: a domain calls at least nine tenths of 20 or more recipients of one user unknown.
-// Either the receiver is broken or the list is bad. This file has the evidence and the decision;
-// mass_failure_watch.h acts on it.
+// A mass failure: a receiver calls nearly all of 20 or more recipients unknown. Either it is broken
+// or the list is bad. This file has the evidence and the decision; mass_failure_watch.h acts on it.
 //
-// The evidence of all nodes is in the table kEvidenceTable, which has one list for each domain:
+// The evidence of all nodes is in the table kEvidenceTable, with one list for each EvidenceScope:
 //
 //   "r", user, NUL, address hash    a refusal, written together with its suppression
 //   "d", user, NUL, node id         that node's last deliveries, once the list has some refusals
 //
-// Here a "user" is a result of EvidenceUser().
+// Here a "user" is a result of EvidenceUser(). Only a domain's deliveries have one.
 //
 // Threads: any. Errors: those of TableReader.
 #pragma once
@@ -46,12 +45,38 @@ inline constexpr absl::Duration kEpisodeIdleMax = absl::Hours(1);
 inline constexpr char kNoUserMark = '/';
 std::string EvidenceUser(const std::string& user, std::string_view sender);
 
+// Who answered for a recipient. Below Feature::kHostMassFailures only the domain is known.
+struct Receiver {
+  std::string domain = {};
+  std::string next_hop = {};     // As a pause names it: the route's next hop, or the site.
+  std::string host = {};         // The IP address, and the port unless it is 25.
+  bool has_other_hosts = false;  // The mail could have gone to another address.
+};
+
+// What a list of evidence is about: a domain, a next hop, a host, or a domain at one of its hosts.
+struct EvidenceScope {
+  std::string domain = {};
+  std::string next_hop = {};
+  std::string host = {};
+
+  static EvidenceScope OfList(std::string_view name);
+  std::string ListName() const;
+  bool is_domain() const { return next_hop.empty() && host.empty(); }
+};
+
+// The scopes for which an answer counts.
+std::vector<EvidenceScope> ScopesOf(const Receiver& receiver);
+
 struct RefusedRecipient {
   absl::Time at;
   std::string address_hash = {};
+  std::string user = {};
+  std::string sender = {};
+  Receiver receiver = {};
+  std::string host_name = {};  // "mx1.example.net [192.0.2.1]:25"
 };
 
-// About one user's mail to one domain. All lists are ascending in time.
+// About one user's mail, or everybody's, in one scope. All lists are ascending in time.
 struct UserEvidence {
   std::vector<RefusedRecipient> refusals;
   // Those that a DSN reported after delivery, by mailing.
@@ -60,10 +85,10 @@ struct UserEvidence {
   absl::Time complete_from = absl::InfinitePast();  // Earlier deliveries may be missing.
 };
 
-struct DomainEvidence {
+struct ScopeEvidence {
   std::map<std::string, UserEvidence> by_user;
-  std::vector<absl::Time> deliveries;  // Of all users, ascending.
-  bool has_newer_refusals = false;     // They were left out.
+  UserEvidence all;                 // Without late refusals.
+  bool has_newer_refusals = false;  // They were left out.
 };
 
 // The last refusals of a user that belong together.
@@ -82,15 +107,21 @@ struct RefusalEpisode {
 RefusalEpisode LastEpisode(const UserEvidence& user, std::span<const absl::Time> all_deliveries,
                            absl::Time now);
 
+// The refusals since the last delivery, if they show that the receiver is broken: at least 20,
+// and far more than its earlier mix of refusals and deliveries would explain. Otherwise empty.
+std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::Time now);
+// BrokenEpisode() does not need the refusals before this time.
+absl::Time EvidenceNeededFrom(const UserEvidence& all, absl::Time now);
+// Whether no single value of `part`, such as one domain, explains most of the refusals.
+bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::*part);
+
 void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch);
-void DeleteRefusal(std::string_view domain, std::string_view user, const RefusedRecipient& refusal,
-                   TableBatch& batch);
+void DeleteRefusal(std::string_view list, const RefusedRecipient& refusal, TableBatch& batch);
 // Adds the times that the node's row lacks, if any.
-absl::Status PutDeliveries(const TableReader& tables, std::string_view domain,
-                           std::string_view user, NodeId node, const std::vector<int64_t>& times_us,
-                           TableBatch& batch);
+absl::Status PutDeliveries(const TableReader& tables, std::string_view list, std::string_view user,
+                           NodeId node, const std::vector<int64_t>& times_us, TableBatch& batch);
 // All deliveries, and the refusals that the list had at `version`.
-absl::StatusOr<DomainEvidence> ReadEvidence(const TableReader& tables, std::string_view domain,
-                                            uint64_t version);
+absl::StatusOr<ScopeEvidence> ReadEvidence(const TableReader& tables, std::string_view list,
+                                           uint64_t version);
 
 }  // namespace holdfast::node

@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "base/text.h"
+#include "node/outbound/suppression/recent_outcomes.h"
 
 namespace holdfast::node {
 namespace {
@@ -50,6 +53,84 @@ TEST(MassFailureTest, OrdinaryTrafficIsNotPartOfTheEpisode) {
   EXPECT_EQ(VerdictOn({Repeated("rddddd", 5), "rrd", many}), "withdraw 30");
   EXPECT_EQ(VerdictOn({many, "dddr"}), "none");
   EXPECT_EQ(VerdictOn({many, "_______r"}), "none");
+}
+
+// The size of the broken episode after these events, of which 32 deliveries are remembered.
+size_t BrokenAfter(std::string_view events) {
+  UserEvidence all;
+  absl::Time now = absl::UnixEpoch();
+  for (const char event : events) {
+    now += event == '_' ? absl::Minutes(10) : absl::Milliseconds(10);
+    if (event == 'r') all.refusals.push_back({now});
+    if (event == 'd') all.deliveries.push_back(now);
+  }
+  if (all.deliveries.size() >= kDeliveriesKept) {
+    all.deliveries.erase(all.deliveries.begin(), all.deliveries.end() - kDeliveriesKept);
+    all.complete_from = all.deliveries.front();
+  }
+  const size_t size = BrokenEpisode(all, now).size();
+  std::erase_if(all.refusals,
+                [from = EvidenceNeededFrom(all, now)](const auto& one) { return one.at < from; });
+  EXPECT_EQ(BrokenEpisode(all, now).size(), size) << "the cleanup changes the verdict";
+  return size;
+}
+
+TEST(MassFailureTest, AReceiverIsBrokenFromItsLastDeliveryOn) {
+  const std::string many = Repeated("r", 30);
+  EXPECT_EQ(BrokenAfter(Repeated("r", 19)), 0);
+  EXPECT_EQ(BrokenAfter(Repeated("r_", 20)), 20);
+  EXPECT_EQ(BrokenAfter("rd" + many), 30);
+  EXPECT_EQ(BrokenAfter(many + "d"), 0);
+  EXPECT_EQ(BrokenAfter(many + "d" + many), 0);
+  EXPECT_EQ(BrokenAfter(many + "d_" + many), 30);
+  EXPECT_EQ(BrokenAfter(many + "_______r"), 0);
+}
+
+TEST(MassFailureTest, NoShareOfBadAddressesLooksLikeABrokenReceiverOrHidesOne) {
+  for (uint32_t seed = 0; seed < 190; ++seed) {
+    std::mt19937 random(seed);
+    const uint32_t bad_percent = seed % 19 * 5;
+    std::string events;
+    for (int i = 0; i < 500; ++i) events += random() % 100 < bad_percent ? 'r' : 'd';
+    EXPECT_EQ(BrokenAfter(events), 0) << seed;
+    EXPECT_GE(BrokenAfter(events + Repeated("r", bad_percent <= 50 ? 20 : 200)), 20) << seed;
+  }
+}
+
+TEST(MassFailureTest, MailWaitsOnlyInTheScopesThatFail) {
+  const struct {
+    int domains, hosts, broken_domains, broken_hosts;
+    std::string_view waiting;
+  } cases[] = {
+      {1, 1, 1, 0, "d0 "},    {2, 1, 1, 0, "d0 "},          {41, 1, 0, 1, "//h0 "},
+      {41, 2, 0, 1, "//h0 "}, {1, 2, 0, 1, "//h0 d0//h0 "}, {41, 2, 10, 0, ""},
+      {41, 2, 0, 2, "//h0 "},
+  };
+  for (const auto& one : cases) {
+    RecentOutcomes recent;
+    for (int i = 0; i < 100; ++i) {
+      const int domain = i % one.domains;
+      const int host = i % one.hosts;
+      const bool fails = domain < one.broken_domains || host < one.broken_hosts;
+      recent.Add({format("d{}", domain), "hop", format("h{}", host), one.hosts > 1}, "shop",
+                 {.delivered = !fails, .unknown = fails}, {});
+    }
+    std::string waiting;
+    for (const EvidenceScope& scope : ScopesOf({"d0", "hop", "h0", true})) {
+      if (!recent.AwaitsVerdict(RecentOutcomes::FlowOf(scope, "shop"), {})) continue;
+      waiting += EvidenceScope::OfList(scope.ListName()).ListName() + " ";
+    }
+    EXPECT_EQ(waiting, one.waiting) << one.domains << " domains at " << one.hosts << " hosts";
+  }
+}
+
+TEST(MassFailureTest, ADomainDoesNotWaitBeforeItsBrokenHostIsKnown) {
+  RecentOutcomes recent;
+  recent.Add({"d", "hop", "working", true}, "shop", {.delivered = 2}, {});
+  for (size_t i = 0; i < kMassFailureRecipientsMin; ++i) {
+    recent.Add({"d", "hop", "broken", true}, "shop", {.unknown = 1}, {});
+    EXPECT_FALSE(recent.AwaitsVerdict({"d", "shop"}, {})) << i;
+  }
 }
 
 }  // namespace

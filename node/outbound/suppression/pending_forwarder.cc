@@ -49,10 +49,14 @@ class PendingForwarder : public std::enable_shared_from_this<PendingForwarder> {
 
   void Write(const DutyPass& pass) {
     SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
+    int planned = 0;
     for (const command::PendingSuppression& one : pending_) {
+      if (plan.is_full()) break;
+      ++planned;
       const absl::Status added = plan.AddPending(one, CampaignOf(one.mailing()));
       if (!added.ok()) return Fail(added);
     }
+    done_.mutable_keys()->DeleteSubrange(planned, done_.keys_size() - planned);
     TableBatch batch = plan.MakeBatch();
     if (batch.empty()) return Acknowledge(pass);
     const auto on_written = [self = shared_from_this(),

@@ -113,7 +113,9 @@ absl::StatusOr<SendCheck::Verdict> SendCheck::Check(
                                 ToString(row->reason));
     return verdict;
   }
-  if (!origin.mailing.empty()) {
+  HOLDFAST_ASSIGN_OR_RETURN(verdict.counted,
+                            HasDoubtfulRefusal(tables_.reader(), hash, origin.owner));
+  if (!verdict.counted && !origin.mailing.empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(verdict.counted, CountsFullMailbox(tables_.reader(), hash, origin));
   }
   if (stream == nullptr || (!origin.bulk && !NeedsTokens(*stream))) return verdict;

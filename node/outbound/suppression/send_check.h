@@ -42,7 +42,7 @@ struct StreamAttempt {
   MailOrigin origin;
   bool ignores_opt_outs = false;
   std::map<uint32_t, std::string> suppressed = {};  // With the text for their outcome.
-  std::set<uint32_t> counted = {};                  // See CountsFullMailbox().
+  std::set<uint32_t> counted = {};                  // Their delivery ends a series of bounces.
 };
 
 class SendCheck {

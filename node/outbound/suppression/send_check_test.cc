@@ -56,7 +56,7 @@ TEST_F(SendCheckTest, OnlyBulkMailWaitsForAStaleReplica) {
 }
 
 TEST_F(SendCheckTest, BulkMailWaitsBrieflyForTheVerdictOnAMassFailure) {
-  check_.outcomes()->Add({"people.example", "shop"}, {.delivered = 1, .unknown = 19},
+  check_.outcomes()->Add({"people.example"}, "shop", {.delivered = 1, .unknown = 19},
                          tables_.clock.SinceBoot());
   Await(reset_);
   EXPECT_EQ(answer_, true);

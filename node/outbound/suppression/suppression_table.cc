@@ -193,6 +193,13 @@ absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_vi
   return found.row.has_value();
 }
 
+absl::StatusOr<bool> HasDoubtfulRefusal(const TableReader& tables, std::string_view address_hash,
+                                        std::string_view owner) {
+  HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found,
+                            tables.Find(kDoubtTable, "", RowKey(address_hash, owner, "")));
+  return found.row.has_value();
+}
+
 absl::StatusOr<std::optional<MailOrigin>> FindOrigin(const TableReader& tables,
                                                      std::string_view origin_id) {
   HOLDFAST_ASSIGN_OR_RETURN(const TableLookup found, tables.Find(kOriginTable, "", origin_id));
@@ -296,9 +303,14 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
   if (const auto id = queue::QueueId::Parse(pending.queue_id())) row.owned = id->time();
   switch (pending.cause()) {
     case command::PendingSuppression::UNKNOWN_RECIPIENT:
+    case command::PendingSuppression::DOUBTFUL_RECIPIENT:
       row.reason = SuppressionReason::kUnknownRecipient;
       row.stream.clear();
       if (level_ >= LevelOf(Feature::kOptOuts)) PutRefusal(pending, refusals_);
+      if (pending.cause() == command::PendingSuppression::DOUBTFUL_RECIPIENT) {
+        HOLDFAST_ASSIGN_OR_RETURN(const bool is_confirmed, CountDoubt(pending));
+        if (!is_confirmed) return absl::OkStatus();
+      }
       break;
     case command::PendingSuppression::COMPLAINT:
       row.reason = SuppressionReason::kComplaint;
@@ -311,10 +323,40 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
     case command::PendingSuppression::UNSUBSCRIBE:
       row.reason = SuppressionReason::kUnsubscribe;
       break;
+    case command::PendingSuppression::DELIVERED:
+      HOLDFAST_RETURN_IF_ERROR(CountDoubt(pending).status());
+      [[fallthrough]];
     default:
       return CountMailing(pending, std::move(row));
   }
   return Add(row, /*overrides_removal=*/false).status();
+}
+
+absl::StatusOr<bool> SuppressionPlan::CountDoubt(const command::PendingSuppression& pending) {
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot,
+                            Load(doubts_, RowKey(pending.address_hash(), pending.user(), "")));
+  suppression_rows::DoubtRow first;
+  if (!first.ParseFromString(slot->planned.value_or(""))) return DamagedRow(kDoubtTable);
+  const absl::Duration age = absl::Microseconds(pending.stamped_us() - first.at_us());
+  if (pending.cause() == command::PendingSuppression::DELIVERED) {
+    // A gateway accepts each message before it sends the DSN.
+    if (age > (first.late() ? kDoubtAgeMax : absl::ZeroDuration())) slot->planned.reset();
+    return false;
+  }
+  if (slot->planned && age <= kDoubtAgeMax) {
+    return age >= kDoubtAgeMin && first.queue_id() != pending.queue_id();
+  }
+  first.set_at_us(pending.stamped_us());
+  first.set_queue_id(pending.queue_id());
+  first.set_late(pending.destination().empty());
+  slot->planned = first.SerializeAsString();
+  return false;
+}
+
+absl::Status SuppressionPlan::ForgetDoubt(const std::string& key) {
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(doubts_, key));
+  slot->planned.reset();
+  return absl::OkStatus();
 }
 
 absl::Status SuppressionPlan::CountMailing(const command::PendingSuppression& pending,
@@ -354,7 +396,7 @@ absl::Status SuppressionPlan::Remove(const Suppression& row) {
   // Otherwise the next full mailbox would suppress the address again.
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const counted, Load(full_mailboxes_, key));
   counted->planned.reset();
-  return absl::OkStatus();
+  return ForgetDoubt(key);
 }
 
 absl::Status SuppressionPlan::Forget(const Suppression& row) {
@@ -367,17 +409,19 @@ absl::Status SuppressionPlan::Forget(const Suppression& row) {
   return absl::OkStatus();
 }
 
-absl::Status SuppressionPlan::Withdraw(std::string_view address_hash, std::string_view owner) {
+absl::Status SuppressionPlan::Withdraw(std::string_view address_hash, std::string_view owner,
+                                       absl::Time until) {
   const std::string key = RowKey(address_hash, owner, "");
+  HOLDFAST_RETURN_IF_ERROR(ForgetDoubt(key));
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
   if (!slot->planned) return absl::OkStatus();
   HOLDFAST_ASSIGN_OR_RETURN(const Suppression row, DecodeSuppression(key, *slot->planned));
-  return row.automatic ? Remove(row) : absl::OkStatus();
+  return row.automatic && row.since <= until ? Remove(row) : absl::OkStatus();
 }
 
 TableBatch SuppressionPlan::MakeBatch() const {
   TableBatch batch = refusals_;
-  for (const Rows* rows : {&suppressions_, &full_mailboxes_}) {
+  for (const Rows* rows : {&suppressions_, &full_mailboxes_, &doubts_}) {
     for (const auto& [key, slot] : rows->slots) {
       if (slot.planned == slot.stored) continue;
       batch.Expect(rows->table, "", key, slot.version);

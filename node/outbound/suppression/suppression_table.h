@@ -1,9 +1,10 @@
 // node/outbound/suppression/suppression_table.h
 // The suppression table: addresses that mail in streams is not sent to. It is stored in the
-// replicated tables (node/replication/tables), with two companions:
+// replicated tables (node/replication/tables), with three companions:
 //
 //   suppressions       address hash, owner, NUL, stream   one suppression, or its removal
 //   full-mailboxes     the same key                       the results of the last mailings
+//   doubtful-refusals  the same key, without a stream     the first doubtful refusal
 //   mail-origins       origin id                          what tokens refer to (token.h)
 //
 // A row applies to the mail of one owner or of everybody; Stops() says in which streams. A removal
@@ -42,6 +43,7 @@ struct PolicySettings;
 
 inline constexpr std::string_view kSuppressionTable = "suppressions";
 inline constexpr std::string_view kFullMailboxTable = "full-mailboxes";
+inline constexpr std::string_view kDoubtTable = "doubtful-refusals";
 // As the owner: the mail of all users and trusted clients. Only operators write such rows.
 inline constexpr std::string_view kEverybody = "*";
 // As the stream: all mail in streams of kind BULK.
@@ -52,6 +54,9 @@ inline constexpr size_t kFullMailboxMailings = 5;
 inline constexpr absl::Duration kFullMailboxPeriod = absl::Hours(30 * 24);
 // An address is suppressed for as long after its domain did not exist in so many mailings in a row.
 inline constexpr size_t kNoDomainMailings = 3;
+// A doubtful refusal suppresses if another message got one between these times before.
+inline constexpr absl::Duration kDoubtAgeMin = absl::Hours(24);
+inline constexpr absl::Duration kDoubtAgeMax = absl::Hours(180 * 24);
 
 // The numbers are stored.
 enum class SuppressionReason {
@@ -114,6 +119,9 @@ absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& ta
 // Whether full-mailbox bounces are being counted, so that a delivery must be reported.
 absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
                                        const MailOrigin& origin);
+// The same for a doubtful refusal.
+absl::StatusOr<bool> HasDoubtfulRefusal(const TableReader& tables, std::string_view address_hash,
+                                        std::string_view owner);
 absl::StatusOr<std::optional<MailOrigin>> FindOrigin(const TableReader& tables,
                                                      std::string_view origin_id);
 void PutOrigin(const MailOrigin& origin, TableBatch& batch);
@@ -161,9 +169,12 @@ class SuppressionPlan {
   // These take the key from `row`, and do nothing if there is no such row.
   absl::Status Remove(const Suppression& row);
   absl::Status Forget(const Suppression& row);
-  // Removes the row that a bounce has added, unless a person has asked for it too.
-  absl::Status Withdraw(std::string_view address_hash, std::string_view owner);
+  // Undoes the bounces up to `until`. A row stays if a person has asked for it too.
+  absl::Status Withdraw(std::string_view address_hash, std::string_view owner,
+                        absl::Time until = absl::InfiniteFuture());
 
+  // The evidence of further refusals might not fit into one command.
+  bool is_full() const { return refusals_.full(); }
   // Empty if nothing changes.
   TableBatch MakeBatch() const;
 
@@ -181,6 +192,9 @@ class SuppressionPlan {
 
   absl::StatusOr<Slot*> Load(Rows& rows, const std::string& key);
   absl::Status CountMailing(const command::PendingSuppression& pending, Suppression row);
+  // Takes a doubtful refusal or a delivery. True: it confirms an earlier refusal.
+  absl::StatusOr<bool> CountDoubt(const command::PendingSuppression& pending);
+  absl::Status ForgetDoubt(const std::string& key);
 
   const TableReader& tables_;
   const absl::Time now_;
@@ -188,6 +202,7 @@ class SuppressionPlan {
   TableBatch refusals_;  // See mass_failure.h.
   Rows suppressions_{kSuppressionTable};
   Rows full_mailboxes_{kFullMailboxTable};
+  Rows doubts_{kDoubtTable};
 };
 
 }  // namespace holdfast::node

@@ -50,6 +50,15 @@ class SuppressionTableTest : public testing::Test {
     ASSERT_TRUE((plan.*change)(Find().value()).ok());
     ASSERT_TRUE(Commit(plan).ok());
   }
+  // Whether the address is suppressed after a doubtful refusal so many hours later.
+  bool Doubt(int hours, const std::string& message, bool is_late = false) {
+    tables_.clock.Advance(absl::Hours(hours));
+    Pending event = Event(Pending::DOUBTFUL_RECIPIENT);
+    event.set_queue_id(message);
+    if (!is_late) event.set_destination("example.com");
+    Record(event);
+    return Find().has_value();
+  }
 
   FakeTables tables_;
   uint32_t level_ = LevelOf(Feature::kOptOuts);
@@ -179,6 +188,37 @@ TEST_F(SuppressionTableTest, PagesHaveEachRowOnceAndTheCursorShowsNoOtherOwner) 
     }
     EXPECT_EQ(seen.size(), 120u);
   }
+}
+
+TEST_F(SuppressionTableTest, ADoubtfulRefusalNeedsAnotherMessageADayLater) {
+  EXPECT_FALSE(Doubt(0, "a"));
+  EXPECT_FALSE(Doubt(23, "b"));
+  EXPECT_FALSE(Doubt(1, "a"));
+  EXPECT_TRUE(Doubt(0, "c"));
+  Change(&SuppressionPlan::Remove);
+  EXPECT_FALSE(Doubt(24, "d"));
+  EXPECT_FALSE(Doubt(200 * 24, "e"));
+}
+
+TEST_F(SuppressionTableTest, ADeliveryEndsADoubtUnlessADsnRaisedIt) {
+  EXPECT_FALSE(Doubt(0, "a"));
+  Record(Event(Pending::DELIVERED));
+  EXPECT_FALSE(Doubt(24, "b", /*is_late=*/true));
+  Record(Event(Pending::DELIVERED));
+  EXPECT_TRUE(Doubt(24, "c", /*is_late=*/true));
+}
+
+TEST_F(SuppressionTableTest, AWithdrawalEndsADoubtAndSparesALaterRow) {
+  EXPECT_FALSE(Doubt(0, "a"));
+  const auto withdraw = [this, until = tables_.clock.Now()] {
+    SuppressionPlan plan = Plan();
+    return plan.Withdraw(AddressHash(kPerson), "shop", until).ok() && Commit(plan).ok();
+  };
+  ASSERT_TRUE(withdraw());
+  EXPECT_FALSE(Doubt(24, "b"));
+  EXPECT_TRUE(Doubt(24, "c"));
+  ASSERT_TRUE(withdraw());
+  EXPECT_TRUE(Find());
 }
 
 }  // namespace

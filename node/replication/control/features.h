@@ -48,6 +48,8 @@ enum class Feature : uint32_t {
   kWebhookOptions = 4,
 
   kAcmePreviousDirectory = 5,
+  kDoubtfulRefusals = 5,
+  kHostMassFailures = 5,  // Mass failures across domains and senders, and avoided hosts.
   kSetAsideEvents = 5,
   kPauseEvidence = 5,  // The last three members of PauseTest.
   kStoredRules = 5,    // A recipient's row names the rule that deferred it.

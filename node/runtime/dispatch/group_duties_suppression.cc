@@ -1,11 +1,14 @@
 // The part of GroupDuties that applies the suppression table to mail in streams, and that reports
 // failed recipients to it.
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/route_options.h"
+#include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/reputation/mail_path.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/features.h"
@@ -29,20 +32,51 @@ std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& reco
   if (meaning.IsCertainly(smtp::ReplyCause::kMailboxFull)) {
     return command::PendingSuppression::MAILBOX_FULL;
   }
+  if (bounced && meaning.doubtful && level >= LevelOf(Feature::kDoubtfulRefusals)) {
+    return command::PendingSuppression::DOUBTFUL_RECIPIENT;
+  }
   if (!bounced || !meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)) return std::nullopt;
   return command::PendingSuppression::UNKNOWN_RECIPIENT;
 }
 
-void NoteRecentOutcomes(const AttemptTask& task, const command::AttemptOutcome& outcome,
-                        absl::Duration now, RecentOutcomes& recent) {
-  size_t delivered = 0;
-  size_t unknown = 0;
-  for (const command::RecipientOutcome& one : outcome.recipients()) {
-    delivered += one.result() == command::RESULT_DELIVERED;
-    unknown += !one.suppression().destination().empty();
+// Without the host. The next hop is left out if it is unknown, or if only domains are counted.
+Receiver ReceiverOfTask(const AttemptTask& task, const NextHops& next_hops) {
+  if (task.recent == nullptr) return {task.destination};
+  const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
+  if (route.kind != NextHopKind::kMx)
+    return {task.destination, HostPortName(route.host, route.port)};
+  const std::optional<NextHopSite> site = next_hops.SiteOf(route, task.destination);
+  return {task.destination, site ? site->Name() : ""};
+}
+
+// Also names the receiver in the pending rows of unknown recipients.
+void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Receiver receiver,
+                        absl::Duration now, RecentOutcomes& recent,
+                        command::AttemptOutcome* outcome) {
+  // A host that has lost its users still accepts mail for the postmaster.
+  const bool shows_acceptance = task.recent == nullptr || ShowsAcceptance(task, report);
+  std::map<std::string, RecentOutcomes::Attempt> by_host;
+  for (size_t i = 0; i < task.recipients.size(); ++i) {
+    command::RecipientOutcome& one = *outcome->mutable_recipients(static_cast<int>(i));
+    const std::string host =
+        task.recent != nullptr && i < report.hosts.size() ? report.hosts[i].address : "";
+    by_host[host].delivered += shows_acceptance && one.result() == command::RESULT_DELIVERED;
+    if (one.suppression().destination().empty()) continue;
+    if (task.attempts_before > 0 && recent.WasCleared(host, now)) continue;
+    ++by_host[host].unknown;
+    command::PendingSuppression& pending = *one.mutable_suppression();
+    pending.set_next_hop(receiver.next_hop);
+    if (host.empty()) continue;
+    pending.set_host(host);
+    pending.set_host_name(report.hosts[i].remote);
+    pending.set_has_other_hosts(recent.HasOtherHosts(host));
   }
-  recent.Add({task.destination, EvidenceUser(task.mailer.user, task.mailer.sender)},
-             {delivered, unknown, outcome.ended_us()}, now);
+  for (auto& [host, attempt] : by_host) {
+    receiver.host = host;
+    receiver.has_other_hosts = recent.HasOtherHosts(host);
+    attempt.ended_us = outcome->ended_us();
+    recent.Add(receiver, EvidenceUser(task.mailer.user, task.mailer.sender), attempt, now);
+  }
 }
 
 void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32_t level,
@@ -57,9 +91,10 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
         task.stream->counted.contains(recipient.index)) {
       cause = command::PendingSuppression::DELIVERED;
     }
-    const bool is_unknown = cause == command::PendingSuppression::UNKNOWN_RECIPIENT;
-    // The other causes are counted for each mailing.
-    if (!cause || (!is_unknown && origin.mailing.empty())) continue;
+    const bool is_unknown = cause == command::PendingSuppression::UNKNOWN_RECIPIENT ||
+                            cause == command::PendingSuppression::DOUBTFUL_RECIPIENT;
+    const bool is_per_mailing = !is_unknown && cause != command::PendingSuppression::DELIVERED;
+    if (!cause || (is_per_mailing && origin.mailing.empty())) continue;
     command::PendingSuppression& pending = *recorded.mutable_suppression();
     pending.set_cause(*cause);
     if (is_unknown && level >= LevelOf(Feature::kOptOuts)) {
@@ -106,7 +141,13 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
 
 void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task,
                                         std::function<void(bool)> done) {
-  if (task->stream == nullptr || parts_.send_check == nullptr) return done(true);
+  if (parts_.send_check == nullptr) return done(true);
+  // The refusals of a primary are judged in node/backup_mx/outage.
+  if (parts_.level.Has(Feature::kHostMassFailures) &&
+      task->policy->Hosted(task->destination) == nullptr) {
+    task->recent = parts_.send_check->outcomes();
+  }
+  if (task->stream == nullptr) return done(true);
   const MailOrigin& origin = task->stream->origin;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   parts_.send_check->Await(origin, FindStream(policy->settings(), origin.stream),
@@ -156,7 +197,8 @@ void GroupDuties::AddSuppressions(const AttemptTask& task, const AttemptReport& 
                                   command::AttemptOutcome* outcome) {
   if (task.stream != nullptr) AddPendingRows(task, report, parts_.level.agreed(), outcome);
   if (parts_.send_check != nullptr) {
-    NoteRecentOutcomes(task, *outcome, parts_.clock.SinceBoot(), *parts_.send_check->outcomes());
+    NoteRecentOutcomes(task, report, ReceiverOfTask(task, parts_.next_hops),
+                       parts_.clock.SinceBoot(), *parts_.send_check->outcomes(), outcome);
   }
   if (task.stream == nullptr) return;
   for (const auto& [index, text] : task.stream->suppressed) {
