@@ -57,7 +57,7 @@ struct AttemptVerdict {
   // To be recorded. Deferred refusals are temporary, and `wait` and `postpones_expiry` are set.
   AttemptReport report;
   std::vector<RecipientRuling> recipients;  // In the order of its outcomes.
-  bool moves = false;                        // AttemptFacts::SparesDestination().
+  bool moves = false;                       // AttemptFacts::SparesDestination().
   std::optional<command::SourceHistory> history = std::nullopt;  // For the unit's row.
   bool ends_backoff = false;                                     // Of the destination.
 };
