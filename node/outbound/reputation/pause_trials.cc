@@ -185,17 +185,19 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   const Pause* tested = trial ? policy->pauses()->Find(trial.mapped()) : nullptr;
   if (tested != nullptr && (!tested->is_tested() || !tested->Holds(now))) tested = nullptr;
   const bool is_accepted = ShowsAcceptance(task, report);
-  if (tested != nullptr && !is_accepted && (delivered || IsInconclusive(report, *tested))) {
-    // An unclear reply may be the same fault in other words.
-    const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
-                          (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
-                           report.outcomes.front().answer.meaning.certain);
-    pause_store_.Update(
-        WithTrialAt(*tested, now + (is_clear ? kRepeatAfter : tested->test->interval)));
-  } else if (tested != nullptr && !is_accepted && HasEvidence(*tested)) {
-    Pause refused = *tested;
-    AddToEvidence(RefusedMailOf(task), &*refused.test);
-    pause_store_.Update(refused);
+  if (tested != nullptr && !is_accepted) {
+    Pause next = *tested;
+    const bool is_refused = !delivered && !report.not_sent && HasEvidence(next);
+    if (is_refused) AddToEvidence(RefusedMailOf(task), &*next.test);
+    if (delivered || IsInconclusive(report, next)) {
+      // An unclear reply may be the same fault in other words.
+      const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
+                            (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
+                             report.outcomes.front().answer.meaning.certain);
+      pause_store_.Update(WithTrialAt(next, now + (is_clear ? kRepeatAfter : next.test->interval)));
+    } else if (is_refused) {
+      pause_store_.Update(next);
+    }
   }
   if (!delivered) return;
   const MailPath path = path_of_(task);

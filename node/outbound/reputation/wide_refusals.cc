@@ -210,7 +210,8 @@ std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
     if (IsUnrecognized(one)) return ObserveRefusal(of, i);
     const auto is_same = [&](const Pause& pause) {
       return pause.Holds(of.now) && pause.mail.stops_mail() &&
-             one.answer.meaning.IsCertainly(pause.test->cause);
+             one.answer.meaning.cause == pause.test->cause &&
+             (one.answer.meaning.certain || one.answer.meaning.doubtful);
     };
     if (one.outcome != OutcomeClass::kPermanent || !of.HasPause(is_same)) continue;
     WideFacts facts = of.FactsOn(one.answer.meaning.cause);

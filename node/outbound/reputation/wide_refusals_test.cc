@@ -255,7 +255,7 @@ TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
   const Task unknown = Mail();
   clock_.Advance(absl::Minutes(1));
   ASSERT_TRUE(BecomesTrial(unknown));
-  Attempt(unknown, "User unknown");
+  EXPECT_EQ(Attempt(unknown, "Mailbox unavailable: Fach fehlt"), "deferred");
   clock_.Advance(absl::Minutes(1));
   EXPECT_FALSE(BecomesTrial(unknown));
   EXPECT_TRUE(BecomesTrial(Mail()));
