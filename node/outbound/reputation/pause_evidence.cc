@@ -43,6 +43,15 @@ uint32_t DifferencesFromEvidence(const AttemptTask& task, const PauseTest& test)
   return kDifferencesMax - IsInEvidence(test, mail.destination) - IsInEvidence(test, mail.sender);
 }
 
+absl::Time TurnOf(const AttemptTask& task, const PauseTest& test) {
+  constexpr ptrdiff_t kRecentCoordinates = 10;
+  const auto found = std::ranges::find(test.refused, Crc32c(MailboxAndSender(RefusedMailOf(task))));
+  const ptrdiff_t age = found == test.refused.end()
+                            ? kRecentCoordinates
+                            : std::min(test.refused.end() - found, kRecentCoordinates);
+  return test.next_repeat + test.interval * (kRecentCoordinates - age) / (2 * kRecentCoordinates);
+}
+
 void NarrowEvidence(const AttemptTask& delivered, PauseTest* test) {
   if (DifferencesFromEvidence(delivered, *test) == 0) test->refused.clear();
   std::erase(test->refused, Crc32c(delivered.destination));

@@ -27,6 +27,10 @@ void AddToEvidence(const RefusedMail& mail, PauseTest* test);
 inline constexpr uint32_t kDifferencesMax = 3;
 uint32_t DifferencesFromEvidence(const AttemptTask& task, const PauseTest& test);
 
+// When mail within the evidence may be a trial. A mailbox that was refused more recently comes
+// slightly later, so that all take turns, in whichever group they are.
+absl::Time TurnOf(const AttemptTask& task, const PauseTest& test);
+
 // For the delivery that ends a pause. What remains of the evidence may still be refused.
 void NarrowEvidence(const AttemptTask& delivered, PauseTest* test);
 

@@ -100,10 +100,10 @@ void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
   const absl::Time now = env_.clock.Now();
   const uint32_t differences =
       HasEvidence(pause) ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
-  if (differences == 0 && now < test.next_repeat &&
+  if (differences == 0 && now < TurnOf(*waiter.task, test) &&
       env_.clock.SinceBoot() > hastened_ + kRepeatAfter &&
       postponed_[pause.mail.RecordName()]++ < kPostponementsMax) {
-    waiter.task->postponed_until = std::min(test.next_repeat, now + test.interval);
+    waiter.task->postponed_until = std::min(TurnOf(*waiter.task, test), now + test.interval);
     return waiter.go();
   }
   Contest& contest = contests_[pause.mail.RecordName()];
@@ -127,7 +127,7 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   if (waited < kClaimDelayPerRank * rank) return false;
   Pause claimed = *pause;
   claimed.until = std::max(claimed.until, now + kAutoPauseDuration);
-  // The intervals double, however many additional trials there are.
+  // Without evidence the intervals double, however many additional trials there are.
   claimed.test->next_trial =
       now + std::min(pause->test->interval + absl::AbsDuration(now - pause->from), kIntervalMax);
   claimed.test->last_trial = best.task->recipients.front().recipient.mailbox;
@@ -136,7 +136,7 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
     if (test.quick_trials > 0) --test.quick_trials;
     const bool is_soon = test.quick_trials > 0 || (DifferencesFromEvidence(*best.task, test) == 0 &&
                                                    now >= test.next_repeat);
-    test.next_repeat = test.next_trial;
+    test.next_repeat = now + 2 * test.interval;
     test.next_trial = now + (is_soon ? std::min(test.interval, kRepeatAfter) : test.interval);
   }
   // The contest is not erased while its claim is proposed.

@@ -6,6 +6,7 @@
 #include "node/config/config_reader.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/reputation/pause_evidence.h"
 #include "node/outbound/reputation/pause_trials.h"
 #include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
@@ -259,6 +260,21 @@ TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
   clock_.Advance(absl::Minutes(1));
   EXPECT_FALSE(BecomesTrial(unknown));
   EXPECT_TRUE(BecomesTrial(Mail()));
+}
+
+TEST_F(WideRefusalsTest, MailboxesWithinTheEvidenceTakeTurns) {
+  level_.Agree(5);
+  for (const char* local : {"b", "c", "a", "b", "c"}) Attempt(Mail("a.test", local), kListedReply);
+  for (const char* next : {"a", "b", "c", "a"}) {
+    const auto turn = [&](const char* local) {
+      return TurnOf(*Mail("a.test", local), *TheOnlyPause().test);
+    };
+    ASSERT_STREQ(std::ranges::min({"a", "b", "c"}, {}, turn), next);
+    clock_.Advance(turn(next) - clock_.Now());
+    const Task task = Mail("a.test", next);
+    ASSERT_TRUE(BecomesTrial(task));
+    Attempt(task, kListedReply);
+  }
 }
 
 TEST_F(WideRefusalsTest, RefusalsWithinTheEvidenceDoNotWidenANarrowedPause) {
