@@ -59,6 +59,11 @@ READ_PAST = {
     "holdfast.peer_call.Fitness: field 30": "a damaged store, for `cluster status` of other nodes",
     "holdfast.peer_call.Propose: field 4": "the version of the caller's account: an older leader does not check it",
     "holdfast.peer_call.Member: field 5": "a stalled replica, for `cluster status` of other nodes",
+    "holdfast.peer_call.Beat: field 250": "an ignored clock jump: an older node follows the quorum's clocks",
+    "holdfast.peer_call.Beat: field 251": "an unconfirmed clock: the same",
+    "holdfast.peer_call.Probe: field 4": "only DNS is asked for: an older node connects too",
+    **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
+       for number in range(5, 11)},
 }
 
 
