@@ -146,6 +146,9 @@ def postdated_mail_is_redelivered_and_retried():
         node = cluster.nodes[0]
         with jumped(node, 30), jumped(cluster.nodes[1], 30), jumped(cluster.nodes[2], 30):
             cluster.start()
+            cases.wait_until(lambda: all(group.get("state_version") == harness.NEWEST_LEVEL
+                                         for group in cluster.status()["groups"] if int(group.get("group", 0))),
+                             30, "all groups keep dead letters", poll=0.2)
             send(node, "future", 3)
             send(node, "future", 3, "reject")
             cases.wait_until(lambda: dead_letters(node) == 3 and sum(map(deferrals, cluster.nodes)) >= 3, 20,
