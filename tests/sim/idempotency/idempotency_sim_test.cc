@@ -138,7 +138,7 @@ class KeyMachine final : public raft::StateMachine {
   const bool trusts_;
 };
 
-class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, private node::FakePeers {
+class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, public node::FakePeers {
  public:
   KeyNode(HostNode& node, KeyAccount& account, KeyCounts& counts, bool trusts_lookup)
       : FakePeers(node.voters()),

@@ -137,7 +137,7 @@ class KeptAccount {
   std::map<std::string, Job> jobs_;
 };
 
-class KeptReplica final : public NodeInside, private raft::StateMachine, private node::FakeGroups {
+class KeptReplica final : public NodeInside, private raft::StateMachine, public node::FakeGroups {
  public:
   // With `forgets_copies`, snapshots leave out the bodies of copies, which the checks must find.
   KeptReplica(HostNode& node, KeptAccount& account, KeptCounts& counts, bool forgets_copies)
@@ -428,7 +428,11 @@ TEST(KeptSimTest, CopiesSurviveSnapshotsAndLeaderChanges) {
 TEST(KeptSimTest, FindsSnapshotsWithoutKeptBodies) {
   SetLogLevel(LogLevel::kError);
   KeptCounts counts;
-  const std::string error = KeptSim(1, counts, /*forgets_copies=*/true).Run();
+  std::string error;
+  // The copies of a snapshot may all have expired by the end.
+  for (uint64_t seed = 1; seed <= 8 && error.empty(); ++seed) {
+    error = KeptSim(seed, counts, /*forgets_copies=*/true).Run();
+  }
   EXPECT_NE(error.find("lacks the content"), std::string::npos) << error;
 }
 

@@ -189,7 +189,7 @@ class MailingMachine final : public raft::StateMachine {
   const MailingWorld& world_;
 };
 
-class MailingReplica final : public NodeInside, private node::FakeGroups {
+class MailingReplica final : public NodeInside, public node::FakeGroups {
  public:
   MailingReplica(HostNode& node, const MailingWorld& world) : node_(node), world_(world) {
     // Group 0 gets no commands.
