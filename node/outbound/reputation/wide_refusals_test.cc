@@ -269,7 +269,7 @@ TEST_F(WideRefusalsTest, MailboxesWithinTheEvidenceTakeTurns) {
     const auto turn = [&](const char* local) {
       return TurnOf(*Mail("a.test", local), *TheOnlyPause().test);
     };
-    ASSERT_STREQ(std::ranges::min({"a", "b", "c"}, {}, turn), next);
+    ASSERT_EQ((turn("a") > turn(next)) + (turn("b") > turn(next)) + (turn("c") > turn(next)), 2);
     clock_.Advance(turn(next) - clock_.Now());
     const Task task = Mail("a.test", next);
     ASSERT_TRUE(BecomesTrial(task));
