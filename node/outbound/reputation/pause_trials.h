@@ -7,7 +7,7 @@
 // Each node then starts with one attempt at a time, and adds one with each delivery.
 //
 // Mail outside the evidence (pause_evidence.h) gets a trial in every interval. Mail within it gets
-// one at doubling intervals, and is postponed in between, so that it takes no other mail's turn.
+// one in every second interval, and is postponed in between, so it takes no other mail's turn.
 //
 // The control group's leader also ends pauses that a new policy has made pointless.
 //

@@ -1,7 +1,7 @@
 """Three nodes in network namespaces, with receivers at which the deliveries of one node stall or break.
 
-SMTP timeouts are the defaults, and deferred mail waits an hour. Each case has its own receiver, and all run concurrently.
-No node fails at more than two receivers, because a third would pause its address everywhere.
+SMTP timeouts are the defaults, and deferred mail waits an hour. Each case has its own receiver, and all run
+concurrently. No node fails at more than two receivers, because a third would pause its address everywhere.
 """
 
 import concurrent.futures
