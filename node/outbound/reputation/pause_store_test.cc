@@ -52,7 +52,7 @@ TEST_F(PauseStoreTest, TheLeaderDeletesTheOldestEndedPauses) {
   Store(1002, kPausedByNode, -absl::Hours(1));
   Store(1, "local:root", -absl::Hours(61 * 24));
   Store(50, "local:root", absl::Hours(1));
-  groups_.leader = {NodeId{1}, true};
+  groups_.statuses[kControlGroup].leading = true;
   PauseStore::AddCollector(env_);
   env_.duties.Tick();
   ASSERT_EQ(groups_.proposals.size(), 1U);
