@@ -6,6 +6,7 @@ cases really ran.
 
 import argparse
 import os
+import socket
 import sys
 import time
 import traceback
@@ -105,6 +106,12 @@ def wait_until(condition, seconds, what, poll=0.05):
         if time.monotonic() > deadline:
             raise CaseFailed(f"not within {seconds} s: {what() if callable(what) else what}")
         time.sleep(poll)
+
+
+def is_listening(path):
+    """Whether a Unix socket accepts connections. Its file exists a moment earlier."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(str(path)) == 0
 
 
 def wait_for_end(left, what, seconds=STILL_SECONDS, poll=0.05):

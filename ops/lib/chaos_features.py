@@ -63,7 +63,8 @@ class Features:
             milter = stack.enter_context(subprocess.Popen([sys.executable, script, f"unix:{self._milter_socket}"],
                                                           stdout=output))
         stack.callback(milter.kill)
-        cases.wait_until(self._milter_socket.exists, START_SECONDS, "the milter listens (it needs python3-milter)")
+        cases.wait_until(lambda: cases.is_listening(self._milter_socket), START_SECONDS,
+                         "the milter listens (it needs python3-milter)")
 
     def _save_evidence(self) -> None:
         with open(self._directory / "features.txt", "w", encoding="utf-8") as file:

@@ -19,7 +19,7 @@ import postfix as postfix_module
 import scripted_smtp
 import smtp_auth
 import tools
-from cases import Cases, expect, expect_equal, wait_until
+from cases import Cases, expect, expect_equal, is_listening, wait_until
 
 SENDER = "app@corp.example"
 POSTMASTER = "admin@far.example"
@@ -171,7 +171,7 @@ def spooler(node: harness.Node, text: str = "", environment: dict[str, str] | No
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                           stderr=subprocess.DEVNULL, env={**os.environ, **(environment or {})}) as process:
         try:
-            wait_until(socket.exists, emails.SECONDS, "the spooler's socket")
+            wait_until(lambda: is_listening(socket), emails.SECONDS, "the spooler's socket")
             yield socket
         finally:
             process.terminate()

@@ -19,7 +19,7 @@ import clean_tree
 import netns
 import relocatable
 import sink as sink_module
-from cases import expect, wait_until
+from cases import expect, is_listening, wait_until
 from clean_tree import ROOT
 from installed_relay import PROGRAMS, SECONDS, must, relay, running, write_settings
 
@@ -55,7 +55,7 @@ def sendmail_works(tree, prefix, sink):
                                        f"exec {start} --socket /{SOCKET}"), stdin=subprocess.DEVNULL,
                           stderr=subprocess.DEVNULL) as spooler:
         try:
-            wait_until((ROOT / SOCKET).exists, SECONDS, "the spooler's socket")
+            wait_until(lambda: is_listening(ROOT / SOCKET), SECONDS, "the spooler's socket")
             must(tree.run("sh", "-c", "echo By sendmail. | setpriv --egid=mail --keep-groups "
                           f"{relocatable.PREFIX}/sbin/sendmail you@example.org"))
             wait_until(lambda: any(b"By sendmail." in each.content for each in sink.records()), SECONDS, "its mail")

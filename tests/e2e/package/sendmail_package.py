@@ -6,7 +6,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from cases import expect, expect_equal, wait_until
+from cases import expect, expect_equal, is_listening, wait_until
 from clean_tree import ROOT, CleanTree
 
 DOOR = "run/holdfast-sendmail/socket"
@@ -53,7 +53,7 @@ def keeper(tree: CleanTree) -> Iterator[None]:
     process = subprocess.Popen(tree.command(*words.split(), "--socket", f"/{DOOR}"), stdin=subprocess.DEVNULL,
                                stderr=subprocess.DEVNULL)
     try:
-        wait_until((ROOT / DOOR).exists, SECONDS, "the keeper's socket")
+        wait_until(lambda: is_listening(ROOT / DOOR), SECONDS, "the keeper's socket")
         yield
     finally:
         process.terminate()
