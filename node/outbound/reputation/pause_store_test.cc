@@ -4,6 +4,7 @@
 
 #include "node/config/config_reader.h"
 #include "node/replication/env/test_env.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 namespace {
