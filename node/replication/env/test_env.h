@@ -53,6 +53,8 @@ Wanted Pick(Wanted fallback, First& first, Rest&... rest) {
   if constexpr (std::is_convertible_v<First&, Wanted>) {
     return Pick<Wanted>(first, rest...);
   } else {
+    static_assert(!std::is_base_of_v<std::remove_cvref_t<Wanted>, First>,
+                  "the object is const or its base class is private: cast it");
     return Pick<Wanted>(fallback, rest...);
   }
 }
