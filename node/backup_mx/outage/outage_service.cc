@@ -201,7 +201,7 @@ void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView&
 
 void OutageService::OnVerdict(const AttemptVerdict& verdict) {
   const auto is_guarded = [](const RecipientRuling& one) {
-    return one.rule >= OutcomeRule::kPrimaryUnreachable && one.rule <= OutcomeRule::kPrimaryUnknown;
+    return one.rule && std::ranges::count(kPrimaryRules, *one.rule) > 0;
   };
   if (std::ranges::any_of(verdict.recipients, is_guarded))
     parts_.status.deferred_refusals().Increment();

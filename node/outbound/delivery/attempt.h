@@ -129,6 +129,10 @@ struct AttemptReport {
   std::vector<smtp::RecipientOutcome> outcomes;
   // The host that gave each of them, where that is known: several may have been asked.
   std::vector<AttemptHost> hosts;
+  // For each of them, whether another host has only deferred it, or was not asked. May be empty.
+  std::vector<bool> open_elsewhere;
+  // A host that calls everybody unknown has done so again (avoided_hosts.h).
+  bool distrusts_host = false;
   // The one that got furthest.
   AttemptHost host;
   // Set if FindUnanswered() finds an outcome, and its host is known.

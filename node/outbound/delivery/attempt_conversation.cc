@@ -114,9 +114,9 @@ bool AttemptConversation::AbortBeforeDot() {
 
 AttemptReport AttemptConversation::ReportNow() {
   if (aborted_) host_failover_.Interrupt();
-  if (incomplete_) host_failover_.LeaveOpen();
   AttemptReport report = report_;
   report.outcomes = host_failover_.outcomes();
+  report.open_elsewhere = host_failover_.OpenElsewhere(incomplete_);
   const auto host_of = [this](const std::string& remote) {
     const auto known = hosts_.find(remote);
     return known == hosts_.end() ? AttemptHost{remote, "", ""} : known->second;
@@ -521,7 +521,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     TakeOwnFailure(result.own_failure, stored);
   }
   report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
-  report_.wait = std::max(report_.wait, DistrustAvoidedHost(*task_, runner_.clock_, &result));
+  DistrustAvoidedHost(*task_, runner_.clock_, &result, &report_);
   const std::string remote = RemoteText(result.remote);
   NoteHost(result.remote);
   if (task_->witness != nullptr) {

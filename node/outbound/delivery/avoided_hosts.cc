@@ -62,10 +62,9 @@ void PutAvoidedHostsLast(const AttemptTask& task, const Clock& clock,
   hops->insert(hops->end(), last.begin(), last.end());
 }
 
-absl::Duration DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
-                                   smtp::TransactionResult* result) {
-  absl::Duration wait;
-  if (task.recent == nullptr) return wait;
+void DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
+                         smtp::TransactionResult* result, AttemptReport* report) {
+  if (task.recent == nullptr) return;
   for (smtp::RecipientOutcome& one : result->recipients) {
     if (one.outcome != smtp::OutcomeClass::kPermanent ||
         one.answer.meaning.cause != smtp::ReplyCause::kNoSuchRecipient) {
@@ -74,11 +73,12 @@ absl::Duration DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
     const HostStanding standing = StandingOfHost(task, clock, HostAddress(result->remote.endpoint));
     if (standing.kind == HostStanding::Kind::kTrusted) break;
     one.elsewhere = true;
-    if (standing.kind == HostStanding::Kind::kSuspected) wait = RecentOutcomes::kVerdictWait;
+    if (standing.kind == HostStanding::Kind::kSuspected)
+      report->wait = std::max(report->wait, RecentOutcomes::kVerdictWait);
+    report->distrusts_host = true;
     one.outcome = smtp::OutcomeClass::kTemporary;
     one.answer.MakeTemporary();
   }
-  return wait;
 }
 
 }  // namespace holdfast::node

@@ -22,8 +22,8 @@ void PutAvoidedHostsLast(const AttemptTask& task, const Clock& clock,
                          std::vector<smtp::NextHop>* hops);
 
 // Recipients that such a host calls unknown go on to the next host. If there is none, they stay
-// queued. Returns the time until their retry; zero: by the retry rule.
-absl::Duration DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
-                                   smtp::TransactionResult* result);
+// queued. Notes that in `report`, with the time until their retry.
+void DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
+                         smtp::TransactionResult* result, AttemptReport* report);
 
 }  // namespace holdfast::node

@@ -11,9 +11,23 @@ using smtp::About;
 using smtp::OutcomeClass;
 using smtp::Phase;
 
+bool RefusesAddress(const smtp::RecipientOutcome& outcome) {
+  return outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress);
+}
+
+// Not greylisting, a rate limit, or the state of a mailbox: that host works, and is worth the wait.
+bool IsFailureOfHost(const smtp::RecipientOutcome& outcome) {
+  using enum smtp::ReplyCause;
+  const smtp::ReplyMeaning& meaning = outcome.answer.meaning;
+  return outcome.outcome == OutcomeClass::kTemporary &&
+         (meaning.cause == kUnknown || meaning.cause == kServer || meaning.cause == kRelaying);
+}
+
 // Whether `answer` is more informative than `kept`.
 bool GotFurther(const smtp::RecipientOutcome& answer, const smtp::RecipientOutcome& kept) {
   if (kept.outcome == OutcomeClass::kNotAttempted) return true;
+  if (RefusesAddress(answer) && IsFailureOfHost(kept)) return true;
+  if (RefusesAddress(kept) && IsFailureOfHost(answer)) return false;
   const bool final = answer.outcome == OutcomeClass::kPermanent;
   if (final != (kept.outcome == OutcomeClass::kPermanent)) return !final;
   return answer.phase >= kept.phase;
@@ -29,6 +43,7 @@ HostFailover::HostFailover(size_t recipients, absl::Time started, const Failover
     : limits_(limits),
       started_(started),
       states_(recipients, State::kDue),
+      deferred_(recipients),
       outcomes_(recipients),
       remotes_(recipients) {}
 
@@ -46,6 +61,13 @@ void HostFailover::Keep(size_t position, const std::string& remote,
   remotes_[position] = remote;
 }
 
+void HostFailover::KeepIfBetter(size_t position, const std::string& remote,
+                                const smtp::RecipientOutcome& outcome) {
+  if (outcome.outcome == OutcomeClass::kTemporary) deferred_[position] = true;
+  if (states_[position] == State::kDecided || GotFurther(outcome, outcomes_[position]))
+    Keep(position, remote, outcome);
+}
+
 void HostFailover::OnNoSession(const std::string& remote, const smtp::SessionFailure& failure) {
   smtp::RecipientOutcome outcome;
   outcome.outcome = failure.outcome;
@@ -58,7 +80,7 @@ void HostFailover::OnNoSession(const std::string& remote, const smtp::SessionFai
   for (size_t i = 0; i < states_.size(); ++i) {
     if (states_[i] == State::kDecided) continue;
     states_[i] = State::kAsked;
-    if (GotFurther(outcome, outcomes_[i])) Keep(i, remote, outcome);
+    KeepIfBetter(i, remote, outcome);
   }
 }
 
@@ -79,9 +101,7 @@ void HostFailover::OnTransaction(const std::string& remote, const std::vector<si
     slowed |= outcome.about == About::kPace && outcome.elsewhere;
     refused_content |= outcome.phase == Phase::kFinalDot && outcome.elsewhere;
     states_[position] = outcome.elsewhere ? State::kAsked : State::kDecided;
-    if (!outcome.elsewhere || GotFurther(outcome, outcomes_[position])) {
-      Keep(position, remote, outcome);
-    }
+    KeepIfBetter(position, remote, outcome);
   }
   if (slowed) ++slowed_;
   if (refused_content) ++contents_refused_;
@@ -91,7 +111,7 @@ void HostFailover::OnNoRoute(const smtp::RecipientOutcome& outcome) {
   for (size_t i = 0; i < states_.size(); ++i) {
     if (states_[i] == State::kDecided) continue;
     states_[i] = State::kAsked;
-    if (GotFurther(outcome, outcomes_[i])) Keep(i, "", outcome);
+    KeepIfBetter(i, "", outcome);
   }
 }
 
@@ -106,13 +126,11 @@ void HostFailover::NextHost() {
   std::replace(states_.begin(), states_.end(), State::kAsked, State::kDue);
 }
 
-void HostFailover::LeaveOpen() {
-  for (size_t i = 0; i < states_.size(); ++i) {
-    if (states_[i] == State::kDecided) continue;
-    if (outcomes_[i].outcome != OutcomeClass::kPermanent) continue;
-    outcomes_[i].outcome = OutcomeClass::kTemporary;
-    outcomes_[i].answer.MakeTemporary();
-  }
+std::vector<bool> HostFailover::OpenElsewhere(bool skipped_hosts) const {
+  std::vector<bool> open(states_.size());
+  for (size_t i = 0; i < states_.size(); ++i)
+    open[i] = states_[i] != State::kDecided && (skipped_hosts || deferred_[i]);
+  return open;
 }
 
 void HostFailover::Interrupt() {

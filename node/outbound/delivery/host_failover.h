@@ -5,8 +5,9 @@
 //
 // Recipients left open by one host go to the next in the same attempt (RFC 5321 5.1).
 // smtp/client/refusal.h decides whether a reply is final. Of several replies, a recipient keeps the
-// one from the latest SMTP stage, preferring a temporary to a permanent one. After an unanswered
-// final dot no other host is tried, because the first may have the message.
+// one from the latest SMTP stage, preferring a temporary to a permanent one. A refusal of our
+// address outranks another host's own failure, because another address can get past it. After an
+// unanswered final dot no other host is tried, because the first may have the message.
 //
 // Threads: thread-compatible; no clock of its own.
 // Limits:  hosts are bounded by the route's plan, and by FailoverLimits.
@@ -53,12 +54,12 @@ class HostFailover {
   bool WantsNextHost(absl::Time now) const;
   // Moves to the next host; all open recipients are due again.
   void NextHost();
-  // Some hosts were skipped because their DNS lookup failed, so rejections are not final.
-  void LeaveOpen();
   // The attempt ends for a local reason. Undecided recipients count as not attempted.
   void Interrupt();
 
   const std::vector<smtp::RecipientOutcome>& outcomes() const { return outcomes_; }
+  // For each recipient, whether a host may yet accept it: one has deferred it, or `skipped_hosts`.
+  std::vector<bool> OpenElsewhere(bool skipped_hosts) const;
   // The host that gave each recipient's reply; "" if none was reached.
   const std::vector<std::string>& remotes() const { return remotes_; }
   // The host whose answer got furthest; "" if none was reached.
@@ -75,11 +76,14 @@ class HostFailover {
  private:
   enum class State { kDue, kAsked, kDecided };
 
+  void KeepIfBetter(size_t position, const std::string& remote,
+                    const smtp::RecipientOutcome& outcome);
   void Keep(size_t position, const std::string& remote, const smtp::RecipientOutcome& outcome);
 
   const FailoverLimits limits_;
   const absl::Time started_;
   std::vector<State> states_;
+  std::vector<bool> deferred_;  // By any host.
   std::vector<smtp::RecipientOutcome> outcomes_;
   std::vector<std::string> remotes_;  // The host that gave each reply.
   uint32_t hosts_ = 0;                // Hosts tried before the current one.

@@ -95,9 +95,26 @@ TEST(HostFailoverTest, ARefusalOfOurAddressIsFinalOnlyIfAllSaySo) {
 
   HostFailover unasked(1, kStart);
   Say(unasked, "mx1", {Blocked(550)});
-  unasked.LeaveOpen();
-  EXPECT_EQ(unasked.outcomes()[0].outcome, OutcomeClass::kTemporary);
-  EXPECT_EQ(unasked.outcomes()[0].answer.enhanced.class_digit, 4);
+  EXPECT_TRUE(unasked.OpenElsewhere(/*skipped_hosts=*/true)[0]);
+  EXPECT_FALSE(all.OpenElsewhere(/*skipped_hosts=*/false)[0]);
+}
+
+TEST(HostFailoverTest, AFailingHostDoesNotHideThatAnotherRefusesOurAddress) {
+  smtp::RecipientOutcome listed = Blocked(554);
+  listed.answer.meaning.cause = smtp::ReplyCause::kClientAddress;
+  listed.answer.meaning.certain = true;
+  for (const smtp::ReplyCause cause : {smtp::ReplyCause::kServer, smtp::ReplyCause::kGreylisting}) {
+    smtp::RecipientOutcome deferred = Deferred(451, Phase::kRcpt);
+    deferred.answer.meaning.cause = cause;
+    for (const bool is_first : {true, false}) {
+      HostFailover failover(1, kStart);
+      Say(failover, "mx1", {is_first ? listed : deferred});
+      failover.NextHost();
+      Say(failover, "mx2", {is_first ? deferred : listed});
+      EXPECT_EQ(failover.outcomes()[0].answer.code, cause == smtp::ReplyCause::kServer ? 554 : 451);
+      EXPECT_TRUE(failover.OpenElsewhere(/*skipped_hosts=*/false)[0]);
+    }
+  }
 }
 
 TEST(HostFailoverTest, TheAnswerThatGotFurthestIsKept) {

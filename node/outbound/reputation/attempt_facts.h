@@ -60,13 +60,17 @@ struct Unconfirmed {
 
 struct RecipientFacts {
   bool dsn_withheld = false;
+  bool is_open_elsewhere = false;
   PrimaryDoubt doubt = {};
   std::optional<Unconfirmed> unconfirmed = std::nullopt;
 };
 
 struct AttemptFacts {
   explicit AttemptFacts(const AttemptReport& heard)
-      : report(heard), recipients(heard.outcomes.size()) {}
+      : report(heard), recipients(heard.outcomes.size()) {
+    for (size_t i = 0; i < std::min(recipients.size(), heard.open_elsewhere.size()); ++i)
+      recipients[i].is_open_elsewhere = heard.open_elsewhere[i];
+  }
 
   // The failure says nothing about the destination, whose other mail need not wait.
   bool SparesDestination() const {

@@ -172,6 +172,17 @@ constexpr NamedRule kOutcomeRules[] = {
        on.result.wait = absl::Minutes(1);  // Not a retry interval as well.
        return true;
      }},
+    {OutcomeRule::kAvoidedHost, "avoided_host",
+     "a host that calls everybody unknown refuses a recipient, and no other host accepts it",
+     "retried until it expires",
+     [](const Ruling& on) {
+       return on.facts.report.distrusts_host && !on.is_permanent() &&
+              on.failure.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient;
+     }},
+    {OutcomeRule::kOtherHost, "other_host",
+     "one host refuses all mail of this relay, and another has failed temporarily or was not asked",
+     "retried until it expires",
+     [](const Ruling& on) { return on.is_permanent() && on.recipient.is_open_elsewhere; }},
     {OutcomeRule::kKnownDomain, "known_domain",
      "DNS has no host for a domain that accepted mail in the last hour", "retried for an hour",
      AwaitsKnownDomain},

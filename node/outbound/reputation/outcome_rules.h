@@ -34,6 +34,8 @@ enum class OutcomeRule : uint8_t {
   kPrimaryReturning,
   kPrimaryUnknown,
   kUntestedPause,
+  kAvoidedHost,
+  kOtherHost,
   kKnownDomain,
   kUnconfirmed,
   kSecondNode,
@@ -41,6 +43,14 @@ enum class OutcomeRule : uint8_t {
   kTemporary,
   kPermanent,
 };
+
+// The rules of the guard of a hosted domain's primary.
+inline constexpr OutcomeRule kPrimaryRules[] = {
+    OutcomeRule::kPrimaryUnreachable, OutcomeRule::kKnownRecipient, OutcomeRule::kPrimaryReturning,
+    OutcomeRule::kPrimaryUnknown};
+// The rules for a failure that another node may not have.
+inline constexpr OutcomeRule kPathRules[] = {OutcomeRule::kUnconfirmed, OutcomeRule::kSecondNode,
+                                             OutcomeRule::kPathFailure};
 
 // Names are stored in rows and shown to programs, so they never change.
 std::string_view RuleName(OutcomeRule rule);

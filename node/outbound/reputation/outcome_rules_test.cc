@@ -26,6 +26,16 @@ TEST(OutcomeRulesTest, ADomainThatAcceptedMailLatelyHasAnHourFromItsFirstFailure
   EXPECT_EQ(report.ended, start + absl::Hours(1));
 }
 
+TEST(OutcomeRulesTest, ARefusalIsNotFinalWhileAnotherHostMayAccept) {
+  AttemptReport report;
+  report.outcomes.assign(2, {smtp::OutcomeClass::kPermanent, smtp::Phase::kMail, {}});
+  report.open_elsewhere = {true, false};
+  const AttemptVerdict verdict = Decide(AttemptFacts(report));
+  EXPECT_EQ(verdict.recipients[0].rule, OutcomeRule::kOtherHost);
+  EXPECT_EQ(verdict.report.outcomes[0].outcome, smtp::OutcomeClass::kTemporary);
+  EXPECT_EQ(verdict.report.outcomes[1].outcome, smtp::OutcomeClass::kPermanent);
+}
+
 TEST(OutcomeRulesTest, ASettingIsAtFaultOnlyIfItIsInUse) {
   for (const char* text :
        {"Transaction failed: Duplicate header 'DKIM-Signature'.",
