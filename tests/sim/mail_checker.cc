@@ -32,7 +32,9 @@ std::string FieldOf(std::string_view content, std::string_view name) {
 
 }  // namespace
 
-std::string SenderOf(uint64_t token) { return format("s{}@{}", token, kSendersDomain); }
+std::string SenderOf(uint64_t token) {
+  return format("s{}@{}{}", token, token >= kOtherSenderToken ? "other-" : "", kSendersDomain);
+}
 
 std::string RecipientOf(uint64_t token, size_t number, size_t destination) {
   return format("r{}.{}@d{}.test", token, number, destination);

@@ -48,6 +48,8 @@ namespace holdfast::raft_test {
 
 // "senders.test": where notices go.
 inline constexpr std::string_view kSendersDomain = "senders.test";
+// Messages from this token on have another sender domain.
+inline constexpr uint64_t kOtherSenderToken = 1'000'000'000;
 // The only reason for which a message may be held.
 inline constexpr std::string_view kMilterHoldReason = "quarantined by a milter";
 std::string SenderOf(uint64_t token);

@@ -17,7 +17,7 @@ std::shared_ptr<smtp::Envelope> MakeEnvelope(uint64_t token,
   envelope->protocol = "ESMTP";
   envelope->received = now;
   envelope->reverse_path = SenderOf(token);
-  envelope->reverse_path_key = std::string(kSendersDomain);
+  envelope->reverse_path_key = SenderOf(token).substr(SenderOf(token).find('@') + 1);
   for (const std::string& address : recipients) {
     smtp::EnvelopeRecipient recipient;
     recipient.mailbox = address;

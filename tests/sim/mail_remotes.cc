@@ -18,9 +18,11 @@ using smtp::Endpoint;
 using smtp::IpAddress;
 namespace asio = boost::asio;
 
-// Hosts are 198.51.100.NUMBER, with the number of the destination.
-IpAddress RemoteAddressOf(size_t destination) {
-  return IpAddress::V4({198, 51, 100, static_cast<uint8_t>(destination + 1)});
+// Hosts are 198.51.100.NUMBER, with the number of the destination; second hosts 203.0.113.NUMBER.
+IpAddress RemoteAddressOf(size_t destination, bool is_second_host) {
+  const auto number = static_cast<uint8_t>(destination + 1);
+  return is_second_host ? IpAddress::V4({203, 0, 113, number})
+                        : IpAddress::V4({198, 51, 100, number});
 }
 
 bool StartsWith(std::string_view line, std::string_view verb) {
@@ -55,6 +57,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   size_t destination() const { return destination_; }
   bool is_probe() const { return is_probe_; }
   bool is_pooled = false;
+  bool at_second_host = false;
   bool over() const { return (gone_ && !stalls_) || peer_.send_ended(); }
 
  private:
@@ -142,7 +145,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
                      std::string_view content) {
     if (remotes_.script_ == nullptr) return false;
     const std::string refusal = remotes_.script_->Refusal(
-        {stage, destination_, client_.node, sender_, recipients, content});
+        {stage, destination_, client_.node, sender_, recipients, content, at_second_host});
     if (!refusal.empty()) Say(refusal);
     return !refusal.empty();
   }
@@ -239,6 +242,7 @@ class MailRemotes::SimConnector final : public smtp::Connector {
     const bool is_probe = options.timeout < node::AttemptSettings().connect_timeout;
     auto talk = std::make_shared<Talk>(remotes_, destination, client_, is_probe);
     talk->is_pooled = options.source.has_value();
+    talk->at_second_host = to.address == RemoteAddressOf(destination, true);
     HOLDFAST_CHECK(!talk->is_pooled || options.source->octets()[3] == client_.node.value())
         << "a node connects from an address that it does not hold";
     std::erase_if(remotes_.talks_, [](const auto& one) { return one.second->over(); });
@@ -266,6 +270,9 @@ class MailRemotes::SimResolver final : public smtp::Resolver {
     if (Fails(destination)) co_return answer;
     answer.status = smtp::DnsStatus::kOk;
     answer.records.push_back({10, "mx." + name});
+    if (remotes_.script_ == nullptr) co_return answer;
+    if (const auto preference = remotes_.script_->SecondHostOf(destination))
+      answer.records.push_back({*preference, "mx2." + name});
     co_return answer;
   }
   asio::awaitable<smtp::AddressAnswer> LookupA(std::string name) override {
@@ -273,7 +280,7 @@ class MailRemotes::SimResolver final : public smtp::Resolver {
     const size_t destination = NumberOf(name.substr(name.find('.') + 1));
     if (Fails(destination)) co_return answer;
     answer.status = smtp::DnsStatus::kOk;
-    answer.records.push_back(RemoteAddressOf(destination));
+    answer.records.push_back(RemoteAddressOf(destination, name.starts_with("mx2.")));
     co_return answer;
   }
   asio::awaitable<smtp::AddressAnswer> LookupAaaa(std::string) override {

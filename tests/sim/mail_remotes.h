@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "base/random.h"
 #include "smtp/dns/resolver.h"
 #include "smtp/stream/connector.h"
@@ -69,6 +70,7 @@ struct RemoteStep {
   std::string sender;
   std::vector<std::string> recipients;  // One at kRcpt.
   std::string_view content;
+  bool at_second_host = false;
 };
 
 // Makes servers serve several domains, and decides their replies.
@@ -77,6 +79,8 @@ class RemoteScript {
   virtual ~RemoteScript() = default;
   // The number of the server that is the MX host of dN.test.
   virtual size_t ServerOf(size_t domain) const = 0;
+  // The MX preference of that server's second host, if it has one. The first has 10.
+  virtual std::optional<uint16_t> SecondHostOf(size_t server) const = 0;
   // Returns a refusal, or "" to leave the reply to the server's temper.
   virtual std::string Refusal(const RemoteStep& step) = 0;
 };

@@ -31,6 +31,19 @@ uint64_t DigestCountOf(std::string_view digest, std::string_view name) {
   return count;
 }
 
+// The sum of its lines "and N more", which end a domain's list at its share of the digest.
+uint64_t DigestOverflowOf(std::string_view digest) {
+  constexpr std::string_view kLine = "\r\n  and ";
+  uint64_t sum = 0;
+  for (size_t at = 0; (at = digest.find(kLine, at)) != std::string_view::npos;) {
+    uint64_t count = 0;
+    at += kLine.size();
+    std::from_chars(digest.data() + at, digest.data() + digest.size(), count);
+    sum += count;
+  }
+  return sum;
+}
+
 }  // namespace
 
 std::string MixedChecker::Refusal(const RemoteStep& step) {
@@ -49,6 +62,9 @@ std::string MixedChecker::Refusal(const RemoteStep& step) {
   Recipient& recipient = found->second;
   if (recipient.message->is_quarantined) Fail(found->first, "is attempted in quarantine");
   recipient.was_blocked |= parts_.hosts.Blocks(step);
+  parts_.counts["steps at a second host"] += step.at_second_host;
+  parts_.counts["steps of a refused sender"] +=
+      parts_.hosts.RefusesSender(step.server, *recipient.message);
   return parts_.hosts.Refusal(step, *recipient.message);
 }
 
@@ -140,6 +156,7 @@ void MixedChecker::OnDigest(std::string_view content) {
   digest_at_ = now();
   ++parts_.counts["digests"];
   std::vector<Recipient*> spam;
+  std::vector<Recipient*> unlisted;
   uint64_t lapsed = DigestCountOf(content, "before the quarantine expired: ");
   for (auto& [key, recipient] : recipients_) {
     const bool is_quarantined = recipient.message->is_quarantined;
@@ -158,11 +175,16 @@ void MixedChecker::OnDigest(std::string_view content) {
       ++parts_.counts["listed in a digest"];
     } else if (recipient.message->is_spam && DeadLetterOf(recipient)->cause().spam()) {
       spam.push_back(&recipient);
+    } else {
+      unlisted.push_back(&recipient);
     }
   }
-  if (DigestCountOf(content, " spam=") < spam.size()) return;
-  for (Recipient* recipient : spam) recipient->needs_digest = false;
-  parts_.counts["counted in a digest"] += spam.size();
+  for (const auto& [some, count] : {std::pair(spam, DigestCountOf(content, " spam=")),
+                                    std::pair(unlisted, DigestOverflowOf(content))}) {
+    if (count < some.size()) continue;
+    for (Recipient* recipient : some) recipient->needs_digest = false;
+    parts_.counts["counted in a digest"] += some.size();
+  }
 }
 
 void MixedChecker::OnRepair() {

@@ -2,8 +2,8 @@
 // MixedChecker answers for MixedHosts, and checks what the relay makes of their replies:
 //
 //   reported   a recipient is delivered, or its sender gets or has declined a DSN, or it is a dead
-//              letter that a digest lists (or counts, if it is spam). The first digest arrives
-//              within an hour, and later ones at most once a day
+//              letter that a digest lists (or counts: spam, and the rest of a full list). The first
+//              digest arrives within an hour, and later ones at most once a day
 //   delay      mail for a working mailbox at a working domain is delivered within a minute, also if
 //              one node's address is blocked
 //   repair     waiting mail is delivered within 16 minutes of the repair, or at its next retry
@@ -47,6 +47,9 @@ class MixedChecker final : public RemoteScript {
   MixedChecker(const Parts& parts, const MixedChecks& checks) : parts_(parts), checks_(checks) {}
 
   size_t ServerOf(size_t domain) const override { return domain / kDomainsPerServer; }
+  std::optional<uint16_t> SecondHostOf(size_t server) const override {
+    return parts_.hosts.SecondHostOf(server);
+  }
   std::string Refusal(const RemoteStep& step) override;
 
   void OnSubmit(const MixedMessage& message) { messages_[message.token] = message; }

@@ -6,7 +6,9 @@
 //   server 2   the MX host of d6.test to d8.test
 //
 // Up to two mailboxes of each domain fail, and all servers refuse spam. Until Repair(), one domain
-// is misconfigured, and one server blocks one node's address or all of them.
+// is misconfigured, and one server blocks one node's address or all of them. In a quarter of
+// the seeds each, server 2 has two hosts of which one fails, and one server refuses the mail of a
+// second sender domain.
 // Threads: one.
 #pragma once
 
@@ -15,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "base/random.h"
 #include "tests/sim/mail_remotes.h"
 
@@ -45,6 +48,7 @@ struct MixedMessage {
   Dsn dsn = Dsn::kDelivered;
   bool is_quarantined = false;
   bool is_bulk = false;
+  bool has_other_sender = false;
   bool is_paused = false;  // It is sent during a pause that covers it.
 };
 
@@ -59,12 +63,15 @@ class MixedHosts {
   // The reply to a step of `message`; empty if the server accepts it.
   std::string Refusal(const RemoteStep& step, const MixedMessage& message) const;
   bool Blocks(const RemoteStep& step) const;
+  bool RefusesSender(size_t server, const MixedMessage& message) const;
+  std::optional<uint16_t> SecondHostOf(size_t server) const;  // As in RemoteScript.
   // For mail that is sent before Repair().
   Delivery Expected(const MixedMessage& message, const MixedMailbox& mailbox) const;
   void Repair() { repaired_ = true; }
 
   // Whether the misconfigured domain is found by MX, and calls every recipient unknown.
   bool has_mass_failure() const { return mass_failure_; }
+  bool has_other_sender() const { return !sender_reply_.empty(); }
   size_t misconfigured_domain() const { return misconfigured_; }
   size_t blocking_server() const { return blocking_; }
   std::string Describe() const;
@@ -75,12 +82,19 @@ class MixedHosts {
     bool is_repaired = false;  // By Repair().
   };
 
+  void DrawHostsAndSenders(uint64_t seed);
+
   std::map<std::string, Fault> mailboxes_;  // By address.
   std::string spam_reply_;
   size_t misconfigured_ = 0;
   std::string misconfigured_reply_;
   size_t blocking_ = 0;
   NodeId blocked_;  // 0: all nodes.
+  std::optional<uint16_t> second_host_;
+  std::string first_host_reply_;
+  size_t refusing_sender_ = 0;  // A server.
+  std::string sender_reply_;
+  RemoteStep::Stage sender_stage_ = RemoteStep::Stage::kRcpt;
   bool mass_failure_ = false;
   bool repaired_ = false;
 };

@@ -180,6 +180,7 @@ class MixedSim {
     if (mail_rng_.OneIn(5))
       message.to.push_back({domain, (message.to[0].number + 1) % kMailboxesPerDomain});
     message.is_spam = mail_rng_.OneIn(6);
+    message.has_other_sender = hosts_.has_other_sender() && mail_rng_.OneIn(2);
     if (mail_rng_.OneIn(3)) {
       message.dsn = mail_rng_.OneIn(3) ? MixedMessage::Dsn::kDeclined : MixedMessage::Dsn::kRefused;
     } else if (message.to[0].is_hosted() && !mail_rng_.OneIn(3)) {
@@ -191,7 +192,8 @@ class MixedSim {
   void Submit(MixedMessage message) {
     HostNode& node = *nodes_[mail_rng_.Below(kMixedNodes)];
     if (failed() || !node.running()) return;
-    const uint64_t token = message.token = ++counts_["messages"];
+    const uint64_t token = message.token =
+        ++counts_["messages"] + (message.has_other_sender ? kOtherSenderToken : 0);
     std::vector<std::string> addresses;
     for (const MixedMailbox& mailbox : message.to) addresses.push_back(mailbox.Address());
     const auto envelope = MakeEnvelope(token, addresses, Inside(node).clock().Now());

@@ -19,7 +19,7 @@ class MixedSimTest : public testing::Test {
 
 TEST_F(MixedSimTest, NoMailIsLostOrHeldUp) {
   MixedCounts sum;
-  for (const uint64_t seed : {1, 2, 3, 4, 5, 8}) {
+  for (const uint64_t seed : {1, 2, 3, 4, 5, 8, 19, 23, 27}) {
     const MixedSimResult result = RunMixedSim({.seed = seed});
     EXPECT_EQ(result.error, "") << "ops/dev sim --floor mixed --seed " << seed;
     for (const auto& [what, count] : result.counts) sum[what] += count;
@@ -28,7 +28,7 @@ TEST_F(MixedSimTest, NoMailIsLostOrHeldUp) {
        {"bounced", "expired", "expired quarantines", "delivered after the repair",
         "moved to another node", "listed in a digest", "counted in a digest",
         "pauses ended by a trial", "crashes", "snapshots of the control group",
-        "snapshots of a queue group"}) {
+        "snapshots of a queue group", "steps at a second host", "steps of a refused sender"}) {
     EXPECT_GT(sum[what], 0u) << what;
   }
 }
