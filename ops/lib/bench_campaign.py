@@ -13,6 +13,7 @@ Holdfast's peak resident size, and Postfix's proportional size at the end. It ne
 import argparse
 import contextlib
 import dataclasses
+import math
 import os
 import pathlib
 import resource
@@ -39,6 +40,9 @@ from campaign_relays import POSTFIX, Nodes, SigningPostfix
 from relays import DNS_TTL_SECONDS, proc_numbers
 
 BODIES = 64
+BAD_PERCENT = 5
+MISTYPED_DOMAINS = 200
+BAD_MAILING_RECIPIENTS = 999  # A larger mailing with so many bad addresses pauses itself.
 WARM_UP_MESSAGES = 100
 REASONS_SHOWN = 5
 WIDTH = 32
@@ -82,6 +86,10 @@ class Campaign:
         domains = campaign_workload.Domains(options.domains)
         self.zone = domains.zone()
         drawn = domains.draw(options.messages)
+        self._bad_percent = BAD_PERCENT if options.bad_addresses else 0
+        self._mistyped = range(0, len(drawn) if options.bad_addresses else 0, 100 // BAD_PERCENT)
+        for number, place in enumerate(self._mistyped):
+            drawn[place] = f"mistyped{number % MISTYPED_DOMAINS}.test"
         # As holdfast-bench names them.
         self._addresses = [f"u{number}.0@{domain}" for number, domain in enumerate(drawn)]
         self._template = campaign_workload.template(options.bytes)
@@ -92,13 +100,17 @@ class Campaign:
                         "-subj", "/CN=mx.test", "-keyout", folder / "mx.pem", "-out", folder / "mx.pem"],
                        check=True, capture_output=True)
 
-    def _sink(self) -> holdfast_bench.Sink:
+    def _sink(self, reject_percent: int = 0) -> holdfast_bench.Sink:
         return holdfast_bench.Sink("--listen", "0.0.0.0:25", "--certificate", str(self._folder / "mx.pem"), "--latency",
-                                   "20", "--delay", "30", "--connections-max", "10000", enter=self._receivers.enter)
+                                   "20", "--delay", "30", "--connections-max", "10000",
+                                   "--reject-percent", str(reject_percent), enter=self._receivers.enter)
 
     def _submit(self, candidate: Row[Relay], relay: Relay, record: pathlib.Path) -> None:
         if candidate.name == bench_rows.MAILING and isinstance(relay, Nodes):
-            relay.send_mailing(self._template, self._addresses)
+            size = BAD_MAILING_RECIPIENTS if self._mistyped else len(self._addresses)
+            size = math.ceil(len(self._addresses) / math.ceil(len(self._addresses) / size))
+            for first in range(0, len(self._addresses), size):
+                relay.send_mailing(self._template, self._addresses[first:first + size])
         else:
             mail_run.offer(relay, self._mail, record, "--domain-file", str(self._folder / "domains"),
                            "--content", *(str(self._folder / f"body{seed}") for seed in range(BODIES)))
@@ -109,11 +121,18 @@ class Campaign:
                            "--domain", campaign_workload.WARM_UP_DOMAIN)
             cases.wait_until(relay.drained, 120, "the warm-up mail is delivered")
 
+    def _waiting(self, relay: Relay, sink: holdfast_bench.Sink) -> int:
+        missing: int = max(0, self._mail.messages - sink.arrived())
+        # The sink does not see every bounce. Asking the relay costs it time, so that is left for the end.
+        if missing < 3 * len(self._mistyped) and isinstance(relay, Nodes):
+            return relay.mailings_waiting()
+        return missing
+
     def measure(self, candidate: Row[Relay], profile: bool = False) -> Result:
         count = self._mail.messages
         with candidate.make() as relay:
             self._warm_up(relay)
-            with self._sink() as sink:
+            with self._sink(self._bad_percent) as sink:
                 load = sink.directory / "load.txt"
                 sent, written = relay.peer_bytes(), proc_numbers(relay.pids(), "io", "write_bytes")
                 with contextlib.ExitStack() as watches:
@@ -121,7 +140,7 @@ class Campaign:
                     meter = watches.enter_context(cpu.Meter(relay.pids))
                     begin = time.monotonic()
                     self._submit(candidate, relay, load)
-                    cases.wait_for_end(lambda: max(0, count - sink.arrived()),
+                    cases.wait_for_end(lambda: self._waiting(relay, sink),
                                        lambda: f"all mail has arrived; deferred: {relay.deferrals()}", poll=0.02)
                     seconds = time.monotonic() - begin
                     cases.wait_until(relay.drained, 120, "the queue is empty")
@@ -131,19 +150,23 @@ class Campaign:
                 figures = Figures(count / seconds, sum(threads.values()), relay.memory_mib(),
                                   (relay.peer_bytes() - sent) / count / 1024, written / count / 1024,
                                   counts["handshakes"], counts["resumed"], deferrals.total())
-                faults = [f"{times} deferred: {why}" for why, times in deferrals.most_common(REASONS_SHOWN)]
-                faults += arrival_faults(self._addresses, sink.record.read_text(), counts)
-                if counts["bytes"] < 0.9 * count * self._mail.bytes:
+                # Mail for a mistyped domain is deferred until a second node agrees.
+                faults = [f"{times} deferred: {why}" for why, times in deferrals.most_common()
+                          if "mistyped" not in why][:REASONS_SHOWN]
+                faults += arrival_faults(self._addresses, sink.record.read_text(), counts,
+                                         len(self._mistyped) + counts["rejected"])
+                if counts["bytes"] < 0.9 * counts["messages"] * self._mail.bytes:
                     faults.append("messages were too short")
                 if load.exists() and not holdfast_bench.account([load], [sink.record])["clean"]:
                     faults.append("messages were lost or changed")
         return Result(figures, threads, faults, stacks.text if stacks else "")
 
 
-def arrival_faults(addresses: list[str], record: str, counts: dict[str, int]) -> list[str]:
-    """Compares the sink's record and counters with what was sent."""
+def arrival_faults(addresses: list[str], record: str, counts: dict[str, int], bad: int = 0) -> list[str]:
+    """Compares the sink's record and counters with what was sent, of which `bad` cannot arrive."""
     arrived = [line.split("\t")[2] for line in record.splitlines() if line.startswith("copy\t")]
-    wrong = {"did not arrive": len(set(addresses) - set(arrived)), "arrived again": len(arrived) - len(set(arrived)),
+    wrong = {"did not arrive": len(set(addresses) - set(arrived)) - bad,
+             "arrived again": len(arrived) - len(set(arrived)),
              "had no signature": counts["messages"] - counts["signed"],
              "came without TLS": counts["messages"] - counts["encrypted"]}
     return [f"{number} {what}" for what, number in wrong.items() if number]
@@ -167,6 +190,8 @@ def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer
     rows: list[Row[Relay]] = [Row("one", "one node", lambda: Nodes(1, zone)),
                               Row("three", "three nodes", lambda: Nodes(3, zone)),
                               Row(bench_rows.MAILING, "three nodes, mailing", lambda: Nodes(3, zone))]
+    if options.bad_addresses:
+        return bench_rows.select(rows[-1:], options)
     if options.peer_tls:
         rows.append(Row("peer-tls", "three nodes, peer TLS", lambda: Nodes(3, zone, peer_tls=True)))
     if options.uncompressed:

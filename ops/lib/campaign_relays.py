@@ -8,7 +8,6 @@ import concurrent.futures
 import contextlib
 import json
 import re
-import socket
 import subprocess
 import urllib.request
 from typing import Any
@@ -78,10 +77,10 @@ class Nodes(relays.Signing):
         self.nodes[0].cli("user", "add", "shop", "--senders", f"@{relays.SENDER_DOMAIN}", "--limit", "none")
         self._key = self.nodes[0].cli_json("user", "key", "add", "shop", "--scopes", "send")["key"]
 
-    def _request(self, method: str, path: str, body: dict[str, Any]) -> Any:
+    def _request(self, method: str, path: str, body: dict[str, Any] | None) -> Any:
         headers = {"Authorization": f"Bearer {self._key}", "Content-Type": "application/json"}
         request = urllib.request.Request(f"http://127.0.0.1:{self._api_port}/v1/mailings{path}",
-                                         json.dumps(body).encode(), headers, method=method)
+                                         json.dumps(body).encode() if body else None, headers, method=method)
         with urllib.request.urlopen(request, timeout=SECONDS) as answer:
             return json.load(answer)
 
@@ -100,6 +99,9 @@ class Nodes(relays.Signing):
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
             list(pool.map(put, range(batches)))
         self._request("POST", f"/{mailing}/start", {"batches": batches})
+
+    def mailings_waiting(self) -> int:
+        return sum(one["counts"]["waiting"] for one in self._request("GET", "", None)["mailings"])
 
     def deferrals(self) -> collections.Counter[str]:
         """By reason."""
@@ -133,8 +135,7 @@ class SigningPostfix(relays.Postfix):
         with contextlib.ExitStack() as stack:
             self._milter = stack.enter_context(subprocess.Popen([program, "-f", "-x", folder / "opendkim.conf"]))
             stack.callback(self._milter.kill)
-            with socket.socket(socket.AF_UNIX) as probe:
-                cases.wait_until(lambda: probe.connect_ex(f"{folder}/milter") == 0, SECONDS, "OpenDKIM listens")
+            cases.wait_until(lambda: cases.is_listening(folder / "milter"), SECONDS, "OpenDKIM listens")
             stack.enter_context(self._postfix)
             self._stack = stack.pop_all()
         return self
