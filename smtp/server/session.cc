@@ -46,6 +46,7 @@ asio::awaitable<absl::Status> Session::Run() {
   if (services_.open_transcript) transcript_ = services_.open_transcript(core_.client());
   core_.SetTranscript(transcript_.get());
   absl::Status why = co_await Converse();
+  if (awaits_tls_command_) ReportTlsFailure(why);
   if (transcript_ != nullptr) {
     transcript_->Add(Transcript::Kind::kNote, why.ok()
                                                   ? "connection closed"
@@ -77,6 +78,7 @@ asio::awaitable<absl::Status> Session::Converse() {
     size_t used = 0;
     const SessionCore::Wants wants = core_.Advance(received, &used);
     stream_->Consume(used);
+    if (used > 0) awaits_tls_command_ = false;
     switch (wants) {
       case SessionCore::Wants::kInput:
         io = co_await ReadMore();
@@ -248,6 +250,7 @@ asio::awaitable<absl::Status> Session::Commit() {
 asio::awaitable<absl::Status> Session::Handshake() {
   absl::Status io = co_await Flush();
   if (!io.ok()) co_return io;
+  awaits_tls_command_ = true;
   stream_->ExpireAfter(options_.limits.tls_timeout);
   io = co_await stream_->StartTlsServer(tls_);
   if (!io.ok()) {
@@ -257,6 +260,24 @@ asio::awaitable<absl::Status> Session::Handshake() {
   core_.OnTls(Summary(stream_->tls()), {stream_->ChannelBinding("tls-exporter").value_or(""),
                                         stream_->ChannelBinding("tls-unique").value_or("")});
   co_return io;
+}
+
+void Session::ReportTlsFailure(const absl::Status& why) {
+  const bool is_complete = core_.client().tls.active;
+  const bool is_health_check = options_.implicit_tls && (is_complete || absl::IsOutOfRange(why));
+  if (why.ok() || absl::IsCancelled(why) || is_health_check) return;
+  std::string_view reason = Message(why);
+  if (is_complete) {
+    reason =
+        "the client sent no command after the TLS handshake; it may have rejected the "
+        "certificate's name";
+  } else if (absl::IsDeadlineExceeded(why)) {
+    reason = options_.implicit_tls
+                 ? "the TLS handshake timed out; the client may expect STARTTLS, but this port has "
+                   "implicit TLS"
+                 : "the TLS handshake timed out; a firewall may interfere with STARTTLS";
+  }
+  services_.observer->OnTlsFailed(core_.client(), reason);
 }
 
 void Session::Stop() {

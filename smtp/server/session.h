@@ -79,6 +79,7 @@ class Session {
   asio::awaitable<absl::Status> WriteChunk();
   asio::awaitable<absl::Status> Commit();
   asio::awaitable<absl::Status> Handshake();
+  void ReportTlsFailure(const absl::Status& why);
   absl::Duration ReadTimeout();
 
   std::unique_ptr<Stream> stream_;
@@ -90,6 +91,7 @@ class Session {
   std::unique_ptr<SessionCheck> check_;  // Null: none. It outlives `submission_`.
   std::optional<Timer> check_timer_;
   bool check_running_ = false;
+  bool awaits_tls_command_ = false;  // From the start of a handshake until the next command.
   std::exception_ptr check_failure_;
   std::unique_ptr<Submission> submission_;
   std::vector<std::string> unconfirmed_;  // Answered 250; the client hasn't gone on yet.

@@ -15,6 +15,9 @@
 
 namespace holdfast::smtp {
 
+// Rejection::command for OnTlsFailed(), where that is recorded like a rejection.
+inline constexpr std::string_view kTlsHandshake = "TLS";
+
 // One command or message that was refused.
 struct Rejection {
   std::string_view command;  // "RCPT", "DATA", "" for a line that is no command.
@@ -47,6 +50,11 @@ class SessionObserver {
   virtual void OnAccepted(const Envelope& envelope, const FinalFacts& facts,
                           const std::string& queue_id) {
     (void)envelope, (void)facts, (void)queue_id;
+  }
+  // TLS has failed, so the client gets no reply. Not called for a client that sent nothing at all and
+  // closed the connection, as health checks do.
+  virtual void OnTlsFailed(const ClientFacts& client, std::string_view reason) {
+    (void)client, (void)reason;
   }
   // `why` is OK after QUIT, kDeadlineExceeded, kAborted (vanished), kCancelled (stopped) otherwise.
   virtual void OnDisconnect(const ClientFacts& client, const absl::Status& why) {

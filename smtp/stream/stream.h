@@ -97,6 +97,7 @@ class Stream {
 
   // Bytes read ahead in clear are dropped first: nothing sent before the handshake may count as
   // sent inside it (RFC 3207 4.2, CVE-2011-0411). On failure the stream can only be closed.
+  // kOutOfRange: the client closed the connection without beginning the handshake.
   asio::awaitable<absl::Status> StartTlsServer(std::shared_ptr<const TlsContext> context);
   // `server_name` goes out as SNI unless it is an address, and is what the certificate must name.
   asio::awaitable<absl::Status> StartTlsClient(std::shared_ptr<const TlsContext> context,

@@ -30,6 +30,38 @@ absl::Status TlsError(std::string_view what, int error) {
   return MakeStatus(absl::StatusCode::kAborted, "{}: {}", what, reason);
 }
 
+// What the operator of a server can do about a handshake; empty if OpenSSL's reason must suffice.
+std::string ExplainClientError(const SSL* ssl, int reason) {
+  switch (reason) {
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+    case SSL_R_VERSION_TOO_LOW: {
+      const int minor = SSL_client_version(ssl) - TLS1_VERSION;
+      if (minor > 1) return "the client offers no TLS version that is enabled here";
+      return format("the client offers only {}, but TLS 1.2 is the minimum",
+                    minor < 0 ? "SSL" : format("TLS 1.{}", minor));
+    }
+    case SSL_R_NO_SHARED_CIPHER:
+    case SSL_R_NO_SHARED_SIGNATURE_ALGORITHMS:
+    case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
+      return "the client offers no usable cipher; old devices need a certificate with an RSA key";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+      return "the client rejected the certificate, because it does not trust its issuer";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+      return "the client rejected the certificate as expired; check the client's clock too";
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+      return "the client rejected the certificate; check the host name and the CAs that it uses";
+    case SSL_R_WRONG_VERSION_NUMBER:
+    case SSL_R_UNKNOWN_PROTOCOL:
+    case SSL_R_HTTP_REQUEST:
+      return "the client sent plain text where TLS must begin; check its port and its TLS mode";
+    default:
+      return "";
+  }
+}
+
 absl::Status ChannelError(std::string_view what, const absl::Status& status) {
   if (Message(status).ends_with(ByteChannel::kClosedByPeer)) {
     return MakeStatus(absl::StatusCode::kAborted, "{}: connection closed without TLS close_notify",
@@ -160,10 +192,22 @@ void TlsLayer::LearnFacts(bool is_server) {
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeServer() {
-  std::function<int()> call = [ssl = impl_->ssl()] { return SSL_accept(ssl); };
+  int reason = 0;
+  std::function<int()> call = [ssl = impl_->ssl(), &reason] {
+    const int result = SSL_accept(ssl);
+    reason = ERR_GET_REASON(ERR_peek_error());
+    return result;
+  };
   const absl::StatusOr<size_t> done = co_await impl_->Run("TLS handshake", std::move(call));
-  if (done.ok()) LearnFacts(/*is_server=*/true);
-  co_return done.status();
+  absl::Status status = done.status();
+  if (status.ok()) LearnFacts(/*is_server=*/true);
+  if (!absl::IsAborted(status)) co_return status;
+  if (reason == 0 && SSL_get_state(impl_->ssl()) == TLS_ST_BEFORE) {
+    co_return absl::OutOfRangeError("the client closed the connection before the TLS handshake");
+  }
+  const std::string cause = ExplainClientError(impl_->ssl(), reason);
+  if (!cause.empty()) status = MakeStatus(status.code(), "{} ({})", cause, Message(status));
+  co_return status;
 }
 
 asio::awaitable<absl::Status> TlsLayer::HandshakeClient(std::string server_name, IpAddress source,

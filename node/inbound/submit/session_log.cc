@@ -1,5 +1,6 @@
 #include "node/inbound/submit/session_log.h"
 
+#include "base/log.h"
 #include "base/text.h"
 #include "node/common/events.h"
 
@@ -22,8 +23,15 @@ MailEvent Rejected(const smtp::ClientFacts& client, const smtp::Reply& reply) {
 }  // namespace
 
 SessionLog::SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
-                       const NodeHealth& health)
-    : metrics_(metrics), leaders_(leaders), health_(health), refused_() {
+                       const NodeHealth& health, const Clock& clock)
+    : metrics_(metrics),
+      leaders_(leaders),
+      health_(health),
+      refused_(),
+      clock_(clock),
+      tls_failures_(registry.AddCounter(
+          "holdfast_inbound_tls_failures_total",
+          "SMTP sessions of clients that ended in the TLS handshake or directly after it.")) {
   for (size_t i = 0; i < refused_.size(); ++i) {
     refused_.at(i) = &registry.AddCounter(
         "holdfast_refused_total",
@@ -45,6 +53,26 @@ void SessionLog::OnConnect(const smtp::ClientFacts& /*client*/) {
 void SessionLog::OnDisconnect(const smtp::ClientFacts& client, const absl::Status& /*why*/) {
   SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
   if (rates != nullptr) rates->OnDisconnect(client);
+}
+
+void SessionLog::OnTlsFailed(const smtp::ClientFacts& client, std::string_view reason) {
+  tls_failures_.Increment();
+  {
+    const int64_t minute = absl::ToInt64Minutes(clock_.SinceBoot());
+    MutexLock lock(mutex_);
+    if (std::exchange(minute_, minute) != minute) recorded_.clear();
+    if (recorded_.size() == kTlsFailuresMax ||
+        !recorded_.insert(format("{} {}", client.address.ToString(), reason)).second)
+      return;
+  }
+  Log(LogLevel::kInfo, "client_tls_failed",
+      {{"client", ClientText(client)},
+       {"listener", client.listener.ToString()},
+       {"reason", reason}});
+  if (const RejectionListener* const listener = rejections_) {
+    (*listener)(client, {smtp::kTlsHandshake, "", "", ""},
+                smtp::Reply(454, {4, 7, 0}, std::string(reason)));
+  }
 }
 
 void SessionLog::OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply& reply) {

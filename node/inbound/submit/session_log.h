@@ -9,6 +9,9 @@
 #include <functional>
 #include <string>
 
+#include <set>
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
@@ -21,9 +24,9 @@ namespace holdfast::node {
 
 class SessionLog final : public smtp::SessionObserver {
  public:
-  // Registers holdfast_refused_total.
+  // Registers holdfast_refused_total and holdfast_inbound_tls_failures_total.
   SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
-             const NodeHealth& health);
+             const NodeHealth& health, const Clock& clock);
 
   void OnConnect(const smtp::ClientFacts& client) override;
   void OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply& reply) override;
@@ -31,6 +34,9 @@ class SessionLog final : public smtp::SessionObserver {
                   const smtp::Reply& reply) override;
   void OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
                   const std::string& queue_id) override;
+  // Each minute, the same client and reason are recorded once, and at most kTlsFailuresMax in all.
+  static constexpr size_t kTlsFailuresMax = 100;
+  void OnTlsFailed(const smtp::ClientFacts& client, std::string_view reason) override;
   void OnDisconnect(const smtp::ClientFacts& client, const absl::Status& why) override;
 
   // Hears which connections have ended, from now on. It outlives all sessions.
@@ -50,6 +56,11 @@ class SessionLog final : public smtp::SessionObserver {
   std::array<Counter*, kRefusalReasonNames.size()> refused_;  // By RefusalReason.
   std::atomic<SenderRateLimiter*> rates_{nullptr};
   std::atomic<const RejectionListener*> rejections_{nullptr};
+  const Clock& clock_;
+  Counter& tls_failures_;
+  Mutex mutex_;
+  int64_t minute_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::set<std::string> recorded_ ABSL_GUARDED_BY(mutex_);  // TLS failures of that minute.
 };
 
 }  // namespace holdfast::node

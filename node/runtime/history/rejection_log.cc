@@ -50,8 +50,10 @@ void DescribeRejection(const smtp::ClientFacts& client, const smtp::Rejection& r
   event.set_from_address(MendUtf8(rejection.from_address));
   event.set_subject(MendUtf8(rejection.subject));
   event.set_message_id(MendUtf8(rejection.message_id));
-  event.set_code(static_cast<uint32_t>(reply.code()));
-  if (reply.enhanced()) event.set_enhanced(reply.enhanced()->ToString());
+  if (rejection.command != smtp::kTlsHandshake) {  // That reply is never sent.
+    event.set_code(static_cast<uint32_t>(reply.code()));
+    if (reply.enhanced()) event.set_enhanced(reply.enhanced()->ToString());
+  }
   event.set_text(MendUtf8(format("{}", fmt::join(reply.lines(), " "))));
   event.set_client(smtp::Endpoint{client.address, client.port}.ToString());
   event.set_client_name(MendUtf8(client.reverse_name));

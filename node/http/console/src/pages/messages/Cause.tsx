@@ -56,6 +56,8 @@ function rejectionRemedy({
       </>
     );
   }
+  if (code === 0)
+    return "TLS failed before the client sent any mail. Check its port, its TLS mode, and the certificates that it trusts.";
   if (code < 500)
     return "A mail server tries again by itself. Look for a later attempt by this sender.";
   if (enhanced === "5.1.1") {
