@@ -120,8 +120,8 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
     }
     return Refuse(
         format("node {} belongs to a cluster in which node {} took part with another data "
-               "directory than this empty one. If that directory is lost, remove node {} from the "
-               "cluster and let it join under a new id; if this is to be a new cluster, empty the "
+               "directory than this empty one. If that directory is lost, replace node {} with "
+               "`holdfast cluster replace`; if this is to be a new cluster, empty the "
                "data directories of all nodes",
                peer.value(), self_.value(), self_.value()));
   }

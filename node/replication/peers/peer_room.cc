@@ -237,8 +237,7 @@ absl::Status PeerRoom::LoadRecord(bool formed) {
       return MakeStatus(
           absl::StatusCode::kFailedPrecondition,
           "{}: this node was a member of its cluster, but its store is missing, so it must not "
-          "vote. Restore the store, or remove node {} "
-          "from the cluster and let it join under a new id with an empty directory",
+          "vote. Restore the store, or replace node {} with `holdfast cluster replace`",
           settings_.data_dir, settings_.node_id.value());
     }
     recorded_formed_ = record.formed;
