@@ -108,6 +108,7 @@ nav:
       - Configuration: reference/configuration.md
       - Command line: reference/cli.md
       - gRPC API: reference/api.md
+      - Problems: reference/problems.md
       - Log events: reference/log-events.md
       - Metrics: metrics.md
       - Sources of the reference: reference/README.md

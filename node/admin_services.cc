@@ -211,8 +211,8 @@ void AdminServices::Start(BulkServices& bulk) {
                          node_.dnssec.get(),
                          node_.history.history(),
                          [this] {
-                           std::vector<std::string> all = state_.outages.Warnings();
-                           for (std::string& one : node_.domains->acme().Warnings())
+                           std::vector<Problem> all = state_.outages.FirstProblems();
+                           for (Problem& one : node_.domains->acme().Problems())
                              all.push_back(std::move(one));
                            return all;
                          },
@@ -226,7 +226,7 @@ void AdminServices::Start(BulkServices& bulk) {
       OverviewCache::Parts{
           OverviewMaker::Parts{node_.env(), *status_, node_.relay->queues(),
                                node_.history.statistics(), PortsOf(settings_).console_url(),
-                               node_.cluster->beats(), state_.outages, state_.dead_letters,
+                               node_.cluster->beats(), state_.outages,
                                [this](admin::OverviewResponse* view) { doctor_->AddTo(view); }},
           node_.history.statistics(), node_.history.history(),
           [&bulk](admin::OverviewResponse* view) { bulk.AddMailingsTo(view); }});
@@ -241,20 +241,12 @@ void AdminServices::Start(BulkServices& bulk) {
 }
 
 void AdminServices::AddDoctor() {
-  const auto local_warnings = [this] {
-    return LocalWarnings({node_.own_hosts, state_.health, node_.certificates, node_.dnssec.get(),
-                          node_.history.history()});
-  };
-  const auto check_policy_file = [this] {
-    node_.check_policy_file();
-    return state_.health.unapplied_policy();
-  };
   doctor_ = node_.shutdown.Make<Doctor>(
       StopPhase::kJobs,
       Doctor::Parts{
           node_.env(), settings_, *status_, node_.relay->queues(), node_.certificates,
           DomainServiceParts{*node_.records, node_.domains->keys(), node_.domains->checks()},
-          local_warnings, check_policy_file, [this] { return node_.domains->acme().Status(); }},
+          [this] { node_.check_policy_file(); }, [this] { return node_.domains->acme().Status(); }},
       node_.room.gate());
   services_.push_back(MakeDoctorService(*doctor_));
 }

@@ -60,7 +60,7 @@ void DomainServices::AddGauges(MetricRegistry& registry) const {
   registry.AddGaugeFunction(
       "holdfast_acme_names_failing",
       "Names for which ACME fails to obtain or renew a certificate, in the whole cluster.",
-      [this] { return static_cast<double>(acme_.Warnings().size()); });
+      [this] { return static_cast<double>(acme_.Problems().size()); });
   registry.AddGaugeFunction(
       "holdfast_domains_with_problems",
       "Sending domains that failed the last domain check, in the whole cluster.",

@@ -320,7 +320,7 @@ peer_call::Beat Node::Impl::MakeBeat() {
   if (state_.level.Has(Feature::kNodeFactsInHeartbeats) && !settings_.store_only) {
     node_.domains->AddToBeat(&beat);
   }
-  AddFindings(LocalWarnings({node_.own_hosts, state_.health, node_.certificates, node_.dnssec.get(),
+  AddFindings(LocalProblems({node_.own_hosts, state_.health, node_.certificates, node_.dnssec.get(),
                              node_.history.history()}),
               node_.relay->queues().logins().Refused(*state_.policy.Current()), &beat);
   return beat;
@@ -384,16 +384,18 @@ void Node::Impl::AddDuties() {
     node_.early->OnTick(state_.policy.known());
     state_.health.SetSessionsFull(node_.listener->sessions() >= sessions_max_);
     if (state_.policy.Current()->version() > seed_compared_with_)
-      state_.health.SetUnappliedPolicy("");
+      state_.health.Report({Problem::kUnappliedPolicy, "", ""});
     if (ready_owed_ && state_.health.MayAccept().ok() && ready_owed_.exchange(false)) SayReady();
   };
   const auto links = [this](const DutyPass&) {
-    state_.health.SetSlowLink(SlowLinkWarning(node_.room.peers(), node_.room.beats().All(),
-                                              settings_.timing.election_min));
-    state_.health.SetDuplicateNode(node_.room.DuplicateWarning());
+    state_.health.Report({Problem::kSlowLink, "",
+                          SlowLinkWarning(node_.room.peers(), node_.room.beats().All(),
+                                          settings_.timing.election_min)});
+    state_.health.Report({Problem::kDuplicateNode, "", node_.room.DuplicateWarning()});
   };
   const auto files = [this](const DutyPass&) {
     clock_file_->Tick();
+    state_.health.Report(crash_file_->ProblemAt(clock_.Now()));
     node_.disk_watch->Look();
     if (!settings_.store_only) InspectSecrets();
     node_.certificates.Look();
@@ -419,17 +421,21 @@ void Node::Impl::CheckPolicyFile() {
     versions.push_back(node_.relay->control().FindPolicy(row.version).value_or(row).text);
   }
   if (versions.empty()) return;
-  std::string warning = UnappliedSeedWarning(settings_, last_change, versions);
-  if (!warning.empty()) Log(LogLevel::kWarn, "policy_file_ignored", {{"reason", warning}});
-  state_.health.SetUnappliedPolicy(std::move(warning));
+  Problem problem{
+      Problem::kUnappliedPolicy, "", "", {"policy apply", {settings_.policy_file}}, "; run "};
+  if (HasUnappliedEdit(settings_, last_change, versions)) {
+    problem.text = "the policy file was changed, but is not in effect";
+    Log(LogLevel::kWarn, "policy_file_ignored", {{"reason", problem.Warning()}});
+  }
+  state_.health.Report(std::move(problem));
 }
 
 void Node::Impl::InspectSecrets() {
-  std::string why = node_.records->UnreadableWarning();
-  if (why == no_secrets_) return;
-  if (!why.empty()) Log(LogLevel::kError, "no_secrets", {{"reason", why}});
-  no_secrets_ = why;
-  state_.health.SetNoSecrets(std::move(why));
+  Problem problem = node_.records->UnreadableProblem();
+  if (problem.text == no_secrets_) return;
+  no_secrets_ = problem.text;
+  if (!no_secrets_.empty()) Log(LogLevel::kError, "no_secrets", {{"reason", no_secrets_}});
+  state_.health.Report(std::move(problem));
 }
 
 absl::Status Node::Impl::WaitForLeadership() {
@@ -467,6 +473,8 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   clock_file_.emplace(settings_.data_dir, ReadKernelBootId(), ProcessClock());
   AnswerEarly();
   HOLDFAST_RETURN_IF_ERROR(OpenStore(give_up));
+  crash_file_ =
+      node_.shutdown.Make<CrashFile>(StopPhase::kStorage, settings_.data_dir, clock_.Now());
   node_.early->WaitsNoMore();
   HOLDFAST_RETURN_IF_ERROR(StartGroups());
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());

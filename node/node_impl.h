@@ -12,6 +12,7 @@
 #include "node/node.h"
 #include "node/node_components.h"
 #include "node/runtime/store/clock_file.h"
+#include "node/runtime/store/crash_file.h"
 
 namespace holdfast::node {
 
@@ -79,6 +80,7 @@ class Node::Impl {
   std::atomic<uint64_t> seed_compared_with_{0};  // The policy version at CheckPolicyFile().
   bool restarted_ = false;                       // The store existed at startup.
   uint32_t first_level_ = kFirstFeatureLevel;
+  std::unique_ptr<CrashFile> crash_file_;
   std::string no_secrets_;  // Why this node cannot read secrets. Used by one duty.
   std::atomic<bool> listening_{false};
   std::atomic<bool> ready_owed_{false};  // Running, but not yet able to accept mail.

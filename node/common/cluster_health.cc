@@ -2,6 +2,10 @@
 
 #include <algorithm>
 
+#include <bit>
+#include <optional>
+#include <vector>
+#include "base/status.h"
 #include "base/text.h"
 
 namespace holdfast::node {
@@ -27,6 +31,109 @@ std::string NodeProblem(const admin::ClusterNode& node) {
   return node.disk_free_bytes() < node.disk_reserve_bytes() ? "has a full disk" : "";
 }
 
+// The voters that can do each thing, one bit for each.
+struct Voters {
+  std::vector<uint64_t> ids;
+  uint32_t voting = 0;
+  uint32_t damaged = 0;
+  uint32_t with_room = 0;
+  uint32_t accepting = 0;
+  uint32_t delivering = 0;
+  uint32_t serving = 0;               // Not store-only.
+  std::vector<uint32_t> unreachable;  // For each voter.
+
+  uint32_t all() const { return (1U << ids.size()) - 1; }
+  uint32_t BitOf(uint64_t id) const {
+    return (1U << (std::ranges::find(ids, id) - ids.begin())) & all();
+  }
+  bool IsQuorum(uint32_t some) const { return 2 * std::popcount(some) > std::ssize(ids); }
+};
+
+// The search below takes time exponential in this.
+constexpr size_t kJudgedVotersMax = 12;
+
+// The voters of the control group, or all nodes while it has no leader.
+std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
+  std::vector<uint64_t> ids;
+  for (const admin::ClusterGroup& group : cluster.groups()) {
+    for (const admin::ClusterMember& member : group.members()) {
+      if (group.group() == 0 && !member.learner()) ids.push_back(member.node_id());
+    }
+  }
+  if (!ids.empty()) return ids;
+  for (const admin::ClusterNode& node : cluster.nodes()) ids.push_back(node.node_id());
+  return ids;
+}
+
+Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 0) {
+  Voters voters;
+  voters.ids = VoterIds(cluster);
+  std::erase(voters.ids, without);
+  voters.ids.resize(std::min(voters.ids.size(), kJudgedVotersMax));
+  voters.unreachable.resize(voters.ids.size());
+  uint32_t indirect = 0;  // Silent here, but known to be running.
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    for (const uint64_t id : node.unreachable_node_ids()) {
+      const uint32_t one = voters.BitOf(node.node_id());
+      const uint32_t other = voters.BitOf(id);
+      if (node.node_id() == cluster.node_id()) indirect |= other;
+      if (one == 0 || other == 0) continue;
+      voters.unreachable[std::countr_zero(one)] |= other;
+      voters.unreachable[std::countr_zero(other)] |= one;
+    }
+  }
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    const uint32_t bit = voters.BitOf(node.node_id());
+    const bool is_silent = node.state() == admin::SILENT;
+    if (!node.store_only()) voters.serving |= bit;
+    if (is_silent && (indirect & bit) == 0) continue;
+    if (!node.stalled()) voters.voting |= bit;
+    if (node.store_damaged()) voters.damaged |= bit;
+    if (node.disk_free_bytes() >= node.disk_reserve_bytes()) voters.with_room |= bit;
+    if (is_silent ? node.not_ready_reason().empty() : node.state() == admin::UP)
+      voters.accepting |= bit;
+    if (!node.store_only() && node.state() != admin::DRAINING && node.cannot_lead().empty() &&
+        !node.clock_off())
+      voters.delivering |= bit;
+  }
+  for (const admin::ClusterGroup& group : cluster.groups()) {
+    for (const admin::ClusterMember& member : group.members()) {
+      if (!Replicates(member)) voters.voting &= ~voters.BitOf(member.node_id());
+    }
+  }
+  return voters;
+}
+
+// Why no mail would flow with only the voters in `left`.
+std::optional<FaultTolerance::Limit> ObstacleOf(const Voters& voters, uint32_t left) {
+  left &= voters.voting;
+  if (!voters.IsQuorum(left)) return FaultTolerance::kVotes;
+  if (!voters.IsQuorum(left & voters.with_room)) return FaultTolerance::kDisks;
+  if ((left & voters.accepting) == 0) return FaultTolerance::kAccepting;
+  if ((left & voters.delivering) == 0) return FaultTolerance::kDelivering;
+  for (size_t leader = 0; leader < voters.ids.size(); ++leader) {
+    const uint32_t reached = left & ~voters.unreachable[leader];
+    if ((left & voters.delivering & (1U << leader)) != 0 && voters.IsQuorum(reached) &&
+        (reached & voters.accepting) != 0)
+      return std::nullopt;
+  }
+  return FaultTolerance::kLinks;
+}
+
+FaultTolerance ToleranceOf(const Voters& voters) {
+  // The least pair, so that a lack of votes is named before the other limits.
+  std::pair worst(std::popcount(voters.all()), FaultTolerance::kVotes);
+  for (uint32_t lost = 0; lost <= voters.all(); ++lost) {
+    // A damaged store works now, but its failure is expected.
+    const auto obstacle = ObstacleOf(voters, ~(lost == 0 ? 0 : lost | voters.damaged));
+    if (obstacle) worst = std::min(worst, std::pair(std::popcount(lost) - 1, *obstacle));
+  }
+  return {worst.first, worst.second,
+          std::max(0, std::min((std::popcount(voters.all()) - 1) / 2,
+                               std::popcount(voters.serving) - 1)),
+          (voters.voting & ~voters.damaged) == voters.all()};
+}
+
 }  // namespace
 
 bool Replicates(const admin::ClusterMember& member) { return member.active() && !member.stalled(); }
@@ -43,6 +150,52 @@ int SpareVoters(const admin::ClusterGroup& group) {
   }
   const int spare = working - (voters / 2 + 1);
   return spare < 0 ? spare : std::max(spare - damaged, 0);
+}
+
+std::string_view FaultTolerance::LimitText() const {
+  constexpr std::string_view kTexts[] = {
+      "too few nodes vote", "too few nodes have free disk space", "too few nodes accept mail",
+      "too few nodes can deliver mail", "links between nodes are broken"};
+  return kTexts[limit];
+}
+
+FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
+  FaultTolerance tolerance = ToleranceOf(VotersOf(cluster));
+  // During a change of members, a queue group may have other voters than the control group.
+  for (const admin::ClusterGroup& group : cluster.groups()) {
+    const int spare = std::max(SpareVoters(group), -1);
+    if (group.members().empty() || spare >= tolerance.failures) continue;
+    tolerance.failures = spare;
+    tolerance.limit = FaultTolerance::kVotes;
+  }
+  return tolerance;
+}
+
+absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
+                                             NodeCommand command, uint64_t node, bool force) {
+  const Voters now = VotersOf(cluster);
+  Voters then = command == NodeCommand::kRemove ? VotersOf(cluster, node) : now;
+  then.accepting &= ~then.BitOf(node);
+  then.delivering &= ~then.BitOf(node);
+  const int before = ToleranceOf(now).failures;
+  const FaultTolerance after = ToleranceOf(then);
+  if (!force && before >= 0 && after.failures < 0) {
+    return MakeStatus(
+        absl::StatusCode::kFailedPrecondition,
+        "without node {} mail would stop, because {}; see `holdfast overview`, or add --force",
+        node, after.LimitText());
+  }
+  const uint32_t out = now.all() & ~(now.voting & ~now.damaged);
+  if (!force && command == NodeCommand::kRemove && out != 0 && (now.BitOf(node) & ~out) != 0) {
+    return MakeStatus(
+        absl::StatusCode::kFailedPrecondition,
+        "node {} works, but node {} does not; repair or remove that one first, or add --force",
+        node, now.ids[std::countr_zero(out)]);
+  }
+  if (after.failures >= before) return "";
+  if (after.failures < 0) return format("mail has stopped: {}", after.LimitText());
+  return format("the number of node failures that the cluster tolerates falls from {} to {}",
+                before, after.failures);
 }
 
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared) {

@@ -7,6 +7,9 @@
 #include <cstdint>
 #include <string>
 
+#include <absl/status/statusor.h>
+#include <algorithm>
+#include <string_view>
 #include "proto/admin.pb.h"
 
 namespace holdfast::node {
@@ -20,6 +23,28 @@ bool Replicates(const admin::ClusterMember& member);
 // Further failures that leave the group a quorum; negative if it has none, or no reachable leader.
 // The failure of a member with a damaged store is expected, and is deducted.
 int SpareVoters(const admin::ClusterGroup& group);
+
+struct FaultTolerance {
+  enum Limit : uint8_t { kVotes, kDisks, kAccepting, kDelivering, kLinks };
+  // After the loss of any so many nodes, the rest can elect leaders, accept mail and deliver it.
+  // -1: they cannot now.
+  int failures = -1;
+  Limit limit = kVotes;  // What the next failure would exhaust.
+  int when_healthy = 0;  // `failures` if nothing were wrong.
+  bool has_all_votes = true;
+
+  bool is_critical() const { return failures < std::min(when_healthy, 1); }
+  std::string_view LimitText() const;  // "too few nodes accept mail".
+};
+
+FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster);
+
+// Judges a command by the fault tolerance that it would leave. Returns a warning if that is lower,
+// and otherwise "". Without `force`, kFailedPrecondition if the command would stop mail, or remove
+// a healthy node while another is out.
+enum class NodeCommand : uint8_t { kDrain, kRemove };
+absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
+                                             NodeCommand command, uint64_t node, bool force);
 
 // Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
 // none. Its damaged store still counts, because it may not start again.

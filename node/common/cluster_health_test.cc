@@ -20,6 +20,43 @@ admin::ClusterStatusResponse HealthyCluster(uint64_t nodes) {
   return cluster;
 }
 
+TEST(ClusterHealth, FaultToleranceCountsService) {
+  using Node = admin::ClusterNode;
+  struct Row {
+    void (*fault)(Node&);
+    std::vector<int> failures;  // Of five nodes, with the fault on one, two, and so on.
+  };
+  const Row rows[] = {
+      {[](Node& one) { one.set_state(admin::SILENT); }, {1, 0, -1}},
+      {[](Node& one) { one.set_stalled(true); }, {1, 0, -1}},
+      {[](Node& one) { one.set_disk_reserve_bytes(1); }, {1, 0, -1}},
+      {[](Node& one) { one.set_store_damaged(true); }, {1, 0, 0}},
+      {[](Node& one) { one.set_state(admin::DRAINING); }, {2, 2, 1, 0, -1}},
+      {[](Node& one) { one.set_state(admin::NOT_READY); }, {2, 2, 1, 0, -1}},
+      {[](Node& one) { one.set_cannot_lead("no path"); }, {2, 2, 1, 0, -1}},
+      {[](Node& one) { one.add_unreachable_node_ids(5); }, {2, 1, 1, 1}},
+  };
+  for (const Row& row : rows) {
+    admin::ClusterStatusResponse cluster = HealthyCluster(5);
+    for (int i = 0; i < std::ssize(row.failures); ++i) {
+      row.fault(*cluster.mutable_nodes(i));
+      const FaultTolerance tolerance = FaultToleranceOf(cluster);
+      EXPECT_EQ(tolerance.failures, row.failures[i]) << cluster.ShortDebugString();
+      EXPECT_EQ(tolerance.is_critical(), row.failures[i] < 1);
+    }
+  }
+  EXPECT_FALSE(FaultToleranceOf(HealthyCluster(1)).is_critical());
+}
+
+TEST(ClusterHealth, AWorkingNodeIsRemovedBeforeAFailedOneOnlyByForce) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(5);
+  cluster.mutable_nodes(4)->set_state(admin::SILENT);
+  EXPECT_FALSE(JudgeNodeCommand(cluster, NodeCommand::kRemove, 1, false).ok());
+  EXPECT_TRUE(JudgeNodeCommand(cluster, NodeCommand::kRemove, 1, true).value().ends_with("1 to 0"));
+  EXPECT_EQ(JudgeNodeCommand(cluster, NodeCommand::kRemove, 5, false).value(), "");
+  EXPECT_EQ(JudgeNodeCommand(cluster, NodeCommand::kDrain, 1, false).value(), "");
+}
+
 TEST(ClusterHealth, ARestartNeedsAQuorumOfOtherVoters) {
   EXPECT_NE(WhyIndispensable(HealthyCluster(1), 1), "");
   EXPECT_NE(WhyIndispensable(HealthyCluster(2), 1), "");

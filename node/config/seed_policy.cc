@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/config/config_reader.h"
 
@@ -27,20 +26,20 @@ absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& tex
   return absl::InvalidArgumentError(policy.ProblemText(settings.policy_file));
 }
 
-std::string UnappliedSeedWarning(const NodeSettings& settings, absl::Time last_change,
-                                 const std::vector<std::string>& versions) {
+bool HasUnappliedEdit(const NodeSettings& settings, absl::Time last_change,
+                      const std::vector<std::string>& versions) {
   const std::string& path = settings.policy_file;
   struct stat entry {};
   if (stat(path.c_str(), &entry) != 0 || absl::TimeFromTimespec(entry.st_mtim) <= last_change) {
-    return "";
+    return false;
   }
   const FileText file = ReadConfigFile(path);
-  if (!file.problems.empty()) return "";
+  if (!file.problems.empty()) return false;
   const std::string canonical = CanonicalPolicyText(file.text);
   for (const std::string& version : versions) {
-    if (CanonicalPolicyText(version) == canonical) return "";
+    if (CanonicalPolicyText(version) == canonical) return false;
   }
-  return format("{}; run `holdfast policy apply {}`", kUnappliedSeedText, ShellWord(path));
+  return true;
 }
 
 }  // namespace holdfast::node

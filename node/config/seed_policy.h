@@ -23,12 +23,9 @@ absl::StatusOr<std::string> ReadSeedPolicy(const NodeSettings& settings);
 // Checks that `text`, a result of ReadSeedPolicy(), needs no feature level above `level`.
 absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& text, uint32_t level);
 
-inline constexpr std::string_view kUnappliedSeedText =
-    "the policy file was changed, but is not in effect";
-
-// A warning if the file was modified after the policy's last change and equals none of its
-// `versions`, apart from layout and comments. Otherwise empty.
-std::string UnappliedSeedWarning(const NodeSettings& settings, absl::Time last_change,
-                                 const std::vector<std::string>& versions);
+// Whether the file was modified after the policy's last change and equals none of its `versions`,
+// apart from layout and comments.
+bool HasUnappliedEdit(const NodeSettings& settings, absl::Time last_change,
+                      const std::vector<std::string>& versions);
 
 }  // namespace holdfast::node

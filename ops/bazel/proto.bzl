@@ -14,6 +14,7 @@ def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = Non
 
     # The option with which our own methods declare their role.
     access = ["access"] if native.package_name() == "proto" else []
+    imported = access + (["problems"] if "admin" in deps else [])
     if grpc:
         deps = deps + access
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]
@@ -21,7 +22,7 @@ def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = Non
         cmd += " --grpc_out=" + options + "$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
     native.genrule(
         name = name + "_gen",
-        srcs = depset([d + ".proto" for d in [name] + access + deps]).to_list(),
+        srcs = depset([d + ".proto" for d in [name] + imported + deps]).to_list(),
         outs = outs,
         cmd = cmd,
     )

@@ -315,6 +315,9 @@ void AddRemove(CLI::App& cluster, Session& session) {
       "--reason", [request](const std::string& text) { request->set_reason(text); },
       "recorded in the audit log");
   request->set_reason(kNoReason);
+  remove->add_flag_callback(
+      "--force", [request] { request->set_force(true); },
+      "also if mail would stop, or if this node works while another does not");
   AddYesFlag(remove);
   remove->footer(
       "Drain the node first if it is running. Its id cannot be reused: the machine can rejoin\n"
@@ -326,6 +329,8 @@ void AddRemove(CLI::App& cluster, Session& session) {
     if (!ConfirmUnlessDeliberate(session, *remove, action)) return;
     admin::ClusterMembersResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterRemove, *request, &response)) return;
+    if (!response.warning().empty())
+      session.err() << "warning: " << Shown(response.warning()) << '\n';
     if (session.json()) {
       session.PrintJson(response);
     } else if (response.done()) {
@@ -358,6 +363,9 @@ void AddDrain(CLI::App& node, Session& session) {
   drain->add_option_function<uint32_t>(
       "--deadline", [request](uint32_t seconds) { request->set_deadline_seconds(seconds); },
       "time to wait for attempts and sessions; default: the node's drain_deadline");
+  drain->add_flag_callback(
+      "--force", [request] { request->set_force(true); },
+      "also if no other node would accept or deliver mail");
   drain->footer(
       "Set --timeout higher than the deadline.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"
@@ -367,6 +375,8 @@ void AddDrain(CLI::App& node, Session& session) {
   session.OnOneNode(drain, [&session, request] {
     admin::NodeDrainResponse response;
     if (!session.Call(&admin::Admin::Stub::NodeDrain, *request, &response)) return;
+    if (!response.warning().empty())
+      session.err() << "warning: " << Shown(response.warning()) << '\n';
     if (session.json()) {
       session.PrintJson(response);
     } else if (response.done()) {

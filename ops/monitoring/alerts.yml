@@ -70,6 +70,30 @@ groups:
             {{- range query (printf "max(holdfast_nodes_may_fail{job=%q})" $labels.job) }} {{ .Value }}{{ end }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
 
+      # A lack of votes has its own alerts.
+      - alert: HoldfastRedundancyLost
+        expr: >-
+          min by (job) (holdfast_redundancy_lost) == 1
+          and on (job) max by (job) (holdfast_nodes_may_fail) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Another failure could stop the mail of {{ $labels.job }}. Run holdfast overview.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/cluster.md
+
+      # Some scrapes find the node down.
+      - alert: HoldfastNodeCrashes
+        expr: max by (job, instance) (max_over_time(holdfast_node_problems{kind="crashes"}[10m])) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has crashed at least three times within an hour.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
+
       - alert: HoldfastReplicasDiverged
         expr: max by (job) (holdfast_peers_diverged) > 0
         for: 1m

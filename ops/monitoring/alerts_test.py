@@ -181,6 +181,11 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
             Alert("HoldfastReplicationStalled", CRITICAL,
                   "Node 2 of holdfast is running, but its replication is stalled. It does not count towards fault "
                   "tolerance.", {"node": "2"})]),
+    "two nodes are drained": (World().put("holdfast_redundancy_lost", 1), [
+        Alert("HoldfastRedundancyLost", CRITICAL,
+              "Another failure could stop the mail of holdfast. Run holdfast overview.")]),
+    "a node keeps crashing": (World().put("holdfast_node_problems", 1, 2, kind="crashes"), [
+        Alert("HoldfastNodeCrashes", WARNING, "mx2:7080 has crashed at least three times within an hour.", node(2))]),
     "histories differ": (World().put("holdfast_peers_diverged", 1).put("holdfast_replication_stalled", 1, node=1), [
         Alert("HoldfastReplicasDiverged", CRITICAL,
               "Nodes of holdfast have different histories, and some accepted mail may not be delivered. Keep all "

@@ -45,7 +45,7 @@ class Definition:
 
 
 def is_admin_api(source: str) -> bool:
-    return "\npackage holdfast.admin;" in source and "\nservice " in source
+    return "\npackage holdfast.admin;" in source and ("\nservice " in source or "\nmessage " in source)
 
 
 def read(path: str, source: str) -> list[Definition]:

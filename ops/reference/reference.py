@@ -11,6 +11,7 @@ import config_page
 import harness
 import log_events
 import outcome_rules
+import problem_kinds
 from harness import ROOT
 
 PROGRAMS = ("ops/cli/holdfast", "node/holdfastd")
@@ -31,7 +32,7 @@ def api() -> str:
 
 # The pages that reference_test.py checks. The lint step checks the log events.
 PAGES = {"docs/reference/configuration.md": configuration, "docs/reference/cli.md": cli, "docs/reference/api.md": api,
-         outcome_rules.PAGE: outcome_rules.generate}
+         outcome_rules.PAGE: outcome_rules.generate, problem_kinds.PAGE: problem_kinds.generate}
 
 
 def main() -> int:

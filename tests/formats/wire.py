@@ -40,6 +40,7 @@ READ_PAST = {
     "holdfast.peer_call.Beat: field 172": "the port of the admin API, for `cluster status` of other nodes",
     "holdfast.peer_call.Beat: field 173": "the ports for clients: a node that sends none is not inspected",
     "holdfast.peer_call.Beat: field 180": "its secrets keys, which matter only from level 4 on",
+    "holdfast.peer_call.Beat: field 252": "its problems as values: an older one shows the warnings",
     "holdfast.peer_call.Fitness: field 9": "why a node cannot lead: an older one follows `recovering`",
     "holdfast.peer_call.Fitness: field 10": "broken links: the same",
     "holdfast.peer_call.Fitness: field 11": "last heartbeats: a node that sends none is not asked to forward",

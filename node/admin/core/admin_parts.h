@@ -14,6 +14,7 @@
 #include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
+#include "node/common/problem.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/outbound/delivery/own_hosts.h"
 #include "node/replication/control/policy.h"
@@ -50,7 +51,7 @@ struct AdminParts : NodeEnv {
   const Certificates& certificates;
   const smtp::DnssecWatch* dnssec;  // Null: nothing is validated.
   const History* history;           // Null: this node keeps none.
-  std::function<std::vector<std::string>()> more_warnings;
+  std::function<std::vector<Problem>()> more_problems;
   std::function<bool()> no_member_has_api;  // True only if it is certain.
 
   // The caller, for a command whose application writes the audit entry. Older builds expect the

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "node/admin/core/warnings.h"
+#include "node/admin/core/record_problems.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"

@@ -6,7 +6,8 @@
 
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/peer_findings.h"
-#include "node/admin/core/warnings.h"
+#include "node/admin/core/problem_kinds.h"
+#include "node/admin/core/record_problems.h"
 #include "node/common/version.h"
 #include "node/http/webhooks/set_aside_events.h"
 #include "node/replication/groups/group_tables.h"
@@ -32,21 +33,32 @@ std::string_view RaftRoleName(const raft::GroupStatus& status) {
 
 }  // namespace
 
-std::vector<std::string> NodeStatus::Warnings() const {
+std::vector<Problem> NodeStatus::OwnProblems() const {
+  return LocalProblems(
+      {parts_.own_hosts, parts_.health, parts_.certificates, parts_.dnssec, parts_.history});
+}
+
+absl::Status NodeStatus::GetCluster(admin::ClusterStatusResponse* response) const {
+  absl::Status status = parts_.cluster.Status(response);
+  for (admin::ClusterNode& node : *response->mutable_nodes()) {
+    if (node.node_id() != response->node_id()) continue;
+    for (const Problem& one : OwnProblems()) *node.add_problems() = ProblemMessage(one);
+  }
+  return status;
+}
+
+std::vector<Problem> NodeStatus::SharedProblems() const {
   const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const absl::Time now = parts_.clock.Now();
-  std::vector<std::string> all = LocalWarnings(
-      {parts_.own_hosts, parts_.health, parts_.certificates, parts_.dnssec, parts_.history});
+  std::vector<Problem> all;
   const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *policy,
                                                parts_.cluster.beats(), parts_.clock.SinceBoot());
-  admin::ClusterStatusResponse cluster;
-  parts_.cluster.Status(&cluster).IgnoreError();  // Only its list of nodes is needed.
-  for (const std::vector<std::string>& some :
-       {parts_.dead_letters.Warnings(now), SecretWarnings(*records, now), LoginWarnings(logins),
-        PauseWarnings(*policy, now), UserWarnings(*records), DkimWarnings(*records, now),
-        DomainWarnings(*records), SetAsideWarnings(*records), MemberWarnings(cluster),
-        parts_.certificates.ClusterWarnings(), parts_.more_warnings()}) {
+  for (const std::vector<Problem>& some :
+       {parts_.dead_letters.Problems(now), SecretProblems(*records, now),
+        LoginProblems(logins, *policy), PauseProblems(*policy, now), UserProblems(*records),
+        DkimProblems(*records, now), DomainProblems(*records), SetAsideProblems(*records),
+        parts_.certificates.ClusterProblems(), parts_.more_problems()}) {
     all.insert(all.end(), some.begin(), some.end());
   }
   return all;
@@ -63,7 +75,12 @@ absl::Status NodeStatus::Get(admin::StatusResponse* response) const {
   response->set_removed(parts_.health.removed());
   if (!ready.ok()) response->set_not_ready_reason(std::string(Message(ready)));
   response->set_policy_version(parts_.policy.Current()->version());
-  for (std::string& warning : Warnings()) response->add_warnings(std::move(warning));
+  admin::ClusterStatusResponse cluster;
+  parts_.cluster.Status(&cluster).IgnoreError();  // Only its list of nodes is needed.
+  for (const std::vector<Problem>& some :
+       {OwnProblems(), SharedProblems(), MemberProblems(cluster)}) {
+    for (const Problem& one : some) response->add_warnings(one.Warning());
+  }
   queue::Totals all;
   for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
     admin::GroupStatus& group = *response->add_groups();
@@ -114,6 +131,17 @@ queue::DoubtCounts NodeStatus::InDoubt() const {
   return all;
 }
 
+std::vector<MetricSample> NodeStatus::CountOwnProblems() const {
+  const std::vector<Problem> problems = OwnProblems();
+  std::vector<MetricSample> samples;
+  for (const ProblemTraits& one : AllProblemKinds()) {
+    if (one.origin != ProblemTraits::kOwnNode || one.kind == Problem::kOther) continue;
+    const auto count = std::ranges::count(problems, one.kind, &Problem::kind);
+    samples.push_back({{{"kind", std::string(one.name)}}, static_cast<double>(count)});
+  }
+  return samples;
+}
+
 void NodeStatus::AddGauges(MetricRegistry& registry) const {
   const auto add = [&](std::string_view name, std::string_view help,
                        uint64_t queue::Totals::*count) {
@@ -143,8 +171,11 @@ void NodeStatus::AddGauges(MetricRegistry& registry) const {
       "holdfast_pauses", "Pauses in effect in the whole cluster. Take the maximum over the nodes.",
       [this] {
         return static_cast<double>(
-            PauseWarnings(*parts_.policy.Current(), parts_.clock.Now()).size());
+            PauseProblems(*parts_.policy.Current(), parts_.clock.Now()).size());
       });
+  registry.AddSeriesFunction("holdfast_node_problems",
+                             "Problems that this node has found in itself, by kind.",
+                             MetricKind::kGauge, [this] { return CountOwnProblems(); });
   registry.AddGaugeFunction("holdfast_queue_in_doubt",
                             "Units whose last attempt has no known outcome yet, in the whole "
                             "cluster. Take the maximum over the nodes.",

@@ -20,15 +20,16 @@ class NodeStatus {
 
   // After an error, the response is filled in part.
   absl::Status Get(admin::StatusResponse* response) const;
-  absl::Status GetCluster(admin::ClusterStatusResponse* response) const {
-    return parts_.cluster.Status(response);
-  }
+  // With the problems of this node too.
+  absl::Status GetCluster(admin::ClusterStatusResponse* response) const;
+  // All that concerns no single node.
+  std::vector<Problem> SharedProblems() const;
   // Adds the gauges of the queue, which must not be read after this object is destroyed.
   void AddGauges(MetricRegistry& registry) const;
 
  private:
-  // Problems that need attention, but do not keep the node from working.
-  std::vector<std::string> Warnings() const;
+  std::vector<Problem> OwnProblems() const;
+  std::vector<MetricSample> CountOwnProblems() const;
   // The sum over this node's replicas of all groups.
   queue::DoubtCounts InDoubt() const;
 

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/admin/core/problem_kinds.h"
+#include "node/admin/core/utf8_sanitizer.h"
 #include "node/common/guarded_clock.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/replication/peers/peer_calls.h"
@@ -24,26 +26,27 @@ std::string FindingText(std::string text) {
 
 }  // namespace
 
-std::vector<std::string> LocalWarnings(const LocalSources& sources) {
-  std::vector<std::string> all = {
-      sources.own_hosts.warning(),   sources.health.cannot_lead(),
-      sources.health.slow_link(),    ProcessClock().Warning(),
-      DnssecWarning(sources.dnssec), sources.history != nullptr ? sources.history->Warning() : ""};
-  all.push_back(sources.health.duplicate_node());
-  all.push_back(sources.health.outbound_fault());
-  all.push_back(sources.health.store_damage());
-  all.push_back(sources.health.backup().warning);
-  all.push_back(sources.health.unapplied_policy());
-  std::erase(all, "");
-  for (std::string& one : sources.certificates.Warnings()) all.push_back(std::move(one));
+std::vector<Problem> LocalProblems(const LocalSources& sources) {
+  std::vector<Problem> all = sources.health.Problems();
+  all.push_back({Problem::kClockJump, "", ProcessClock().Warning()});
+  all.push_back({Problem::kUnknownAddresses, "", sources.own_hosts.warning()});
+  all.push_back({Problem::kNoDnssec, "", DnssecWarning(sources.dnssec), {"node restart"}, ""});
+  if (sources.history != nullptr)
+    all.push_back({Problem::kHistorySuspended, "", sources.history->Warning()});
+  std::erase_if(all, [](const Problem& one) { return one.text.empty(); });
+  for (Problem& one : sources.certificates.Problems()) all.push_back(std::move(one));
   return all;
 }
 
-void AddFindings(const std::vector<std::string>& warnings, const RefusedLoginMap& logins,
+void AddFindings(const std::vector<Problem>& problems, const RefusedLoginMap& logins,
                  peer_call::Beat* beat) {
-  for (const std::string& warning : warnings) {
+  for (const Problem& problem : problems) {
     if (static_cast<size_t>(beat->warnings_size()) == kFindingsMax) break;
-    beat->add_warnings(FindingText(warning));
+    beat->add_warnings(FindingText(problem.Warning()));
+    admin::NodeProblem message = ProblemMessage(problem);
+    message.set_text(FindingText(problem.text));
+    SanitizeStrings(&message);
+    beat->add_problems(message.SerializeAsString());
   }
   for (const auto& [login, reason] : logins) {
     if (static_cast<size_t>(beat->refused_logins_size()) == kFindingsMax) break;
@@ -66,15 +69,21 @@ RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const PolicySnapshot
   return logins;
 }
 
-std::vector<std::string> LoginWarnings(const RefusedLoginMap& logins) {
-  std::vector<std::string> warnings;
-  for (const auto& [login, reason] : logins) {
-    std::string text = format("mail is deferred: {}", reason);
-    if (std::find(warnings.begin(), warnings.end(), text) == warnings.end()) {
-      warnings.push_back(std::move(text));
-    }
+std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySnapshot& policy) {
+  std::vector<Problem> problems;
+  if (logins.empty()) return problems;
+  for (const auto& [key, route] : policy.settings().routes) {
+    const auto found = route.login ? logins.find(FindingText(LoginName(route))) : logins.end();
+    if (found == logins.end()) continue;
+    const std::string text = format("mail is deferred: {}", found->second);
+    if (std::ranges::count(problems, text, &Problem::text) > 0) continue;
+    // An OAuth login has several secrets, and the text says which one is at fault.
+    const std::string& secret = route.login->password_secret;
+    problems.push_back({Problem::kLoginRefused, secret, text,
+                        secret.empty() ? Remedy{"secret list"} : Remedy{"secret set", {secret}},
+                        ""});
   }
-  return warnings;
+  return problems;
 }
 
 std::optional<WaitText> LoginWait(const RefusedLoginMap& logins, const RouteSettings& route) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/admin/explain/wait_text.h"
+#include "node/common/problem.h"
 #include "node/config/settings.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/outbound/delivery/own_hosts.h"
@@ -36,10 +37,10 @@ struct LocalSources {
   const History* history;           // May be null.
 };
 
-// Warnings about this node alone, one sentence each.
-std::vector<std::string> LocalWarnings(const LocalSources& sources);
+// Problems of this node alone.
+std::vector<Problem> LocalProblems(const LocalSources& sources);
 
-void AddFindings(const std::vector<std::string>& warnings, const RefusedLoginMap& logins,
+void AddFindings(const std::vector<Problem>& problems, const RefusedLoginMap& logins,
                  peer_call::Beat* beat);
 
 // The refused logins of this node and of all peers that are not silent. `now` is
@@ -47,8 +48,8 @@ void AddFindings(const std::vector<std::string>& warnings, const RefusedLoginMap
 RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const PolicySnapshot& policy,
                               const BeatTable& beats, absl::Duration now);
 
-// One sentence for each distinct reason.
-std::vector<std::string> LoginWarnings(const RefusedLoginMap& logins);
+// One for each distinct reason.
+std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySnapshot& policy);
 
 // The delay of mail on this route, if its login is refused.
 std::optional<WaitText> LoginWait(const RefusedLoginMap& logins, const RouteSettings& route);

@@ -12,7 +12,7 @@ namespace {
 
 TEST(PeerFindingsTest, AHeartbeatStaysSmallAndParsableWhateverAProviderReplies) {
   peer_call::Beat beat;
-  AddFindings(std::vector<std::string>(20, "a warning"),
+  AddFindings(std::vector<Problem>(20, {Problem::kOther, "", "a warning"}),
               {{"user at relay.test:587", std::string(2000, '\xe4')}}, &beat);
   peer_call::Beat received;
   ASSERT_TRUE(received.ParseFromString(beat.SerializeAsString()));

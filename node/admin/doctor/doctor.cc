@@ -8,7 +8,6 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
-#include "node/admin/core/warnings.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/overview/cluster_summary.h"
 #include "node/common/https_client.h"
@@ -112,26 +111,16 @@ void Doctor::CheckSettings(Diagnosis* out) const {
 }
 
 absl::Status Doctor::CheckState(Diagnosis* out) const {
-  admin::StatusResponse status;
   admin::ClusterStatusResponse cluster;
-  HOLDFAST_RETURN_IF_ERROR(parts_.status.Get(&status));
   HOLDFAST_RETURN_IF_ERROR(parts_.status.GetCluster(&cluster));
-  if (status.removed()) return absl::FailedPreconditionError(RemovedHeadline().text);
-  const std::vector<std::string> local = parts_.local_warnings();
-  for (admin::ClusterNode& node : *cluster.mutable_nodes()) {
-    if (node.node_id() == self_) node.mutable_warnings()->Assign(local.begin(), local.end());
-  }
+  if (parts_.health.removed()) return absl::FailedPreconditionError(RemovedHeadline().text);
   DiagnoseCluster(cluster, parts_.clock.Now(), out);
-  std::set<std::string> rest(status.warnings().begin(), status.warnings().end());
-  for (const std::vector<std::string>& reported :
-       {local, MemberWarnings(cluster), DomainWarnings(*parts_.domains.records.Current())}) {
-    for (const std::string& one : reported) rest.erase(one);
-  }
   DiagnoseAcme(parts_.acme(), parts_.clock.Now(), out);
-  for (const std::string& one : rest) {
-    if (one.starts_with("ACME")) continue;
+  for (const Problem& one : parts_.status.SharedProblems()) {
+    // These have checks of their own.
+    if (one.kind == Problem::kAcmeFails || one.kind == Problem::kDomainCheck) continue;
     if (out->findings().size() < kReportedFindingsMax)
-      out->Add("cluster", {Verdict::kWarn, "state", one, {}});
+      out->Add("cluster", {Verdict::kWarn, "state", one.text, {}}, one.remedy.Command());
   }
   return absl::OkStatus();
 }

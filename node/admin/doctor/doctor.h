@@ -44,9 +44,8 @@ class Doctor {
     QueueGroups& queues;
     const Certificates& certificates;
     DomainServiceParts domains;
-    std::function<std::vector<std::string>()> local_warnings;
-    // Compares the policy file with the policy now. Returns the warning, if any.
-    std::function<std::string()> check_policy_file;
+    // Compares the policy file with the policy now, and reports the result to `health`.
+    std::function<void()> check_policy_file;
     std::function<admin::AcmeStatusResponse()> acme;
   };
   Doctor(Parts parts, PeerGate& gate);

@@ -7,15 +7,13 @@
 #include <set>
 #include <tuple>
 
-#include "base/shell_word.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/overview/cluster_summary.h"
-#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/admin/overview/standing_concerns.h"
 #include "node/admin/services/domain_service.h"
-#include "node/config/seed_policy.h"
 #include "node/outbound/suppression/unsubscribe_routes.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/security/tls/certificate_facts.h"
@@ -133,20 +131,26 @@ auto SubjectOrder(const admin::DoctorFinding& finding) {
                     is_node ? subject.size() : 0, subject);
 }
 
+// DoctorFinding.subject is "cluster", "node ID", "stream NAME" or a domain, in every version.
+admin::ConcernTarget TargetOfSubject(const std::string& subject) {
+  admin::ConcernTarget target;
+  target.set_kind(admin::ConcernTarget::CLUSTER);
+  if (subject == "cluster") return target;
+  target.set_kind(admin::ConcernTarget::SENDING_DOMAIN);
+  if (subject.starts_with("node ")) target.set_kind(admin::ConcernTarget::NODE);
+  if (subject.starts_with("stream ")) target.set_kind(admin::ConcernTarget::STREAM);
+  target.set_name(subject.substr(subject.find(' ') + 1));
+  return target;
+}
+
 void AddConcerns(const Diagnosis& diagnosis, Verdict verdict, admin::OverviewResponse* overview) {
   for (const admin::DoctorFinding& one : diagnosis.findings()) {
     if (one.verdict() != ToString(verdict)) continue;
-    admin::Concern& concern = *overview->add_concerns();
-    concern.set_mood(admin::ATTENTION);
-    concern.set_subject(one.subject());
-    concern.set_text(one.text());
+    admin::Concern& concern =
+        AddConcern({Problem::kDoctorFinding, one.subject(), one.text()}, overview);
     concern.set_command(one.command());
     concern.set_check(one.check());
-    InferTarget(&concern);
-    // The remaining subjects are domains, whatever their command.
-    if (concern.target().kind() == admin::ConcernTarget::CLUSTER && one.subject() != "cluster") {
-      SetTarget(admin::ConcernTarget::SENDING_DOMAIN, one.subject(), &concern);
-    }
+    *concern.mutable_target() = TargetOfSubject(one.subject());
     for (const admin::DomainRecord& record : one.publish()) {
       *concern.mutable_advice() +=
           format("{} {}. IN {} {}", concern.advice().empty() ? "Publish" : ";", record.name(),
@@ -158,13 +162,11 @@ void AddConcerns(const Diagnosis& diagnosis, Verdict verdict, admin::OverviewRes
 }  // namespace
 
 void Diagnosis::Add(std::string_view subject, const Finding& finding, std::string_view command) {
-  const admin::Concern named = ConcernOf(MendUtf8(finding.text), subject, admin::ATTENTION);
   admin::DoctorFinding one;
   one.set_verdict(std::string(ToString(finding.verdict)));
   one.set_check(finding.subject);
   one.set_subject(std::string(subject));
-  one.set_text(command.empty() ? named.text() : MendUtf8(finding.text));
-  if (command.empty()) command = named.command();
+  one.set_text(MendUtf8(finding.text));
   if (command.empty()) command = "holdfast doctor";
   if (finding.verdict != Verdict::kOk) one.set_command(std::string(command));
   for (DnsRecord record : finding.publish) {
@@ -219,6 +221,8 @@ void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now
     }
   }
   for (const admin::Concern& one : view.concerns()) {
+    // The policy file is compared anew by each node.
+    if (one.kind() == TraitsOf(Problem::kUnappliedPolicy).name) continue;
     // Advice that ends in a colon only introduces the command.
     const bool has_advice = one.advice().ends_with('.');
     out->Add(one.subject(),
@@ -227,15 +231,6 @@ void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now
               has_advice ? format("{}. {}", one.text(), one.advice()) : one.text(),
               {}},
              one.command());
-  }
-  for (const admin::ClusterNode& node : cluster.nodes()) {
-    if (node.state() == admin::SILENT) continue;
-    for (const std::string& warning : node.warnings()) {
-      // The policy file is compared anew by each node.
-      if (warning == node.cannot_lead() || warning.starts_with(kUnappliedSeedText)) continue;
-      out->Add(NodeSubject(node.node_id()), {Verdict::kWarn, "state", warning, {}},
-               warning.starts_with("DANE") ? kRestartCommand : "");
-    }
   }
 }
 
@@ -313,17 +308,12 @@ void DiagnoseNames(const std::vector<MemberFacts>& members, const ClusterIdentit
 }
 
 void DiagnoseDomain(const DomainReport& report, bool with_passes, Diagnosis* out) {
-  const std::string domain = ShellWord(report.domain);
+  const Remedy check{"domain check", {report.domain}};
   for (const Finding& one : report.findings) {
     const bool has_own_report =
         !one.return_domain.empty() && one.return_domain != report.domain && one.subject != "DMARC";
     if (has_own_report || (one.verdict == Verdict::kOk && !with_passes)) continue;
-    std::string command = "holdfast domain check " + domain;
-    for (const std::string& repair :
-         {"holdfast dkim add " + domain, "holdfast dkim rotate " + domain}) {
-      if (one.text.find(format("`{}`", repair)) != std::string::npos) command = repair;
-    }
-    out->Add(report.domain, one, command);
+    out->Add(report.domain, one, (one.remedy.verb.empty() ? check : one.remedy).Command());
   }
 }
 

@@ -27,8 +27,7 @@ namespace holdfast::node {
 // Collects findings. An identical one is added only once.
 class Diagnosis {
  public:
-  // Without `command`, a problem gets the one that its text names, or else `holdfast doctor`.
-  // Always give one for text that quotes DNS or a remote host.
+  // The default command is `holdfast doctor`.
   void Add(std::string_view subject, const Finding& finding, std::string_view command = "");
   void Add(const admin::DoctorFinding& finding);
   void Add(const admin::DiagnoseResponse& response);

@@ -40,16 +40,12 @@ void Doctor::OnInspect(const peer_call::Inspect& request, const PeerAnswer& repl
 }
 
 void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
-  if (const std::string warning = parts_.check_policy_file(); !warning.empty()) {
-    out->Add(NodeSubject(self_), {Verdict::kWarn, "policy", warning, {}});
+  parts_.check_policy_file();
+  if (const std::optional<Problem> edit = parts_.health.Find(Problem::kUnappliedPolicy)) {
+    out->Add(NodeSubject(self_), {Verdict::kWarn, "policy", edit->text, {}},
+             edit->remedy.Command());
   }
   DiagnoseBackup(self_, parts_.health.backup(), parts_.clock.Now(), out);
-  if (parts_.settings.console && !parts_.policy.Current()->settings().page_login) {
-    out->Add(
-        NodeSubject(self_),
-        {Verdict::kWarn, "ports", "its console admits nobody: the policy has no page_login", {}},
-        "holdfast setup --console");
-  }
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
   InspectNextMember(out);

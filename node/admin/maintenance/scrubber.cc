@@ -257,10 +257,11 @@ bool Scrubber::Wait(absl::Duration duration) {
 
 void Scrubber::Publish() {
   parts_.health.SetFileDamaged(!scrub_.damaged_files().empty());
-  parts_.health.SetStoreDamage(
-      DamagedItemsOf(scrub_) == 0
-          ? ""
-          : "the store has damage that is not repaired; see `holdfast cluster scrub --watch`");
+  parts_.health.Report(
+      {Problem::kStoreDamage,
+       "",
+       DamagedItemsOf(scrub_) == 0 ? "" : "the store has damage that is not repaired",
+       {"cluster scrub", {}, {{"watch"}}}});
   MutexLock lock(mutex_);
   if (!requested_) published_ = scrub_;
 }

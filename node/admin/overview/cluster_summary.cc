@@ -9,7 +9,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/overview/concern_target.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/common/cluster_health.h"
 
@@ -65,19 +65,9 @@ std::string RefusalOf(const admin::ClusterNode& node) {
   return reason.substr(0, std::min(reason.find("; use another"), reason.find("; try another")));
 }
 
-bool ReplicatesInAllGroups(const admin::ClusterNode& node, const Cluster& cluster) {
-  for (const admin::ClusterGroup& group : cluster.groups()) {
-    for (const admin::ClusterMember& member : group.members()) {
-      if (member.node_id() == node.node_id() && !Replicates(member)) return false;
-    }
-  }
-  return true;
-}
-
 struct Votes {
   size_t all = 0;
   size_t heard = 0;
-  size_t replicating = 0;  // Of those that are heard.
   size_t take_mail = 0;
   size_t store_only = 0;             // Of those that are heard.
   std::vector<absl::Time> heard_at;  // The latest first.
@@ -94,8 +84,6 @@ Votes Count(const Cluster& cluster, absl::Time now) {
     const bool indirect = IsBehindBrokenLink(node, cluster);
     ++votes.all;
     votes.heard += indirect || node.state() != admin::SILENT;
-    votes.replicating += (indirect || node.state() != admin::SILENT) && !node.stalled() &&
-                         !node.store_damaged() && ReplicatesInAllGroups(node, cluster);
     votes.take_mail += indirect ? node.not_ready_reason().empty() : node.state() == admin::UP;
     votes.heard_at.push_back(HeardAt(node, cluster, now));
     if (node.store_only() && node.state() == admin::NOT_READY) {
@@ -121,137 +109,110 @@ std::string AcceptingNodes(const Votes& votes) {
   return format("All {} nodes accept mail.", votes.all);
 }
 
-std::string Tolerance(const Votes& votes) {
+std::string Tolerance(const Votes& votes, const FaultTolerance& tolerance) {
   if (votes.all == 1) return "It is the only node.";
-  const size_t spare = std::max(votes.replicating, votes.majority()) - votes.majority();
-  const bool whole = votes.replicating == votes.all;
-  if (spare > 0) {
+  if (tolerance.failures > 0) {
     return format("The cluster tolerates {}.",
-                  FormatCount(spare, whole ? "failure" : "more failure"));
+                  FormatCount(static_cast<uint64_t>(tolerance.failures),
+                              tolerance.has_all_votes ? "failure" : "more failure"));
   }
-  return whole ? "The cluster tolerates no failure." : "Another failure would lose quorum.";
+  if (tolerance.limit != FaultTolerance::kVotes) {
+    return format("{}: {}.",
+                  tolerance.failures < 0 ? "Mail has stopped" : "Another failure could stop mail",
+                  tolerance.LimitText());
+  }
+  return tolerance.has_all_votes ? "The cluster tolerates no failure."
+                                 : "Another failure would lose quorum.";
 }
 
-std::string NodeName(const admin::ClusterNode& node) { return format("node {}", node.node_id()); }
+// What the node says about itself. A node of 0.4.0 sends only sentences, which get no remedy.
+std::vector<Problem> ReportedProblems(const admin::ClusterNode& node) {
+  std::vector<Problem> all;
+  for (const admin::NodeProblem& one : node.problems())
+    all.push_back(ProblemOfNode(node.node_id(), one));
+  if (!all.empty()) return all;
+  const std::string id = std::to_string(node.node_id());
+  if (!node.cannot_lead().empty())
+    all.push_back({Problem::kNodeUnavailable, id, "cannot lead: " + node.cannot_lead()});
+  for (const std::string& warning : node.warnings()) {
+    if (warning != node.cannot_lead()) all.push_back({Problem::kOther, id, warning});
+  }
+  return all;
+}
 
-struct NodeState {
-  std::string text;
-  admin::Mood mood = admin::WELL;
-  std::string advice;
-  std::string command;
+// What keeps the node from full service, the most important first, and then its other problems.
+struct MemberProblemList {
+  std::vector<Problem> limiting;
+  std::vector<Problem> others;
 };
 
-NodeState CannotLead(const admin::ClusterNode& node) {
-  const std::string& reason = node.cannot_lead();
-  const std::string_view repair = reason.starts_with("no outbound path")
-                                      ? "Check its firewall, routing and DNS resolver."
-                                      : "Copy secrets.key to it from another node.";
-  return {format("cannot lead: {}", reason), admin::ATTENTION,
-          format("{} Other nodes deliver its mail until it recovers.", repair), ""};
-}
-
-// One cause, the secrets key, makes the node refuse mail and give up its groups.
-bool LacksSecrets(const admin::ClusterNode& node) {
-  return node.state() == admin::NOT_READY && !node.cannot_lead().empty() &&
-         node.not_ready_reason().find("secrets") != std::string::npos;
-}
-
-NodeState Refusing(const admin::ClusterNode& node) {
-  if (LacksSecrets(node)) {
-    NodeState state = CannotLead(node);
-    state.text = format("refuses mail and {}", state.text);
-    return state;
-  }
-  const bool sessions = node.not_ready_reason().find("sessions_max") != std::string::npos;
-  return {format("refuses mail: {}", RefusalOf(node)), admin::ATTENTION,
-          sessions ? "Find the clients that keep connections open, or raise sessions_max."
-                   : "For details, run on that node:",
-          "holdfast status"};
-}
-
-NodeState StateOf(const admin::ClusterNode& node, absl::Time heard, absl::Time now) {
+MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration silence) {
+  MemberProblemList list;
+  const std::string id = std::to_string(node.node_id());
+  const auto add = [&](Problem::Kind kind, const std::string& text, const char* verb) {
+    list.limiting.push_back({kind, id, text, {verb}});
+  };
+  const bool is_silent = node.state() == admin::SILENT;
+  bool has_unexplained_refusal = node.state() == admin::NOT_READY && !node.store_only();
   if (node.stalled() && node.diverged_node_ids().empty()) {
-    return {node.state() == admin::UP ? "replication is stalled"
-                                      : "refuses mail; replication is stalled",
-            admin::ATTENTION,
-            "Unless it is loading a snapshot, check its disk, and that large packets pass between "
-            "the nodes (docs/runbooks/stalled-replication.md).",
-            "holdfast cluster status"};
+    add(Problem::kReplicationStalled,
+        format("{}replication is stalled", node.state() == admin::UP ? "" : "refuses mail; "),
+        "cluster status");
+    has_unexplained_refusal = false;
+  } else if (is_silent) {
+    add(Problem::kNodeSilent,
+        node.has_heard_ms_ago() ? "no heartbeat for " + FormatAge(silence)
+                                : "no heartbeat since this node started",
+        "cluster status");
+  } else if (node.state() == admin::DRAINING) {
+    add(Problem::kNodeDrained, "drained", "node undrain");
   }
-  switch (node.state()) {
-    case admin::SILENT: {
-      const std::string text = node.has_heard_ms_ago()
-                                   ? format("no heartbeat for {}", FormatAge(now - heard))
-                                   : "no heartbeat since this node started";
-      return {text, admin::ATTENTION, "Check that the node is running and reachable.",
-              "holdfast cluster status"};
-    }
-    case admin::DRAINING:
-      return {"drained", admin::ATTENTION,
-              "To return it to service, run on that node:", "holdfast node undrain"};
-    case admin::NOT_READY:
-      if (node.store_only()) break;
-      return Refusing(node);
-    default:
-      break;
+  for (Problem& one : ReportedProblems(node)) {
+    // Of its last heartbeat, only what may explain the silence still matters.
+    if (is_silent && one.kind != Problem::kCrashes && one.kind != Problem::kStoreDamage) continue;
+    const bool refuses = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kSessionsFull;
+    const bool resigns = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kNoOutboundPath;
+    if (resigns) one.text = "cannot lead: " + one.text;
+    if (refuses) one.text = format("refuses mail{} {}", resigns ? " and" : ":", one.text);
+    has_unexplained_refusal &= !refuses;
+    const bool limits = refuses || resigns || one.kind == Problem::kNodeUnavailable;
+    (limits ? list.limiting : list.others).push_back(std::move(one));
   }
-  if (!node.cannot_lead().empty()) return CannotLead(node);
-  if (node.clock_off()) {
-    return {format("clock {} {}", FormatAge(absl::Milliseconds(std::abs(node.clock_ahead_ms()))),
-                   node.clock_ahead_ms() > 0 ? "ahead" : "behind"),
-            admin::ATTENTION, "Synchronize its clock with NTP.", "timedatectl"};
+  if (is_silent) return list;
+  if (has_unexplained_refusal) {
+    add(node.clock_off() ? Problem::kClockOff : Problem::kNodeUnavailable,
+        "refuses mail: " + RefusalOf(node), "status");
+  } else if (node.clock_off()) {
+    add(Problem::kClockOff,
+        format("clock {} {}", FormatAge(absl::Milliseconds(std::abs(node.clock_ahead_ms()))),
+               node.clock_ahead_ms() > 0 ? "ahead" : "behind"),
+        "status");
+  } else if (node.overloaded() && list.limiting.empty()) {
+    add(Problem::kNodeOverloaded, "overloaded: " + node.load_reason(), "cluster status");
   }
-  if (node.overloaded()) {
-    return {format("overloaded: {}", node.load_reason()), admin::ATTENTION,
-            "Other nodes take over its queue groups. If the overload lasts, add nodes.",
-            "holdfast cluster status"};
+  if (node.disk_free_bytes() < 2 * node.disk_reserve_bytes()) {
+    const std::string text = format("disk nearly full: {} MiB free; mail is refused below {} MiB",
+                                    node.disk_free_bytes() >> 20, node.disk_reserve_bytes() >> 20);
+    list.others.push_back({Problem::kDiskNearlyFull, id, text, {"queue summary"}});
   }
-  return {node.store_only() ? "store-only" : "accepts mail", admin::WELL, "", ""};
+  return list;
 }
 
-void AddConcern(const std::string& subject, const NodeState& state,
-                admin::OverviewResponse* response) {
-  admin::Concern& concern = *response->add_concerns();
-  concern.set_mood(state.mood);
-  concern.set_subject(subject);
-  concern.set_text(state.text);
-  concern.set_advice(state.advice);
-  concern.set_command(state.command);
-  InferTarget(&concern);
-}
-
-// Below the reserve the node refuses mail.
-void LookAtDisk(const admin::ClusterNode& node, admin::OverviewResponse* response) {
-  const uint64_t reserve = node.disk_reserve_bytes();
-  if (reserve == 0 || node.disk_free_bytes() >= 2 * reserve) return;
-  AddConcern(NodeName(node),
-             {format("disk nearly full: {} MiB free; mail is refused below {} MiB",
-                     node.disk_free_bytes() >> 20, reserve >> 20),
-              admin::ATTENTION, "Free disk space on that node.", "holdfast queue summary"},
-             response);
-}
-
-void InspectLinks(const Cluster& cluster, admin::OverviewResponse* response) {
+void InspectPairs(const Cluster& cluster, admin::Mood link_mood,
+                  admin::OverviewResponse* response) {
+  const auto add = [response](Problem::Kind kind, uint64_t one, uint64_t other, const char* text) {
+    return &AddConcern({kind, format("nodes {} and {}", one, other), text, {"cluster status"}},
+                       response);
+  };
   for (const auto& [one, other] : BrokenLinks(cluster)) {
-    AddConcern(format("nodes {} and {}", one, other),
-               {"both are running, but the link between them is broken", admin::ATTENTION,
-                "Check the network and firewalls between their cluster addresses, in both "
-                "directions.",
-                "holdfast cluster status"},
-               response);
+    add(Problem::kLinkBroken, one, other, "both are running, but the link between them is broken")
+        ->set_mood(link_mood);
   }
-}
-
-void InspectHistories(const Cluster& cluster, admin::OverviewResponse* response) {
   for (const admin::ClusterNode& node : cluster.nodes()) {
     for (const uint64_t other : node.diverged_node_ids()) {
       if (other < node.node_id()) continue;
-      AddConcern(format("nodes {} and {}", node.node_id(), other),
-                 {"their histories differ; each may have accepted mail that the other lacks",
-                  admin::TROUBLE,
-                  "Keep both data directories, and follow docs/runbooks/divergent-replicas.md.",
-                  "holdfast cluster status"},
-                 response);
+      add(Problem::kHistoriesDiffer, node.node_id(), other,
+          "their histories differ; each may have accepted mail that the other lacks");
     }
   }
 }
@@ -277,24 +238,25 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
   if (votes.take_mail == 0) {
     return {format("All mail is refused: {}.", votes.why_not), admin::TROUBLE, std::nullopt};
   }
-  const bool all_well =
-      votes.take_mail + votes.store_only == votes.all && votes.replicating == votes.all;
-  return {format("{} {}", AcceptingNodes(votes), Tolerance(votes)),
-          all_well ? admin::WELL : admin::ATTENTION, std::nullopt};
+  const FaultTolerance tolerance = FaultToleranceOf(cluster);
+  admin::Mood mood = tolerance.is_critical() ? admin::TROUBLE : admin::ATTENTION;
+  if (!tolerance.is_critical() && tolerance.has_all_votes &&
+      votes.take_mail + votes.store_only == votes.all)
+    mood = admin::WELL;
+  return {format("{} {}", AcceptingNodes(votes), Tolerance(votes, tolerance)), mood, std::nullopt};
 }
 
 void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewResponse* response) {
+  const admin::Mood mood = std::max(HeadlineOf(cluster, now).mood, admin::ATTENTION);
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const absl::Time heard = HeardAt(node, cluster, now);
-    const bool indirect = IsBehindBrokenLink(node, cluster);
-    const NodeState state = indirect
-                                ? NodeState{"running; no direct link", admin::ATTENTION, "", ""}
-                                : StateOf(node, heard, now);
+    const auto [limiting, others] = ListProblems(node, now - heard);
     admin::NodeLook& look = *response->add_nodes();
     look.set_node_id(node.node_id());
     look.set_hostname(node.hostname());
-    look.set_state(state.text);
-    look.set_mood(state.mood);
+    look.set_state(node.store_only() ? "store-only" : "accepts mail");
+    if (!limiting.empty()) look.set_state(limiting.front().text);
+    look.set_mood(limiting.empty() ? admin::WELL : mood);
     look.set_version(node.version());
     look.set_groups_led(node.groups_led());
     look.set_load_permille(node.load_permille());
@@ -302,20 +264,19 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
     look.set_disk_free_bytes(node.disk_free_bytes());
     look.set_disk_reserve_bytes(node.disk_reserve_bytes());
     look.set_answers(node.node_id() == cluster.node_id());
-    if (state.mood != admin::WELL && !indirect) {
-      AddConcern(NodeName(node), state, response);
-      if (node.state() == admin::SILENT) {
-        SetTimestamp(heard, response->mutable_concerns()->rbegin()->mutable_since());
-      }
+    if (IsBehindBrokenLink(node, cluster)) {
+      look.set_state("running; no direct link");
+      continue;
     }
-    if (node.state() == admin::SILENT) continue;
-    if (node.state() != admin::UP && !node.cannot_lead().empty() && !LacksSecrets(node)) {
-      AddConcern(NodeName(node), CannotLead(node), response);
+    for (const Problem& one : limiting) {
+      admin::Concern& concern = AddConcern(one, response);
+      concern.set_mood(mood);
+      if (concern.advice().empty() && concern.has_remedy()) concern.set_advice("Run on that node:");
+      if (node.state() == admin::SILENT) SetTimestamp(heard, concern.mutable_since());
     }
-    LookAtDisk(node, response);
+    for (const Problem& one : others) AddConcern(one, response);
   }
-  InspectLinks(cluster, response);
-  InspectHistories(cluster, response);
+  InspectPairs(cluster, mood, response);
 }
 
 uint64_t GroupsWithoutLeader(const Cluster& cluster) {
@@ -327,12 +288,12 @@ uint64_t GroupsWithoutLeader(const Cluster& cluster) {
 }
 
 void ReportLeaderlessGroups(uint64_t groups, admin::OverviewResponse* response) {
-  AddConcern(
-      "cluster",
-      {format("{} ha{} no leader; that mail is delayed", FormatCount(groups, "queue group"),
-              groups == 1 ? "s" : "ve"),
-       admin::ATTENTION, "Check that the nodes can reach each other.", "holdfast cluster status"},
-      response);
+  AddConcern({Problem::kNoLeader,
+              "",
+              format("{} ha{} no leader; that mail is delayed", FormatCount(groups, "queue group"),
+                     groups == 1 ? "s" : "ve"),
+              {"cluster status"}},
+             response);
 }
 
 }  // namespace holdfast::node

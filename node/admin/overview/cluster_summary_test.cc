@@ -4,6 +4,7 @@
 
 #include <string>
 #include <vector>
+#include "node/admin/core/problem_kinds.h"
 
 namespace holdfast::node {
 namespace {
@@ -52,7 +53,7 @@ TEST(ClusterSummaryTest, AStalledReplicaDoesNotCount) {
   cluster.mutable_groups(0)->mutable_members(1)->set_stalled(true);
   const Headline headline = HeadlineOf(cluster, kNow);
   EXPECT_EQ(headline.text, "All 3 nodes accept mail. Another failure would lose quorum.");
-  EXPECT_EQ(headline.mood, admin::ATTENTION);
+  EXPECT_EQ(headline.mood, admin::TROUBLE);
 }
 
 TEST(ClusterSummaryTest, ADrainedNodeStillVotes) {
@@ -103,12 +104,17 @@ TEST(ClusterSummaryTest, ANodeThatCannotLeadOrRefusesMailIsNamedWithItsCause) {
   cluster.mutable_nodes(1)->set_not_ready_reason("all SMTP sessions are in use");
   cluster.mutable_nodes(2)->set_not_ready_reason("no secrets; use another one");
   cluster.mutable_nodes(2)->set_cannot_lead("secrets.key is missing");
+  for (const auto& [index, kind] :
+       {std::pair(0, Problem::kNoOutboundPath), std::pair(2, Problem::kNoSecretsKey)}) {
+    admin::ClusterNode& node = *cluster.mutable_nodes(index);
+    *node.add_problems() = ProblemMessage({kind, "", node.cannot_lead()});
+  }
   admin::OverviewResponse response;
   SummarizeNodes(cluster, kNow, &response);
   ASSERT_EQ(response.concerns_size(), 3);
   EXPECT_EQ(response.concerns(0).text(), "cannot lead: no outbound path to mx.test:25");
   EXPECT_TRUE(response.concerns(0).advice().starts_with("Check its firewall"));
-  EXPECT_EQ(response.nodes(0).mood(), admin::ATTENTION);
+  EXPECT_EQ(response.nodes(0).mood(), admin::TROUBLE);
   EXPECT_EQ(response.concerns(1).text(), "refuses mail: all SMTP sessions are in use");
   EXPECT_EQ(response.concerns(2).text(), "refuses mail and cannot lead: secrets.key is missing");
   EXPECT_EQ(response.concerns(2).subject(), "node 3");
@@ -129,6 +135,17 @@ TEST(ClusterSummaryTest, ABrokenLinkLooksTheSameFromItsEndsAndFromOutside) {
     ASSERT_EQ(response.concerns_size(), 1);
     EXPECT_EQ(response.concerns(0).subject(), "nodes 1 and 2");
   }
+}
+
+TEST(ClusterSummaryTest, AWarningOfAnOlderNodeIsShownWithoutARemedy) {
+  admin::ClusterStatusResponse cluster = Cluster({kUp, kUp, kUp});
+  cluster.mutable_nodes(1)->add_warnings("it expires. See `holdfast cert renew x`");
+  admin::OverviewResponse response;
+  SummarizeNodes(cluster, kNow, &response);
+  ASSERT_EQ(response.concerns_size(), 1);
+  EXPECT_EQ(response.concerns(0).subject(), "node 2");
+  EXPECT_EQ(response.concerns(0).text(), cluster.nodes(1).warnings(0));
+  EXPECT_EQ(response.concerns(0).command(), "");
 }
 
 TEST(ClusterSummaryTest, CountsGroupsWithoutALeader) {

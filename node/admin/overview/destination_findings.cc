@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/overview/concern_target.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/overview/overview_text.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -41,7 +41,6 @@ struct Outage {
   absl::Time oldest = absl::InfiniteFuture();
 
   bool unreachable() const { return cause->kind == Deferral::Kind::kUnreachable; }
-  admin::Mood mood() const { return recipients >= kMany ? admin::TROUBLE : admin::ATTENTION; }
 };
 using Outages = std::map<std::string_view, Outage>;
 
@@ -73,6 +72,12 @@ bool NeedsRepair(const DestinationFacts& one) {
   if (cause == smtp::ReplyCause::kSpf) return true;
   return one.deferral.at > one.last_final &&
          (cause == smtp::ReplyCause::kRelaying || cause == smtp::ReplyCause::kClientAddress);
+}
+
+// A receiver that only defers mail is not critical, however many domains it serves.
+admin::Mood MoodOf(const Outage& outage) {
+  const bool has_stopped = outage.unreachable() || NeedsRepair(*outage.latest);
+  return has_stopped && outage.recipients >= kMany ? admin::TROUBLE : admin::ATTENTION;
 }
 
 bool AwaitsDelivery(const DestinationFacts& one, absl::Time now) {
@@ -128,10 +133,10 @@ DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time n
   const bool failed =
       !one.deferral.text.empty() || hour.deferred > 0 || !one.held_up.empty() || age >= kLong;
   const bool many = one.waiting >= kMany;
-  if (waits && NeedsRepair(one)) return {Trouble::kStuck, many ? admin::TROUBLE : admin::ATTENTION};
+  if (waits && NeedsRepair(one)) return {Trouble::kStuck, admin::ATTENTION};
   if (waits && failed && hour.delivered == 0 && (many || (age >= kLong && one.waiting >= few)) &&
       (age >= kVeryLong || !IsGreylisting(one))) {
-    return {Trouble::kStuck, many && age >= kLong ? admin::TROUBLE : admin::ATTENTION};
+    return {Trouble::kStuck, admin::ATTENTION};
   }
   if (hour.bounced >= kMany && hour.bounced > hour.delivered / 4) {
     return {Trouble::kRefuses, hour.delivered == 0 ? admin::TROUBLE : admin::ATTENTION};
@@ -174,7 +179,7 @@ std::vector<Judged> JudgeAll(const std::vector<DestinationFacts>& all, const Out
   for (const DestinationFacts& one : all) {
     const auto found = outages.find(one.next_hop);
     if (found != outages.end() && IsPartOf(found->second, one, now)) {
-      judged.push_back({&one, {Trouble::kNextHop, found->second.mood()}, &found->second});
+      judged.push_back({&one, {Trouble::kNextHop, MoodOf(found->second)}, &found->second});
     } else {
       judged.push_back({&one, Judge(one, few, now)});
     }
@@ -217,35 +222,31 @@ std::string WhatIsWrong(const Judged& one, absl::Time now) {
 }
 
 void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewResponse* response) {
-  admin::Concern& concern = *response->add_concerns();
+  const Problem::Kind kind = one.verdict.trouble == Trouble::kRefuses ? Problem::kDestinationRefuses
+                                                                      : Problem::kDestinationDelays;
+  admin::Concern& concern = AddConcern(
+      {kind, one.facts->name, WhatIsWrong(one, now), {"explain", {one.facts->name}}}, response);
   concern.set_mood(one.verdict.mood);
-  concern.set_subject(one.facts->name);
-  SetTarget(admin::ConcernTarget::DESTINATION, one.facts->name, &concern);
-  concern.set_text(WhatIsWrong(one, now));
   concern.set_advice(AdviceFor(MeaningAt(*one.facts, CauseOf(one))));
-  concern.set_command(format("holdfast explain {}", one.facts->name));
   const bool waits = one.verdict.trouble != Trouble::kRefuses && one.facts->oldest <= now;
   if (waits) SetTimestamp(one.facts->oldest, concern.mutable_since());
 }
 
 void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Time now,
                       admin::OverviewResponse* response) {
-  admin::Concern& concern = *response->add_concerns();
-  concern.set_mood(outage.mood());
-  concern.set_subject(std::string(next_hop));
-  SetTarget(admin::ConcernTarget::NEXT_HOP, next_hop, &concern);
-  concern.set_text(format("next hop {}: {} in {}: {}",
-                          outage.unreachable() ? "is unreachable" : "defers mail",
-                          FormatCount(outage.recipients, "recipient"),
-                          FormatCount(outage.destinations, "domain"), outage.cause->text));
+  const std::string name(next_hop);
+  const std::string text =
+      format("next hop {}: {} in {}: {}", outage.unreachable() ? "is unreachable" : "defers mail",
+             FormatCount(outage.recipients, "recipient"),
+             FormatCount(outage.destinations, "domain"), outage.cause->text);
+  const Remedy remedy{
+      outage.unreachable() ? "queue retry" : "queue list", {}, {{"next-hop", name}}};
+  admin::Concern& concern = AddConcern({Problem::kNextHopFails, name, text, remedy}, response);
+  concern.set_mood(MoodOf(outage));
   concern.set_advice(outage.unreachable()
                          ? "Check the host and the network path to it. Mail is retried "
                            "automatically; to retry at once:"
                          : AdviceFor(MeaningAt(*outage.latest, outage.cause->text)));
-  const bool needs_quotes = next_hop.starts_with('[');
-  concern.set_command(format("holdfast queue {0} --next-hop {1}{2}{1}",
-                             outage.unreachable() ? "retry" : "list", needs_quotes ? "'" : "",
-                             next_hop));
   if (outage.oldest <= now) SetTimestamp(outage.oldest, concern.mutable_since());
 }
 
@@ -277,12 +278,9 @@ void AddConcerns(const std::vector<Judged>& all, const Outages& outages, absl::T
     }
   }
   if (more == 0) return;
-  admin::Concern& concern = *response->add_concerns();
-  concern.set_mood(admin::ATTENTION);
-  concern.set_subject(FormatCount(more, "more destination"));
-  concern.set_text(FormatQueued(more_waiting));
-  concern.set_command("holdfast queue summary");
-  SetTarget(admin::ConcernTarget::QUEUE, "", &concern);
+  AddConcern({Problem::kMoreDestinations, "", FormatQueued(more_waiting), {"queue summary"}},
+             response)
+      .set_subject(FormatCount(more, "more destination"));
 }
 
 void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {

@@ -41,7 +41,7 @@ TEST(DestinationFindingsTest, SaysWhatWaitsSinceWhenAndWhy) {
                   "421 4.7.0 [TSS04] Messages temporarily deferred")});
   ASSERT_EQ(response.concerns_size(), 1);
   const admin::Concern& concern = response.concerns(0);
-  EXPECT_EQ(concern.mood(), admin::TROUBLE);
+  EXPECT_EQ(concern.mood(), admin::ATTENTION);
   EXPECT_EQ(concern.subject(), "yahoo.com");
   EXPECT_EQ(concern.text(),
             "9,802 recipients are queued, the oldest for 3 h 12 min: "

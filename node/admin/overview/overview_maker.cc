@@ -12,18 +12,14 @@
 #include "node/admin/core/deferral.h"
 #include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/peer_findings.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/core/utf8_sanitizer.h"
-#include "node/admin/core/warnings.h"
 #include "node/admin/explain/delay_reasons.h"
 #include "node/admin/overview/cluster_summary.h"
-#include "node/admin/overview/concern_target.h"
 #include "node/admin/overview/primary_findings.h"
 #include "node/admin/overview/standing_concerns.h"
-#include "node/backup_mx/kept/dead_letter_status.h"
 #include "node/common/cluster_health.h"
 #include "node/replication/groups/group_tables.h"
-#include "node/security/dkim/dkim_watch.h"
-#include "node/security/domains/domain_watch.h"
 #include "proto/admin.pb.h"
 #include "queue/state/rows.h"
 #include "queue/state/subqueue_rows.h"
@@ -32,6 +28,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kAskedAboutMax = 50;
+constexpr size_t kConcernsPerKindMax = 50;  // `holdfast status` has all.
 constexpr absl::Duration kReasonsWaitMax = absl::Milliseconds(200);
 // A group that is being moved, or whose leader has just failed, has a new leader by then.
 constexpr absl::Duration kLeaderlessMin = absl::Seconds(5);
@@ -206,7 +203,7 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
       const auto found = by_name.find(place);
       if (found != by_name.end()) hold(found->second);
     }
-    *response->add_concerns() = ConcernOf(pause, waiting, now);
+    AddPauseConcern(pause, waiting, now, response);
   }
 }
 
@@ -236,39 +233,6 @@ void OverviewMaker::SummarizeHosted(absl::Time now, std::vector<DestinationFacts
       first = std::min(first, expiry);
     }
   }
-}
-
-void OverviewMaker::FillWarnings(const admin::StatusResponse& status,
-                                 const admin::ClusterStatusResponse& cluster,
-                                 const RefusedLoginMap& logins, absl::Time now,
-                                 admin::OverviewResponse* response) const {
-  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
-  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  std::set<std::string> left(status.warnings().begin(), status.warnings().end());
-  // Pauses, primaries, and nodes that are silent or cannot lead, already have concerns.
-  for (const admin::ClusterNode& node : cluster.nodes()) left.erase(node.cannot_lead());
-  for (const std::string& pause : PauseWarnings(*policy, now)) left.erase(pause);
-  for (const std::string& one : MemberWarnings(cluster)) left.erase(one);
-  for (const std::string& one : parts_.outages.Warnings()) left.erase(one);
-  const auto add = [&](const std::vector<std::string>& some, std::string_view subject,
-                       admin::Mood mood,
-                       admin::ConcernTarget::Kind kind = admin::ConcernTarget::CLUSTER) {
-    for (const std::string& one : some) {
-      left.erase(one);
-      admin::Concern& concern = *response->add_concerns() = ConcernOf(one, subject, mood);
-      if (concern.target().kind() == admin::ConcernTarget::CLUSTER) SetTarget(kind, "", &concern);
-    }
-  };
-  // These two predict rejections. Actual ones are reported for their destinations.
-  add(DkimWarnings(*records, now), "DKIM", admin::ATTENTION);
-  add(DomainWarnings(*records), "domains", admin::ATTENTION);
-  add(LoginWarnings(logins), "login", admin::TROUBLE, admin::ConcernTarget::SECRET);
-  add(UserWarnings(*records), "user", admin::ATTENTION);
-  add(parts_.dead_letters.Warnings(now), "undelivered mail", admin::ATTENTION,
-      admin::ConcernTarget::DEAD_LETTERS);
-  add(SecretWarnings(*records, now), "secret", admin::ATTENTION, admin::ConcernTarget::SECRET);
-  const std::string self = format("node {}", status.node_id());
-  add({left.begin(), left.end()}, self, admin::ATTENTION);
 }
 
 void OverviewMaker::NoteTraffic() {
@@ -352,15 +316,20 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   for (admin::Concern& one : *pauses.mutable_concerns()) {
     // A pause by the guard is already reported for its primary.
     const auto same = [&one](const admin::Concern& other) {
-      return other.command() == one.command() && !one.subject().starts_with("node ");
+      return other.command() == one.command() &&
+             other.target().kind() == admin::ConcernTarget::PRIMARY;
     };
     if (std::none_of(response.concerns().begin(), response.concerns().end(), same)) {
       *response.add_concerns() = std::move(one);
     }
   }
   SummarizeHeldMail(status.queue(), &response);
-  FillWarnings(status, cluster, logins, now, &response);
-  SummarizePeerWarnings(cluster, &response);
+  std::map<Problem::Kind, size_t> shown;
+  for (const Problem& one : parts_.status.SharedProblems()) {
+    if (TraitsOf(one.kind).origin == ProblemTraits::kRecords &&
+        ++shown[one.kind] <= kConcernsPerKindMax)
+      AddConcern(one, &response);
+  }
   parts_.add_findings(&response);
 
   parts_.figures.Ask([&](const MailFigures& figures) {

@@ -31,7 +31,6 @@
 
 namespace holdfast::node {
 
-class DeadLetterStatus;
 class OutageStatus;
 
 class OverviewMaker {
@@ -45,7 +44,6 @@ class OverviewMaker {
     std::string console_url;
     const BeatTable& beats;
     const OutageStatus& outages;
-    const DeadLetterStatus& dead_letters;
     // Adds the findings of `holdfast doctor`, and calls RankConcerns(). Does not block.
     std::function<void(admin::OverviewResponse*)> add_findings;
   };
@@ -66,9 +64,6 @@ class OverviewMaker {
   void FillConsoleUrls(admin::OverviewResponse* response) const;
   void FillRates(const admin::ClusterStatusResponse& cluster, absl::Time now,
                  admin::OverviewResponse* response);
-  void FillWarnings(const admin::StatusResponse& status,
-                    const admin::ClusterStatusResponse& cluster, const RefusedLoginMap& logins,
-                    absl::Time now, admin::OverviewResponse* response) const;
   // Adds a concern for each pause, and marks the destinations that it covers.
   void SummarizePauses(absl::Time now, std::vector<DestinationFacts>* destinations,
                        admin::OverviewResponse* response) const;

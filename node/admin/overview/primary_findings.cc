@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/overview/concern_target.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/overview/overview_text.h"
 
 namespace holdfast::node {
@@ -14,7 +14,8 @@ namespace {
 
 constexpr size_t kPrimaryConcernsMax = 5;
 constexpr absl::Duration kExpiresSoon = absl::Hours(48);
-constexpr char kListDownCommand[] = "holdfast hosted list --down";
+
+Remedy ListDown() { return {"hosted list", {}, {{"down"}}}; }
 
 bool IsPausedByGuard(const PrimarySummary& one) { return !one.paused_reason.empty(); }
 
@@ -42,7 +43,8 @@ void FillPrimary(const PrimarySummary& one, absl::Time now, admin::PrimarySummar
   if (one.first_expiry) SetTimestamp(*one.first_expiry, to->mutable_first_expiry());
 }
 
-admin::Concern ConcernOfPrimary(const PrimarySummary& one, absl::Time now) {
+void AddConcernOfPrimary(const PrimarySummary& one, absl::Time now,
+                         admin::OverviewResponse* response) {
   std::string text =
       format("the primary of {} is {}; {} queued", FormatCount(one.domains, "domain"), one.state,
              FormatCount(one.waiting.messages, "message"));
@@ -53,27 +55,23 @@ admin::Concern ConcernOfPrimary(const PrimarySummary& one, absl::Time now) {
     text += format("; {} over quota", FormatCount(one.domains_over_quota, "domain"));
   }
   const std::string& reason = IsPausedByGuard(one) ? one.paused_reason : one.last_error;
-  admin::Concern concern;
+  if (!reason.empty()) text += ": " + reason;
+  admin::Concern& concern = AddConcern(
+      {Problem::kPrimaryDown, one.primary, text, IsPausedByGuard(one) ? one.resume : ListDown()},
+      response);
   concern.set_mood(MoodOfPrimary(one, now));
-  concern.set_subject(one.primary);
-  SetTarget(admin::ConcernTarget::PRIMARY, one.primary, &concern);
-  concern.set_text(reason.empty() ? text : format("{}: {}", text, reason));
   concern.set_advice(IsPausedByGuard(one)
                          ? "Check that the primary has its mailboxes, then resume delivery."
                          : "Delivery resumes automatically when the primary answers.");
-  concern.set_command(IsPausedByGuard(one) ? one.resume_command : kListDownCommand);
   if (one.down_since) SetTimestamp(*one.down_since, concern.mutable_since());
-  return concern;
 }
 
 void AddConcernOfPrimaries(admin::Mood mood, std::string subject, std::string text,
                            admin::OverviewResponse* response) {
-  admin::Concern& concern = *response->add_concerns();
+  admin::Concern& concern =
+      AddConcern({Problem::kPrimaryDown, "", std::move(text), ListDown()}, response);
   concern.set_mood(mood);
   concern.set_subject(std::move(subject));
-  concern.set_text(std::move(text));
-  concern.set_command(kListDownCommand);
-  SetTarget(admin::ConcernTarget::PRIMARY, "", &concern);
 }
 
 }  // namespace
@@ -103,7 +101,7 @@ void SummarizePrimaries(const std::vector<PrimarySummary>& primaries, bool suspe
     if (!one->down_since) continue;
     hosted.set_primaries_down(hosted.primaries_down() + 1);
     if (hosted.primaries_down() <= kPrimaryConcernsMax) {
-      *response->add_concerns() = ConcernOfPrimary(*one, now);
+      AddConcernOfPrimary(*one, now, response);
     } else {
       more_messages += one->waiting.messages;
     }

@@ -58,10 +58,10 @@ TEST_F(PrimaryFindingsTest, AnOutageIsCriticalWhenMailExpiresSoon) {
 TEST_F(PrimaryFindingsTest, APausedPrimaryComesWithItsResumeCommand) {
   PrimarySummary& paused = Add("paused");
   paused.paused_reason = "it refused 20 of 20 known recipients";
-  paused.resume_command = "holdfast destination resume --next-hop mx1.test";
+  paused.resume = {"destination resume", {}, {{"next-hop", "mx1.test"}}};
   const admin::OverviewResponse response = Summarize();
   EXPECT_EQ(response.concerns(0).mood(), admin::TROUBLE);
-  EXPECT_EQ(response.concerns(0).command(), paused.resume_command);
+  EXPECT_EQ(response.concerns(0).command(), "holdfast destination resume --next-hop mx1.test");
   EXPECT_EQ(response.hosted().primaries(0).reason(), paused.paused_reason);
 }
 

@@ -1,6 +1,5 @@
 // node/admin/overview/standing_concerns.h
-// Concerns other than nodes and destinations: pauses, held and in-doubt mail, and the warnings of
-// `holdfast status`.
+// Concerns other than nodes and destinations: pauses, and held and in-doubt mail.
 // Threads: pure functions.
 #pragma once
 
@@ -17,21 +16,14 @@
 namespace holdfast::node {
 
 // `waiting`: the queued recipients that the pause is known to cover.
-admin::Concern ConcernOf(const Pause& pause, uint64_t waiting, absl::Time now);
-
-// Takes the command from a warning such as "... See `holdfast dkim check a.test`". The command's
-// last argument becomes the subject; without one, `subject` does.
-admin::Concern ConcernOf(std::string_view warning, std::string_view subject, admin::Mood mood);
+void AddPauseConcern(const Pause& pause, uint64_t waiting, absl::Time now,
+                     admin::OverviewResponse* response);
 
 // One concern for each node whose deliveries stall or break.
 void SummarizePathFaults(const Pauses& pauses, absl::Time now, admin::OverviewResponse* response);
 
 // Messages that are held, and recipients in doubt.
 void SummarizeHeldMail(const admin::QueueCounts& queue, admin::OverviewResponse* response);
-
-// The warnings that the other nodes sent in their status heartbeats.
-void SummarizePeerWarnings(const admin::ClusterStatusResponse& cluster,
-                           admin::OverviewResponse* response);
 
 // Sorts the concerns by severity. If the first is more severe than the headline, the response gets
 // its mood, and the headline names it.

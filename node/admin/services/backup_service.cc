@@ -319,7 +319,7 @@ absl::Status BackupService::CheckKeys(const admin::Backup& backup) const {
         key, cause);
   }
   // The restored cluster would accept no mail.
-  const std::string unreadable = parts_.store.UnreadableWarning();
+  const std::string unreadable = parts_.store.UnreadableProblem().text;
   if (unreadable.empty()) return absl::OkStatus();
   return MakeStatus(StatusCode::kFailedPrecondition, "nothing was changed, because {}", unreadable);
 }

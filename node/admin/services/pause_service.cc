@@ -10,6 +10,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/config/config_values.h"
 #include "node/config/primary.h"
 #include "node/config/written_names.h"
@@ -164,13 +165,14 @@ class PauseService final : public AdminMethods<admin::Pauses> {
 
   absl::Status ListActions(const AdminCall&, const admin::ActionListRequest&,
                            admin::ActionListResponse* response) {
-    for (const AutomaticAction& action : actions_.List()) {
+    for (const auto& [action, remedy] : actions_.ListWithRemedies()) {
       admin::AutomaticAction& one = *response->add_actions();
       one.set_kind(action.kind());
       one.set_subject(action.subject());
       SetTimestamp(absl::FromUnixMicros(action.since_us()), one.mutable_since());
       one.set_evidence(action.evidence());
       one.set_command(action.command());
+      *one.mutable_remedy() = RemedyMessage(remedy);
       if (action.next_trial_us() == 0) continue;
       SetTimestamp(absl::FromUnixMicros(action.next_trial_us()), one.mutable_next_trial());
     }
@@ -235,9 +237,8 @@ class PauseService final : public AdminMethods<admin::Pauses> {
       const Pause* const pause = policy->pauses() ? policy->pauses()->Find(primary) : nullptr;
       if (pause != nullptr && pause->Holds(clock_.Now())) {
         return MakeStatus(absl::StatusCode::kNotFound,
-                          "{} is not paused, but its primary is; run: holdfast destination resume "
-                          "--next-hop '{}'",
-                          mail.Text(), primary.place);
+                          "{} is not paused, but its primary is; run: {}", mail.Text(),
+                          primary.Resume().Command());
       }
     }
     return MakeStatus(absl::StatusCode::kNotFound,

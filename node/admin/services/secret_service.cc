@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
-#include "node/admin/core/warnings.h"
+#include "node/admin/core/record_problems.h"
 #include "node/config/config_values.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "proto/record.pb.h"

@@ -85,48 +85,56 @@ UndeliveredTotals DeadLetterStatus::Get() const {
   return totals_;
 }
 
-std::vector<std::string> DeadLetterStatus::Warnings(absl::Time now) const {
+std::vector<Problem> DeadLetterStatus::Problems(absl::Time now) const {
   const UndeliveredTotals totals = Get();
-  std::vector<std::string> warnings;
-  const auto add = [&warnings](uint64_t count, std::string_view what, std::string_view command) {
+  std::vector<Problem> problems;
+  const auto add = [&problems](uint64_t count, Problem one) {
     if (count == 0) return;
-    warnings.push_back(
-        format("mail for {} {}; see `holdfast {}`", RecipientCountText(count), what, command));
+    one.text = format("mail for {} {}", RecipientCountText(count), one.text);
+    problems.push_back(std::move(one));
   };
   for (const BounceStreak& streak : totals.refusing) {
-    warnings.push_back(format(
-        "the primary of {0} has refused the last {1} messages and accepted none; check its spam "
-        "filter; run `holdfast redeliver --failed --domain {0} --since {2}`",
-        streak.domain, streak.messages,
-        absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", streak.since, absl::UTCTimeZone())));
+    const std::string since =
+        absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", streak.since, absl::UTCTimeZone());
+    const std::string text = format(
+        "the primary of {} has refused the last {} messages and accepted none; check its spam "
+        "filter",
+        streak.domain, streak.messages);
+    const Remedy remedy{"redeliver", {}, {{"failed"}, {"domain", streak.domain}, {"since", since}}};
+    problems.push_back({Problem::kDomainRefusesAll, streak.domain, text, remedy, "; run "});
   }
-  add(totals.unreported - totals.never_known, "has failed, and no sender was told",
-      "kept list --unreported");
+  const auto kept = [](const char* text, const std::vector<Remedy::Option>& options) {
+    return Problem{Problem::kDeadLetters, "", text, {"kept list", {}, options}};
+  };
+  add(totals.unreported - totals.never_known,
+      kept("has failed, and no sender was told", {{"unreported", ""}}));
   add(totals.never_known,
-      "was refused as unknown, without a DSN; these addresses were never listed or verified",
-      "kept list --unreported --cause=unknown_recipient");
-  add(totals.quarantined, "is quarantined", "queue list --state=held");
-  add(totals.quarantine_expired, "was not released before its quarantine expired",
-      "kept list --quarantined");
-  add(totals.expiring,
-      format("in hosted domains expires soon, the first at {}",
-             OutageTimeText(totals.first_expiry)),
-      format("queue list --destination {}", totals.first_expiry_domain));
-  if (totals.mailbox_full > 0) {
-    std::string mailbox = queue::CleanText(totals.full_mailbox, /*utf8=*/true);
-    std::erase(mailbox, '`');  // The overview offers quoted text as a command.
-    warnings.push_back(format(
-        "mail for {} is deferred because a mailbox is full, such as {}; free space or raise the "
-        "quota at the primary; run `holdfast queue retry --destination {}`",
-        RecipientCountText(totals.mailbox_full), mailbox, totals.full_mailbox_domain));
-  }
+      kept("was refused as unknown, without a DSN; these addresses were never listed or verified",
+           {{"unreported"}, {"cause", "unknown_recipient"}}));
+  add(totals.quarantined,
+      {Problem::kQuarantine, "", "is quarantined", {"queue list", {}, {{"state", "held"}}}});
+  add(totals.quarantine_expired,
+      kept("was not released before its quarantine expired", {{"quarantined", ""}}));
+  add(totals.expiring, {Problem::kMailExpires,
+                        totals.first_expiry_domain,
+                        format("in hosted domains expires soon, the first at {}",
+                               OutageTimeText(totals.first_expiry)),
+                        {"queue list", {}, {{"destination", totals.first_expiry_domain}}}});
+  add(totals.mailbox_full, {Problem::kMailboxFull,
+                            totals.full_mailbox_domain,
+                            format("is deferred because a mailbox is full, such as {}; free space "
+                                   "or raise the quota at the primary",
+                                   queue::CleanText(totals.full_mailbox, /*utf8=*/true)),
+                            {"queue retry", {}, {{"destination", totals.full_mailbox_domain}}},
+                            "; run "});
   add(now - totals.last_eviction < absl::Hours(24) ? totals.evicted : 0,
-      format("in total is lost: no sender was told, and the copies were evicted for lack of disk "
-             "space, the "
-             "last at {}",
-             OutageTimeText(totals.last_eviction)),
-      "events --since=24h --types=evicted");
-  return warnings;
+      {Problem::kCopiesEvicted,
+       "",
+       format("in total is lost: no sender was told, and the copies were evicted for lack of disk "
+              "space, the last at {}",
+              OutageTimeText(totals.last_eviction)),
+       {"events", {}, {{"since", "24h"}, {"types", "evicted"}}}});
+  return problems;
 }
 
 }  // namespace holdfast::node

@@ -15,6 +15,7 @@
 #include "base/mutex.h"
 #include "node/backup_mx/outage/bounce_streaks.h"
 #include "node/common/metrics.h"
+#include "node/common/problem.h"
 
 namespace holdfast::node {
 
@@ -59,8 +60,8 @@ class DeadLetterStatus {
   explicit DeadLetterStatus(MetricRegistry& registry);
 
   void Set(UndeliveredTotals totals);
-  // One sentence each, for `holdfast status` and `holdfast overview`.
-  std::vector<std::string> Warnings(absl::Time now) const;
+  // For `holdfast status` and `holdfast overview`.
+  std::vector<Problem> Problems(absl::Time now) const;
 
  private:
   UndeliveredTotals Get() const;

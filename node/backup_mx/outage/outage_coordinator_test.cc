@@ -139,7 +139,7 @@ TEST(OutageCoordinatorTest, WhenMostPrimariesFailOnlyTheOperatorIsTold) {
   const std::string metrics = cluster.registry.Render();
   EXPECT_NE(metrics.find("holdfast_primaries{state=\"down\"} 2\n"), std::string::npos) << metrics;
   EXPECT_NE(metrics.find("holdfast_primaries_network_suspected 1\n"), std::string::npos);
-  EXPECT_EQ(cluster.status.Warnings().size(), 2U);
+  EXPECT_EQ(cluster.status.FirstProblems().size(), 2U);
   cluster.status.NoteDelivery(cluster.tables.clock.Now());
   for (int step = 0; step < 10; ++step) cluster.Run(coordinator, absl::Minutes(1));
   EXPECT_EQ(cluster.queues.received.size(), 2U) << "a delivery refutes the suspicion";

@@ -4,11 +4,11 @@
 #include <tuple>
 #include <utility>
 
-#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_notice.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/pause_lookup.h"
+#include "node/replication/control/pauses.h"
 #include "node/replication/tables/table_store.h"
 #include "proto/hosted.pb.h"
 
@@ -19,10 +19,10 @@ namespace {
 constexpr size_t kFailingPrimariesMin = 2;
 constexpr size_t kPrimaryWarningsMax = 5;
 
-std::string ResumeCommandFor(const PrimaryState& state, const HostedDomain& domain) {
-  if (!state.paused()) return format("holdfast destination resume {}", domain.name);
-  const std::string next_hop = HostPortName(domain.route->host, domain.route->port);
-  return format("holdfast destination resume --next-hop {}", ShellWord(next_hop));
+Remedy ResumeOf(const PrimaryState& state, const HostedDomain& domain) {
+  if (!state.paused()) return PausedMail{.place = domain.name}.Resume();
+  return PausedMail{PausedKind::kNextHop, HostPortName(domain.route->host, domain.route->port)}
+      .Resume();
 }
 
 void SetOutageTimestamp(absl::Time time, google::protobuf::Timestamp* stamp) {
@@ -145,7 +145,7 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     }
     if (state->paused()) {
       summary.paused_reason = state->PauseFor("")->reason;
-      summary.resume_command = ResumeCommandFor(*state, *primary.domains.front());
+      summary.resume = ResumeOf(*state, *primary.domains.front());
     }
     for (const HostedDomain* domain : primary.domains) {
       ++summary.domains;
@@ -183,27 +183,32 @@ std::vector<PrimaryProblem> OutageStatus::Problems() const {
   return problems;
 }
 
-std::vector<std::string> OutageStatus::Warnings() const {
-  std::vector<std::string> warnings;
+std::vector<Problem> OutageStatus::FirstProblems() const {
+  std::vector<Problem> problems;
   for (const PrimaryProblem& one : Problems()) {
     if (StateOf(one.primary)->paused()) continue;  // The pause has its own warning.
-    warnings.push_back(format("the primary {} {}{} since {}: {}; see `holdfast hosted list --down`",
-                              one.primary, one.is_outage ? "is down" : "refuses mail",
-                              one.domain.empty() ? "" : format(" for {}", one.domain),
-                              OutageTimeText(one.since), one.reason));
+    problems.push_back({Problem::kPrimaryDown,
+                        one.primary,
+                        format("the primary {} {}{} since {}: {}", one.primary,
+                               one.is_outage ? "is down" : "refuses mail",
+                               one.domain.empty() ? "" : format(" for {}", one.domain),
+                               OutageTimeText(one.since), one.reason),
+                        {"hosted list", {}, {{"down"}}}});
   }
   const std::shared_ptr<const PrimaryIndex> index = Index();
   for (const auto& [name, primary] : index->primaries) {
     const std::shared_ptr<const PrimaryState> state = StateOf(name);
     if (state->Word() != "unreachable") continue;
-    warnings.push_back(format("the primary {} is unreachable: {}", name, state->last_error));
+    problems.push_back({Problem::kPrimaryDown, name,
+                        format("the primary {} is unreachable: {}", name, state->last_error)});
   }
-  if (const size_t total = warnings.size(); total > kPrimaryWarningsMax + 1) {
-    warnings.resize(kPrimaryWarningsMax);
-    warnings.push_back(
-        format("{} more primaries or hosted domains accept no mail", total - kPrimaryWarningsMax));
+  if (const size_t total = problems.size(); total > kPrimaryWarningsMax + 1) {
+    problems.resize(kPrimaryWarningsMax);
+    problems.push_back({Problem::kPrimaryDown, "",
+                        format("{} more primaries or hosted domains accept no mail",
+                               total - kPrimaryWarningsMax)});
   }
-  return warnings;
+  return problems;
 }
 
 PrimaryLimits OutageStatus::LearnedLimits(const HostedDomain& domain) const {
@@ -265,7 +270,7 @@ void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
   if (const GuardPause* const pause = state->PauseFor(domain.name)) {
     notes->push_back(
         format("Delivery is paused since {}. Repair the primary. To resume at once, run: {}",
-               OutageTimeText(pause->since), ResumeCommandFor(*state, domain)));
+               OutageTimeText(pause->since), ResumeOf(*state, domain).Command()));
   } else if (state->phase == PrimaryPhase::kFailing) {
     notes->push_back(format("The primary does not accept mail: {}", state->last_error));
   } else if (const PrimaryFault* const fault = state->FaultFor(domain.name)) {

@@ -29,6 +29,7 @@
 #include "node/backup_mx/outage/bounce_streaks.h"
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/common/metrics.h"
+#include "node/common/problem.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
 
@@ -62,7 +63,7 @@ struct PrimarySummary {
   std::optional<absl::Time> first_expiry;
   // Set if the guard has paused the whole primary.
   std::string paused_reason;
-  std::string resume_command;
+  Remedy resume;
 };
 
 // An outage or a PrimaryFault. Pauses are not among them, because they have records.
@@ -106,8 +107,8 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   std::vector<PrimarySummary> Primaries() const;
   // In the order of primaries and domains.
   std::vector<PrimaryProblem> Problems() const;
-  // For `holdfast status`: the first problems and unreachable primaries, one sentence each.
-  std::vector<std::string> Warnings() const;
+  // For `holdfast status`: the first problems and unreachable primaries.
+  std::vector<Problem> FirstProblems() const;
   // Whether most primaries fail at once and no mail has been delivered since, so that the cause is
   // probably this cluster's network.
   bool SuspectsNetwork() const;

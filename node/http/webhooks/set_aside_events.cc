@@ -82,18 +82,21 @@ absl::Status ChangeSetAsideEvents(RecordStore& records, std::string_view webhook
   return status;
 }
 
-std::vector<std::string> SetAsideWarnings(const RecordSnapshot& records) {
-  std::vector<std::string> warnings;
+std::vector<Problem> SetAsideProblems(const RecordSnapshot& records) {
+  std::vector<Problem> problems;
   for (const RecordRow& row : records.All(kSetAsideKind)) {
     if (records.Find(kWebhookKind, row.name) == nullptr) continue;
     const admin::SetAsideEvents events = SetAsideEventsOf(records, row.name);
     const uint64_t count = events.earlier() + static_cast<uint64_t>(events.events_size());
-    warnings.push_back(
-        format("webhook {0} has set aside {1} event{2} that its receiver refuses; fix the "
-               "handler, and then run `holdfast webhook resend {0}`",
-               row.name, count, count == 1 ? "" : "s"));
+    problems.push_back(
+        {Problem::kEventsSetAside,
+         row.name,
+         format("webhook {} has set aside {} event{} that its receiver refuses; fix the handler",
+                row.name, count, count == 1 ? "" : "s"),
+         {"webhook resend", {row.name}},
+         ", and then run "});
   }
-  return warnings;
+  return problems;
 }
 
 absl::Status ResendEvent(RecordStore& records, const RecordRow& row, const History& history,

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/replication/records/record_store.h"
 #include "proto/history.pb.h"
 #include "proto/webhook.pb.h"
@@ -32,7 +33,7 @@ absl::Status ChangeSetAsideEvents(RecordStore& records, std::string_view webhook
                                   const std::function<void(admin::SetAsideEvents&)>& change,
                                   const ChangeNote& note, absl::Time deadline);
 // One for each webhook that has such events.
-std::vector<std::string> SetAsideWarnings(const RecordSnapshot& records);
+std::vector<Problem> SetAsideProblems(const RecordSnapshot& records);
 
 // Posts the event from `history` to the webhook of `row`. kNotFound: there is no such event for
 // this webhook. kFailedPrecondition: the receiver did not accept it.

@@ -174,6 +174,21 @@ std::string PausedMail::Text() const {
   return kind == PausedKind::kNextHop ? "next hop " + place : place;
 }
 
+Remedy PausedMail::Resume() const {
+  Remedy remedy{"destination resume"};
+  if (kind == PausedKind::kNextHop) {
+    remedy.options.push_back({"next-hop", place});
+  } else if (place != "*") {
+    remedy.operands = {place};
+  } else if (is_everybodys()) {
+    remedy.options.push_back({"all"});
+  }
+  if (!source.empty()) remedy.options.push_back({"source", source});
+  if (!sender.empty()) remedy.options.push_back({"sender", sender});
+  if (!user.empty()) remedy.options.push_back({"user", user});
+  return remedy;
+}
+
 std::string PausedMail::RecordName() const {
   if (!avoided_for.empty()) return format("avoid/{}/{}/{}", avoided_for, kNextHop, place);
   if (!stream.empty() || !stops_mail()) {

@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/common/problem.h"
 #include "node/replication/control/records.h"
 #include "queue/schedule/paused_times.h"
 #include "queue/schedule/route_lookup.h"
@@ -59,6 +60,8 @@ struct PausedMail {
   std::string Text() const;
   // The name of its record.
   std::string RecordName() const;
+  // The command that ends its pause.
+  Remedy Resume() const;
 };
 
 // How an automatic pause tests itself (node/outbound/reputation/pause_trials.h).

@@ -3,6 +3,11 @@
 #include <utility>
 
 namespace holdfast::node {
+namespace {
+
+constexpr char kSessionsFullText[] = "all SMTP sessions are in use (sessions.sessions_max)";
+
+}  // namespace
 
 void NodeHealth::SetStarting(std::string why) {
   MutexLock lock(mutex_);
@@ -26,34 +31,34 @@ void NodeHealth::SetClockOff(std::string why) {
   clock_off_ = std::move(why);
 }
 
-void NodeHealth::SetNoSecrets(std::string why) {
+void NodeHealth::Report(Problem problem) {
+  const Problem::Kind kind = problem.kind;
   MutexLock lock(mutex_);
-  no_secrets_ = std::move(why);
+  problems_.erase(kind);
+  if (!problem.text.empty()) problems_.emplace(kind, std::move(problem));
 }
 
-std::string NodeHealth::no_secrets() const {
+std::optional<Problem> NodeHealth::Find(Problem::Kind kind) const {
   MutexLock lock(mutex_);
-  return no_secrets_;
+  const auto found = problems_.find(kind);
+  return found == problems_.end() ? std::nullopt : std::optional(found->second);
 }
 
-void NodeHealth::SetNoOutboundPath(std::string why) {
+std::vector<Problem> NodeHealth::Problems() const {
+  std::vector<Problem> all;
   MutexLock lock(mutex_);
-  no_outbound_path_ = std::move(why);
-}
-
-void NodeHealth::SetOutboundFault(std::string why) {
-  MutexLock lock(mutex_);
-  outbound_fault_ = std::move(why);
-}
-
-std::string NodeHealth::outbound_fault() const {
-  MutexLock lock(mutex_);
-  return outbound_fault_;
+  all.reserve(problems_.size());
+  for (const auto& [kind, problem] : problems_) all.push_back(problem);
+  if (sessions_full_.load(std::memory_order_relaxed))
+    all.push_back({Problem::kSessionsFull, "", kSessionsFullText, {"status"}, ""});
+  if (!backup_.warning.empty()) all.push_back({Problem::kBackupFails, "", backup_.warning});
+  return all;
 }
 
 std::string NodeHealth::cannot_lead() const {
-  MutexLock lock(mutex_);
-  return no_secrets_.empty() ? no_outbound_path_ : no_secrets_;
+  std::optional<Problem> cause = Find(Problem::kNoSecretsKey);
+  if (!cause) cause = Find(Problem::kNoOutboundPath);
+  return cause ? cause->text : "";
 }
 
 void NodeHealth::SetCannotReplicate(std::string why) {
@@ -64,46 +69,6 @@ void NodeHealth::SetCannotReplicate(std::string why) {
 std::string NodeHealth::cannot_replicate() const {
   MutexLock lock(mutex_);
   return cannot_replicate_;
-}
-
-void NodeHealth::SetUnappliedPolicy(std::string why) {
-  MutexLock lock(mutex_);
-  unapplied_policy_ = std::move(why);
-}
-
-std::string NodeHealth::unapplied_policy() const {
-  MutexLock lock(mutex_);
-  return unapplied_policy_;
-}
-
-void NodeHealth::SetDuplicateNode(std::string why) {
-  MutexLock lock(mutex_);
-  duplicate_node_ = std::move(why);
-}
-
-std::string NodeHealth::duplicate_node() const {
-  MutexLock lock(mutex_);
-  return duplicate_node_;
-}
-
-void NodeHealth::SetSlowLink(std::string why) {
-  MutexLock lock(mutex_);
-  slow_link_ = std::move(why);
-}
-
-std::string NodeHealth::slow_link() const {
-  MutexLock lock(mutex_);
-  return slow_link_;
-}
-
-void NodeHealth::SetStoreDamage(std::string what) {
-  MutexLock lock(mutex_);
-  store_damage_ = std::move(what);
-}
-
-std::string NodeHealth::store_damage() const {
-  MutexLock lock(mutex_);
-  return store_damage_;
 }
 
 void NodeHealth::SetBackup(BackupHealth backup) {
@@ -131,7 +96,7 @@ absl::Status NodeHealth::Ready() const {
     return absl::UnavailableError("this node cannot commit mail: replication is stalled");
   }
   if (!sessions_full_.load(std::memory_order_relaxed)) return absl::OkStatus();
-  return absl::AbortedError("all SMTP sessions are in use (sessions.sessions_max)");
+  return absl::AbortedError(kSessionsFullText);
 }
 
 absl::Status NodeHealth::MayStamp() const {
@@ -143,7 +108,7 @@ absl::Status NodeHealth::MayStamp() const {
 absl::Status NodeHealth::Reason() const {
   HOLDFAST_RETURN_IF_ERROR(MayStamp());
   MutexLock lock(mutex_);
-  if (!no_secrets_.empty()) {
+  if (problems_.contains(Problem::kNoSecretsKey)) {
     return absl::UnavailableError("this node can't read the cluster's secrets; use another one");
   }
   if (!space_short_.empty()) return absl::ResourceExhaustedError(ToAbsl(space_short_));

@@ -11,8 +11,11 @@
 #include <optional>
 #include <string>
 
+#include <map>
+#include <vector>
 #include "base/mutex.h"
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/replication/env/disk_budget.h"
 #include "node/replication/groups/leader_table.h"
 
@@ -58,16 +61,11 @@ class NodeHealth {
   void SetOverloaded(std::string why, bool memory);
   // This node's clock is too far from the others': it stamps nothing, so it begins nothing.
   void SetClockOff(std::string why);
-  // This node can't read what the cluster keeps secret: it could send nothing that needs a login or
-  // a signature.
-  void SetNoSecrets(std::string why);
-  // The reason that was given there, which is for operators: clients hear only that it is so.
-  std::string no_secrets() const;
-  // This node fails to connect to next hops that other nodes reach. It still accepts mail.
-  void SetNoOutboundPath(std::string why);
-  // The same for a few next hops, which does not keep it from leading.
-  void SetOutboundFault(std::string why);
-  std::string outbound_fault() const;
+  // Replaces this node's problem of that kind; one without text ends it. kNoSecretsKey makes the
+  // node refuse mail, and like kNoOutboundPath keeps it from leading. The others are only shown.
+  void Report(Problem problem);
+  std::optional<Problem> Find(Problem::Kind kind) const;
+  std::vector<Problem> Problems() const;
   // Why this node cannot deliver mail and should lead no queue group, for operators; empty: it can.
   std::string cannot_lead() const;
   // Replication to or from this node does not work, so it refuses mail.
@@ -76,23 +74,11 @@ class NodeHealth {
   // This node commits nothing, and no other can take over. Only Ready() reports it, because mail
   // for another group may still commit.
   void SetCommitsStuck(bool stuck) { commits_stuck_.store(stuck, std::memory_order_relaxed); }
-  // The round trip to another node is too long for the election timeout. Only a warning.
-  void SetSlowLink(std::string why);
-  std::string slow_link() const;
-  // The scrub has found damage that is not repaired. Only a warning.
-  void SetStoreDamage(std::string what);
-  std::string store_damage() const;
-  // That damage includes a file, so the node does not count towards fault tolerance.
+  // The scrub has found a damaged file, so the node does not count towards fault tolerance.
   void SetFileDamaged(bool damaged) { file_damaged_.store(damaged, std::memory_order_relaxed); }
   bool file_damaged() const { return file_damaged_.load(std::memory_order_relaxed); }
   void SetBackup(BackupHealth backup);
   BackupHealth backup() const;
-  // Two processes have one node ID. Only a warning.
-  void SetDuplicateNode(std::string why);
-  std::string duplicate_node() const;
-  // The policy file has an edit that is not in effect. Only a warning.
-  void SetUnappliedPolicy(std::string why);
-  std::string unapplied_policy() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
   // that the milter does not filter, and still leads its groups.
   void SetFilterDown(std::string why);
@@ -132,15 +118,9 @@ class NodeHealth {
   std::string overloaded_ ABSL_GUARDED_BY(mutex_);
   bool overloaded_memory_ ABSL_GUARDED_BY(mutex_) = false;
   std::string clock_off_ ABSL_GUARDED_BY(mutex_);
-  std::string no_secrets_ ABSL_GUARDED_BY(mutex_);
-  std::string no_outbound_path_ ABSL_GUARDED_BY(mutex_);
-  std::string outbound_fault_ ABSL_GUARDED_BY(mutex_);
+  std::map<Problem::Kind, Problem> problems_ ABSL_GUARDED_BY(mutex_);
   std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
-  std::string slow_link_ ABSL_GUARDED_BY(mutex_);
-  std::string store_damage_ ABSL_GUARDED_BY(mutex_);
   BackupHealth backup_ ABSL_GUARDED_BY(mutex_);
-  std::string duplicate_node_ ABSL_GUARDED_BY(mutex_);
-  std::string unapplied_policy_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -159,26 +159,29 @@ std::vector<UnreadableRecord> RecordStore::Unreadable() {
   return unreadable;
 }
 
-std::string RecordStore::UnreadableWarning() {
+Problem RecordStore::UnreadableProblem() {
   constexpr size_t kNamedMax = 3;
   const absl::Status keys = CheckKeys();
-  if (keys.ok()) return "";
+  Problem problem{Problem::kNoSecretsKey, "", std::string(Message(keys)), {}, ""};
+  if (keys.ok()) return problem;
   const std::vector<UnreadableRecord> unreadable = Unreadable();
   std::vector<std::string> lost;
   for (const UnreadableRecord& one : unreadable) {
     if (one.is_lost) lost.push_back(one.item);
   }
-  if (lost.empty()) return std::string(Message(keys));
+  if (lost.empty()) return problem;
   const size_t count = lost.size();
   lost.resize(std::min(count, kNamedMax));
   // Discarding many is too drastic to be offered for copying.
-  return format(
-      "no node has the secrets key {} for {}{}: put that key into {}, or if it is lost, {}",
+  const Remedy last_resort =
+      count > kNamedMax ? Remedy{"secret list"} : Remedy{"secret discard", lost};
+  problem.remedy = {"secret list"};
+  problem.text = format(
+      "no node has the secrets key {} for {}{}: put that key into {}, or if it is lost, {} `{}`",
       SecretKeys::NameOf(std::ranges::find_if(unreadable, &UnreadableRecord::is_lost)->key_id),
       fmt::join(lost, ", "), count > kNamedMax ? format(" and {} more", count - kNamedMax) : "",
-      parts_.keys.path(),
-      count > kNamedMax ? "see `holdfast secret list`"
-                        : format("run `holdfast secret discard {}`", fmt::join(lost, " ")));
+      parts_.keys.path(), count > kNamedMax ? "see" : "run", last_resort.Command());
+  return problem;
 }
 
 absl::Status RecordStore::CheckKeys() {

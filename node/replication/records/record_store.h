@@ -27,6 +27,7 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/records.h"
 #include "node/replication/groups/groups.h"
@@ -109,8 +110,8 @@ class RecordStore {
   // Whether this node has the keys for all stored secrets. Cheap while the records are unchanged.
   absl::Status CheckKeys();
   std::vector<UnreadableRecord> Unreadable();
-  // Why this node cannot read some secrets, which they are, and what to do. Empty if it reads all.
-  std::string UnreadableWarning();
+  // Why this node cannot read some secrets, which, and what to do. No text if it reads all.
+  Problem UnreadableProblem();
   // The SecretKeys::KeyOf() with which Change() would encrypt now, and those that this node has.
   absl::StatusOr<std::string> SealingKeyId() const;
   std::vector<std::string> KeyIds() const { return parts_.keys.Ids(); }

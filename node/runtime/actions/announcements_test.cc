@@ -14,7 +14,7 @@ AutomaticAction PausedSenderAction(const std::string& sender) {
   pause.mail = {.place = "big.test", .sender = sender};
   pause.from = kAnnouncedAt;
   pause.reason = "550 no\r\nBcc: x";
-  return ActionOfPause(pause);
+  return ActionOfPause(pause).action;
 }
 
 TEST(Announcements, EachBeginningAndEndIsOneEventEvenInAFlood) {

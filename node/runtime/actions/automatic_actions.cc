@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/replication/groups/group_tables.h"
@@ -19,15 +18,15 @@ namespace {
 constexpr size_t kActionEvidenceBytesMax = 700;
 constexpr size_t kActionMailingsPerRead = 100;
 
-AutomaticAction NewAction(const char* kind, const std::string& subject, int64_t since_us,
-                          const std::string& evidence, const std::string& command) {
+ActionInForce NewAction(const char* kind, const std::string& subject, int64_t since_us,
+                        const std::string& evidence, const Remedy& remedy) {
   AutomaticAction action;
   action.set_kind(kind);
   action.set_subject(subject);
   action.set_since_us(since_us);
   action.set_evidence(smtp::Printable(evidence, kActionEvidenceBytesMax));
-  action.set_command(format("holdfast {}", command));
-  return action;
+  action.set_command(remedy.Command());
+  return {action, remedy};
 }
 
 const char* ActionKindOf(const PausedMail& mail) {
@@ -40,19 +39,13 @@ const char* ActionKindOf(const PausedMail& mail) {
 
 }  // namespace
 
-AutomaticAction ActionOfPause(const Pause& pause) {
+ActionInForce ActionOfPause(const Pause& pause) {
   const PausedMail& mail = pause.mail;
-  std::string command =
-      format("destination resume {}{}", mail.kind == PausedKind::kNextHop ? "--next-hop " : "",
-             ShellWord(mail.place));
-  if (!mail.source.empty()) command += format(" --source {}", mail.source);
-  if (!mail.sender.empty()) command += format(" --sender {}", ShellWord(mail.sender));
-  if (!mail.user.empty()) command += format(" --user {}", ShellWord(mail.user));
-  AutomaticAction action = NewAction(ActionKindOf(mail), mail.Text(),
-                                     absl::ToUnixMicros(pause.from), pause.reason, command);
-  action.set_user(mail.user);
-  if (pause.is_tested()) action.set_next_trial_us(absl::ToUnixMicros(pause.Opens()));
-  return action;
+  ActionInForce one = NewAction(ActionKindOf(mail), mail.Text(), absl::ToUnixMicros(pause.from),
+                                pause.reason, mail.Resume());
+  one.action.set_user(mail.user);
+  if (pause.is_tested()) one.action.set_next_trial_us(absl::ToUnixMicros(pause.Opens()));
+  return one;
 }
 
 void AutomaticActions::ReadUsers() {
@@ -63,9 +56,8 @@ void AutomaticActions::ReadUsers() {
     const std::optional<record::User> user = FindUser(*records, row.name);
     if (!user || !user->stopped() || !user->stopped_by_itself()) continue;
     users_.push_back(NewAction("user_suspension", format("user {}", row.name), user->stopped_us(),
-                               user->stopped_reason(),
-                               format("user resume {}", ShellWord(row.name))));
-    users_.back().set_user(row.name);
+                               user->stopped_reason(), {"user resume", {row.name}}));
+    users_.back().action.set_user(row.name);
   }
 }
 
@@ -84,9 +76,10 @@ void AutomaticActions::ReadMailings(GroupId group, GroupMailings* known) const {
       return;
     }
     const auto mailing = queue::ReadMailing(reader, *id);
-    AutomaticAction& action = known->paused[*id];
-    action = NewAction("mailing_pause", format("mailing {}", id->text()), state->changed_us(),
-                       state->reason(), format("mailing resume {}", id->text()));
+    known->paused[*id] =
+        NewAction("mailing_pause", format("mailing {}", id->text()), state->changed_us(),
+                  state->reason(), {"mailing resume", {id->ToString()}});
+    AutomaticAction& action = known->paused[*id].action;
     action.set_mailing(id->ToString());
     if (!mailing.ok()) return;
     const std::string& owner = mailing->definition().envelope().auth_user();
@@ -115,9 +108,15 @@ void AutomaticActions::ReadMailings(GroupId group, GroupMailings* known) const {
 }
 
 std::vector<AutomaticAction> AutomaticActions::List() {
+  std::vector<AutomaticAction> actions;
+  for (ActionInForce& one : ListWithRemedies()) actions.push_back(std::move(one.action));
+  return actions;
+}
+
+std::vector<ActionInForce> AutomaticActions::ListWithRemedies() {
   MutexLock lock(mutex_);
   ReadUsers();
-  std::vector<AutomaticAction> actions = users_;
+  std::vector<ActionInForce> actions = users_;
   for (uint32_t i = 0; i < parts_.queue_groups; ++i) {
     ReadMailings(GroupId{i + 1}, &mailings_[i]);
     for (const auto& [id, action] : mailings_[i].paused) actions.push_back(action);
@@ -131,15 +130,16 @@ std::vector<AutomaticAction> AutomaticActions::List() {
   for (const PrimaryProblem& one : parts_.outages.Problems()) {
     // These end with a delivery, so the command is the one that causes attempts.
     const bool is_whole = one.domain.empty();
+    const Remedy::Option mail{is_whole ? "next-hop" : "destination",
+                              is_whole ? one.next_hop : one.domain};
     actions.push_back(
         NewAction(one.is_outage ? "outage" : "route_fault",
                   format("primary {}{}{}", one.primary, is_whole ? "" : " of ", one.domain),
-                  absl::ToUnixMicros(one.since), one.reason,
-                  is_whole ? format("queue retry --next-hop {}", ShellWord(one.next_hop))
-                           : format("queue retry --destination {}", one.domain)));
+                  absl::ToUnixMicros(one.since), one.reason, {"queue retry", {}, {mail}}));
   }
-  std::stable_sort(actions.begin(), actions.end(),
-                   [](const auto& a, const auto& b) { return a.since_us() < b.since_us(); });
+  std::stable_sort(actions.begin(), actions.end(), [](const auto& a, const auto& b) {
+    return a.action.since_us() < b.action.since_us();
+  });
   return actions;
 }
 

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "node/common/problem.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
@@ -28,7 +29,12 @@ class OutageStatus;
 
 using AutomaticAction = record::Announcements::Action;
 
-AutomaticAction ActionOfPause(const Pause& pause);
+struct ActionInForce {
+  AutomaticAction action;
+  Remedy remedy;  // Ends it.
+};
+
+ActionInForce ActionOfPause(const Pause& pause);
 
 class AutomaticActions {
  public:
@@ -39,11 +45,12 @@ class AutomaticActions {
 
   // Oldest first.
   std::vector<AutomaticAction> List();
+  std::vector<ActionInForce> ListWithRemedies();
 
  private:
   struct GroupMailings {
     std::optional<uint64_t> changes;  // The group's count when they were read.
-    std::map<queue::QueueId, AutomaticAction> paused;
+    std::map<queue::QueueId, ActionInForce> paused;
   };
 
   void ReadUsers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -52,7 +59,7 @@ class AutomaticActions {
   const Parts parts_;
   Mutex mutex_;
   std::shared_ptr<const RecordSnapshot> records_ ABSL_GUARDED_BY(mutex_);  // Those of `users_`.
-  std::vector<AutomaticAction> users_ ABSL_GUARDED_BY(mutex_);
+  std::vector<ActionInForce> users_ ABSL_GUARDED_BY(mutex_);
   std::vector<GroupMailings> mailings_ ABSL_GUARDED_BY(mutex_);
 };
 

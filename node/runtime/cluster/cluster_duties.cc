@@ -69,9 +69,10 @@ void ClusterDuties::Tick() {
 
 LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& groups,
                                        absl::Duration now) {
-  LeaderFaults faults{!parts_.health.no_secrets().empty(), parts_.queues.outbound().State(), {}};
-  parts_.health.SetNoOutboundPath(faults.outbound.lost_path);
-  parts_.health.SetOutboundFault(faults.outbound.isolated_fault);
+  const bool lacks_key = parts_.health.Find(Problem::kNoSecretsKey).has_value();
+  LeaderFaults faults{lacks_key, parts_.queues.outbound().State(), {}};
+  parts_.health.Report({Problem::kNoOutboundPath, "", faults.outbound.lost_path});
+  parts_.health.Report({Problem::kOutboundFault, "", faults.outbound.isolated_fault});
   const bool could_lead = std::exchange(cannot_lead_, parts_.health.cannot_lead()).empty();
   if (could_lead && !cannot_lead_.empty()) {
     Log(LogLevel::kWarn, "cannot_lead", {{"reason", cannot_lead_}});

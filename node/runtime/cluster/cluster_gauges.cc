@@ -91,6 +91,9 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
     }
   }
   counts.may_fail = may_fail.value_or(0);
+  const FaultTolerance tolerance = FaultToleranceOf(status);
+  counts.tolerated = static_cast<uint32_t>(std::max(tolerance.failures, 0));
+  counts.critical = tolerance.is_critical() ? 1 : 0;
   return counts;
 }
 
@@ -110,6 +113,14 @@ void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
       "Further node failures that the cluster tolerates without losing its quorum. Take the "
       "maximum over the nodes.",
       &ClusterCounts::may_fail);
+  add("holdfast_failures_tolerated",
+      "Further node failures after which the cluster still accepts and delivers mail. Take the "
+      "maximum over the nodes.",
+      &ClusterCounts::tolerated);
+  add("holdfast_redundancy_lost",
+      "1 if mail has stopped, or if one more failure could stop it although the healthy cluster "
+      "tolerates one. Take the minimum over the nodes.",
+      &ClusterCounts::critical);
   add("holdfast_groups_without_leader",
       "Raft groups for which this node knows no leader; their mail is not delivered. Take the "
       "minimum over the nodes.",

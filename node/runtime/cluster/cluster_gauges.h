@@ -29,6 +29,9 @@ struct ClusterCounts {
   uint32_t groups_without_leader = 0;
   // Further failures that all groups tolerate without losing their quorum.
   uint32_t may_fail = 0;
+  // FaultTolerance::failures, but at least 0; and 1 if that is critical.
+  uint32_t tolerated = 0;
+  uint32_t critical = 0;
   // For each member, the log entries that it lacks, summed over the groups that have a leader.
   std::map<uint64_t, uint64_t> lag_entries = {};
   // For each node, whether it is running although a replica of it does not count towards

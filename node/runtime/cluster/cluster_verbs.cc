@@ -7,6 +7,7 @@
 #include "base/awaited.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "node/common/cluster_health.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/runtime/cluster/state_checksum.h"
 #include "queue/queue_view.h"
@@ -145,6 +146,19 @@ absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request
                     target.value(), group.value());
 }
 
+absl::StatusOr<std::string> ClusterVerbs::Judge(NodeCommand command, NodeId node, bool force,
+                                                absl::Time deadline) const {
+  // A node that has just returned to service says so with its next status heartbeat.
+  const absl::Time until = std::min(deadline - kAnswerTime, parts_.clock.Now() + absl::Seconds(3));
+  while (true) {
+    admin::ClusterStatusResponse status;
+    Status(&status).IgnoreError();  // Only counts of messages can be missing.
+    absl::StatusOr<std::string> verdict = JudgeNodeCommand(status, command, node.value(), force);
+    if (verdict.ok() || parts_.clock.Now() >= until || stopping_.load()) return verdict;
+    std::this_thread::sleep_for(kLookInterval);
+  }
+}
+
 absl::Status ClusterVerbs::Drain(const admin::NodeDrainRequest& request, absl::Time deadline,
                                  admin::NodeDrainResponse* response) {
   if (parts_.room.alone()) {
@@ -152,6 +166,8 @@ absl::Status ClusterVerbs::Drain(const admin::NodeDrainRequest& request, absl::T
         "this is a single node, so no other node can take its groups; stop it, and its mail stays "
         "queued on disk");
   }
+  HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_warning(),
+                            Judge(NodeCommand::kDrain, parts_.self, request.force(), deadline));
   const absl::Duration wait = request.deadline_seconds() == 0
                                   ? parts_.drain_deadline
                                   : absl::Seconds(request.deadline_seconds());

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
+#include "node/common/cluster_health.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/env/node_env.h"
 #include "node/replication/env/node_health.h"
@@ -91,6 +92,9 @@ class ClusterVerbs {
   void SetStopping() { stopping_.store(true); }
 
  private:
+  // See JudgeNodeCommand().
+  absl::StatusOr<std::string> Judge(NodeCommand command, NodeId node, bool force,
+                                    absl::Time deadline) const;
   // Has the control group decide; kDeadlineExceeded: not known in time.
   absl::Status Decide(command::Command command, absl::Time deadline);
   bool IsAlive(NodeId node) const;

@@ -42,6 +42,9 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   node->set_cannot_lead(beat.fitness().cannot_lead());
   for (const uint64_t id : beat.fitness().unreachable()) node->add_unreachable_node_ids(id);
   *node->mutable_warnings() = beat.warnings();
+  for (const std::string& problem : beat.problems()) {
+    if (!node->add_problems()->ParseFromString(problem)) node->mutable_problems()->RemoveLast();
+  }
   node->set_disk_free_bytes(beat.disk_free_bytes());
   node->set_disk_reserve_bytes(beat.disk_reserve_bytes());
   node->set_messages_accepted(beat.messages_accepted());

@@ -199,6 +199,8 @@ absl::Status ClusterVerbs::Remove(const admin::ClusterRemoveRequest& request,
   }
   if (absl::IsUnavailable(may)) return absl::FailedPreconditionError(std::string(Message(may)));
   HOLDFAST_RETURN_IF_ERROR(may);
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string warning,
+                            Judge(NodeCommand::kRemove, node, request.force(), deadline));
   command::Command command;
   command::RemoveNode& remove = *command.mutable_remove_node();
   remove.set_node_id(node.value());
@@ -207,7 +209,9 @@ absl::Status ClusterVerbs::Remove(const admin::ClusterRemoveRequest& request,
   remove.set_expected_list_version(1 + version);
   remove.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(Decide(std::move(command), deadline - kMemberAnswerTime));
-  return AwaitMembers(node, NodeId{}, /*leaving=*/true, deadline, response);
+  HOLDFAST_RETURN_IF_ERROR(AwaitMembers(node, NodeId{}, /*leaving=*/true, deadline, response));
+  response->set_warning(warning);
+  return absl::OkStatus();
 }
 
 absl::Status ClusterVerbs::AwaitMembers(NodeId node, NodeId replaced, bool leaving,

@@ -125,16 +125,19 @@ admin::AcmeStatusResponse Acme::Status() const {
   return status;
 }
 
-std::vector<std::string> Acme::Warnings() const {
+std::vector<Problem> Acme::Problems() const {
   const admin::AcmeStatusResponse status = Status();
-  std::vector<std::string> warnings;
+  std::vector<Problem> problems;
   for (const admin::AcmeName& one : status.names()) {
     if (one.failures() == 0 && one.problem().empty()) continue;
-    warnings.push_back(
-        format("ACME could not obtain a certificate for {}: {}; see `holdfast acme status`",
-               one.name(), one.problem().empty() ? "another attempt is running" : one.problem()));
+    problems.push_back(
+        {Problem::kAcmeFails,
+         one.name(),
+         format("ACME could not obtain a certificate for {}: {}", one.name(),
+                one.problem().empty() ? "another attempt is running" : one.problem()),
+         {"acme status"}});
   }
-  return warnings;
+  return problems;
 }
 
 absl::StatusOr<HttpsAnswer> Acme::Fetch(HttpsRequest request) const {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/context.h"
+#include "node/common/problem.h"
 #include "node/config/settings.h"
 #include "node/replication/env/duties.h"
 #include "node/security/acme/acme_client.h"
@@ -48,7 +49,7 @@ class Acme {
   AcmeCluster ClusterOf(const RecordSnapshot& records) const;
   admin::AcmeStatusResponse Status() const;
   // One for each name that has failed and has not been issued since.
-  std::vector<std::string> Warnings() const;
+  std::vector<Problem> Problems() const;
 
   // Blocks until the response is there.
   absl::StatusOr<HttpsAnswer> Fetch(HttpsRequest request) const;

@@ -410,24 +410,30 @@ bool LacksRecord(const record::DkimKey& key, absl::Time now) {
   return needed && key.missing_us() != 0;
 }
 
-std::vector<std::string> DkimWarnings(const RecordSnapshot& records, absl::Time now) {
-  std::vector<std::string> warnings;
+std::vector<Problem> DkimProblems(const RecordSnapshot& records, absl::Time now) {
+  std::vector<Problem> problems;
   size_t more = 0;
   for (const RecordRow& row : records.All(kDkimKind)) {
     const record::DkimKey key = DkimOpenPart(row);
     if (!LacksRecord(key, now)) continue;
-    if (warnings.size() == kWarningsMax) {
+    if (problems.size() == kWarningsMax) {
       ++more;
       continue;
     }
     const smtp::DkimName name = DkimNameOf(row.name);
-    warnings.push_back(format(
-        "the DKIM record {}._domainkey.{} is missing ({}): receivers may reject "
-        "mail of this domain. See `holdfast dkim check {}`",
-        name.selector, name.domain, key.found().empty() ? "no record" : key.found(), name.domain));
+    problems.push_back(
+        {Problem::kDkimRecord,
+         name.domain,
+         format("the DKIM record {}._domainkey.{} is missing ({}): receivers may reject mail of "
+                "this domain",
+                name.selector, name.domain, key.found().empty() ? "no record" : key.found()),
+         {"dkim check", {name.domain}},
+         ". See "});
   }
-  if (more > 0) warnings.push_back(format("{} more DKIM records are missing", more));
-  return warnings;
+  if (more > 0)
+    problems.push_back(
+        {Problem::kDkimRecord, "", format("{} more DKIM records are missing", more)});
+  return problems;
 }
 
 }  // namespace holdfast::node

@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/replication/env/duties.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/dkim/dkim_life.h"
@@ -88,7 +89,7 @@ absl::Duration RememberedOf(const std::vector<smtp::TextAnswer>& servers,
 
 // Whether DNS lacks a record that receivers need to verify mail signed with this key.
 bool LacksRecord(const record::DkimKey& key, absl::Time now);
-// One warning for each missing record, up to a limit, followed by a count of the rest.
-std::vector<std::string> DkimWarnings(const RecordSnapshot& records, absl::Time now);
+// One for each missing record, up to a limit, followed by a count of the rest.
+std::vector<Problem> DkimProblems(const RecordSnapshot& records, absl::Time now);
 
 }  // namespace holdfast::node

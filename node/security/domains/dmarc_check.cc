@@ -172,6 +172,7 @@ Finding DmarcOf(const DomainFacts& facts, const Finding& spf, const Finding& dki
   if (Signs(dkim) && IsUnaligned(facts.domain, facts.signer, record.strict_dkim, dns)) {
     finding.text += format("; {} requires a key for this exact domain: `holdfast dkim add {}`",
                            record.strict_dkim ? "adkim=s" : "alignment", facts.domain);
+    finding.remedy = {"dkim add", {facts.domain}};
   } else if (dkim.verdict == Verdict::kFail && spf.verdict == Verdict::kFail) {
     const bool harmless = policy == "none";
     if (!harmless) finding.verdict = Verdict::kFail;

@@ -197,7 +197,9 @@ Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
         Verdict::kFail,
         "DKIM",
         format("its mail is not signed: create a key with `holdfast dkim add {}`", facts.domain),
-        {}};
+        {},
+        "",
+        {"dkim add", {facts.domain}}};
   }
   const std::string of = facts.signer == facts.domain ? "" : " of " + facts.signer;
   Finding finding{Verdict::kOk, "DKIM", "", {}};
@@ -213,6 +215,7 @@ Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
     finding.verdict = Verdict::kWarn;
     finding.text += format("; {} are recommended: run `holdfast dkim rotate {}`", kDkimBitsAdvised,
                            facts.signer);
+    finding.remedy = {"dkim rotate", {facts.signer}};
   }
   const smtp::TextAnswer* const texts =
       dns.Txt(format("{}._domainkey.{}", key->selector, facts.signer));

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/security/dkim/dkim_life.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "smtp/dns/dns_notes.h"
@@ -39,6 +40,7 @@ struct Finding {
   std::string text;
   std::vector<DnsRecord> publish;  // Records that fix the problem.
   std::string return_domain = {};  // Set if the finding is about one.
+  Remedy remedy = {};              // Set if a command fixes the problem.
 };
 
 struct ServedCertificate {

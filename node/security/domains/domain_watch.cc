@@ -262,7 +262,7 @@ std::vector<std::string> SendingDomains(const RecordSnapshot& records,
   return {domains.begin(), domains.end()};
 }
 
-std::vector<std::string> DomainWarnings(const RecordSnapshot& records) {
+std::vector<Problem> DomainProblems(const RecordSnapshot& records) {
   const record::DomainCheck last = LastCheck(records);
   if (last.problems_total() == 0) return {};
   std::string names;
@@ -270,11 +270,18 @@ std::vector<std::string> DomainWarnings(const RecordSnapshot& records) {
     names += format("{}{}", names.empty() ? "" : ", ", last.problems(i).domain());
   }
   const bool more = last.problems_total() > kNamedMax;
-  return {
-      format("the domain check fails for {}{}; large receivers may reject the mail: see "
-             "`holdfast domain check {}`",
-             names, more ? format(" and {} more", last.problems_total() - kNamedMax) : "",
-             last.problems_total() == 1 ? last.problems(0).domain() : "--all --problems")};
+  Problem problem{
+      Problem::kDomainCheck,
+      "",
+      format("the domain check fails for {}{}; large receivers may reject the mail", names,
+             more ? format(" and {} more", last.problems_total() - kNamedMax) : ""),
+      {"domain check", {}, {{"all"}, {"problems"}}},
+      ": see "};
+  if (last.problems_total() == 1) {
+    problem.target = last.problems(0).domain();
+    problem.remedy = {"domain check", {problem.target}};
+  }
+  return {problem};
 }
 
 uint32_t DomainsWithProblems(const RecordSnapshot& records) {

@@ -23,6 +23,7 @@
 #include "base/status.h"
 #include "node/common/dns_batch_resolver.h"
 #include "node/common/https_client.h"
+#include "node/common/problem.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/duties.h"
 #include "node/replication/records/record_store.h"
@@ -88,8 +89,8 @@ class DomainWatch {
 // The sorted domains of the cluster's DKIM keys and of the senders allowed to users and clients.
 std::vector<std::string> SendingDomains(const RecordSnapshot& records,
                                         const PolicySettings& policy);
-// Status warnings about domains that failed the last check.
-std::vector<std::string> DomainWarnings(const RecordSnapshot& records);
+// One for all domains that failed the last check.
+std::vector<Problem> DomainProblems(const RecordSnapshot& records);
 uint32_t DomainsWithProblems(const RecordSnapshot& records);
 
 }  // namespace holdfast::node

@@ -171,9 +171,10 @@ void Certificates::LogWarnings() {
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_warning_) return;
   next_warning_ = now + kWarnInterval;
-  for (const std::vector<std::string>& some : {WarningsOf(NodeExpiries()), ClusterWarnings()}) {
-    for (const std::string& warning : some) {
-      Log(LogLevel::kWarn, "certificate_ends", {{"reason", warning}});
+  for (const std::vector<Problem>& some :
+       {ProblemsOf(Problem::kNodeCertificate, NodeExpiries()), ClusterProblems()}) {
+    for (const Problem& one : some) {
+      Log(LogLevel::kWarn, "certificate_ends", {{"reason", one.text}});
     }
   }
 }
@@ -238,43 +239,53 @@ std::vector<Certificates::Expiry> Certificates::ClusterExpiries() const {
   std::vector<Expiry> all;
   for (const auto& one : stored_.All()) {
     if (IsSuperseded(one->facts(), stored_, parts_.clock.Now())) continue;
+    const bool is_acme = one->origin().starts_with(kAcmePrefix);
+    const Remedy remedy{is_acme ? "acme status" : "tls import"};
     all.push_back({"stored", format("the stored certificate {}", one->origin()),
-                   one->origin().starts_with(kAcmePrefix)
-                       ? "see `holdfast acme status`"
-                       : "renew it and run `holdfast tls import`",
-                   one->facts()});
+                   format("{} `{}`", is_acme ? "see" : "renew it and run", remedy.Command()),
+                   one->facts(), kCertificateWarning, remedy});
   }
   MutexLock lock(mutex_);
   for (const auto& [name, facts] : clients_) {
+    const Remedy remedy{"secret set", {name}};
     all.push_back({"client", format("the client certificate {}", name),
-                   format("renew it and run `holdfast secret set {}`", name), facts});
+                   format("renew it and run `{}`", remedy.Command()), facts, kCertificateWarning,
+                   remedy});
   }
   return all;
 }
 
-std::vector<std::string> Certificates::WarningsOf(const std::vector<Expiry>& expiries) const {
+std::vector<Problem> Certificates::ProblemsOf(Problem::Kind kind,
+                                              const std::vector<Expiry>& expiries) const {
   const absl::Time now = parts_.clock.Now();
-  std::vector<std::string> warnings;
+  std::vector<Problem> problems;
   for (const Expiry& one : expiries) {
     if (one.advice.empty() || !one.facts.ExpiresSoon(now, one.warning_max)) continue;
-    warnings.push_back(format("{} {}: {}", one.subject, one.facts.ExpiryText(now), one.advice));
+    problems.push_back({kind, "",
+                        format("{} {}: {}", one.subject, one.facts.ExpiryText(now), one.advice),
+                        one.remedy, ""});
   }
-  return warnings;
+  return problems;
 }
 
-std::vector<std::string> Certificates::Warnings() const {
-  std::vector<std::string> warnings = WarningsOf(NodeExpiries());
-  if (std::string missing = MissingWarning(); !missing.empty())
-    warnings.push_back(std::move(missing));
+std::vector<Problem> Certificates::Problems() const {
+  std::vector<Problem> problems = ProblemsOf(Problem::kNodeCertificate, NodeExpiries());
+  if (const std::string missing = MissingWarning(); !missing.empty()) {
+    const char* const obtain =
+        parts_.settings.acme_addresses.empty() ? "tls import" : "acme status";
+    problems.push_back(
+        {Problem::kNodeCertificate, "", missing, {servers_.empty() ? "" : obtain}, ""});
+  }
   MutexLock lock(mutex_);
   for (const Watched& watched : watched_) {
-    if (!watched.problem.empty()) warnings.push_back(watched.problem);
+    if (!watched.problem.empty())
+      problems.push_back({Problem::kNodeCertificate, "", watched.problem});
   }
-  return warnings;
+  return problems;
 }
 
-std::vector<std::string> Certificates::ClusterWarnings() const {
-  return WarningsOf(ClusterExpiries());
+std::vector<Problem> Certificates::ClusterProblems() const {
+  return ProblemsOf(Problem::kCertificateExpires, ClusterExpiries());
 }
 
 std::vector<MetricSample> Certificates::Samples(

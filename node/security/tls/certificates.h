@@ -21,6 +21,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/common/metrics.h"
+#include "node/common/problem.h"
 #include "node/config/settings.h"
 #include "node/replication/control/policy.h"
 #include "node/security/tls/certificate_selector.h"
@@ -60,9 +61,9 @@ class Certificates {
   // What each service with TLS presents to a client that asks for `host`, or for no name.
   std::vector<PresentedCertificate> Served(std::string_view host = "") const;
   // About this node: a missing certificate, and files that have expired or expire soon.
-  std::vector<std::string> Warnings() const;
+  std::vector<Problem> Problems() const;
   // The same on all nodes: the expiry of stored certificates and of routes' client certificates.
-  std::vector<std::string> ClusterWarnings() const;
+  std::vector<Problem> ClusterProblems() const;
   // Registers holdfast_certificate_*. The registry must not read them after destruction.
   void AddGauges(MetricRegistry& registry) const;
 
@@ -92,6 +93,7 @@ class Certificates {
     std::string advice;  // Empty: only for metrics.
     CertificateFacts facts;
     absl::Duration warning_max = kCertificateWarning;
+    Remedy remedy = {};
   };
 
   const CertificateSelector* SelectorOf(std::string_view use) const;
@@ -102,7 +104,7 @@ class Certificates {
   std::string MissingWarning() const;
   std::vector<Expiry> NodeExpiries() const;
   std::vector<Expiry> ClusterExpiries() const;
-  std::vector<std::string> WarningsOf(const std::vector<Expiry>& expiries) const;
+  std::vector<Problem> ProblemsOf(Problem::Kind kind, const std::vector<Expiry>& expiries) const;
   // For each use, `value` in days of its most urgent certificate.
   std::vector<MetricSample> Samples(
       const std::function<absl::Duration(const Expiry&)>& value) const;

@@ -119,6 +119,12 @@ TEST(CertificateStoreTest, EveryNodeThatHandlesMailMustHaveTheKey) {
   EXPECT_TRUE(CheckPeersHaveKey({NodeId(5), NodeId(6)}, beats, "ours").ok());
 }
 
+std::vector<std::string> WarningsOf(const std::vector<Problem>& problems) {
+  std::vector<std::string> warnings(problems.size());
+  std::ranges::transform(problems, warnings.begin(), &Problem::Warning);
+  return warnings;
+}
+
 class CertificatesTest : public ::testing::Test {
  protected:
   CertificatesTest() {
@@ -201,7 +207,7 @@ TEST_F(CertificatesTest, SelectsByNameWithTheHostnameAsDefault) {
   }
   Pass(absl::Hours(11 * 24));
   EXPECT_EQ(Origin("mail.shop.test"), "any");
-  EXPECT_THAT(certificates_->ClusterWarnings(), IsEmpty()) << "another has taken over";
+  EXPECT_THAT(WarningsOf(certificates_->ClusterProblems()), IsEmpty()) << "another has taken over";
 }
 
 TEST_F(CertificatesTest, AFileFromACaOutranksAStoredCertificateUntilItExpires) {
@@ -227,7 +233,7 @@ TEST_F(CertificatesTest, ASelfSignedFileYieldsToAStoredCertificate) {
     EXPECT_EQ(Origin("mx.relay.test"), "own");
   }
   Pass(absl::Hours(9 * 24));
-  EXPECT_THAT(certificates_->Warnings(), IsEmpty()) << "the file is not in use";
+  EXPECT_THAT(WarningsOf(certificates_->Problems()), IsEmpty()) << "the file is not in use";
   settings_.tls = {file_, file_ + ".key", /*stored=*/false};
   Start();
   EXPECT_EQ(Origin("shop.test"), file_);
@@ -236,12 +242,13 @@ TEST_F(CertificatesTest, ASelfSignedFileYieldsToAStoredCertificate) {
 TEST_F(CertificatesTest, ReportsAMissingCertificate) {
   Start();
   EXPECT_EQ(certificates_->tls()->Current(), nullptr);
-  EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("no SMTP certificate yet")));
+  EXPECT_THAT(WarningsOf(certificates_->Problems()),
+              ElementsAre(HasSubstr("no SMTP certificate yet")));
   Store("a", {"shop.test", &ca_});
   Store("b", {"shop.relay.test", &ca_});
   Store("shared", {"mail.relay.test", &ca_});
   EXPECT_EQ(Origin(), "shared");
-  EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("covers the hostname")));
+  EXPECT_THAT(WarningsOf(certificates_->Problems()), ElementsAre(HasSubstr("covers the hostname")));
   EXPECT_THAT(Metrics(), HasSubstr("\nholdfast_certificate_missing 1"));
   Store("own", {"mx.relay.test", &ca_});
   EXPECT_THAT(Metrics(), HasSubstr("\nholdfast_certificate_missing 0"));
@@ -252,12 +259,14 @@ TEST_F(CertificatesTest, ReportsANodeWithoutTlsOnceThereAreUsersOrCertificates) 
   settings_.listeners.emplace_back().mx = false;
   settings_.listeners.back().ignore_trusted_networks = true;
   Start();
-  EXPECT_THAT(certificates_->Warnings(), IsEmpty());
+  EXPECT_THAT(WarningsOf(certificates_->Problems()), IsEmpty());
   has_users_ = true;
-  EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("tls { stored: true }")));
+  EXPECT_THAT(WarningsOf(certificates_->Problems()),
+              ElementsAre(HasSubstr("tls { stored: true }")));
   has_users_ = false;
   Store("own", {"mx.relay.test", &ca_});
-  EXPECT_THAT(certificates_->Warnings(), ElementsAre(HasSubstr("tls { stored: true }")));
+  EXPECT_THAT(WarningsOf(certificates_->Problems()),
+              ElementsAre(HasSubstr("tls { stored: true }")));
 }
 
 TEST_F(CertificatesTest, WarnsInTheLastQuarterOfTheLifetime) {
@@ -270,12 +279,12 @@ TEST_F(CertificatesTest, WarnsInTheLastQuarterOfTheLifetime) {
   policy_.Publish(std::make_shared<const PolicySnapshot>(1, policy));
   Start();
   Pass(absl::Hours(4 * 24));
-  EXPECT_THAT(certificates_->Warnings(), IsEmpty());
-  EXPECT_THAT(certificates_->ClusterWarnings(), IsEmpty());
+  EXPECT_THAT(WarningsOf(certificates_->Problems()), IsEmpty());
+  EXPECT_THAT(WarningsOf(certificates_->ClusterProblems()), IsEmpty());
   Pass(absl::Hours(12));
-  EXPECT_THAT(certificates_->Warnings(),
+  EXPECT_THAT(WarningsOf(certificates_->Problems()),
               ElementsAre(HasSubstr("the SMTP certificate expires in 1 day, on ")));
-  EXPECT_THAT(certificates_->ClusterWarnings(),
+  EXPECT_THAT(WarningsOf(certificates_->ClusterProblems()),
               ElementsAre(HasSubstr("stored certificate shop expires"),
                           HasSubstr("client certificate ours expires")));
   for (const char* use : {"smtp", "stored", "client"}) {
@@ -284,7 +293,8 @@ TEST_F(CertificatesTest, WarnsInTheLastQuarterOfTheLifetime) {
   }
   Store("ours", {"client.test", &ca_}, "secret");
   Pass(absl::Hours(48));
-  EXPECT_THAT(certificates_->ClusterWarnings(), ElementsAre(HasSubstr("shop expired on ")));
+  EXPECT_THAT(WarningsOf(certificates_->ClusterProblems()),
+              ElementsAre(HasSubstr("shop expired on ")));
 }
 
 TEST_F(CertificatesTest, WarnsSixtyDaysBeforeANodeCertificateExpires) {
@@ -292,9 +302,9 @@ TEST_F(CertificatesTest, WarnsSixtyDaysBeforeANodeCertificateExpires) {
   settings_.cluster.emplace().tls = {file_, file_ + ".key", file_};
   Start();
   Pass(absl::Hours(669 * 24));
-  EXPECT_THAT(certificates_->Warnings(), IsEmpty());
+  EXPECT_THAT(WarningsOf(certificates_->Problems()), IsEmpty());
   Pass(absl::Hours(24));
-  EXPECT_THAT(certificates_->Warnings(),
+  EXPECT_THAT(WarningsOf(certificates_->Problems()),
               ElementsAre(HasSubstr("the cluster certificate expires in 59 days")));
 }
 

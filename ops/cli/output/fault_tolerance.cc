@@ -58,8 +58,13 @@ std::string DescribeFaultTolerance(const admin::ClusterStatusResponse& status) {
   }
   if (!least) return "this node has not joined a cluster yet";
   std::string text;
-  if (least->spare > 0) {
-    text = format("tolerates the failure of {} of {} nodes", least->spare, least->all);
+  const node::FaultTolerance tolerance = node::FaultToleranceOf(status);
+  if (tolerance.failures > 0) {
+    text = format("tolerates the failure of {} of {} nodes", tolerance.failures, least->all);
+  } else if (least->all > 1 && least->spare > tolerance.failures) {
+    text = format("{}: {}",
+                  tolerance.failures < 0 ? "mail has stopped" : "tolerates no further failure",
+                  tolerance.LimitText());
   } else if (least->spare < 0) {
     text = format("a group cannot commit mail until {} {} back", NodesText(away),
                   away.size() == 1 ? "is" : "are");

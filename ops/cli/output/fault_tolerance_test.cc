@@ -19,6 +19,10 @@ void AddGroup(admin::ClusterStatusResponse& status, std::string_view members) {
     member.set_node_id(++id);
     member.set_active(kind != 'x');
     member.set_learner(kind == 'l');
+    if (group.group() != 0) continue;
+    admin::ClusterNode& node = *status.add_nodes();
+    node.set_node_id(id);
+    node.set_state(member.active() ? admin::UP : admin::SILENT);
   }
 }
 

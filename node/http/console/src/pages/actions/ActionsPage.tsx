@@ -4,11 +4,11 @@ import { useRead } from "@/api";
 import { href, label, to } from "@/lib";
 import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Text, Time } from "@/ui";
 import { OperatorPauses } from "../destinations/pauses";
-import { parseRemedy } from "./remedy";
+import { partsOf } from "./remedy";
 import { UndoButton } from "./UndoButton";
 
-function routeOf({ command }: AutomaticAction): string {
-  const { verb, operand, options } = parseRemedy(command);
+function routeOf({ remedy }: AutomaticAction): string {
+  const { verb, operand, options } = partsOf(remedy);
   if (verb === "user resume") return to.sender(operand);
   if (verb === "mailing resume") return to.mailing(operand);
   if (options.source) return href("pools");

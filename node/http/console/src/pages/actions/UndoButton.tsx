@@ -7,13 +7,13 @@ import { holdfast } from "@/lib";
 import { Action, CopyButton, REASON } from "@/ui";
 import { ResumeButton } from "../destinations/pauses";
 import { QueueButton } from "../queue/QueueButton";
-import { parseRemedy } from "./remedy";
+import { partsOf } from "./remedy";
 
 const { userStart } = Users.method;
 const { changeMailing } = Mailings.method;
 
-export function UndoButton({ action: { command, subject } }: { action: AutomaticAction }) {
-  const { verb, operand, options } = parseRemedy(command);
+export function UndoButton({ action: { command, remedy, subject } }: { action: AutomaticAction }) {
+  const { verb, operand, options } = partsOf(remedy);
   if (verb === "queue retry") return <QueueButton verb="retry" mail={options} />;
   if (verb === "destination resume") {
     return <ResumeButton subject={subject} scope={{ destination: operand, ...options }} />;

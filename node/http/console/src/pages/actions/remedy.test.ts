@@ -1,21 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseRemedy } from "./remedy";
+import { create } from "@bufbuild/protobuf";
+import { RemedySchema } from "@proto/problems_pb";
+import { partsOf } from "./remedy";
 
-test("a quoted sender stays one value", () => {
-  assert.deepEqual(
-    parseRemedy(
-      String.raw`holdfast destination resume '*' --sender '"o'\''neil --user x"@a.example'`,
-    ),
-    {
-      verb: "destination resume",
-      operand: "*",
-      options: { sender: `"o'neil --user x"@a.example` },
-    },
-  );
+test("the pause of all mail has the destination *", () => {
+  const options = [{ name: "all" }, { name: "source", value: "::1" }];
+  assert.deepEqual(partsOf(create(RemedySchema, { verb: "destination resume", options })), {
+    verb: "destination resume",
+    operand: "*",
+    options: { source: "::1" },
+  });
 });
 
-test("a command may have options only", () => {
-  const { options } = parseRemedy("holdfast destination resume --next-hop mx.example --source ::1");
-  assert.deepEqual(options, { "next-hop": "mx.example", source: "::1" });
+test("a node that sends no remedy gets no button", () => {
+  assert.equal(partsOf(undefined).verb, "");
 });

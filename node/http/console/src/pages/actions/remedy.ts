@@ -1,19 +1,21 @@
-export interface Remedy {
-  /** "destination resume". */
+import type { Remedy } from "@proto/problems_pb";
+
+export interface RemedyParts {
+  /** "destination resume"; empty if there is no remedy. */
   verb: string;
   operand: string;
+  /** Those that have a value. */
   options: Record<string, string | undefined>;
 }
 
-/** Reads the command that ends an automatic action. Each of its options has a value. */
-export function parseRemedy(command: string): Remedy {
-  const [, group, verb, ...words] = (command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? []).map(
-    (word) => word.replace(/'([^']*)'|\\(.)/g, "$1$2"),
-  );
-  const remedy: Remedy = { verb: `${group} ${verb}`, operand: "", options: {} };
-  for (let word = words.shift(); word !== undefined; word = words.shift()) {
-    if (word.startsWith("--")) remedy.options[word.slice(2)] = words.shift();
-    else remedy.operand = word;
-  }
-  return remedy;
+/** The flag `all` becomes the operand "*", as the admin API has it. */
+export function partsOf(remedy: Remedy | undefined): RemedyParts {
+  const { verb = "", operands = [], options = [] } = remedy ?? {};
+  return {
+    verb,
+    operand: operands[0] ?? (options.some(({ name }) => name === "all") ? "*" : ""),
+    options: Object.fromEntries(
+      options.filter(({ value }) => value).map(({ name, value }) => [name, value]),
+    ),
+  };
 }

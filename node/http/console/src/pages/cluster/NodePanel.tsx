@@ -3,7 +3,6 @@ import { ConcernTarget_Kind as Kind } from "@proto/overview_pb";
 import { useOverview } from "@/api";
 import { bytes, count, duration, href, plural, to } from "@/lib";
 import { Age, Copyable, Empty, Facts, Notice, Panel, Status, Text, TextLink, toneOf } from "@/ui";
-import { localTimes } from "../overview/localTimes";
 
 /** From its last status heartbeat. */
 function reportedFacts(node: ClusterNode) {
@@ -38,7 +37,7 @@ function Details({ node }: { node: ClusterNode }) {
         <Notice key={text.replace(/\d+/g, "")} tone={toneOf(mood)}>
           <div className="stack tight">
             <strong>
-              <Text>{localTimes(text, data?.at)}</Text>
+              <Text>{text}</Text>
             </strong>
             {advice && <Text>{advice}</Text>}
             {command && <Copyable>{command}</Copyable>}

@@ -14,7 +14,7 @@ function KnownProblems() {
   if (concerns.length > 0)
     return (
       <Card title="Found by earlier checks">
-        <Concerns concerns={concerns} at={data?.at} />
+        <Concerns concerns={concerns} />
       </Card>
     );
   return (

@@ -3,7 +3,6 @@ import { Check } from "lucide-react";
 import { useOverview } from "@/api";
 import { here, href, navigate, useParams } from "@/lib";
 import { Card, Copyable, Empty, Figure, Segments, Status, Text, TextLink, type Tone } from "@/ui";
-import { localTimes } from "../overview/localTimes";
 import { remedyOf } from "../overview/targets";
 import { DnsRecords } from "../sending-domains/DnsRecords";
 import "../sending-domains/domains.css";
@@ -47,7 +46,7 @@ function Finding({ finding }: { finding: DoctorFinding }) {
       <Status tone={tone}>{word}</Status>
       <strong>{check}</strong>
       <div className="stack tight">
-        <Text>{localTimes(text)}</Text>
+        <Text>{text}</Text>
         <DnsRecords records={publish} />
         {command && command !== "holdfast doctor" && publish.length === 0 && (
           <Remedy command={command} />

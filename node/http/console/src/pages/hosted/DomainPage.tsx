@@ -2,7 +2,6 @@ import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hoste
 import { useRead } from "@/api";
 import { bytes, href, label, plural, to } from "@/lib";
 import { Age, Card, Facts, Loaded, Notice, Page, Text, TextLink, Time } from "@/ui";
-import { localTimes } from "../overview/localTimes";
 import { QueueButton } from "../queue/QueueButton";
 import { EditDomain, RemoveDomain } from "./domainActions";
 import { KeptCopies } from "./KeptCopies";
@@ -104,7 +103,7 @@ export function DomainPage({ name }: { name: string }) {
             <>
               {notes.map((note) => (
                 <Notice tone={state.primaryState === "up" ? "info" : "attention"} key={note}>
-                  <Text>{localTimes(note)}</Text>
+                  <Text>{note}</Text>
                 </Notice>
               ))}
               <div className="columns">

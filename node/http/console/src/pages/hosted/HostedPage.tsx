@@ -76,7 +76,7 @@ function Outages() {
   return (
     concerns.length > 0 && (
       <Card title="Outages">
-        <Concerns concerns={concerns} at={data?.at} />
+        <Concerns concerns={concerns} />
       </Card>
     )
   );

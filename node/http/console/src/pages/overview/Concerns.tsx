@@ -1,28 +1,27 @@
 import { type Concern, ConcernTarget_Kind as Kind, Mood } from "@proto/overview_pb";
 import { useSession } from "@/api";
-import type { Instant } from "@/lib";
+import { shortTime } from "@/lib";
 import { Age, Badge, Copyable, StatusIcon, Text, toneOf } from "@/ui";
-import { parseRemedy } from "../actions/remedy";
+import { partsOf } from "../actions/remedy";
 import { ResumeButton } from "../destinations/pauses";
 import { QueueButton } from "../queue/QueueButton";
-import { localTimes } from "./localTimes";
 import { remedyOf } from "./targets";
 import "./overview.css";
 
 /** The remedies that need no further look. `since` is absent for a destination without queued mail. */
-function QuickAction({ concern: { target, subject, command, since } }: { concern: Concern }) {
+function QuickAction({ concern: { target, subject, remedy, since } }: { concern: Concern }) {
   if (!useSession() || !target?.name) return null;
   const { kind, name } = target;
   if (kind === Kind.DESTINATION && since)
     return <QueueButton verb="retry" mail={{ destination: name }} />;
   if (kind === Kind.NEXT_HOP) return <QueueButton verb="retry" mail={{ "next-hop": name }} />;
-  const { verb, operand, options } = parseRemedy(command);
+  const { verb, operand, options } = partsOf(remedy);
   const resumes = (kind === Kind.PAUSE || kind === Kind.PRIMARY) && verb === "destination resume";
   return resumes && <ResumeButton subject={subject} scope={{ destination: operand, ...options }} />;
 }
 
-function Item({ concern, at }: { concern: Concern; at?: Instant }) {
-  const { mood, subject, text, advice, command, since } = concern;
+function Item({ concern }: { concern: Concern }) {
+  const { mood, subject, text, advice, command, since, until, detail } = concern;
   const [label, route] = remedyOf(concern);
   return (
     <li>
@@ -45,7 +44,7 @@ function Item({ concern, at }: { concern: Concern; at?: Instant }) {
       </div>
       <details>
         <summary>
-          <Text>{localTimes(text, at)}</Text>
+          <Text>{until ? `paused until ${shortTime(until)}: ${detail}` : text}</Text>
         </summary>
         <div className="stack tight">
           {advice && <Text>{advice}</Text>}
@@ -56,7 +55,7 @@ function Item({ concern, at }: { concern: Concern; at?: Instant }) {
   );
 }
 
-export function Concerns({ concerns, at }: { concerns: Concern[]; at?: Instant }) {
+export function Concerns({ concerns }: { concerns: Concern[] }) {
   // The text changes with each refresh, so it cannot be part of the key.
   const names = concerns.map(({ subject, command }) => `${subject} ${command}`);
   const keyOf = (index: number) =>
@@ -64,7 +63,7 @@ export function Concerns({ concerns, at }: { concerns: Concern[]; at?: Instant }
   return (
     <ul className="concerns" aria-label="Problems">
       {concerns.map((concern, index) => (
-        <Item key={keyOf(index)} concern={concern} at={at} />
+        <Item key={keyOf(index)} concern={concern} />
       ))}
     </ul>
   );

@@ -1,14 +1,13 @@
 import type { OverviewResponse } from "@proto/overview_pb";
 import { fullTime } from "@/lib";
 import { Notice, Text, toneOf } from "@/ui";
-import { localTimes } from "./localTimes";
 
 export function Headline({
-  overview: { headline, mood, at, queueAsOf },
+  overview: { headline, mood, queueAsOf },
 }: {
   overview: OverviewResponse;
 }) {
-  const [first = "", ...rest] = localTimes(headline, at).split(/(?<=\.) /);
+  const [first = "", ...rest] = headline.split(/(?<=\.) /);
   return (
     <Notice tone={toneOf(mood)} title={<Text>{first}</Text>}>
       <Text>{rest.join(" ")}</Text>

@@ -37,7 +37,7 @@ function Attention({ overview: { concerns, at } }: { overview: OverviewResponse 
       note={concerns.length > 0 && <Badge>{concerns.length}</Badge>}
     >
       {concerns.length > 0 ? (
-        <Concerns concerns={concerns} at={at} />
+        <Concerns concerns={concerns} />
       ) : (
         <Empty title="Nothing needs attention" icon={Check}>
           <a href={href("doctor")}>Doctor</a> also checks DNS, certificates and ports.

@@ -16,7 +16,6 @@ import {
   useParams,
 } from "@/lib";
 import { Button, Card, Loaded, Page, Time } from "@/ui";
-import { localTimes } from "../overview/localTimes";
 import { Breakdown, criteriaOf, DIMENSIONS, type Dimension, outcomesOf, rowsOf } from "./Breakdown";
 
 const TABS = {
@@ -139,7 +138,7 @@ export default function StatisticsPage() {
             <small>
               Since <Time at={series.total?.begins} />.{" "}
               {by && `Each hour keeps its 50 largest ${by}s. `}
-              {localTimes(series.notes.join(" "))}
+              {series.notes.join(" ")}
             </small>
           </>
         )}

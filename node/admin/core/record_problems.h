@@ -1,5 +1,5 @@
-// node/admin/core/warnings.h
-// Warnings about secrets, users, pauses and nodes, one sentence each, for `status` and `overview`.
+// node/admin/core/record_problems.h
+// Problems of secrets, users, pauses and nodes, for `status` and `overview`.
 // Threads: pure.
 #pragma once
 
@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "node/common/problem.h"
+#include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/records/record_store.h"
 
@@ -20,12 +22,13 @@ namespace holdfast::node {
 // When a secret expires according to its issuer; infinite if no date was given.
 absl::Time SecretEnds(const RecordRow& row);
 // Secrets that have expired, or expire within 30 days.
-std::vector<std::string> SecretWarnings(const RecordSnapshot& records, absl::Time now);
+std::vector<Problem> SecretProblems(const RecordSnapshot& records, absl::Time now);
 // Users that a node has suspended automatically.
-std::vector<std::string> UserWarnings(const RecordSnapshot& records);
+std::vector<Problem> UserProblems(const RecordSnapshot& records);
+Problem ProblemOfPause(const Pause& pause);
 // Pauses that are in effect at `now`.
-std::vector<std::string> PauseWarnings(const PolicySnapshot& policy, absl::Time now);
+std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now);
 // Members that send no status heartbeat, are stalled, or have another history.
-std::vector<std::string> MemberWarnings(const admin::ClusterStatusResponse& cluster);
+std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster);
 
 }  // namespace holdfast::node
