@@ -58,6 +58,8 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   bool is_probe() const { return is_probe_; }
   bool is_pooled = false;
   bool at_second_host = false;
+  bool has_quit = false;
+  bool is_replaced = false;  // After its QUIT, by another connection of its node.
   bool over() const { return (gone_ && !stalls_) || peer_.send_ended(); }
 
  private:
@@ -66,6 +68,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   // At the node's end.
   void OnWrite(std::string_view bytes) {
     peer_.TakeWritten();
+    has_quit |= bytes == "QUIT\r\n";
     // The dot of a tunnel is another node's, and may be late. The account of repeats checks it.
     const bool with_content = remotes_.checks_short_mail_ && bytes.ends_with("\r\n.\r\n");
     if ((bytes == ".\r\n" || with_content) && !is_pooled) {
@@ -246,6 +249,14 @@ class MailRemotes::SimConnector final : public smtp::Connector {
     HOLDFAST_CHECK(!talk->is_pooled || options.source->octets()[3] == client_.node.value())
         << "a node connects from an address that it does not hold";
     std::erase_if(remotes_.talks_, [](const auto& one) { return one.second->over(); });
+    // An idle connection that is sending QUIT may overlap with the next one in its slot
+    // (docs/design/load-and-limits.md).
+    for (const auto& [number, old] : remotes_.talks_) {
+      if (is_probe || !old->has_quit || old->is_probe() || old->node() != client_.node ||
+          old->destination() != destination)
+        continue;
+      if (!std::exchange(old->is_replaced, true)) break;
+    }
     remotes_.talks_.emplace(++remotes_.connections_, talk);
     if (remotes_.on_connect_) remotes_.on_connect_(remotes_.OpenAt(destination));
     co_return std::make_unique<smtp::Stream>(talk->Begin(executor), options.stream);
@@ -335,7 +346,7 @@ uint64_t MailRemotes::OpenAt(size_t destination) const {
   return static_cast<uint64_t>(
       std::count_if(talks_.begin(), talks_.end(), [destination](const auto& one) {
         return one.second->destination() == destination && !one.second->over() &&
-               !one.second->is_probe();
+               !one.second->is_probe() && !one.second->is_replaced;
       }));
 }
 
