@@ -11,6 +11,8 @@
 #include "base/text.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
+#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/reputation/pause_evidence.h"
 #include "node/outbound/reputation/pause_store.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/recent_outcomes.h"
@@ -291,6 +293,11 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
       test.sender = episode.refusals.back().sender;
       const RouteSettings& route = policy->RouteFor(test.destination, test.sender);
       test.route = BackoffKey(route, test.destination);
+      if (mail.stops_mail()) {
+        for (const RefusedRecipient& one : episode.refusals.last(kMassFailureRecipientsMin))
+          AddToEvidence({"", one.receiver.domain, SenderDomainOf(one.sender)}, &test);
+        test.quick_trials = 1;  // The list may be bad, and the next hop healthy.
+      }
       // Each node tests an avoided host by itself.
       test.interval =
           mail.stops_mail()

@@ -95,17 +95,25 @@ void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<
   go();
 }
 
-void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
+bool PauseTrials::Postpone(const Pause& pause, uint32_t differences, AttemptTask& task) {
   const PauseTest& test = *pause.test;
   const absl::Time now = env_.clock.Now();
+  const uint32_t likeness = kDifferencesMax - differences + (task.mailer.subqueue.bulk ? 1 : 0);
+  const absl::Time turn = differences == 0 ? std::min(TurnOf(task, test), now + test.interval)
+                                           : pause.Opens() + test.interval / 60 * likeness;
+  const std::string budget = pause.mail.RecordName() + (differences == 0 ? "" : " similar");
+  if (now >= turn || env_.clock.SinceBoot() <= hastened_ + kRepeatAfter ||
+      postponed_[budget]++ >= kPostponementsMax)
+    return false;
+  task.postponed_until = turn;
+  return true;
+}
+
+void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
+  const PauseTest& test = *pause.test;
   const uint32_t differences =
       HasEvidence(pause) ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
-  if (differences == 0 && now < TurnOf(*waiter.task, test) &&
-      env_.clock.SinceBoot() > hastened_ + kRepeatAfter &&
-      postponed_[pause.mail.RecordName()]++ < kPostponementsMax) {
-    waiter.task->postponed_until = std::min(TurnOf(*waiter.task, test), now + test.interval);
-    return waiter.go();
-  }
+  if (HasEvidence(pause) && Postpone(pause, differences, *waiter.task)) return waiter.go();
   Contest& contest = contests_[pause.mail.RecordName()];
   if (contest.waiters.empty()) contest = {pause.mail, {}, env_.clock.SinceBoot()};
   waiter.task->slot.behind = true;

@@ -8,6 +8,7 @@
 //
 // Mail outside the evidence (pause_evidence.h) gets a trial in every interval. Mail within it gets
 // one in every second interval, and is postponed in between, so it takes no other mail's turn.
+// Mail that resembles the evidence is postponed by seconds, so that its permits go to other mail.
 //
 // The control group's leader also ends pauses that a new policy has made pointless.
 //
@@ -78,6 +79,8 @@ class PauseTrials {
   bool HasEvidence(const Pause& pause) const {
     return pause.mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence);
   }
+  // Returns whether the task gives way to mail that differs more from the evidence.
+  bool Postpone(const Pause& pause, uint32_t differences, AttemptTask& task);
   void Compete(const Pause& pause, Waiter waiter);
   // Returns whether the contest is over. `pause` may be null.
   bool Advance(const Pause* pause, Contest& contest);
