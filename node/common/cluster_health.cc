@@ -179,7 +179,9 @@ absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse&
   then.delivering &= ~then.BitOf(node);
   const int before = ToleranceOf(now).failures;
   const FaultTolerance after = ToleranceOf(then);
-  if (!force && before >= 0 && after.failures < 0) {
+  // Mail that is accepted can wait for the end of a drain.
+  const bool stops_mail = command == NodeCommand::kDrain ? then.accepting == 0 : after.failures < 0;
+  if (!force && before >= 0 && stops_mail) {
     return MakeStatus(
         absl::StatusCode::kFailedPrecondition,
         "without node {} mail would stop, because {}; see `holdfast overview`, or add --force",

@@ -365,7 +365,7 @@ void AddDrain(CLI::App& node, Session& session) {
       "time to wait for attempts and sessions; default: the node's drain_deadline");
   drain->add_flag_callback(
       "--force", [request] { request->set_force(true); },
-      "also if no other node would accept or deliver mail");
+      "also if no other node would accept mail");
   drain->footer(
       "Set --timeout higher than the deadline.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"

@@ -48,7 +48,8 @@ void Undrain(Session& session) {
 }
 
 // Here and below, false means that an error was printed.
-bool Drain(Session& session, const admin::NodeDrainRequest& request) {
+bool Drain(Session& session, admin::NodeDrainRequest request) {
+  request.set_force(true);  // A restart has its own check, and ends the drain.
   admin::NodeDrainResponse response;
   if (!session.Call(&Stub::NodeDrain, request, &response)) return false;
   if (response.done()) return true;

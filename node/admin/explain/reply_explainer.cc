@@ -69,6 +69,7 @@ OutcomeRule FirstRuleFor(const smtp::RecipientOutcome& one, bool configured) {
   report.dkim = "assumed";
   AttemptFacts facts(report);
   facts.configured = configured;
+  facts.tls_off = true;
   if (SuggestsWiderFault(one, configured)) {
     facts.wide = WideFacts{.cause = one.answer.meaning.cause, .is_suspected = true};
   }

@@ -177,6 +177,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   absl::Status Drain(const AdminCall& call, uint32_t deadline_seconds) {
     admin::NodeDrainRequest request;
     request.set_deadline_seconds(deadline_seconds);
+    request.set_force(true);  // A restart has its own check, and ends the drain.
     admin::NodeDrainResponse left;
     HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Drain(request, call.deadline, &left));
     if (left.done()) return CheckOthers();  // A node may have failed during the drain.

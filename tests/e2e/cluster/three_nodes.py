@@ -217,7 +217,7 @@ def a_lost_directory_does_not_return(world):
     shutil.rmtree(node.data)
     shutil.move(kept, node.data)
     cases.expect_equal(code, 2, "exit code with an empty directory")
-    cases.expect("remove node 3" in said, f"it said: {said}")
+    cases.expect("replace node 3" in said, f"it said: {said}")
     world.heal()
     return "exit 2"
 

@@ -29,7 +29,7 @@ function QueueFigure({ waiting, series }: { waiting?: WaitingMail; series?: Seri
   );
 }
 
-function Attention({ overview: { concerns, at } }: { overview: OverviewResponse }) {
+function Attention({ overview: { concerns } }: { overview: OverviewResponse }) {
   return (
     <Card
       className="overview-attention"
