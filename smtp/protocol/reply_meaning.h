@@ -103,7 +103,7 @@ struct ReplyRule {
 using ReplyRules = std::span<const ReplyRule>;
 
 // A setting of the route that a reply objects to.
-enum class RefusedSetting : uint8_t { kNone, kSigning, kEhloName, kTls };
+enum class RefusedSetting : uint8_t { kNone, kSigning, kEhloName, kTls, kLogin };
 
 // For operators.
 struct ReplyExplanation {

@@ -23,6 +23,41 @@ std::string Classified(std::string_view line, ReplyStage stage = ReplyStage::kRc
                 meaning.certain ? "" : "?");
 }
 
+TEST(ReplyMeaningTest, ARefusalNamesTheSettingThatItIsAbout) {
+  using enum RefusedSetting;
+  const std::pair<std::string_view, RefusedSetting> cases[] = {
+      {"550 HELO is not a FQDN", kEhloName},
+      {"550 Bad HELO - Host impersonating domain name", kEhloName},
+      {"554 5.7.1 Helo command rejected: Access denied", kEhloName},
+      {"550 5.7.1 TLS connection required", kTls},
+      {"550 5.7.1 Unencrypted connections are not accepted", kTls},
+      {"530 5.7.0 Must issue a STARTTLS command first", kTls},
+      {"550 Header DKIM-Signature must not appear more than once", kSigning},
+      {"550 5.7.1 Multiple DKIM headers are not allowed", kSigning},
+      {"550 5.7.1 Client was not authenticated", kLogin},
+      {"550 5.7.1 Please authenticate first", kLogin},
+      {"550 User unknown (HELO relay.test)", kNone},
+      {"550 5.7.20 Multiple DKIM records found", kNone},
+      {"550 Mailbox only exists on ssl0.example", kNone},
+      {"550 5.7.23 SPF check of the HELO name fails", kNone},
+      {"550 5.7.133 Sender not authenticated for group", kNone},
+  };
+  for (const auto& [line, setting] : cases) {
+    ReplyFacts reply = RecordedReply(line);
+    reply.stage = ReplyStage::kRcpt;
+    const ReplyExplanation* const known = ClassifyReply(reply).explanation;
+    EXPECT_EQ(known == nullptr ? kNone : known->setting, setting) << line;
+  }
+}
+
+TEST(ReplyMeaningTest, AMissingSenderIsNoMissingRecipient) {
+  for (const char* line :
+       {"550 5.1.0 <a@b.test> sender: no such user", "550 5.7.1 From: address not found",
+        "550 Unknown user in From header", "550 5.7.1 Account not found for this API key"}) {
+    EXPECT_NE(Classified(line), "unknown_recipient mailbox") << line;
+  }
+}
+
 TEST(ReplyMeaningTest, AStatementOutranksTheStatusButAWordDoesNot) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"552 5.1.1 This user is over the allowed quota", "mailbox_full mailbox"},

@@ -123,6 +123,8 @@ bool NamesFailedLookup(std::string_view text) {
   constexpr std::string_view kPhrases =
       "{lookup,directory,database,ldap,sql,backend} ~{fail,error,down$,unavailable,offline}|"
       "timed out|timeout|maintenance|temporarily|"
+      "{sender,from}: ~{no such,unknown,not found}|"
+      "{from,sender,reply to} {header,field}|api key|credential|"
       "{found,listed,exist,known,unknown} {in,on,among} "
       "~{subscriber,member,sender,allow,white,contact,access}";
   return !FindPhrase(text, kPhrases).empty();

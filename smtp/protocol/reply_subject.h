@@ -13,7 +13,7 @@ namespace holdfast::smtp {
 // address" or "user database". The rest can be searched for a statement about the recipient.
 std::string WithoutOtherSubjects(std::string_view text);
 
-// Whether the text says that the search for the address failed, or was in a list of senders.
+// Whether the text says that the search for the address failed, or concerned the sender.
 bool NamesFailedLookup(std::string_view text);
 
 // Whether the text says no more than that the recipient is refused or missing. Links, host names

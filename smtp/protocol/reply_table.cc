@@ -211,6 +211,12 @@ constexpr Note kNoEncryption = {
     {},
     RefusedSetting::kTls,
 };
+constexpr Note kLoginNote = {
+    "the receiver requires SMTP AUTH",
+    "set login for this route, or have this relay's address allowed there",
+    {},
+    RefusedSetting::kLogin,
+};
 constexpr Note kSecondSignature = {
     "the receiver accepts only one DKIM signature",
     "set dkim_signatures_max: 1 for this route",
@@ -335,6 +341,12 @@ constexpr std::string_view kMailboxIsDisabled =
 constexpr std::string_view kAddressListed =
     "block list|blocklist|black list|blacklist|dnsbl|rbl$|ip address";
 
+constexpr std::string_view kTlsDemanded =
+    "starttls|{tls,ssl,encryption,encrypted conn,secure conn}{ection,} "
+    "~{required,mandatory,needed,only}|"
+    "{require,requires} ~{tls,ssl,encryption}$|{use,without} {tls,ssl,encryption}$|"
+    "{unencrypted,plaintext,plain text,cleartext,insecure,non tls} {connection,session,transport}";
+
 // Columns: cause, reply code, enhanced code, words, explanation, stage.
 constexpr ReplyRow kRows[] = {
     // Quotas and account problems at smarthosts; docs/guides/providers.md lists them. The MX hosts
@@ -362,8 +374,9 @@ constexpr ReplyRow kRows[] = {
 
     // Settings of the route.
     {kPolicy, "", "",
-     "{duplicate,multiple,too many,more than one,only one} ~dkim{-, }signature|duplicate "
-     "header*dkim-signature",
+     "{duplicate,multiple,several,second,two,too many,more than one,only one} ~dkim "
+     "{signature,header}|"
+     "duplicate header*dkim-signature|dkim signature ~{more than once,twice}|{2,3} dkim signatures",
      &kSecondSignature},
     {kClientAddress, "", "",
      "helo command rejected: {need fully,invalid name,host not found}|invalid {helo,ehlo}",
@@ -467,16 +480,21 @@ constexpr ReplyRow kRows[] = {
 
     // RFC 3207, RFC 4954 and RFC 5248. X.7.8 and X.7.9 are replies to AUTH, and mean other things
     // later. After the content, words about TLS may refer to what the message says.
-    {kSession, "503|530|534|535|538"},
-    {kSession, "", "7.10|7.11"},
+    {kSession, "", "7.10|7.11", "", &kNoEncryption},
+    {kSession, "530", "", kTlsDemanded, &kNoEncryption},
+    {kSession, "530", "", "", &kLoginNote},
+    {kSession, "538", "", "", &kNoEncryption},
+    {kSession, "503|534|535"},
     {kSession, "", "7.9", "", nullptr, ReplyStage::kAuth},
     {kSession, "", "7.8", "", nullptr, ReplyStage::kData},
-    {kSession, "", "",
-     "starttls|tls required|requires tls|require tls|tls is required|use tls|encryption required|"
-     "encryption is required|requires encryption|user{name,} or password|"
-     "authenticated user not|smtp auth ~required|^ authentication {is ,}required",
-     nullptr, ReplyStage::kData},
     {kUnencrypted, "", "7.29", "", &kNoEncryption},
+    {kSession, "", "", kTlsDemanded, &kNoEncryption, ReplyStage::kData},
+    {kSession, "", "",
+     "user{name,} or password|authenticated user not|smtp auth ~required|^ authentication {is "
+     ",}required|"
+     "client ~not authenticated|{please,must} {authenticate,log in,login} {first,before}",
+     &kLoginNote, ReplyStage::kData},
+    {kUnencrypted, "5", "", "^ {tls,starttls} ~required", &kNoEncryption, ReplyStage::kContent},
 
     // Sendmail reports a null MX of the recipient with the code that RFC 7505 has for the sender.
     {kNoSuchRecipient, "550", "7.27", "host does not accept mail"},
@@ -493,10 +511,11 @@ constexpr ReplyRow kRows[] = {
      "ptr ~record|no ptr|reverse dns|rdns|reverse lookup|reverse hostname|find your hostname|"
      "find your reverse",
      &kNoPtr},
+    {kClientAddress, "", "", "helo command rejected", &kEhloNameNote},
     {kClientAddress, "", "",
      "blocked using|client host|your ip$|sending ip$|ip reputation|mta's poor reputation|"
-     "ip ~{blocked,banned,listed,blacklisted,blocklisted,denied,not allowed}|ip based|helo command "
-     "rejected|invalid {helo,ehlo}|is an open relay"},
+     "ip ~{blocked,banned,listed,blacklisted,blocklisted,denied,not allowed}|ip based|is an open "
+     "relay"},
     {kSender, "", "1.7|1.8"},
     {kSender, "", "", kSenderRefused},
     {kSender, "", "", kSenderDoesNotExist},
@@ -522,6 +541,12 @@ constexpr ReplyRow kRows[] = {
     // A bouncing server's own lookup. In an SMTP reply, the same words may be about the sender.
     {kNoSuchRecipient, "5.", "", "no such domain|^ domain does not exist"},
     {kNoSuchRecipient, "5", "", "^ {: ,... ,}host unknown"},
+
+    // A reply that states no other cause, and objects to the name in our EHLO.
+    {kClientAddress, "45|55|501|504", "",
+     "^ {helo,ehlo}$|{bad,your,wrong,forged,incorrect} {helo,ehlo}$|{helo,ehlo} "
+     "~{fqdn,fully,invalid,rejected,resolv,match}",
+     &kEhloNameNote, ReplyStage::kData},
 
     // RFC 3463.
     {kMailboxFull, "", "2.2"},

@@ -51,8 +51,8 @@ class SessionObserver {
                           const std::string& queue_id) {
     (void)envelope, (void)facts, (void)queue_id;
   }
-  // TLS has failed, so the client gets no reply. Not called for a client that sent nothing at all and
-  // closed the connection, as health checks do.
+  // TLS has failed, so the client gets no reply. Not called for a health check of a port with
+  // implicit TLS, which closes the connection before or after the handshake.
   virtual void OnTlsFailed(const ClientFacts& client, std::string_view reason) {
     (void)client, (void)reason;
   }

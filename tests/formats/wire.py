@@ -62,6 +62,7 @@ READ_PAST = {
     "holdfast.peer_call.Member: field 5": "a stalled replica, for `cluster status` of other nodes",
     "holdfast.peer_call.Beat: field 250": "an ignored clock jump: an older node follows the quorum's clocks",
     "holdfast.peer_call.Beat: field 251": "an unconfirmed clock: the same",
+    "holdfast.peer_call.Probe: field 11": "MAIL and RCPT are asked for: the answer of an older node does not count",
     "holdfast.peer_call.Probe: field 4": "only DNS is asked for: an older node connects too",
     **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
        for number in range(5, 11)},

@@ -172,7 +172,8 @@ class JudgingNode {
     heard.destination_failed = failover.hosts_failed();
     judge_.opinions().Await(task, heard, [] {});
     peer_call::Answer same;
-    same.mutable_probe()->set_phase(static_cast<uint32_t>(failure.phase));
+    same.mutable_probe()->set_phase(
+        static_cast<uint32_t>(PathFailureOf(failure, task).value_or(PathResult()).phase));
     same.mutable_probe()->set_permanent(true);
     while (!peers_.calls.empty()) peers_.Answer(same);
 

@@ -80,6 +80,16 @@ void ExtendHostFailure(const HostFailover& failover, std::vector<size_t>* positi
   result->recipients = std::vector<smtp::RecipientOutcome>(positions->size(), first);
 }
 
+void AttributeQuotedSenders(const AttemptTask& task, const std::vector<size_t>& positions,
+                            smtp::TransactionResult* result) {
+  for (size_t i = 0; i < positions.size() && i < result->recipients.size(); ++i) {
+    const AttemptRecipient& to = task.recipients[positions[i]];
+    const bool has_own = to.tokens != nullptr && !to.tokens->return_path.empty();
+    AttributeQuotedSender(has_own ? to.tokens->return_path : task.transaction.reverse_path,
+                          to.recipient.mailbox, &result->recipients[i].answer);
+  }
+}
+
 void LogConversion(const AttemptTask& task, std::string_view converted) {
   if (converted.empty()) return;
   Log(LogLevel::kInfo, "converted", {{"queue_id", task.queue_id}, {"reason", converted}});
@@ -521,6 +531,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     TakeOwnFailure(result.own_failure, stored);
   }
   report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
+  AttributeQuotedSenders(*task_, positions, &result);
   DistrustAvoidedHost(*task_, runner_.clock_, &result, &report_);
   const std::string remote = RemoteText(result.remote);
   NoteHost(result.remote);

@@ -5,10 +5,11 @@
 namespace holdfast::node {
 namespace {
 
-// These failures are specific to the destination (its DNS, or the TLS that its route requires), and
-// do not affect other destinations at the same host.
-bool IsItsOwn(smtp::Phase phase) {
-  return phase == smtp::Phase::kRoute || phase == smtp::Phase::kStartTls;
+// These failures are specific to the destination (its DNS, the TLS that its route requires, or a
+// reply to its recipients), and say nothing about other destinations at the same host.
+bool IsItsOwn(const smtp::RecipientOutcome& one) {
+  return one.phase == smtp::Phase::kRoute || one.phase == smtp::Phase::kStartTls ||
+         (one.phase == smtp::Phase::kRcpt && one.answer.from_remote && !one.answer.meaning.certain);
 }
 
 }  // namespace
@@ -28,7 +29,7 @@ queue::AttemptEnded FindingOf(const queue::UnitKey& key, uint64_t attempt_id,
     found.kind = Kind::kTooMany;
   } else if (report.destination_failed && !report.outcomes.empty()) {
     telling = report.outcomes.begin();
-    found.kind = IsItsOwn(telling->phase) ? Kind::kNoRoute : Kind::kUnreachable;
+    found.kind = IsItsOwn(*telling) ? Kind::kNoRoute : Kind::kUnreachable;
   }
   if (telling != report.outcomes.end()) found.text = telling->answer.ToString();
   return found;

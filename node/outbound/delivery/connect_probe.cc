@@ -5,6 +5,7 @@
 #include <vector>
 
 #include <tuple>
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/delivery/sts_enforcement.h"
 #include "smtp/dns/mx_lookup.h"
@@ -22,6 +23,32 @@ PathResult OffersOf(const smtp::Capabilities& host) {
           .smtputf8 = host.smtputf8};
 }
 
+// Before RCPT, unrecognized words may be about anything. Afterwards they are about the mailbox.
+bool RefusesAnyMail(const smtp::RecipientOutcome& one) {
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  if (!one.answer.from_remote || one.answer.code < 400) return false;
+  const bool is_wide = meaning.scope >= smtp::ReplyScope::kDomain;
+  return one.phase == smtp::Phase::kMail ? is_wide || !meaning.certain
+                                         : one.phase == smtp::Phase::kRcpt && is_wide;
+}
+
+// Returns whether an attempt would go on to the next host.
+boost::asio::awaitable<bool> TryEnvelope(smtp::Connection& connection, const RouteProbeTask& task,
+                                         PathResult* ended) {
+  smtp::Transaction transaction;
+  transaction.reverse_path = task.sender.value_or("");
+  transaction.recipients.emplace_back().mailbox = "postmaster@" + task.destination;
+  smtp::TransactionResult result = co_await connection.Verify(std::move(transaction));
+  ApplyReplyRules({task.policy->settings().reply_rules}, &result);
+  const smtp::RecipientOutcome& one = result.recipients.front();
+  const bool passed =
+      one.answer.from_remote && one.phase >= smtp::Phase::kRcpt && !RefusesAnyMail(one);
+  *ended = {smtp::Phase::kRcpt, one.outcome == smtp::OutcomeClass::kPermanent,
+            one.answer.from_remote};
+  if (passed) *ended = {smtp::Phase::kData};
+  co_return !passed && one.elsewhere;
+}
+
 }  // namespace
 
 bool ReachedNoHost(const AttemptReport& report) {
@@ -32,7 +59,8 @@ bool ReachedNoHost(const AttemptReport& report) {
          });
 }
 
-std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes) {
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes,
+                                        bool by_mx) {
   using Code = smtp::EnhancedCode;
   const bool permanent = one.outcome == smtp::OutcomeClass::kPermanent;
   if (!permanent && one.outcome != smtp::OutcomeClass::kTemporary) return std::nullopt;
@@ -44,6 +72,7 @@ std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint6
     return std::nullopt;
   }
   if (one.phase < smtp::Phase::kAuth) return PathResult{one.phase, permanent, answer.from_remote};
+  if (by_mx && RefusesAnyMail(one)) return PathResult{smtp::Phase::kRcpt, permanent, true};
   const PathResult missing{.phase = smtp::Phase::kMail,
                            .permanent = true,
                            .bytes = answer.enhanced == Code{5, 3, 4} ? content_bytes : 0,
@@ -53,8 +82,17 @@ std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint6
   return lacks_any && !answer.from_remote ? std::optional(missing) : std::nullopt;
 }
 
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one,
+                                        const AttemptTask& task) {
+  const bool by_mx =
+      RefusesAnyMail(one) &&
+      !ReplyContextOf(*task.policy, task.destination, task.transaction.reverse_path).configured;
+  return PathFailureOf(one, task.transaction.content_bytes, by_mx);
+}
+
 bool Overcomes(const PathResult& probe, const PathResult& failure) {
   using enum smtp::Phase;
+  if (failure.phase == kRcpt) return probe.phase > kRcpt;
   if (probe.phase == kRoute)
     return failure.phase == kRoute && probe.permanent && !failure.permanent;
   if (failure.phase <= kGreeting && !failure.refused) {
@@ -90,7 +128,10 @@ boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProb
         co_await smtp::Connection::Open(target.executor, std::move(hops), target.options);
     if (opened.connection != nullptr) {
       furthest = OffersOf(opened.connection->capabilities());
+      bool goes_on = false;
+      if (task.envelope) goes_on = co_await TryEnvelope(*opened.connection, task, &furthest);
       co_await opened.connection->Quit();
+      if (goes_on) continue;
       break;
     }
     smtp::NoteNotReached(target.resolver, *route);

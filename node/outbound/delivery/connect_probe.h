@@ -14,7 +14,8 @@ namespace holdfast::node {
 
 // Where a probe or an attempt ended.
 struct PathResult {
-  smtp::Phase phase = smtp::Phase::kConnect;  // kMail: the session was ready for mail.
+  // kMail: the session was ready for mail. kRcpt: MAIL or RCPT was refused. kData: neither was.
+  smtp::Phase phase = smtp::Phase::kConnect;
   bool permanent = false;
   bool refused = false;  // By a reply of the host.
   // With kMail: what the host offered to a probe, or what an attempt needed and was not offered.
@@ -28,10 +29,13 @@ struct PathResult {
 // Whether DNS did not answer, or no host sent a greeting.
 bool ReachedNoHost(const AttemptReport& report);
 
-// A failure that may be this node's, and that a probe can reproduce: any before AUTH, and a missing
-// extension. Replies about our rate or reputation are left out, because other rules decide whether
-// such mail moves.
-std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes);
+// A failure that may be this node's, and that a probe can reproduce: any before AUTH, a missing
+// extension, and with `by_mx` a reply to MAIL or RCPT that is not about the mailbox, the sender or
+// the message. Replies about our rate or reputation are left out, because other rules decide
+// whether such mail moves.
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes,
+                                        bool by_mx = false);
+std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, const AttemptTask& task);
 
 // Whether the node that made `probe` would not have had `failure`, and has reached a host or a
 // final answer from DNS.

@@ -15,6 +15,12 @@ bool RefusesAddress(const smtp::RecipientOutcome& outcome) {
   return outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress);
 }
 
+// A later host may accept the mail, but a later one that is down is no reason to wait.
+bool DeniesRelaying(const smtp::RecipientOutcome& outcome) {
+  return outcome.outcome == OutcomeClass::kPermanent &&
+         outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kRelaying);
+}
+
 // Not greylisting, a rate limit, or the state of a mailbox: that host works, and is worth the wait.
 bool IsFailureOfHost(const smtp::RecipientOutcome& outcome) {
   using enum smtp::ReplyCause;
@@ -28,6 +34,7 @@ bool GotFurther(const smtp::RecipientOutcome& answer, const smtp::RecipientOutco
   if (kept.outcome == OutcomeClass::kNotAttempted) return true;
   if (RefusesAddress(answer) && IsFailureOfHost(kept)) return true;
   if (RefusesAddress(kept) && IsFailureOfHost(answer)) return false;
+  if (DeniesRelaying(kept) && answer.phase < Phase::kMail) return false;
   const bool final = answer.outcome == OutcomeClass::kPermanent;
   if (final != (kept.outcome == OutcomeClass::kPermanent)) return !final;
   return answer.phase >= kept.phase;
@@ -129,7 +136,8 @@ void HostFailover::NextHost() {
 std::vector<bool> HostFailover::OpenElsewhere(bool skipped_hosts) const {
   std::vector<bool> open(states_.size());
   for (size_t i = 0; i < states_.size(); ++i)
-    open[i] = states_[i] != State::kDecided && (skipped_hosts || deferred_[i]);
+    open[i] = states_[i] != State::kDecided && (skipped_hosts || deferred_[i]) &&
+              !DeniesRelaying(outcomes_[i]);
   return open;
 }
 

@@ -1,11 +1,11 @@
 #include "node/outbound/delivery/reply_rules.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
+#include "smtp/protocol/address.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -13,12 +13,6 @@ namespace {
 
 // The subject of an enhanced code (RFC 3463 3.3).
 constexpr int kMailboxStatus = 2;
-
-// RFC 4954 section 6: the server requires authentication, or a stronger mechanism.
-bool WantsLogin(const smtp::Answer& answer) {
-  constexpr std::array kCodes = {530, 534, 535, 538};
-  return answer.from_remote && std::find(kCodes.begin(), kCodes.end(), answer.code) != kCodes.end();
-}
 
 // Sets the answer's meaning. Returns what follows if a rule of the policy has set the cause.
 std::optional<smtp::Refusal> Reclassify(smtp::ReplyRules rules, const smtp::ReplyFacts& origin,
@@ -50,6 +44,19 @@ void ApplyReplyRules(const ReplyContext& context, const std::string& host,
   }
 }
 
+void AttributeQuotedSender(const std::string& sender, const std::string& recipient,
+                           smtp::Answer* answer) {
+  if (answer->meaning.cause != smtp::ReplyCause::kNoSuchRecipient || answer->meaning.rule ||
+      sender.empty())
+    return;
+  const std::string text = smtp::ToLowerAscii(answer->ToString());
+  const auto quotes = [&text](const std::string& address) {
+    return text.find(smtp::ToLowerAscii(address)) != std::string::npos;
+  };
+  if (quotes(sender) && !quotes(recipient))
+    answer->meaning = {.cause = smtp::ReplyCause::kSender, .scope = smtp::ReplyScope::kSender};
+}
+
 absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionResult* result) {
   const auto passed_rcpt = [](const auto& one) { return one.phase > smtp::Phase::kRcpt; };
   const auto accepted =
@@ -66,10 +73,9 @@ absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionRes
       one.outcome = refusal->outcome;
       one.about = refusal->about;
       one.elsewhere = refusal->elsewhere;
-    } else if (context.configured && WantsLogin(one.answer)) {
-      // The route lacks credentials, so all mail fails. Retry periodically, not for each message.
-      one.about = smtp::About::kPace;
     }
+    one.elsewhere |=
+        !context.configured && one.answer.meaning.IsCertainly(smtp::ReplyCause::kRelaying);
     const absl::Duration wait = one.answer.meaning.wait;
     // X.2.X would make a DSN blame the recipient's mailbox for a quota of ours.
     if (one.about == smtp::About::kPace && one.answer.enhanced.subject == kMailboxStatus) {

@@ -25,9 +25,13 @@ struct ReplyContext {
 ReplyContext ReplyContextOf(const PolicySnapshot& policy, const std::string& destination,
                             const std::string& sender);
 
-// For all refusals of a transaction. Returns the longest wait of a rule, or zero. A smarthost that
-// requires authentication gets a backoff, as if it had replied with a rate limit.
+// For all refusals of a transaction. Returns the longest wait of a rule, or zero. A denial of
+// relaying by an MX host leaves its recipient to the next host.
 absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionResult* result);
+// Sendmail can report an unknown sender in its reply to RCPT. So "unknown user" is about the sender
+// if the reply quotes that address and not the recipient's.
+void AttributeQuotedSender(const std::string& sender, const std::string& recipient,
+                           smtp::Answer* answer);
 // For a refusal before MAIL. The host's backoff applies, and not a rule's wait.
 void ApplyReplyRules(const ReplyContext& context, const std::string& host,
                      smtp::SessionFailure* failure);

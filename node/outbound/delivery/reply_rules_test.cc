@@ -127,17 +127,13 @@ TEST(ReplyRulesTest, OnlyTheRecipientsThatARuleIsAboutWait) {
   EXPECT_EQ(result.recipients[2].outcome, smtp::OutcomeClass::kTemporary);
 }
 
-TEST(ReplyRulesTest, WhereARouteLacksALoginNotEachMessageFindsOut) {
-  smtp::TransactionResult result;
-  result.recipients.resize(1);
-  result.recipients[0].outcome = smtp::OutcomeClass::kTemporary;
-  result.recipients[0].about = smtp::About::kSession;
-  result.recipients[0].answer = Said(530, {"5.7.0 Authentication required"});
-  EXPECT_EQ(ApplyReplyRules({}, &result), absl::ZeroDuration());
-  EXPECT_EQ(result.recipients[0].about, smtp::About::kSession);
-  EXPECT_EQ(ApplyReplyRules({.configured = true}, &result), absl::ZeroDuration());
-  EXPECT_EQ(result.recipients[0].about, smtp::About::kPace);
-  EXPECT_EQ(result.recipients[0].outcome, smtp::OutcomeClass::kTemporary);
+TEST(ReplyRulesTest, AnUnknownUserWhoIsTheSenderIsNoUnknownRecipient) {
+  smtp::Answer answer = Said(550, {"5.1.1 <News@shop.test>... User unknown"});
+  answer.meaning.cause = smtp::ReplyCause::kNoSuchRecipient;
+  AttributeQuotedSender("news@shop.test", "news@shop.test", &answer);
+  EXPECT_EQ(answer.meaning.cause, smtp::ReplyCause::kNoSuchRecipient);
+  AttributeQuotedSender("news@shop.test", "ann@far.test", &answer);
+  EXPECT_EQ(answer.meaning.cause, smtp::ReplyCause::kSender);
 }
 
 }  // namespace

@@ -26,7 +26,8 @@ struct RouteProbeTask {
   std::string destination;            // A domain's routing key, or an address literal.
   std::optional<std::string> sender;  // Empty: the null sender; nullopt: any sender.
   std::shared_ptr<const PolicySnapshot> policy;
-  bool connect = true;  // If false, only DNS is queried.
+  bool connect = true;    // If false, only DNS is queried.
+  bool envelope = false;  // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
 
   const RouteSettings& Route() const {
     return sender ? policy->RouteFor(destination, *sender) : policy->RouteFor(destination);

@@ -34,6 +34,8 @@ struct Ruling {
         return true;
       case smtp::RefusedSetting::kTls:
         return facts.tls_off;
+      case smtp::RefusedSetting::kLogin:
+        return facts.configured && !facts.hosted && failure.phase >= smtp::Phase::kMail;
       case smtp::RefusedSetting::kNone:
         break;
     }
@@ -137,7 +139,7 @@ constexpr NamedRule kOutcomeRules[] = {
      }},
     {OutcomeRule::kOwnSetting, "own_setting",
      "a host refuses a second DKIM signature that the relay added, its EHLO name, or a route "
-     "without TLS",
+     "without TLS or a login",
      "retried until it expires", [](const Ruling& on) { return on.RefusesOwnSetting(); }},
     {OutcomeRule::kConfigurationFault, "configuration_fault",
      "a route's next hop or a primary refuses relaying, the relay's address, or a sender that "
@@ -180,7 +182,8 @@ constexpr NamedRule kOutcomeRules[] = {
               on.failure.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient;
      }},
     {OutcomeRule::kOtherHost, "other_host",
-     "one host refuses all mail of this relay, and another has failed temporarily or was not asked",
+     "one host refuses our address or all mail, and another has failed temporarily or was not "
+     "asked",
      "retried until it expires",
      [](const Ruling& on) { return on.is_permanent() && on.recipient.is_open_elsewhere; }},
     {OutcomeRule::kKnownDomain, "known_domain",
@@ -198,7 +201,7 @@ constexpr NamedRule kOutcomeRules[] = {
        return true;
      }},
     {OutcomeRule::kSecondNode, "second_node",
-     "the mail would expire on a failure that only one node has had",
+     "the mail would expire on a broken connection or a path failure that only one node has had",
      "deferred until another node has tried",
      [](const Ruling& on) {
        if (!on.facts.expiry_delay) return false;
@@ -207,9 +210,11 @@ constexpr NamedRule kOutcomeRules[] = {
        return !on.is_permanent();
      }},
     {OutcomeRule::kPathFailure, "path_failure",
-     "DNS, the connection, the greeting or TLS fails temporarily",
+     "DNS, the connection, the greeting or TLS fails temporarily, or an MX host defers all mail",
      "retried until it expires, and moves to a node that succeeds",
-     [](const Ruling& on) { return !on.is_permanent() && PathFailureOf(on.failure, 0); }},
+     [](const Ruling& on) {
+       return !on.is_permanent() && PathFailureOf(on.failure, 0, !on.facts.configured);
+     }},
     {OutcomeRule::kTemporary, "temporary", "any other temporary failure",
      "retried until it expires", [](const Ruling& on) { return !on.is_permanent(); }},
     {OutcomeRule::kPermanent, "permanent", "any other permanent failure", "bounced",

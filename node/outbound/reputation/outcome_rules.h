@@ -49,8 +49,8 @@ inline constexpr OutcomeRule kPrimaryRules[] = {
     OutcomeRule::kPrimaryUnreachable, OutcomeRule::kKnownRecipient, OutcomeRule::kPrimaryReturning,
     OutcomeRule::kPrimaryUnknown};
 // The rules for a failure that another node may not have.
-inline constexpr OutcomeRule kPathRules[] = {OutcomeRule::kUnconfirmed, OutcomeRule::kSecondNode,
-                                             OutcomeRule::kPathFailure};
+inline constexpr OutcomeRule kPathRules[] = {OutcomeRule::kOwnSetting, OutcomeRule::kUnconfirmed,
+                                             OutcomeRule::kSecondNode, OutcomeRule::kPathFailure};
 
 // Names are stored in rows and shown to programs, so they never change.
 std::string_view RuleName(OutcomeRule rule);

@@ -71,6 +71,9 @@ bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) 
     return false;
   }
   if (meaning.IsCertainly(ReplyCause::kRelaying)) return configured;
+  // A route without TLS or a login. Its pause spares each message an attempt of its own.
+  if (meaning.cause == ReplyCause::kSession && meaning.explanation != nullptr)
+    return configured && refusal.phase >= smtp::Phase::kMail;
   if (meaning.IsCertainly(ReplyCause::kClientAddress))
     return refusal.about == smtp::About::kAddress;
   if (refusal.outcome != OutcomeClass::kPermanent) return false;

@@ -120,7 +120,10 @@ absl::Status CheckProbe(const peer_call::Probe& probe) {
   const bool fits = !probe.destination().empty() &&
                     probe.destination().size() <= kDestinationBytesMax &&
                     probe.sender().size() <= kProbeSenderBytesMax;
-  return fits ? absl::OkStatus() : Malformed("probe");
+  // Both may be sent in SMTP commands.
+  const bool is_line =
+      (probe.destination() + probe.sender()).find_first_of("\r\n") == std::string::npos;
+  return fits && is_line ? absl::OkStatus() : Malformed("probe");
 }
 
 absl::Status CheckPropose(const peer_call::Propose& propose) {

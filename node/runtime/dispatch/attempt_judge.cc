@@ -57,7 +57,7 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
   const AttemptReport& report = facts->report;
   const smtp::RecipientOutcome* refuted = nullptr;
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
-    const auto failure = PathFailureOf(report.outcomes[i], task.transaction.content_bytes);
+    const auto failure = PathFailureOf(report.outcomes[i], task);
     if (!failure || !failure->permanent) continue;
     facts->is_known_domain =
         parts_.successes.Last({.domain = task.destination}) > report.ended - kKnownDomainTime;

@@ -28,7 +28,7 @@ bool ProbeTookTooLong(const std::optional<HeardBeat>& heartbeat, absl::Duration 
 PathResult ReadPathResult(const peer_call::Probe& probe) {
   if (!probe.has_phase())
     return {.phase = smtp::Phase::kGreeting, .refused = probe.reached(), .is_approximate = true};
-  const uint32_t phase = std::min(probe.phase(), static_cast<uint32_t>(smtp::Phase::kMail));
+  const uint32_t phase = std::min(probe.phase(), static_cast<uint32_t>(smtp::Phase::kData));
   return {static_cast<smtp::Phase>(phase),
           probe.permanent(),
           probe.refused(),
@@ -70,8 +70,9 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
   const absl::Duration now = parts_.clock.SinceBoot();
   const smtp::RecipientOutcome& first = refuted != nullptr ? *refuted : report.outcomes.front();
   const bool is_tunneled = task.source && !task.source->is_local;
-  const std::optional<PathResult> failure = PathFailureOf(first, task.transaction.content_bytes);
-  if (!failure || (refuted == nullptr && !report.destination_failed)) {
+  const std::optional<PathResult> failure = PathFailureOf(first, task);
+  if (!failure || (refuted == nullptr && !report.destination_failed &&
+                   (failure->permanent || failure->phase != smtp::Phase::kRcpt))) {
     if (first.phase == smtp::Phase::kRoute) return absl::ZeroDuration();
     MutexLock lock(mutex_);
     is_tunneled ? check_.OnBypassed(target.name) : check_.OnReached(target, now);
@@ -145,6 +146,7 @@ void OutboundMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration tim
   request.mutable_probe()->set_destination(task.destination);
   request.mutable_probe()->set_sender(task.sender.value_or(""));
   request.mutable_probe()->set_dns_only(!task.connect);
+  request.mutable_probe()->set_envelope(task.envelope);
   parts_.peers.Call(node, std::move(request), timeout,
                     [done = std::move(done)](const absl::StatusOr<peer_call::Answer>& answer) {
                       if (!answer.ok()) return done(answer.status());
@@ -160,7 +162,9 @@ void OutboundMonitor::Start(const ProbeOrder& order) {
     MutexLock lock(mutex_);
     check_.OnProbe(order, ProbeResultOf(answer, order.target, took_too_long), now);
   };
-  Probe(order.node, {order.target.destination, order.target.sender, parts_.policy.Current()},
+  const OutboundTarget& target = order.target;
+  const bool envelope = target.failure && target.failure->phase == smtp::Phase::kRcpt;
+  Probe(order.node, {target.destination, target.sender, parts_.policy.Current(), true, envelope},
         kPeerProbeTimeout, finish);
 }
 
@@ -172,7 +176,8 @@ void OutboundMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
     probes_for_peers_.fetch_sub(1);
     return reply(absl::ResourceExhaustedError("too many probes are running"));
   }
-  parts_.probe({asked.destination(), asked.sender(), parts_.policy.Current(), !asked.dns_only()},
+  parts_.probe({asked.destination(), asked.sender(), parts_.policy.Current(), !asked.dns_only(),
+                asked.envelope()},
                [this, reply = std::move(reply)](const PathResult& result) {
                  probes_for_peers_.fetch_sub(1);
                  peer_call::Answer answer;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "node/outbound/reputation/mail_path.h"
 
 namespace holdfast::node {
 namespace {
@@ -13,6 +14,8 @@ constexpr absl::Duration kOpinionWaitMin = absl::Seconds(2);
 constexpr absl::Duration kOpinionWaitMax = absl::Minutes(10);
 
 std::string OpinionKey(const AttemptTask& task, const PathResult& failure) {
+  if (failure.phase == smtp::Phase::kRcpt)
+    return OutboundMonitor::NextHopName(task) + " " + SenderDomainOf(task.transaction.reverse_path);
   return OutboundMonitor::NextHopName(task) + (failure.phase == smtp::Phase::kRoute ? " DNS" : "");
 }
 
@@ -32,7 +35,7 @@ void SecondOpinions::Await(const AttemptTask& task, const AttemptReport& report,
                            std::function<void()> go) {
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     if (one.outcome != smtp::OutcomeClass::kPermanent || probes_.IsOff()) continue;
-    const std::optional<PathResult> failure = PathFailureOf(one, task.transaction.content_bytes);
+    const std::optional<PathResult> failure = PathFailureOf(one, task);
     Round* const round = failure ? Begin(task, *failure) : nullptr;
     // An open intent must not wait, because a crash would leave the mail in doubt.
     if (round != nullptr && !report.intent_made && task.early_intent == nullptr)
@@ -76,7 +79,9 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
   ++running_;
   for (const NodeId node : nodes) {
     probes_.Probe(
-        node, {task.destination, task.transaction.reverse_path, task.policy, connect},
+        node,
+        {task.destination, task.transaction.reverse_path, task.policy, connect,
+         failure.phase == smtp::Phase::kRcpt},
         connect ? kSessionOpinionTimeout : kDnsOpinionTimeout,
         [this, &round, node](const absl::StatusOr<PathResult>& answer) {
           env_.apply.Post([this, &round, node, answer] { OnAnswer(round, node, answer); });
@@ -112,7 +117,9 @@ std::optional<Unconfirmed> SecondOpinions::Of(const AttemptTask& task, const Pat
   const absl::Duration waited = round.answered - round.first_asked;
   const absl::Duration wait = std::clamp(waited, kOpinionLifetime, kOpinionWaitMax);
   // A signature or a conversion can make a message too large for a limit that all nodes see.
-  if (failure.bytes > 0 && round.own && Overcomes(*round.own, failure)) return std::nullopt;
+  // Likewise, a refusal that this node's own probe does not get is about the mail.
+  const bool may_be_about_mail = failure.bytes > 0 || failure.phase == smtp::Phase::kRcpt;
+  if (may_be_about_mail && round.own && Overcomes(*round.own, failure)) return std::nullopt;
   const bool is_shared = round.Any(SharesFailure, failure);
   if (!round.Any(RefutesFailure, failure)) {
     if (is_shared || round.only_old_builds) return std::nullopt;

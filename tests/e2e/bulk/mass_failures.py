@@ -168,16 +168,35 @@ def a_bad_list_at_a_working_host_stays_suppressed(world):
         expect_equal(actions(world, "works.test"), [], "actions")
 
 
+def a_bad_list_does_not_take_the_trials_of_other_mail():
+    """With a trial each minute, and one node, whose permits the list can fill."""
+    with new_host(refusing("gone")) as host, bulk_world.World(
+            nodes=1, routes={"*": host.hop}, retry_waits=("5m",)) as world:
+        domains = domains_below("shared.test", 20)
+        start(world, new_key(world), people_at(domains, 15, "gone"))
+        wait_verdict(world, "shared.test", host.address, "next_hop_pause")
+        start(world, new_key(world), ["p@good.shared.test"])
+        wait_until(lambda: "p@good.shared.test" in host.delivered(), 100, "one of the first two trials")
+
+
+def a_denial_of_relaying_by_one_mx_host_leads_to_the_next(world):
+    with new_host("554 5.7.1 Relay access denied") as broken, new_host() as working:
+        publish(world, "denies.test", (10, "a.denies.test", broken), (20, "b.denies.test", working))
+        expect_equal(delivered(world, start(world, new_key(world), people_at(["denies.test"], 5))), 5, "delivered")
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with bulk_world.World(nodes=3, routes={"*": "mx"}) as world:
         for case in (a_wrong_route_is_paused_until_it_is_corrected, a_shared_mx_host_is_paused_until_a_trial_succeeds,
-                     a_host_with_many_names_and_senders_is_recognized, a_bad_list_at_a_working_host_stays_suppressed):
+                     a_host_with_many_names_and_senders_is_recognized, a_bad_list_at_a_working_host_stays_suppressed,
+                     a_denial_of_relaying_by_one_mx_host_leads_to_the_next):
             counter.run(case.__name__.replace("_", " "), case, world)
         counter.run("one of two equal MX hosts is avoided", one_mx_host_of_two_is_avoided, world, "equal.test", 10)
         counter.run("the preferred MX host is avoided", one_mx_host_of_two_is_avoided, world, "ranked.test", 20)
+    counter.run("a bad list does not take the trials of other mail", a_bad_list_does_not_take_the_trials_of_other_mail)
     return counter.finish()
 
 

@@ -61,6 +61,25 @@ def mistyped_domains_do_not_hold_up_a_smarthost(stack):
     return world.expect_narrowed("next_hop_pause", [f"user@good{number}.test" for number in range(3)])
 
 
+def replies_for_one_domain_do_not_hold_up_a_smarthost(stack):
+    replies = {"closed.test": "530 5.7.0 Authentication required", "broken.test": "421 4.4.3 Lookup failed"}
+    world = World(stack, lambda to: replies.get(to.partition("@")[2]))
+    world.send([f"user{number}@{domain}" for domain in replies for number in range(15)])
+    wait_until(lambda: world.actions("destination_pause"), SECONDS, "a pause of the domain", 0.5)
+    world.wait_for(world.send(["user@good.test"]))
+    expect("set login" in str(world.node.status()["warnings"]), world.node.cli("status").stdout)
+
+
+def a_sender_that_needs_a_login_does_not_hold_up_others(stack):
+    world = World(stack, lambda _: None)
+    world.host.answers["MAIL"] = lambda session: "530 Anmeldung fehlt" if "ann@" in session.last["MAIL"] else None
+    world.send([f"user@d{number}.test" for number in range(60)])
+    wait_until(lambda: world.actions("next_hop_pause"), SECONDS, "a pause", 0.5)
+    start = time.monotonic()
+    world.wait_for(world.send(["user@good.test"], "bob@other.test"))
+    return f"delivered after {time.monotonic() - start:.0f} s"
+
+
 def a_refused_ehlo_name_is_a_configuration_fault(stack):
     reply = "504 5.5.2 <relay>: Helo command rejected: need fully-qualified hostname"
     world = World(stack, lambda *_: reply)
@@ -77,9 +96,10 @@ def with_stack(case):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
         for case in (personal_block_lists_do_not_hold_up_other_mailboxes, mistyped_domains_do_not_hold_up_a_smarthost,
-                     a_refused_ehlo_name_is_a_configuration_fault):
+                     replies_for_one_domain_do_not_hold_up_a_smarthost,
+                     a_sender_that_needs_a_login_does_not_hold_up_others, a_refused_ehlo_name_is_a_configuration_fault):
             pool.submit(counter.run, case.__name__.replace("_", " "), with_stack, case)
     return counter.finish()
 

@@ -1,7 +1,7 @@
 """One of three nodes has a fault in DNS, on its path or in its files. Mail that is deferred waits an hour.
 
 Each case has its own cluster. A fault on the path is a second host, to which only the resolver of node 2 points.
-Faults from MAIL on are in stalled_deliveries.py.
+Stalls from MAIL on are in stalled_deliveries.py.
 """
 
 import concurrent.futures
@@ -44,6 +44,8 @@ FAULTS = {
     "STARTTLS is stripped": Fault(host={"tls": None}),
     "its trusted certificates are missing": Fault({}, has_roots=False),
     "the greeting refuses": Fault(host={"answers": {"GREETING": "554 Kein Dienst"}}),
+    "MAIL is deferred": Fault(host={"answers": {"MAIL": "451 4.3.0 Local problem"}}),
+    "MAIL needs a login": Fault(host={"answers": {"MAIL": "530 5.7.0 Authentication required"}}),
     "the handshake is reset": Fault(host={"answers": {"HANDSHAKE": scripted_smtp.RESET}}),
     "NXDOMAIN": Fault({"far.test": Answer(rcode=dns_responder.NXDOMAIN)}),
     "no records": Fault({"far.test": Answer()}),
@@ -51,6 +53,8 @@ FAULTS = {
     "the MX host is blocked as 0.0.0.0": Fault(host_at("0.0.0.0")),
     "the port is closed": Fault(host_at(CLOSED)),
     "the greeting is 521": Fault(host={"answers": {"GREETING": "521 no mail here"}}),
+    "MAIL is refused in unknown words": Fault(host={"answers": {"MAIL": "550 Zugriff verweigert"}}),
+    "relaying is denied": Fault(host={"answers": {"RCPT": "554 5.7.1 Relay access denied"}}),
     "SMTPUTF8 is stripped": Fault(host={"keywords": KEYWORDS[:2]}),
     "SIZE is lowered": Fault(host={"keywords": (*KEYWORDS, "SIZE 50")}),
 }
@@ -120,6 +124,17 @@ def a_mistyped_domain_bounces_unless_it_has_just_accepted_mail(stack):
     return f"bounced after {time.monotonic() - start:.1f} s"
 
 
+def a_refusal_that_no_other_node_overcomes_bounces(stack):
+    world = World(stack, Fault({}))
+    start = time.monotonic()
+    denied = "554 5.7.1 Relay access denied"
+    for count, answer in enumerate((denied, lambda session: None if "postmaster" in session.last["RCPT"] else denied)):
+        world.host.answers["RCPT"] = answer
+        world.send(world.nodes[count], ["a@far.test"])
+        wait_until(lambda: len(world.senders.taken) > count, SECONDS, "a DSN")
+    return f"both bounced after {time.monotonic() - start:.1f} s"
+
+
 def with_stack(case, *arguments):
     with contextlib.ExitStack() as stack:
         return case(stack, *arguments)
@@ -130,11 +145,12 @@ def main():
     netns.require()
     tools.must("ip", "link", "set", "lo", "up")
     tools.must("ip", "route", "add", "local", "192.0.2.0/24", "dev", "lo")
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
         for name, fault in FAULTS.items():
             pool.submit(counter.run, name, with_stack, the_mail_moves_and_the_node_is_named, fault)
-        last = a_mistyped_domain_bounces_unless_it_has_just_accepted_mail
-        pool.submit(counter.run, last.__name__.replace("_", " "), with_stack, last)
+        for case in (a_mistyped_domain_bounces_unless_it_has_just_accepted_mail,
+                     a_refusal_that_no_other_node_overcomes_bounces):
+            pool.submit(counter.run, case.__name__.replace("_", " "), with_stack, case)
     return counter.finish()
 
 
