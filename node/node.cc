@@ -17,6 +17,7 @@
 #include "node/node_impl.h"
 #include "node/open_files.h"
 #include "node/outbound/delivery/attempt_edges.h"
+#include "node/replication/groups/group_tables.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/replication/peers/peer_links.h"
 #include "node/replication/peers/removed_file.h"
@@ -25,6 +26,7 @@
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/store/divergence_file.h"
 #include "node/runtime/store/free_space.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -446,10 +448,17 @@ absl::Status Node::Impl::WaitForLeadership() {
     HOLDFAST_RETURN_IF_ERROR(CheckSeedLevel(settings_, seed_policy_text_, level));
   }
   const absl::Duration until = clock_.SinceBoot() + kStartTimeout;
+  // Until a group has the node's level, it handles mail as at level 1. A node that cannot deliver
+  // raises none, and must start all the same.
+  const absl::Duration raised_by = clock_.SinceBoot() + absl::Seconds(5);
   while (clock_.SinceBoot() < until) {
     bool all = node_.relay->control().leads() && state_.policy.known();
     for (uint32_t group = 1; group <= kQueueGroupsDefault; ++group) {
       all &= state_.leaders.Leads(GroupId{group});
+      if (clock_.SinceBoot() >= raised_by) continue;
+      const auto rows = node_.env().groups.Rows(GroupId{group});
+      all &=
+          queue::ReadStateVersion(GroupReader(*rows)).value_or(UINT32_MAX) >= state_.level.agreed();
     }
     if (all) return absl::OkStatus();
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
