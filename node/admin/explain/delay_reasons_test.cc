@@ -62,7 +62,7 @@ class HeldUpTest : public ::testing::Test {
   ManualClock clock_{absl::UnixEpoch()};
   ManualContext apply_;
   PolicyHolder policy_;
-  const FakeGroups groups_;
+  FakeGroups groups_;
   FakePeers nobody_;
   ShareExchange shares_{{TestEnv(groups_, nobody_, policy_, apply_, clock_), nullptr, nullptr},
                         {.self = NodeId{1}, .boot_id = 1, .queue_groups = 12}};

@@ -235,7 +235,7 @@ TEST_F(AttemptRunnerTest, ARefusalIsNotFinalWhileOtherHostsCannotBeAsked) {
   EXPECT_EQ(Attempt({"b@one.test"}).outcomes.at(0).outcome, OutcomeClass::kDelivered);
   entered_ = absl::ResourceExhaustedError("waits for a connection to mx.one.test");
   const AttemptReport report = Attempt({"c@one.test"});
-  EXPECT_EQ(report.outcomes.at(0).outcome, OutcomeClass::kTemporary);
+  EXPECT_TRUE(report.open_elsewhere.at(0)) << "so the rule other_host defers it";
   EXPECT_FALSE(report.not_sent);
 }
 

@@ -25,7 +25,7 @@ TEST(ShareExchangeTest, AloneANodeHasAllAndAsksNobody) {
   ManualContext apply;
   PolicyHolder policy;
   policy.SetKnown(true);
-  const FakeGroups groups;
+  FakeGroups groups;
   FakePeers nobody;
   ShareExchange exchange({TestEnv(groups, nobody, policy, apply, clock), nullptr, nullptr},
                          {.self = NodeId{1}, .boot_id = 1, .queue_groups = kGroups});

@@ -117,12 +117,13 @@ def a_reply_does_not_choose_the_remedy():
         secrets = pathlib.Path(directory) / "secrets.key"
         tools.create_secrets_key(secrets)
         replies = [f"535 5.7.8 Authentication failed. {HOSTILE}"]
-        with scripted_smtp.Host(answers={"AUTH": lambda _: replies[-1]}, keywords=("AUTH PLAIN",),
-                                tls=certs.server_context(certificate, key)) as host, harness.Node(harness.NodeOptions(
-                policy_extra=f'routes {{ destination: "*" next_hop: "{host.hop}" '
-                             'login { user: "shop" password_secret: "provider" } }',
-                node_extra=f'secrets_key_file: "{secrets}"\n',
-                environment={"SSL_CERT_FILE": str(certificate)})) as node:
+        host = scripted_smtp.Host(answers={"AUTH": lambda _: replies[-1]}, keywords=("AUTH PLAIN",),
+                                  tls=certs.server_context(certificate, key))
+        login = 'login { user: "shop" password_secret: "provider" }'
+        options = harness.NodeOptions(policy_extra=f'routes {{ destination: "*" next_hop: "{host.hop}" {login} }}',
+                                      node_extra=f'secrets_key_file: "{secrets}"\n',
+                                      environment={"SSL_CERT_FILE": str(certificate)})
+        with host, harness.Node(options) as node:
             node.start()
             node.cli("secret", "set", "provider", input_text="wrong")
             send(node)
