@@ -12,7 +12,8 @@ using smtp::OutcomeClass;
 using smtp::Phase;
 
 bool RefusesAddress(const smtp::RecipientOutcome& outcome) {
-  return outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress);
+  return outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress) ||
+         outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kSpf);
 }
 
 // A later host may accept the mail, but a later one that is down is no reason to wait.
@@ -37,6 +38,10 @@ bool GotFurther(const smtp::RecipientOutcome& answer, const smtp::RecipientOutco
   if (DeniesRelaying(kept) && answer.phase < Phase::kMail) return false;
   const bool final = answer.outcome == OutcomeClass::kPermanent;
   if (final != (kept.outcome == OutcomeClass::kPermanent)) return !final;
+  // A host that only defers this mail works, so the destination needs no backoff.
+  if (answer.phase == kept.phase && answer.about == About::kHost &&
+      (kept.about == About::kRecipient || kept.about == About::kMessage))
+    return false;
   return answer.phase >= kept.phase;
 }
 

@@ -117,6 +117,22 @@ TEST(HostFailoverTest, AFailingHostDoesNotHideThatAnotherRefusesOurAddress) {
   }
 }
 
+TEST(HostFailoverTest, TheHostsHaveNotFailedIfOneRefusesOnlyThisMail) {
+  smtp::RecipientOutcome spf = Blocked(550, Phase::kRcpt);
+  spf.answer.meaning.cause = smtp::ReplyCause::kSpf;
+  spf.answer.meaning.certain = true;
+  const auto closing = HostOutcome(OutcomeClass::kTemporary, Phase::kRcpt, true, 421, About::kHost);
+  for (const smtp::RecipientOutcome& refusal : {spf, Deferred(450, Phase::kRcpt)}) {
+    for (const bool is_first : {true, false}) {
+      HostFailover failover(1, kStart);
+      Say(failover, "mx1", {is_first ? refusal : closing});
+      failover.NextHost();
+      Say(failover, "mx2", {is_first ? closing : refusal});
+      EXPECT_FALSE(failover.hosts_failed()) << refusal.answer.code;
+    }
+  }
+}
+
 TEST(HostFailoverTest, TheAnswerThatGotFurthestIsKept) {
   HostFailover failover(1, kStart);
   Say(failover, "mx1", {Deferred(450, Phase::kRcpt)});
