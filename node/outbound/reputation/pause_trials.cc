@@ -58,6 +58,17 @@ bool IsInconclusive(const AttemptReport& report, const Pause& pause) {
   return report.not_sent || std::all_of(report.outcomes.begin(), report.outcomes.end(), is_narrow);
 }
 
+// The mail stays queued, clearly for another cause than the pause: its mailbox or source address.
+bool HasOtherCause(const AttemptReport& report, const Pause& pause) {
+  return std::ranges::all_of(report.outcomes, [&pause](const smtp::RecipientOutcome& one) {
+    const smtp::ReplyMeaning& meaning = one.answer.meaning;
+    return meaning.certain && meaning.cause != pause.test->cause &&
+           ((meaning.scope == smtp::ReplyScope::kMailbox &&
+             one.outcome == smtp::OutcomeClass::kTemporary) ||
+            meaning.scope == smtp::ReplyScope::kSourceAddress);
+  });
+}
+
 }  // namespace
 
 void PauseTrials::Await(const std::shared_ptr<AttemptTask>& task, std::function<void()> go) {
@@ -196,8 +207,14 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   if (tested != nullptr && !is_accepted) {
     Pause next = *tested;
     const bool is_refused = !delivered && !report.not_sent && HasEvidence(next);
+    // Only once for each mailbox, which is then within the evidence.
+    const bool is_wasted =
+        is_refused && DifferencesFromEvidence(task, *next.test) > 0 && HasOtherCause(report, next);
     if (is_refused) AddToEvidence(RefusedMailOf(task), &*next.test);
-    if (delivered || IsInconclusive(report, next)) {
+    if (is_wasted) {
+      next.test->next_trial = std::min(next.test->next_trial, now + kRepeatAfter);
+      pause_store_.Update(next);
+    } else if (delivered || IsInconclusive(report, next)) {
       // An unclear reply may be the same fault in other words.
       const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
                             (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
