@@ -93,7 +93,10 @@ void MailHosted::AdvancePrimary(MailNode& node) {
     case Phase::kUp:
       return skips_outage_ ? Enter(Phase::kEmpty, 20, 30) : Enter(Phase::kDown, 0, 0);
     case Phase::kDown:
-      if (!node.state().outages.StateOf(kSimPrimary)->down()) return;
+      // A returning primary still counts as down, but that is an earlier outage.
+      if (const auto state = node.state().outages.StateOf(kSimPrimary);
+          !state->down() || state->phase == node::PrimaryPhase::kReturning)
+        return;
       ++counts_.outages;
       // Longer than a node may trust its tables without a confirmation.
       return Enter(Phase::kKnownDown, 5, 12);

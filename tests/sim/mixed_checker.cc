@@ -95,13 +95,19 @@ void MixedChecker::OnAccepted(const queue::MessageFacts& facts) {
     recipients_[key] = {&message, mailbox, facts.queue_id, parts_.hosts.Expected(message, mailbox)};
     recipients_[key].accepted = now();
     if (message.is_quarantined) ExpectDigest(key);
-    if (!checks_.delay) continue;
-    parts_.shared.loop.After(kUnrelatedDelayMax, [this, key] {
-      const Recipient& recipient = recipients_.at(key);
-      if (recipient.has_ended || recipient.expected != Delivery::kAtOnce) return;
-      Fail(key, "is delayed by more than a minute, although its mailbox and domain work");
-    });
+    if (checks_.delay) CheckDelay(key, 1);
   }
+}
+
+void MixedChecker::CheckDelay(const std::string& key, int minutes) {
+  parts_.shared.loop.After(kUnrelatedDelayMax, [this, key, minutes] {
+    const Recipient& recipient = recipients_.at(key);
+    if (recipient.has_ended || recipient.expected != Delivery::kAtOnce) return;
+    const bool awaits_trial = recipient.mailbox.is_hosted() && parts_.hosts.has_other_sender() &&
+                              parts_.was_paused(recipient.mailbox.domain);
+    if (awaits_trial && minutes < 3) return CheckDelay(key, minutes + 1);
+    Fail(key, "is delayed by more than a minute, although its mailbox and domain work");
+  });
 }
 
 void MixedChecker::OnEnded(const std::string& key, const queue::RecipientFinal& ended) {

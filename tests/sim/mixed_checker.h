@@ -5,7 +5,8 @@
 //              letter that a digest lists (or counts: spam, and the rest of a full list). The first
 //              digest arrives within an hour, and later ones at most once a day
 //   delay      mail for a working mailbox at a working domain is delivered within a minute, also if
-//              one node's address is blocked
+//              one node's address is blocked. If a refused sender has paused a hosted domain,
+//              which cannot pause that sender alone, the limit is three trials
 //   repair     waiting mail is delivered within 16 minutes of the repair, or at its next retry
 //   quarantine such mail is never attempted. A digest lists it, it becomes a dead letter after 30
 //              days, and a digest counts that
@@ -19,6 +20,7 @@
 #include <optional>
 #include <string>
 
+#include <functional>
 #include "proto/queue_rows.pb.h"
 #include "tests/sim/host_node.h"
 #include "tests/sim/mixed_hosts.h"
@@ -42,9 +44,11 @@ class MixedChecker final : public RemoteScript {
     MailChecker& mail;
     MixedCounts& counts;
     uint32_t queue_groups = 0;
+    std::function<bool(size_t domain)> was_paused;  // In the last minute.
   };
 
-  MixedChecker(const Parts& parts, const MixedChecks& checks) : parts_(parts), checks_(checks) {}
+  MixedChecker(Parts parts, const MixedChecks& checks)
+      : parts_(std::move(parts)), checks_(checks) {}
 
   size_t ServerOf(size_t domain) const override { return domain / kDomainsPerServer; }
   std::optional<uint16_t> SecondHostOf(size_t server) const override {
@@ -78,6 +82,7 @@ class MixedChecker final : public RemoteScript {
   };
 
   void OnAccepted(const queue::MessageFacts& facts);
+  void CheckDelay(const std::string& key, int minutes);
   void OnEnded(const std::string& key, const queue::RecipientFinal& ended);
   void OnQuarantineEnded(const std::string& key);
   void ExpectDigest(const std::string& key);

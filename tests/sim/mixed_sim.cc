@@ -74,7 +74,8 @@ class MixedSim {
             {[this](const std::string& what) { checker_.Fail(what); },
              [this](const raft::BodyKey& body, raft::LogIndex by) { checker_.OnEnded(body, by); }}),
         hosts_(options.seed),
-        mixed_({shared_, hosts_, mail_, counts_, kMixedGroups},
+        mixed_({shared_, hosts_, mail_, counts_, kMixedGroups,
+                [this](size_t domain) { return WasPaused(domain); }},
                {options.checks.reported, options.checks.delay && !has_crashes(),
                 options.checks.repair}) {
     smtp::TimerClock::Simulate(&timers_);
@@ -414,6 +415,15 @@ class MixedSim {
     // Group 1 holds the digests. Its leader fails just as one, or other such mail, is committed.
     if (has_crashes() && repaired_)
       loop_.After(absl::ZeroDuration(), [this] { CrashLeader(GroupId(1)); });
+  }
+
+  bool WasPaused(size_t domain) {
+    if (!nodes_.front()->running()) return false;
+    MailNode& first = Inside(*nodes_.front());
+    const auto pauses = first.state().policy.Current()->pauses();
+    const node::Pause* const pause =
+        pauses == nullptr ? nullptr : pauses->Find({.place = format("d{}.test", domain)});
+    return pause != nullptr && pause->until > first.clock().Now() - absl::Minutes(1);
   }
 
   void CountPauses() {
