@@ -212,6 +212,7 @@ def envelopes_holds_and_schedules_are_kept_and_ids_expire():
         (folder / "first/report.json").write_text('{"cluster_id": "another"}')
         expect_equal(imported(source, both[0]), {"queued": 2, "imported_before": 1}, "another cluster's equal ids")
         for days, result in ((29.9, "imported_before"), (30.1, "queued")):
+            (target.data / "clock").unlink(missing_ok=True)  # Otherwise the node sees a jump, and ignores it.
             with sample.clock_at(time.time() + days * 86400):
                 target.start()
                 expect_equal(imported(target, folder / "first"), {result: 3}, f"after {days} days")
